@@ -60,10 +60,10 @@ fn main() {
     });
     measure(&builtin);
     let places = if files.is_empty() {
-        let bytes = timed("database made up", made_up::city);
+        let bytes = timed("database generated", made_up::city);
         timed("database loaded", || PlaceTable::from_bytes(&[("made-up.mmdb", &bytes)]))
     } else {
         timed("database loaded", || PlaceTable::load(&files))
     };
-    measure(&places.expect("the database is sound"));
+    measure(&places.expect("the database is valid"));
 }

@@ -6,7 +6,7 @@
 //!                                  | with_overlay: operator prefixes, the longest wins
 //!                                  v
 //!                              PlaceTable -- place_of(address) --> place, prefix   (explain)
-//!                                  | ClassTable::build(places, classify): once a distinct place
+//!                                  | ClassTable::build(places, classify): once per distinct place
 //!                                  v
 //!                              ClassTable -- class_of_source(address) --> class    (data path)
 //!                                         -- class_of_subnet(address, length) --> class, scope

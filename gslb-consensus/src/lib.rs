@@ -2,10 +2,10 @@
 //!
 //! ```text
 //! background  threads for blocking work
-//! dial    calls to other nodes, as all that make them begin
-//! follow      the feed on its way: the side that feeds, the side that follows
+//! dial        HTTP clients for calls to other nodes
+//! follow      the feed to observers: sending and receiving side
 //! raft        openraft, storage and transport: how commands reach every node in one order
-//! trail       all records of the audit trail, in files of this node
+//! trail       the complete audit trail, in local files
 //! ```
 //!
 //! The replicated data is defined in separate crates: `gslb-model` (the configuration), `gslb-state` (the state and the

@@ -14,15 +14,15 @@ pub(crate) fn allowed() -> Vec<usize> {
 /// Pins the current thread to a core. Threads and processes that it starts later inherit the affinity.
 pub(crate) fn pin(core: usize) {
     let mut set = CpuSet::new();
-    set.set(core).expect("a core that the set can name");
-    sched_setaffinity(Pid::from_raw(0), &set).expect("a core that may be used");
+    set.set(core).expect("the core number fits into a CPU set");
+    sched_setaffinity(Pid::from_raw(0), &set).expect("the process may run on this core");
 }
 
 /// Returns the total CPU time of all exited child processes, in ns.
 pub(crate) fn time_of_children() -> u64 {
-    let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("the system counts it");
+    let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("getrusage succeeds");
     let used = usage.user_time() + usage.system_time();
-    u64::try_from(used.num_nanoseconds()).expect("time goes on")
+    u64::try_from(used.num_nanoseconds()).expect("CPU time is not negative")
 }
 
 /// Returns the CPU time of a process including its exited threads, in ns. The resolution is 10 ms.

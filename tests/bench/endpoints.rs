@@ -31,7 +31,7 @@ pub(crate) fn figures() -> Vec<Figure> {
     });
     let told = LOOKS.iter().zip(few.iter().zip(&many)).flat_map(|(look, (few, many))| {
         let ratio = |who: &str, of: fn(&Cost) -> f64| {
-            let what = format!("{look}: CPU of {who} with 20,000 endpoints over 2,000");
+            let what = format!("{look}: CPU of {who}, 20,000 endpoints relative to 2,000");
             Figure::new(what, of(many) / of(few), Some(LINEAR))
         };
         [ratio("gslbctl", |cost| cost.client), ratio("the node", |cost| cost.node)]

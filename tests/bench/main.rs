@@ -2,29 +2,29 @@
 //! packet handling alone.
 //!
 //! ```text
-//! options    what can be typed
+//! options    command-line options
 //! world      the traffic file and zones that the node serves
-//! scenario   what is asked
-//! servers    the node and the bare responder, alive side by side on one core
-//! bare       the bare responder: it moves packets, and hardly more
-//! batch      datagrams many at a time      socket   one connected socket
-//! client     closed loop, fixed rate  ---> tally    what became of the queries
-//! cpu        cores, and time on them
-//! side       one of two servers that are asked in turn
-//! rounds     short slices of both in turn, and the ratios of pairs
-//! size       what many names cost
-//! endpoints  what many endpoints cost who looks at them
-//! region_sets  what very many sets of regions cost
+//! scenario   the queries of each scenario
+//! servers    the node and the bare responder, both running on one core
+//! bare       the bare responder, a baseline that only receives and sends packets
+//! batch      batched UDP I/O               socket   one connected socket
+//! client     closed loop, fixed rate  ---> tally    query counters and latencies
+//! cpu        CPU affinity and CPU time
+//! side       one of the two servers that are queried alternately
+//! rounds     short alternating time slices for both servers, and the ratio of each pair
+//! size       cost of many names
+//! endpoints  cost of `gslbctl health` and `status` with many endpoints
+//! region_sets  cost of many region sets
 //! limits     each documented limit at a tenth and in full
-//! storm      three nodes while everything happens at once  ---> weather   what happens
-//! report     a table for people, JSON for programs
+//! storm      three nodes under simultaneous disruptions    ---> weather   the disruptions
+//! report     results as a table and as JSON
 //! ```
 
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::indexing_slicing,
-    reason = "test code: what it does not expect ends the run"
+    reason = "test code: a panic on unexpected input ends the run"
 )]
 
 mod bare;
@@ -57,7 +57,7 @@ fn main() -> ExitCode {
         return bare::serve(listen);
     }
     if !options.bench {
-        println!("run it by: cargo bench -p gslb-tests --bench load -- --help");
+        println!("run with: cargo bench -p gslb-tests --bench load -- --help");
         return ExitCode::SUCCESS;
     }
     if let Err(why) = options.settle() {

@@ -20,17 +20,17 @@ use std::time::Duration;
 Examples (each after `cargo bench -p gslb-tests --bench load --`):
                                         every scenario, in about a minute
   --scenario ecs --scenario static      these two
-  --scenario ecs --seconds 20 --rate 0  CPU a query more exactly, and no fixed rate
-  --rate 50000                          latency at 50,000 queries a second
-  --storm                               the tail while health flips, data is replaced, a leader dies
-  --size                                memory, start and CPU a query with a million names
-  --endpoints                           CPU of looking at 20,000 endpoints over that of 2,000
-  --region-sets                         2,000 pools, each over regions of its own: memory and start
+  --scenario ecs --seconds 20 --rate 0  more precise CPU per query, no fixed-rate phase
+  --rate 50000                          latency at 50,000 queries per second
+  --storm                               tail latency during health changes, reloads and leader loss
+  --size                                memory, startup time and CPU per query with a million names
+  --endpoints                           CPU to list 20,000 endpoints, relative to 2,000
+  --region-sets                         memory and startup time with 2,000 different region sets
   --limits --only zones                 CPU and memory at a tenth of a limit and at the limit
   --server-core 2 --client-core 3       on a machine with more cores
 
 Columns: CPU ns/query of node and bare responder; x bare, x static: medians of ratios of
-neighbouring slices, with their quartiles; latencies in microseconds at the fixed rate.")]
+adjacent time slices, with their quartiles; latencies in microseconds at the fixed rate.")]
 pub(crate) struct Options {
     /// Run only this scenario. May be repeated [default: all].
     #[arg(long, value_name = "NAME")]
@@ -122,27 +122,27 @@ impl Options {
     /// Chooses the default cores and validates the options. Must be called before the process is pinned to a core.
     pub(crate) fn settle(&mut self) -> Result<(), String> {
         if self.storm && self.rate == 0 {
-            return Err("--storm measures at a fixed rate: --rate 1 or more".to_owned());
+            return Err("--storm measures at a fixed rate and needs --rate 1 or more".to_owned());
         }
         let cores = cpu::allowed();
         let server = *self.server_core.get_or_insert(cores.first().copied().unwrap_or_default());
         let client = *self.client_core.get_or_insert(cores.last().copied().unwrap_or_default());
         if let Some(core) = [server, client].iter().find(|core| !cores.contains(core)) {
-            return Err(format!("core {core} may not be used here, only {cores:?}"));
+            return Err(format!("core {core} is not available; the available cores are {cores:?}"));
         }
         if server == client {
-            eprintln!("one core for client and servers: latencies will say little");
+            eprintln!("client and servers share one core, so the latencies are not meaningful");
         }
         Ok(())
     }
 
     /// Returns the core that runs both servers and all background work.
     pub(crate) fn server_core(&self) -> usize {
-        self.server_core.expect("settle() has chosen it")
+        self.server_core.expect("finalize() has chosen the core")
     }
 
     pub(crate) fn client_core(&self) -> usize {
-        self.client_core.expect("settle() has chosen it")
+        self.client_core.expect("finalize() has chosen the core")
     }
 
     /// Returns the selected scenarios, in declaration order.
@@ -160,7 +160,7 @@ impl Options {
     pub(crate) fn json_file(&self) -> PathBuf {
         self.json.clone().unwrap_or_else(|| {
             // The benchmark binary is at `TARGET/PROFILE/deps/NAME`.
-            let this = std::env::current_exe().expect("a bench knows its own path");
+            let this = std::env::current_exe().expect("the path of the benchmark binary is known");
             let target = this.ancestors().nth(3).expect("cargo puts benches into deps/");
             target.join("bench/load.json")
         })

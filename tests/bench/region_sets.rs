@@ -20,7 +20,7 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
             Kept::form(&(world::traffic(1_000, &[]) + &world::region_sets(POOLS, filter)));
         let start_s = kept.restart();
         let mib = settled_mib(kept.server().process);
-        let what = format!("{POOLS} sets of regions under {filter}");
+        let what = format!("{POOLS} region sets with the {filter} filter");
         figures.push(Figure::new(format!("{what}, MiB"), mib, Some(MOST_MIB)));
         figures.push(Figure::new(format!("{what}, start, s"), start_s, Some(START_S)));
     }

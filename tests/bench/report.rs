@@ -54,7 +54,7 @@ pub(crate) fn table(rows: &[Row], options: &Options) -> String {
         );
     }
     if options.rate > 0 {
-        let _ = writeln!(text, "\nfixed rate, {} queries a second", options.rate);
+        let _ = writeln!(text, "\nfixed rate, {} queries per second", options.rate);
         text.push_str(&latency_head());
         for row in rows {
             let Some((node, bare)) = &row.paced else { continue };
@@ -99,7 +99,7 @@ fn faults(tally: &Tally) -> String {
 
 pub(crate) fn write(file: &Path, json: &Value) {
     if let Some(folder) = file.parent() {
-        std::fs::create_dir_all(folder).expect("the folder of the JSON can be made");
+        std::fs::create_dir_all(folder).expect("the output directory can be created");
     }
     std::fs::write(file, format!("{json:#}\n")).expect("the JSON can be written");
     eprintln!("JSON: {}", file.display());

@@ -46,7 +46,7 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
                 cpu::pin(options.client_core());
                 measure(options, wanted, node, bare)
             });
-            client.join().expect("the client ends well")
+            client.join().expect("the client thread does not panic")
         })
     };
     let (signed, plain): (Vec<_>, Vec<_>) =

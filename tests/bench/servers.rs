@@ -32,14 +32,14 @@ impl Servers {
     pub(crate) fn start(setup: &Setup, core: usize) -> Self {
         let start = Instant::now();
         let tell = |what: &str| eprintln!("{:5.1} s  {what}", start.elapsed().as_secs_f64());
-        tell("building the programs, if they are not built");
+        tell("building the binaries if necessary");
         // Build before pinning this thread, because the compiler would inherit the affinity.
         let _ = programs::gslb_node();
         crate::cpu::pin(core);
         tell(&format!("forming a cluster of {}", setup.nodes));
         let cluster = Cluster::form(setup);
         let address = SocketAddr::new(loopback::fresh(), DNS_PORT);
-        let this = std::env::current_exe().expect("a bench knows its own path");
+        let this = std::env::current_exe().expect("the path of the benchmark binary is known");
         let mut command = Command::new(this);
         command.arg("bare").arg(address.to_string());
         let log = cluster.folder().join("bare.txt");

@@ -45,7 +45,7 @@ const SETTLED: Duration = Duration::from_secs(2);
 pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     let start = Instant::now();
     let tell = |what: &str| eprintln!("{:5.1} s  {what}", start.elapsed().as_secs_f64());
-    tell("building the programs, if they are not built");
+    tell("building the binaries if necessary");
     let _ = programs::gslb_node();
     cpu::pin(options.server_core());
     tell("1,000 names");
@@ -55,35 +55,35 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     let large = format!("{},000 names and 10,000 steered", options.many / 1000);
     tell(&large);
     let mut many = Kept::form(&(world::traffic(options.many, &[]) + &world::many_steered(STEERED)));
-    tell("starting each again");
+    tell("restarting each node");
     let [few_s, steered_s, many_s] = [&mut few, &mut steered, &mut many].map(Kept::restart);
     tell("waiting until memory is settled");
     let [few_mib, steered_mib, many_mib] =
         [&mut few, &mut steered, &mut many].map(|kept| settled_mib(kept.server().process));
-    tell("asking the first and the last in turn");
+    tell("querying the smallest and the largest node alternately");
     let (few, many) = (few.server(), many.server());
     let (over_few, sound) = std::thread::scope(|scope| {
         let client = scope.spawn(|| {
             cpu::pin(options.client_core());
             compare(options, few, many)
         });
-        client.join().expect("the client ends well")
+        client.join().expect("the client thread does not panic")
     });
-    tell("signing 10,000 steered names, and starting with them");
+    tell("signing 10,000 steered names, and restarting");
     let signed_s = steered.sign().restart();
     let many_limit_mib = LARGE_MIB + MILLION_MIB * options.many as f64 / 1e6;
     let figures = [
         Figure::new("1,000 names, MiB", few_mib, None),
         Figure::new("1,000 names, start to first answer, s", few_s, None),
-        Figure::new("10,000 steered names beside, MiB", steered_mib - few_mib, Some(STEERED_MIB)),
+        Figure::new("10,000 additional steered names, MiB", steered_mib - few_mib, Some(STEERED_MIB)),
         Figure::new("10,000 steered names, start, s", steered_s, Some(START_S)).or(START_SLOW_S),
         Figure::new("10,000 steered names, signed, start, s", signed_s, Some(SIGNED_START_S))
             .or(START_SLOW_S),
         Figure::new(format!("{large}, MiB"), many_mib, Some(many_limit_mib)),
         Figure::new(format!("{large}, start, s"), many_s, Some(START_S)).or(START_SLOW_S),
-        Figure::new("CPU a query, over 1,000 names", over_few.median, Some(FLAT)),
+        Figure::new("CPU per query, relative to 1,000 names", over_few.median, Some(FLAT)),
     ];
-    tell("looking at 2,000 and at 20,000 endpoints");
+    tell("listing 2,000 and 20,000 endpoints");
     let figures: Vec<Figure> = figures.into_iter().chain(endpoints::figures()).collect();
     let json = json!({
         "kind": "size",
@@ -95,7 +95,7 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     if !sound {
         eprintln!("answers were wrong or missing");
     }
-    (format!("\nmemory is PSS; a start is to the first answer\n{table}"), json, sound && within)
+    (format!("\nmemory is PSS; start is the time until the first answer\n{table}"), json, sound && within)
 }
 
 /// Returns the ratio of CPU time per query between adjacent slices of the two nodes, and whether every answer was
@@ -148,7 +148,7 @@ impl Kept {
         let line = format!("dnssec enable {} --wait --reason bench --timeout", world::ZONE);
         self.0.operator.run(&line, &[&format!("{}s", HUNG.as_secs())]);
         let kept = self.0.nodes[0].config().with_file_name("data").join("signatures");
-        wait::until_within(HUNG, "the signatures to be kept", || kept.metadata());
+        wait::until_within(HUNG, "the signature cache to be written", || kept.metadata());
         self
     }
 
@@ -175,7 +175,7 @@ fn pss_mib(process: u32) -> f64 {
     let text = text.expect("a running process");
     let line = text.lines().find_map(|line| line.strip_prefix("Pss:"));
     let kib = line.and_then(|rest| rest.split_whitespace().next()?.parse::<f64>().ok());
-    kib.expect("this kernel tells the PSS of a process") / 1024.0
+    kib.expect("the kernel reports the PSS of a process") / 1024.0
 }
 
 pub(crate) fn run_endpoints(options: &Options) -> (String, Value, bool) {

@@ -25,9 +25,9 @@ const WARM: Duration = Duration::from_millis(300);
 
 /// Runs the storm benchmark. Returns the table, the JSON, and whether every query was answered correctly.
 pub(crate) fn run(options: &Options) -> (String, Value, bool) {
-    let folder = tempfile::tempdir().expect("a folder can be made");
+    let folder = tempfile::tempdir().expect("a temporary directory can be created");
     let places = folder.path().join("places.mmdb");
-    std::fs::copy(tree::data("place/lab/lab-city.mmdb"), &places).expect("place data is copied");
+    std::fs::copy(tree::data("place/lab/lab-city.mmdb"), &places).expect("the GeoIP database is copied");
     let setup = Setup { places: vec![places.clone()], ..Setup::default() };
     let mut servers = Servers::start(&setup, options.server_core());
     // Start the endpoints after this thread is pinned, so that their threads stay off the client's core.
@@ -48,13 +48,13 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
             cpu::pin(options.client_core());
             let mut pair = Pair::new(options, node, bare);
             let calm = pair.measure(length / CALM_PART);
-            begin.send(calm).expect("the weather is waited for");
+            begin.send(calm).expect("the main thread waits for the baseline");
             pair.measure(length)
         });
-        eprintln!("{:5.1} s  of calm before it", (length / CALM_PART).as_secs_f64());
+        eprintln!("{:5.1} s  of calm before the storm", (length / CALM_PART).as_secs_f64());
         calm = begun.recv().ok();
         weather.rage(|| client.is_finished());
-        client.join().expect("the client ends well")
+        client.join().expect("the client thread does not panic")
     });
     let calm = calm.expect("the calm was measured");
     let events = weather.events();
@@ -80,9 +80,9 @@ fn table(options: &Options, calm: &Tallies, storm: &Tallies) -> String {
     ];
     let rows: String = rows.map(|(name, tally)| report::latency(name, tally)).concat();
     format!(
-        "\nstorm, {} queries a second; slices of {} ms in turn\n{}{rows}\
-         p99.9 in the storm, node over bare responder: {:.2}\n\
-         of the node in the storm: unanswered {}, wrong {}\n",
+        "\nstorm, {} queries per second; alternating slices of {} ms\n{}{rows}\
+         p99.9 in the storm, node relative to bare responder: {:.2}\n\
+         queries to the node in the storm: unanswered {}, wrong {}\n",
         options.rate,
         SLICE.as_millis(),
         report::latency_head(),

@@ -134,7 +134,7 @@ impl<'a> Weather<'a> {
 
     /// Waits for the running `apply` commands to finish, and returns the record of all events.
     pub(crate) fn events(mut self) -> Events {
-        let applied = self.applying.drain(..).map(|a| a.join().expect("a change ends well"));
+        let applied = self.applying.drain(..).map(|a| a.join().expect("the apply thread does not panic"));
         self.events.applied = applied.collect();
         self.events
     }
@@ -159,7 +159,7 @@ impl<'a> Weather<'a> {
         let leader = self.cluster.leader();
         let node = &mut self.cluster.nodes[leader];
         if leader == self.asked {
-            self.events.killed = Some(format!("nobody: {} had come to lead", node.name));
+            self.events.killed = Some(format!("none: the queried node {} had become leader", node.name));
         } else {
             node.kill();
             self.events.killed = Some(node.name.clone());
@@ -174,7 +174,7 @@ impl<'a> Weather<'a> {
             let file = file.display().to_string();
             let said = operator.attempt("apply --wait --timeout 30s -f", &[&file]);
             if said.code != 0 {
-                eprintln!("apply of the large zone, edition {edition}: {}{}", said.out, said.err);
+                eprintln!("apply of the large zone, version {edition}: {}{}", said.out, said.err);
             }
             Applied { edition, code: said.code, seconds: start.elapsed().as_secs_f64() }
         }));
@@ -206,15 +206,15 @@ impl fmt::Display for Events {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             out,
-            "meanwhile: {} flips of health, {} serving sets made, {} reloads of places, {} scrapes",
+            "during the storm: {} health changes, {} serving sets compiled, {} GeoIP reloads, {} scrapes",
             self.flips, self.rebuilds, self.reloads, self.scrapes
         )?;
-        writeln!(out, "killed as leader: {}", self.killed.as_deref().unwrap_or("nobody"))?;
+        writeln!(out, "killed leader: {}", self.killed.as_deref().unwrap_or("none"))?;
         for Applied { edition, code, seconds } in &self.applied {
             let many = world::MANY;
             writeln!(
                 out,
-                "a zone of {many} records, edition {edition}: exit code {code} after {seconds:.1} s"
+                "a zone of {many} records, version {edition}: exit code {code} after {seconds:.1} s"
             )?;
         }
         Ok(())

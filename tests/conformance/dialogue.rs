@@ -1,15 +1,15 @@
 //! Parses and runs dialogues, which are text files with queries and their expected responses.
 //!
 //! ```text
-//! == what the case shows
+//! == title of the case
 //! ask NAME TYPE [tcp] [do] [edns=SIZE|none] [subnet=PREFIX]
 //! code RCODE [aa] [tc]
-//! answer OWNER TTL TYPE RDATA        every line of a section, in any order; none: the section is empty
-//! answers COUNT                      instead of the lines
-//! authority .. | additional ..       as answer; `*`: further records may follow
-//! subnet ADDRESS/SOURCE/SCOPE        `*`: any scope but 0; none: no subnet in the answer
-//! extended CODE                      RFC 8914
-//! noedns                             no OPT in the answer
+//! answer OWNER TTL TYPE RDATA        one line per record, in any order; omit for an empty section
+//! answers COUNT                      number of records, instead of `answer` lines
+//! authority .. | additional ..       like `answer`; `*`: further records may follow
+//! subnet ADDRESS/SOURCE/SCOPE        `*`: any scope but 0; omit if the response has no ECS option
+//! extended CODE                      extended DNS error (RFC 8914)
+//! noedns                             the response has no OPT record
 //! ```
 
 use gslb_tests::client::{Query, Response};

@@ -99,7 +99,7 @@ fn read_by_knot(file: &str) -> BTreeSet<Row> {
     let _knot =
         Process::start("knotd", command.arg("-c").arg(&path), &folder.path().join("knot.log"));
     let server = format!("@{address}");
-    let text = wait::until("Knot hands the zone out", || {
+    let text = wait::until("Knot to transfer the zone", || {
         let text = run("dig", &[&server, "-p", "5300", APEX, "AXFR"])?;
         if text.contains("XFR size") { Ok(text) } else { Err(text) }
     });

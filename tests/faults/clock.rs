@@ -6,7 +6,7 @@ use crate::scene::Scene;
 pub(crate) fn wrong(scene: &mut Scene<'_>) {
     let (node, (_, other)) = scene.roles();
     let (name, clock) = (scene.name(node), scene.cluster.folder().join("clock"));
-    let set = |offset: &str| std::fs::write(&clock, offset).expect("the folder can be written");
+    let set = |offset: &str| std::fs::write(&clock, offset).expect("the clock file can be written");
     set("+400d");
     scene.stop(node);
     scene.cluster.nodes[node].clock = Some(clock.clone());

@@ -12,7 +12,7 @@ pub(crate) fn full(scene: &mut Scene<'_>) {
     let (leader, (other, _)) = scene.roles();
     let name = scene.name(leader);
     let ballast = scene.cluster.nodes[leader].disk().join("ballast");
-    let mut file = File::create(&ballast).expect("the disk takes a file");
+    let mut file = File::create(&ballast).expect("the ballast file can be created");
     let block = vec![0_u8; 256 << 10];
     while file.write_all(&block).is_ok() {}
     // Close the file, because removing an open file does not free its space.

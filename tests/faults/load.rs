@@ -96,7 +96,7 @@ impl Load {
     }
 
     pub(crate) fn tally(&self) -> Tally {
-        self.shared.tally.lock().expect("the asker does not panic with it").clone()
+        self.shared.tally.lock().expect("the query thread does not panic while holding the lock").clone()
     }
 }
 
@@ -107,7 +107,7 @@ impl Drop for Load {
             && thread.join().is_err()
             && !std::thread::panicking()
         {
-            panic!("the thread that asks has failed");
+            panic!("the query thread panicked");
         }
     }
 }
@@ -251,7 +251,7 @@ impl Asker {
     }
 
     fn count(&self, change: impl FnOnce(&mut Tally)) {
-        change(&mut self.shared.tally.lock().expect("nobody panics with it"));
+        change(&mut self.shared.tally.lock().expect("the lock is not poisoned"));
     }
 }
 

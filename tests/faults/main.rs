@@ -1,16 +1,16 @@
 //! Injects real faults into a cluster in network namespaces under load, and checks that the cluster's guarantees hold.
 //!
 //! ```text
-//! options   what can be typed
-//! scene     three nodes on hosts of their own, queries and changes that never cease, what status says
-//! overlap   clients that share one id, and whether all that was confirmed to them was made
-//! load      2,000 queries a second over the live nodes, each answer judged
-//! fault     the list: what is done, what status must say of it, how it ends
-//! nodes     faults of nodes: killed, frozen, drained, restarted, without their data
-//! network   faults of the ways between them: cut, cut one way, slow
-//! disk      faults of disks: full, slow, failing
-//! clock     clocks that are wrong, and step
-//! report    the table
+//! options   command-line options
+//! scene     three nodes on separate hosts, continuous queries and changes, checks of `gslbctl status`
+//! overlap   clients that share one ID; checks that every confirmed change was applied
+//! load      2,000 queries per second across the live nodes; checks every answer
+//! fault     the list of faults
+//! nodes     node faults: killed, frozen, drained, restarted, data lost
+//! network   network faults: partition, one-way partition, slow link
+//! disk      disk faults: full, slow, failing
+//! clock     clock faults: wrong and jumping
+//! report    the table of results
 //! ```
 //!
 //! The test checks these guarantees:
@@ -24,7 +24,7 @@
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::indexing_slicing,
-    reason = "test code: what it does not expect ends the run"
+    reason = "test code: a panic on unexpected input ends the run"
 )]
 
 #[path = "../trial/api.rs"]

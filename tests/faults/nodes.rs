@@ -53,7 +53,7 @@ pub(crate) fn node_drained(scene: &mut Scene<'_>) {
     let name = scene.name(leader);
     let drain = format!("node drain {name} --reason kernel");
     scene.operator(other).run(&drain, &[]);
-    wait::until_true("another node to lead", || scene.leader() != leader);
+    wait::until_true("another node to become leader", || scene.leader() != leader);
     scene.says(leader, &[&format!("node {name} is drained"), "--clear"]);
     scene.operator(other).run(&format!("node drain {name} --clear"), &[]);
 }
@@ -118,7 +118,7 @@ impl Aside {
     fn take(scene: &mut Scene<'_>, node: usize) -> Self {
         let aside = scene.cluster.nodes[node].folder.join("aside");
         scene.kill(node);
-        std::fs::create_dir(&aside).expect("a folder can be made");
+        std::fs::create_dir(&aside).expect("the directory can be created");
         carry(&data(scene, node), &aside);
         Self(aside)
     }
@@ -129,7 +129,7 @@ impl Aside {
         scene.kill(node);
         files(&data).iter().for_each(|file| remove(file));
         carry(&self.0, &data);
-        std::fs::remove_dir(&self.0).expect("it is empty");
+        std::fs::remove_dir(&self.0).expect("the directory is empty");
         scene.start(node);
     }
 }
@@ -139,14 +139,14 @@ fn data(scene: &Scene<'_>, node: usize) -> PathBuf {
 }
 
 fn files(folder: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(folder).expect("the folder can be read");
-    entries.map(|entry| entry.expect("and its entries").path()).collect()
+    let entries = std::fs::read_dir(folder).expect("the directory can be read");
+    entries.map(|entry| entry.expect("the directory entry can be read").path()).collect()
 }
 
 fn remove(path: &Path) {
     let done =
         if path.is_dir() { std::fs::remove_dir_all(path) } else { std::fs::remove_file(path) };
-    done.expect("the data of a node that does not run can be removed");
+    done.expect("the data of a stopped node can be removed");
 }
 
 /// Moves the contents of a directory to another directory, which may be on a different file system.

@@ -15,8 +15,8 @@ use std::time::Duration;
 #[command(after_help = "\
 Examples (each after `cargo test -p gslb-tests --test faults --`):
                            every fault once
-  --minutes 10             all of them, again and again for ten minutes
-  disk- slow-link          those whose names hold one of these
+  --minutes 10             all faults, repeated for ten minutes
+  disk- slow-link          only faults whose name contains one of these strings
   --timers region          with the timers of a cluster within one region")]
 pub(crate) struct Options {
     /// Inject only the faults whose name contains one of these strings [default: all].

@@ -37,7 +37,7 @@ impl Overlap {
             .enable_all()
             .build()
             .expect("a runtime");
-        let folder = cluster.operator.context().parent().expect("a context lies in a folder");
+        let folder = cluster.operator.context().parent().expect("the context file has a parent directory");
         let api = |node| Api::new(runtime.handle(), folder, node);
         let apis = cluster.nodes.iter().map(api).collect();
         Self { _runtime: runtime, apis, next: AtomicU64::new(1), confirmed: Mutex::default() }

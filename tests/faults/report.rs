@@ -57,7 +57,7 @@ impl fmt::Display for Report {
         writeln!(
             out,
             "\n{:<16} {:>8} {:>6} {:>10} {:>6} {:>9} {:>8}",
-            "fault", "queries", "again", "unanswered", "wrong", "gap", "took"
+            "fault", "queries", "retry", "unanswered", "wrong", "gap", "took"
         )?;
         for row in &self.rows {
             writeln!(out, "{}", row.line())?;
@@ -76,10 +76,10 @@ impl fmt::Display for Report {
             Err(why) => writeln!(out, "{} changes, NOT LINEARIZABLE: {why}", self.writes)?,
         }
         match &self.overlapping {
-            Ok(made) => writeln!(out, "{made} changes of clients that share one id, all made")?,
-            Err(why) => writeln!(out, "CONFIRMED AND NOT MADE: {why}")?,
+            Ok(made) => writeln!(out, "{made} changes by clients that share one ID, all applied")?,
+            Err(why) => writeln!(out, "CONFIRMED BUT NOT APPLIED: {why}")?,
         }
-        writeln!(out, "\nwhat status said:")?;
+        writeln!(out, "\nwarnings reported by gslbctl status:")?;
         let mut seen: Vec<&str> = Vec::new();
         for row in self.rows.iter().filter(|row| {
             let new = !seen.contains(&row.fault);

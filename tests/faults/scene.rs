@@ -228,7 +228,7 @@ impl Scene<'_> {
     /// Waits until `gslbctl status` on a node prints a warning that contains all `words`, and saves that warning for
     /// the report.
     pub(crate) fn says(&mut self, asked: usize, words: &[&str]) {
-        let line = wait::until(&format!("status of node {asked} to say {words:?}"), || {
+        let line = wait::until(&format!("status of node {asked} to warn about {words:?}"), || {
             let lines = self.warnings(asked)?;
             let fits = |line: &&String| words.iter().all(|word| line.contains(word));
             lines.iter().find(fits).cloned().ok_or(lines)
@@ -251,7 +251,7 @@ impl Scene<'_> {
     /// Waits until no node reports a warning and changes are accepted.
     fn settle(&mut self) {
         for node in 0..NODES {
-            wait::until("status to have nothing to say", || {
+            wait::until("status to have no warnings", || {
                 let mut lines = self.warnings(node)?;
                 lines.retain(|line| !line.contains(LINGERS));
                 if lines.is_empty() { Ok(()) } else { Err(lines) }

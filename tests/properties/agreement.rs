@@ -126,24 +126,24 @@ fn target(tape: &mut Tape) -> OverrideTarget {
 
 fn invariants(before: &State, after: &State) -> Result<(), TestCaseError> {
     prop_assert!(after.time_ms >= before.time_ms);
-    prop_assert!(after.is_up_to_date(), "something was not followed");
+    prop_assert!(after.is_up_to_date(), "the derived state is out of date");
     prop_assert!(after.revision() > before.revision());
     prop_assert!(check::check(&after.config).0.is_empty());
     for (target, one) in after.overrides.iter() {
-        prop_assert!(one.expires_ms.is_none_or(|at| at > after.time_ms), "{} has ended", target);
+        prop_assert!(one.expires_ms.is_none_or(|at| at > after.time_ms), "the override of {} has expired", target);
     }
     for weight in after.weights.regions.values().chain(after.weights.pools.values()) {
         prop_assert!(weight.weight <= 1000);
     }
     for (id, votes) in &after.health.votes {
-        prop_assert!(after.config.endpoint(id).is_some(), "votes on {id}, which is gone");
+        prop_assert!(after.config.endpoint(id).is_some(), "votes remain for the removed endpoint {id}");
         prop_assert!(votes.keys().all(|node| after.nodes.contains_key(node)));
     }
     prop_assert!(after.nodes.keys().all(|id| *id <= after.last_node_id));
     prop_assert_eq!(after.audit.verify(), Ok(()));
-    prop_assert!(after.audit.count >= before.audit.count, "no record is taken back");
+    prop_assert!(after.audit.count >= before.audit.count, "the audit record count must not decrease");
     for token in after.access.tokens.values() {
-        prop_assert!(token.expires_ms.is_none_or(|at| at > after.time_ms), "a token has ended");
+        prop_assert!(token.expires_ms.is_none_or(|at| at > after.time_ms), "an expired token remains");
     }
     for zone in after.config.zones.keys() {
         prop_assert!(after.serials.contains_key(zone));

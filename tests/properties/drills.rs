@@ -64,9 +64,9 @@ fn invariants(state: &State) -> Result<(), TestCaseError> {
         prop_assert_eq!(drill.keep, 1_000);
         let ended = drill.ended.as_ref().unwrap();
         let back = drill.taken.last().is_none_or(|step| step.keep == 1_000);
-        prop_assert!(back && ended.at_ms >= drill.started_ms, "it is back when it has ended");
+        prop_assert!(back && ended.at_ms >= drill.started_ms, "an ended drill has restored the region's traffic");
         if ended.how == End::Completed {
-            prop_assert!(ended.at_ms >= drill.started_ms + drill.for_ms, "not before its time");
+            prop_assert!(ended.at_ms >= drill.started_ms + drill.for_ms, "a drill must not complete early");
         }
         let sealed = state.audit.entries.iter().find(|entry| entry.number == drill.record);
         prop_assert!(sealed.is_some_and(|entry| entry.after == drill.seal()));
@@ -109,7 +109,7 @@ proptest! {
                 prop_assert_eq!(&read, &envelope);
                 prop_assert_eq!(other.apply(index, &read), reply.clone());
             } else {
-                prop_assert!(false, "it cannot be read back");
+                prop_assert!(false, "the envelope cannot be decoded");
             }
             if matches!(reply, Reply::Refused { .. }) {
                 prop_assert_eq!(&one.rules, &before.rules);

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 
 fn no_sources(path: &str) -> Result<Vec<u8>, String> {
-    Err(format!("{path}: an export stands alone"))
+    Err(format!("{path}: an export must not refer to other files"))
 }
 
 fn read(text: &str) -> Result<Config, TestCaseError> {

@@ -39,7 +39,7 @@ fn an_endpoint_counts_as_up_until_somebody_has_voted() {
     trial.done(report(2, 1, 1, false));
     assert!(!is_up(&trial), "one vote alone decides");
     trial.done(report(1, 1, 1, true));
-    assert!(!is_up(&trial), "a tie keeps what was");
+    assert!(!is_up(&trial), "a tie keeps the previous verdict");
     trial.done(report(3, 1, 1, true));
     assert!(is_up(&trial));
 }
@@ -54,12 +54,12 @@ fn a_probing_node_that_went_silent_or_was_removed_counts_no_more() {
     let expire =
         |node| Command::ExpireProbingNode(ExpireProbingNode { node, incarnation: 1, seq: 1 });
     trial.done(expire(1));
-    assert!(is_up(&trial), "one against one keeps what was");
+    assert!(is_up(&trial), "a tie keeps the previous verdict");
     trial.done(Command::RemoveNode(RemoveNode { id: 2 }));
-    assert!(!is_up(&trial), "only the third is left");
+    assert!(!is_up(&trial), "only the third node's vote remains");
     trial.done(report(1, 1, 2, true));
     trial.done(expire(1));
-    assert!(trial.state.health.probing_nodes[&1].live, "it has spoken since");
+    assert!(trial.state.health.probing_nodes[&1].live, "a newer report prevents the expiry");
 }
 
 #[test]

@@ -35,7 +35,7 @@ fn an_override_ends_with_the_first_entry_at_or_past_its_end_and_not_before() {
         trial.done(Command::PassTime(PassTime {}));
         assert_eq!(trial.state.overrides.contains_key(&east()), stands, "at {}", now_ms - start);
     }
-    assert_eq!(trial.state.time_ms, start + HOUR_MS, "agreed time never goes back");
+    assert_eq!(trial.state.time_ms, start + HOUR_MS, "cluster time never goes back");
 }
 
 #[test]

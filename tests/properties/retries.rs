@@ -36,7 +36,7 @@ fn a_retry_gets_the_first_reply_and_changes_nothing() {
     let nodes = trial.state.nodes.clone();
     assert_eq!(trial.send(&add), first, "the same id, at the same revision");
     assert_eq!(trial.state.nodes, nodes);
-    assert_eq!(trial.state.audit.entries.len(), 2, "told once");
+    assert_eq!(trial.state.audit.entries.len(), 2, "the retry adds no audit record");
 }
 
 #[test]
@@ -48,5 +48,5 @@ fn a_late_retry_of_an_older_command_does_not_undo_a_newer_one() {
     trial.send(&envelope(77, 1, weight(1)));
     assert_eq!(trial.state.region_weight(&region), 2);
     trial.send(&envelope(78, 1, weight(3)));
-    assert_eq!(trial.state.region_weight(&region), 3, "another sender counts for itself");
+    assert_eq!(trial.state.region_weight(&region), 3, "each client has its own sequence numbers");
 }

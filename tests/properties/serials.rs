@@ -42,7 +42,7 @@ fn a_serial_stays_while_its_zone_does() {
     trial.put(TRAFFIC);
     assert_eq!(serial(&trial), 10);
     trial.put(&TRAFFIC.replace("weight = 50", "weight = 51"));
-    assert_eq!(serial(&trial), 10, "steering is no change of the zone");
+    assert_eq!(serial(&trial), 10, "a weight change does not change the zone");
     trial.put(&TRAFFIC.replace("www.example.org.", "web.example.org."));
-    assert_eq!(serial(&trial), 11, "a name came and one went");
+    assert_eq!(serial(&trial), 11, "renaming a steered name changes the zone");
 }

@@ -31,9 +31,9 @@ fn a_runtime_weight_survives_an_apply_until_the_file_changes_that_weight() {
     trial.put(&TRAFFIC.replace("weight = 50", "weight = 60"));
     assert_eq!(weights(&trial), (7, 60), "the other region's weight changed");
     trial.put(&TRAFFIC.replace("weight = 100", "weight = 90"));
-    assert_eq!(weights(&trial), (90, 50), "the file has a say of its own now");
+    assert_eq!(weights(&trial), (90, 50), "a changed file weight replaces the runtime weight");
     trial.put(TRAFFIC);
-    assert_eq!(weights(&trial), (100, 50), "what was overruled does not come back");
+    assert_eq!(weights(&trial), (100, 50), "a replaced runtime weight does not return");
 }
 
 #[test]

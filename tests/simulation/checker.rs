@@ -121,7 +121,7 @@ impl Checker {
         if let Some(leader) = sights().filter(|sight| sight.leads).max_by_key(|sight| sight.vote) {
             if past.led.replace(leader.vote) != Some(leader.vote) {
                 let (term, node) = leader.vote;
-                self.lab.journal.tell(format_args!("node {node} leads in term {term}"));
+                self.lab.journal.tell(format_args!("node {node} is leader in term {term}"));
                 tally.note("new leader");
             }
             // Skip joint configurations, because the outcome of a membership change is not known yet.
@@ -145,7 +145,7 @@ impl Checker {
             self.lab.journal.tell(format_args!("a node is known to have lost entries"));
             tally.note("lost entries noticed");
             if self.lab.plan.liar.is_none() {
-                let why = "a node is said to have lost entries, and no disk lied";
+                let why = "a node is reported to have lost entries, but no disk dropped synced writes";
                 self.lab.journal.break_with("true losses", why);
             }
         }
@@ -162,7 +162,7 @@ impl Checker {
             past.followed = feed.upstream;
         }
         if feed.resyncs != past.resyncs {
-            tally.add("feed told all anew", u64::from(feed.resyncs > past.resyncs));
+            tally.add("feed resynchronised", u64::from(feed.resyncs > past.resyncs));
             past.resyncs = feed.resyncs;
         }
     }

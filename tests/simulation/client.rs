@@ -148,7 +148,7 @@ impl Client {
                 Some(Ok(Reply::Done { revision, .. })) => fate = Fate::Done(revision.index),
                 Some(Ok(Reply::Refused { code, .. })) => refused = Some(code),
                 None | Some(Err(ProposeError::Unknown { .. })) => {
-                    self.lab.tally.note("answer that never came");
+                    self.lab.tally.note("reply lost");
                     unknown = true;
                 }
                 // Any other error means that this attempt changed nothing. An earlier attempt may still have been

@@ -33,14 +33,14 @@ pub(crate) async fn converge(lab: &Lab) -> Result<(), String> {
             return Err(format!("node {} does not start: {why}", node.id));
         }
     }
-    lab.until("one leads", BOUND, || lab.leader().is_some()).await?;
+    lab.until("a leader is elected", BOUND, || lab.leader().is_some()).await?;
     // Commit an entry, so that the leader's state shows which nodes were removed or never added.
     lab.operate(Command::PassTime(PassTime {})).await?;
     for id in lab.nodes.keys() {
         lab.part_with(*id).await;
     }
     write_everywhere(lab).await?;
-    lab.until("all nodes have applied the same", BOUND, || agree(lab)).await
+    lab.until("all nodes have applied the same entries", BOUND, || agree(lab)).await
 }
 
 async fn write_everywhere(lab: &Lab) -> Result<(), String> {
@@ -59,7 +59,7 @@ async fn write_everywhere(lab: &Lab) -> Result<(), String> {
         }
         if !done {
             return Err(format!(
-                "node {id} takes no write in a minute after all was mended: {last}"
+                "node {id} accepts no write within a minute after all faults were repaired: {last}"
             ));
         }
     }
@@ -69,7 +69,7 @@ async fn write_everywhere(lab: &Lab) -> Result<(), String> {
 /// Waits until the committed health matches the endpoints' real health. Then fails one more endpoint, whose failure
 /// must be committed promptly.
 pub(crate) async fn follow_endpoints(lab: &Lab) {
-    let what = "health is what the endpoints are";
+    let what = "committed health matches the endpoints";
     // Runs with a planted fault have no silent nodes, so a shorter timeout is enough and detects the fault sooner.
     let held = if lab.plan.plant.is_some() { HELD / 3 } else { HELD };
     for (promise, within) in [("true health", held), ("prompt fall", FALLEN)] {
@@ -84,7 +84,7 @@ pub(crate) async fn follow_endpoints(lab: &Lab) {
 /// Describes the first mismatch between the endpoints' real health and the committed health or a probing node's vote.
 /// Returns `None` if there is no mismatch.
 fn misjudged(lab: &Lab) -> Option<String> {
-    let Some((_, leader)) = lab.leader() else { return Some("nobody leads".to_owned()) };
+    let Some((_, leader)) = lab.leader() else { return Some("there is no leader".to_owned()) };
     let (state, act) = (leader.state(), lab.act());
     let probing_nodes = ProbingNodes::of(&state);
     for (pool, endpoint) in state.config.endpoints() {
@@ -97,16 +97,16 @@ fn misjudged(lab: &Lab) -> Option<String> {
             state.nodes.contains_key(node) && probing_nodes.probes(*node, id, monitor)
         });
         if let Some(node) = asked.find(|node| !judges_well(node)) {
-            return Some(format!("node {node} does not see that {id} is up: {is_up}; {votes:?}"));
+            return Some(format!("node {node} has the wrong vote on {id} (really up: {is_up}); {votes:?}"));
         }
         if state.health.is_up(id) != is_up {
-            return Some(format!("{id} is up: {is_up}, which is not agreed; {votes:?}"));
+            return Some(format!("the committed health of {id} is wrong (really up: {is_up}); {votes:?}"));
         }
     }
     let is_counted = |node: &u64| state.health.probing_nodes.get(node).is_some_and(|v| v.live);
     let mut running = lab.clusters().map(|(node, _)| node);
     let left_out = running.find(|node| state.nodes.contains_key(node) && !is_counted(node));
-    left_out.map(|node| format!("node {node} runs and does not count as one that probes"))
+    left_out.map(|node| format!("node {node} is running but does not count as a probing node"))
 }
 
 /// Returns whether all running members follow one leader, and whether they and the observer have applied the leader's

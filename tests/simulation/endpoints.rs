@@ -1,11 +1,11 @@
 //! Simulated endpoints. The seed determines which nodes can reach each endpoint at each moment.
 //!
 //! ```text
-//!            faults                          mended               last
-//!  Steady    answers                         answers              is down
-//!  Falls     is down for a while             up or down for good  the same
-//!  Flaps     turns again and again           up or down for good  the same
-//!  Hidden    one node alone misses it        answers              answers
+//!            during faults                   after repair         last phase
+//!  Steady    up                              up                   down
+//!  Falls     down for a while                stays up or down     unchanged
+//!  Flaps     alternates up and down          stays up or down     unchanged
+//!  Hidden    unreachable from one node       up                   up
 //! ```
 
 use crate::lab::REGIONS;

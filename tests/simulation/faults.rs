@@ -23,7 +23,7 @@ pub(crate) async fn run(lab: &Arc<Lab>) -> Result<(), String> {
     }
     for (number, round) in lab.plan.rounds.iter().enumerate() {
         if number > 0 {
-            lab.until("the nodes agree between two rounds", SETTLED, || agree(lab)).await?;
+            lab.until("the nodes converge between two rounds", SETTLED, || agree(lab)).await?;
         }
         run_round(lab, round).await;
     }
@@ -38,11 +38,11 @@ async fn run_round(lab: &Arc<Lab>, events: &[Event]) {
             let Event { at_ms, for_ms, fault } = event;
             pass_ms(at_ms).await;
             lab.tally.note(counted(&lab, &fault));
-            lab.journal.tell(format_args!("begins, for {for_ms} ms: {fault:?}"));
+            lab.journal.tell(format_args!("fault begins, for {for_ms} ms: {fault:?}"));
             begin(&lab, &fault, for_ms).await;
             pass_ms(for_ms).await;
             end(&lab, &fault).await;
-            lab.journal.tell(format_args!("is over: {fault:?}"));
+            lab.journal.tell(format_args!("fault ends: {fault:?}"));
         });
     }
     // A round with a single fault ends with that fault. Other rounds last for the whole phase, so that clients and

@@ -91,13 +91,13 @@ impl Lab {
         let record = self.observer.observer_record();
         match self.operate(Command::AddObserver(record)).await? {
             Some(id) if id == self.plan.observer() => self.observer.start().await,
-            other => return Err(format!("the observer was given the number {other:?}")),
+            other => return Err(format!("the observer was assigned the ID {other:?}")),
         }
         let config = Arc::new(config(&self.plan));
         self.operate(Command::PutConfig(PutConfig::new(config))).await?;
         let members = self.plan.first_members().count();
         let voters: Vec<u64> = (1..=self.plan.voters).collect();
-        self.until("the first nodes vote", FORMED, || {
+        self.until("the initial voters have joined", FORMED, || {
             self.clusters().all(|(_, cluster)| {
                 let status = cluster.status();
                 let votes = status.members.iter().filter(|m| m.voter).map(|m| m.id);
@@ -139,7 +139,7 @@ impl Lab {
     /// assigned to a new node, if any.
     pub(crate) async fn operate(&self, command: Command) -> Result<Option<u64>, String> {
         let origin = Origin::new("lab");
-        let mut last = "no node runs".to_owned();
+        let mut last = "no node is running".to_owned();
         for _ in 0..60 {
             let target = self.leader().or_else(|| self.clusters().next());
             if let Some((_, cluster)) = target {
@@ -152,7 +152,7 @@ impl Lab {
             }
             pass(LOOK * 5).await;
         }
-        Err(format!("{} is not done: {last}", command.summary()))
+        Err(format!("{} was not applied: {last}", command.summary()))
     }
 
     /// Proposes a change once, as an operator would. Returns whether the change was acknowledged.
@@ -170,7 +170,7 @@ impl Lab {
             Err(ProposeError::Unknown { why }) => format!("unknown: {why}"),
             Err(error) => error.to_string(),
         };
-        self.journal.tell(format_args!("{what}, asked of node {id}: {told}"));
+        self.journal.tell(format_args!("{what}, sent to node {id}: {told}"));
         done
     }
 

@@ -37,7 +37,7 @@ impl Ledger {
 
     pub(crate) fn write(&self, name: String, fate: Fate) {
         let before = self.writes.lock().unwrap().insert(name, fate);
-        assert_eq!(before, None, "two writes of one name");
+        assert_eq!(before, None, "two writes have the same name");
     }
 
     /// Records an operation on a register. An operation without an end time has an unknown outcome.

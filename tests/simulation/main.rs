@@ -1,11 +1,11 @@
 //! Simulates a cluster in one process, with a network, disks and clocks that fail according to a seeded plan.
 //!
 //! ```text
-//! seed --> plan (nodes, weather, faults) --> lab: real nodes on a network, disks and clocks of code
+//! seed --> plan (nodes, network, faults) --> lab: real nodes on a simulated network, disks and clocks
 //!                                             |
-//!   clients, probes     -- propose, read -->  |  <--- faults: what the plan has happen, and its end
+//!   clients, probes     -- propose, read -->  |  <--- faults: injected and reverted according to the plan
 //!                                             v
-//!   checker: looks at all nodes, and every invariant judges; then all is mended, and they must agree
+//!   checker: checks every invariant on all nodes; after all faults are repaired, the nodes must converge
 //! ```
 //!
 //! The simulation runs the product's own code: log, state machine, snapshots, supervisor, leader tasks, clock handling,
@@ -20,7 +20,7 @@
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::indexing_slicing,
-    reason = "test code: what it does not expect ends the run"
+    reason = "test code: a panic on unexpected input ends the run"
 )]
 
 mod checker;
@@ -83,15 +83,15 @@ const WANTED: [&str; 38] = [
     "vote taken",
     "node removed",
     "node added",
-    "snapshot taken over",
+    "snapshot installed",
     "log purged",
     "raft started again",
     "call lost",
     "call doubled",
     "feed followed",
     "feed changed its node",
-    "feed told all anew",
-    "answer that never came",
+    "feed resynchronised",
+    "reply lost",
 ];
 
 fn main() -> ExitCode {
@@ -116,7 +116,7 @@ fn main() -> ExitCode {
             });
         }
     });
-    println!("\nhow often:\n{tally}");
+    println!("\nevent counts:\n{tally}");
     let missing = if options.wants_all() { tally.missing(&WANTED) } else { Vec::new() };
     if !missing.is_empty() {
         println!("never happened: {}", missing.join(", "));
@@ -146,7 +146,7 @@ fn passes(case: Case, options: &Options, tally: &Tally) -> bool {
         Ok(told) => println!("{case} ... ok ({took:.1} s) {told}"),
         Err(why) => {
             println!("{case} ... FAILED ({took:.1} s)\n{why}");
-            println!("again: {}", Options::command(case));
+            println!("to reproduce: {}", Options::command(case));
         }
     }
     outcome.is_ok()

@@ -208,7 +208,7 @@ impl Network {
         self.thawed(from).await;
         let answered = answered.unwrap_or(Err(Lost::Broken));
         if is_snapshot && matches!(&answered, Ok((status, _)) if status.is_success()) {
-            self.tally.note("snapshot taken over");
+            self.tally.note("snapshot installed");
         }
         answered
     }

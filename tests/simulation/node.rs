@@ -169,7 +169,7 @@ impl Node {
         match start(config, world).await {
             Ok((cluster, routes)) => {
                 self.network.open(self.id, number, routes);
-                self.journal.tell(format_args!("node {} runs (start {number})", self.id));
+                self.journal.tell(format_args!("node {} is running (start {number})", self.id));
                 self.running.send_replace(Some((number, cluster)));
             }
             Err(error) => self.refuse(&error),

@@ -267,9 +267,9 @@ impl Plan {
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seed, voters, timers, weather, disk_ms, liar, log_entries, plant, .. } = self;
-        writeln!(f, "seed {seed}: {voters} voters and one that stands by, timers {timers:?}")?;
+        writeln!(f, "seed {seed}: {voters} voters and one learner, timers {timers:?}")?;
         writeln!(f, "  {weather:?}, a commit {disk_ms:?} ms, liar {liar:?}")?;
-        writeln!(f, "  a snapshot each {log_entries} entries, planted {plant:?}")?;
+        writeln!(f, "  a snapshot every {log_entries} entries, planted {plant:?}")?;
         writeln!(f, "  {:?}", self.endpoints)?;
         for (number, round) in self.rounds.iter().enumerate() {
             for Event { at_ms, for_ms, fault } in round {

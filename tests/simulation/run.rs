@@ -55,7 +55,7 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> (Result<String, String>, Ar
     }
     let outcome = outcome.map_err(|why| {
         let panics = panics.join("\n");
-        format!("{why}\n{plan}\nthe last that happened:\n{}\n{panics}", journal.last_lines())
+        format!("{why}\n{plan}\nlast events:\n{}\n{panics}", journal.last_lines())
     });
     (outcome, Arc::clone(&lab.tally))
 }
@@ -72,7 +72,7 @@ fn caught(
     };
     journal.broken().ok_or_else(|| {
         let (name, wanted) = (plant.name(), plant.caught_by());
-        format!("{name} is planted, and the invariant \"{wanted}\" has not noticed: {}", ended())
+        format!("{name} was planted, but the invariant \"{wanted}\" did not detect it: {}", ended())
     })
 }
 
@@ -99,7 +99,7 @@ async fn phases(lab: &Arc<Lab>) -> Result<String, String> {
     follow_endpoints(lab).await;
     // Cluster time advances only with log entries, so commit one after the wait above.
     lab.operate(Command::PassTime(PassTime {})).await?;
-    lab.until("the nodes stay in agreement", Duration::from_secs(30), || agree(lab)).await?;
+    lab.until("the nodes stay converged", Duration::from_secs(30), || agree(lab)).await?;
     checker.finish();
     watching.shutdown().await;
     let (acknowledged, unknown, reads) = lab.ledger.counts();
@@ -107,7 +107,7 @@ async fn phases(lab: &Arc<Lab>) -> Result<String, String> {
         return Err(format!("only {acknowledged} writes were acknowledged"));
     }
     let told = format!(
-        "{} faults, {acknowledged} writes, {unknown} of unknown fate, {reads} reads",
+        "{} faults, {acknowledged} writes, {unknown} with unknown outcome, {reads} reads",
         lab.plan.rounds.iter().map(Vec::len).sum::<usize>()
     );
     for node in lab.all() {

@@ -90,7 +90,7 @@ impl Browser {
     }
 
     pub fn wait_for(&self, selector: &str, text: &str) {
-        let what = format!("{selector} to say {text:?}");
+        let what = format!("{selector} to contain {text:?}");
         wait::until_fits(&what, || self.text(selector), |shown| shown.contains(text));
     }
 

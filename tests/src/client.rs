@@ -53,7 +53,7 @@ impl Query {
     pub fn new(name: &str, rtype: &str) -> Self {
         let rtype = RecordType::from_str(rtype).unwrap_or_else(|_| {
             let number = rtype.strip_prefix("TYPE").and_then(|n| n.parse::<u16>().ok());
-            number.unwrap_or_else(|| panic!("{rtype:?} is no record type")).into()
+            number.unwrap_or_else(|| panic!("{rtype:?} is not a record type")).into()
         });
         Self {
             name: name.to_owned(),
@@ -117,7 +117,7 @@ impl Query {
             if self.tcp { self.over_tcp(server, &bytes)? } else { self.over_udp(server, &bytes)? };
         let message = Message::from_vec(&reply).map_err(io::Error::other)?;
         if message.metadata.id != id || message.metadata.message_type != MessageType::Response {
-            return Err(io::Error::other("another message came back"));
+            return Err(io::Error::other("the response does not match the query"));
         }
         Ok(Response::of(&message, reply.len()))
     }

@@ -86,7 +86,7 @@ impl Cluster {
 
     /// Creates the directories of a cluster with `gslbctl cluster init`, without starting any node.
     pub fn init(names: &[impl AsRef<str>], setup: &Setup) -> Self {
-        let folder = tempfile::tempdir().expect("a folder can be made");
+        let folder = tempfile::tempdir().expect("a temporary directory can be created");
         let dir = folder.path().join("cluster");
         let node = |(place, name): (usize, &_)| setup.node(AsRef::as_ref(name), &dir, place);
         let nodes: Vec<Node> = names.iter().enumerate().map(node).collect();
@@ -119,7 +119,7 @@ impl Cluster {
 
     /// Starts a node that joins the cluster with the given token file.
     pub fn start_with(&mut self, mut node: Node, token: PathBuf) {
-        std::fs::create_dir_all(&node.folder).expect("the folder can be made");
+        std::fs::create_dir_all(&node.folder).expect("the directory can be created");
         node.write_config(&[]);
         node.joins = Some((self.nodes[0].api(), token));
         node.start();
@@ -180,7 +180,7 @@ impl Cluster {
     /// Writes a file into the test's directory, and returns its path as a command-line argument.
     pub fn write(&self, name: &str, text: impl AsRef<[u8]>) -> String {
         let file = self.folder().join(name);
-        std::fs::write(&file, text).expect("the folder can be written");
+        std::fs::write(&file, text).expect("the directory is writable");
         file.display().to_string()
     }
 
@@ -208,7 +208,7 @@ impl Cluster {
             self.nodes.iter().position(|node| leads["name"] == node.name.as_str())
         };
         let listed = self.operator.until("a leader", "node list", |of| leader(of).is_some());
-        leader(&listed).expect("there is one")
+        leader(&listed).expect("there is a leader")
     }
 
     #[track_caller]

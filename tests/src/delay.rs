@@ -50,7 +50,7 @@ impl Drop for Delay {
     fn drop(&mut self) {
         self.ended.store(true, Ordering::Relaxed);
         let _ = TcpStream::connect(self.address);
-        for stream in self.streams.lock().expect("no thread panics with it").drain(..) {
+        for stream in self.streams.lock().expect("the lock is not poisoned").drain(..) {
             let _ = stream.shutdown(Shutdown::Both);
         }
     }
@@ -71,7 +71,7 @@ fn join(
         std::thread::spawn(move || read(from, &sender, delay));
         std::thread::spawn(move || write(to, &receiver));
     }
-    streams.lock().expect("no thread panics with it").extend([client, server]);
+    streams.lock().expect("the lock is not poisoned").extend([client, server]);
     Ok(())
 }
 

@@ -1,8 +1,8 @@
 //! Checks whether the history of concurrent operations on one register is linearizable.
 //!
 //! ```text
-//! operations (from .. to, what came back) -> search for an order in which each takes effect at one
-//!                                            moment between its two -> linearizable, or who cannot fit
+//! operations (start, end, result) -> search for an order in which each operation takes effect at one instant
+//!                                    between its start and end -> linearizable, or the operation that cannot fit
 //! ```
 //!
 //! The search is the algorithm of Wing and Gong with Lowe's cache ("Testing for linearizability", 2016). It builds an
@@ -216,7 +216,7 @@ fn explain(operations: &[Operation], (count, stuck): (usize, usize)) -> String {
     let near: String = near.iter().map(|operation| format!("\n  {operation:?}")).collect();
     format!(
         "no order of these {} operations is possible: {count} fit, and {stuck:?} does not.\n\
-         beside it:{near}",
+         concurrent operations:{near}",
         operations.len()
     )
 }

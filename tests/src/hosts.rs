@@ -2,8 +2,8 @@
 //! redirected and repaired.
 //!
 //! ```text
-//!   the test, in a namespace of its own, 10.77.0.254 on the bridge
-//!      |-- n1 10.77.0.1      a cut of n1: what n2 and n3 send it is dropped, and the other way round;
+//!   the test, in its own namespace, 10.77.0.254 on the bridge
+//!      |-- n1 10.77.0.1      cutting off n1 drops its packets to and from n2 and n3;
 //!      |-- n2 10.77.0.2      the test still reaches all three
 //!      |-- n3 10.77.0.3
 //! ```
@@ -53,7 +53,7 @@ impl Hosts {
         match Self::run_inside(&[&test, "--exact", "--nocapture"].map(str::to_owned)) {
             Err(why) => programs::skip(&test, &why),
             Ok(passed) => {
-                assert!(passed, "{test} failed in its namespace; its output stands above");
+                assert!(passed, "{test} failed in its namespace; see its output above");
             }
         }
         None
@@ -78,7 +78,7 @@ impl Hosts {
         if !tried.is_ok_and(|output| output.status.success()) {
             return Err("bridges between network namespaces are not allowed here".to_owned());
         }
-        let this = std::env::current_exe().expect("a test knows its own path");
+        let this = std::env::current_exe().expect("the path of the test binary is known");
         let mut command = Command::new("unshare");
         command.args(["--net", "--mount", "--"]).arg(this).args(arguments);
         Ok(command.env(INSIDE, "1").status().expect("unshare can be started").success())
@@ -163,7 +163,7 @@ impl Hosts {
 
     /// Mounts a tmpfs of `mib` MiB on a directory. The mount disappears with the test's namespace.
     pub fn mount_disk(folder: &Path, mib: u32) {
-        std::fs::create_dir_all(folder).expect("the folder of a node can be written");
+        std::fs::create_dir_all(folder).expect("the node's directory is writable");
         let size = format!("size={mib}m");
         let mut mount = Command::new("mount");
         let status = mount.args(["-t", "tmpfs", "-o", &size, "gslb"]).arg(folder).status();

@@ -2,33 +2,33 @@
 //! would.
 //!
 //! ```text
-//! process    one running program: its log is kept, it ends with its test
-//! node       one gslb-node: folders, ports, settings
-//! cluster    three nodes that agree, and gslbctl beside them
-//! operator   gslbctl with a context: what it printed, and how it ended
+//! process    a child process that logs to a file and is stopped when its test ends
+//! node       one gslb-node: directories, ports, settings
+//! cluster    a cluster of nodes, with gslbctl to operate it
+//! operator   runs gslbctl with a context, and returns its output and exit code
 //! loopback   addresses of 127.0.0.0/8 that no other test uses
-//! history    whether what concurrent clients saw could have happened one at a time
-//! machine    a copy of this machine with a systemd of its own, for packages
-//! hosts      network namespaces for nodes, cut off, slowed and mended
-//! delay      a TCP proxy that holds everything up
-//! injection  system calls of a running node that fail or take long
-//! registers  clients that set and read weights, and what they were told
-//! endpoint   an HTTP server with a switch
+//! history    linearizability checker for concurrent operations
+//! machine    a container copy of this machine with its own systemd, for package tests
+//! hosts      network namespaces for nodes, with links that can be cut, slowed and repaired
+//! delay      a TCP proxy that delays all data
+//! injection  makes system calls of a running node fail or run slowly
+//! registers  clients that set and read weights, and record the results
+//! endpoint   a mock HTTP endpoint with a configurable status
 //! name_server BIND, Knot, NSD and PowerDNS as primaries and secondaries
 //! client     a DNS client over UDP and TCP, with EDNS and client subnets
-//! browser    Chromium, driven as a person would
+//! browser    Chromium, controlled through WebDriver
 //! load       the pure parts of the load generator in bench/
-//! standalone tests that are programs of their own
-//! tally      how often each thing happened in a run
+//! standalone support for tests with their own main function
+//! tally      event counters for a run
 //! traffic    the traffic file of most tests, and clusters that serve it
-//! wait       polls a condition until a deadline; nothing sleeps for a guess
+//! wait       polls a condition until a deadline; used instead of fixed sleeps
 //! ```
 
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::indexing_slicing,
-    reason = "the harness is test code: what it does not expect ends the test"
+    reason = "the harness is test code: a panic on unexpected input fails the test"
 )]
 
 pub mod browser;

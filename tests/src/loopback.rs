@@ -28,7 +28,7 @@ pub fn fresh_port() -> u16 {
 
 /// Returns address `number` of a process, counting from 0.
 fn nth(process: u32, number: u32) -> IpAddr {
-    assert!(number < 750, "fewer addresses");
+    assert!(number < 750, "a process may use at most 750 loopback addresses");
     let [_, _, high, low] = process.to_be_bytes();
     let (block, last) = ((number / 250) as u8, (number % 250) as u8);
     IpAddr::V4(Ipv4Addr::new(127, 64 + high % 64 + 64 * block, low, 1 + last))

@@ -2,9 +2,9 @@
 //! the real machine.
 //!
 //! ```text
-//! files      those of this machine; what is written stays in memory
-//! systemd    process 1 of the copy; it starts what a test asks for, and nothing that this machine has enabled
-//! network    that of the test, which has one of its own ([`Hosts::enter`]): it asks what the copy answers
+//! files      an overlay on this machine's files; writes stay in memory
+//! systemd    PID 1 of the copy; starts only the units that a test requests
+//! network    shared with the test, which has its own namespace ([`Hosts::enter`]) and can query the copy
 //! ```
 
 use crate::hosts::Hosts;
@@ -75,17 +75,17 @@ impl Machine {
         if let Some(why) = programs::missing(&["systemctl", "unshare", "nsenter", "setpriv"]) {
             return Err(why);
         }
-        let folder = tempfile::tempdir().expect("a folder can be made");
+        let folder = tempfile::tempdir().expect("a temporary directory can be created");
         let log = folder.path().join("log.txt");
         let mounted = folder.path().join("copy");
-        std::fs::create_dir(&mounted).expect("the folder is new");
+        std::fs::create_dir(&mounted).expect("the directory is new");
         let mut command = Command::new("setpriv");
         // Kill the copy when this process exits, even if this process is killed.
         command.args(["--pdeathsig", "KILL", "--bounding-set", KEPT_OUT]);
         command.args(["unshare", "--kill-child", "--fork", "--pid", "--mount"]);
         command.args(["--uts", "--ipc", "--cgroup", "sh", "-c", BOOT, "sh"]);
         let mut systemd = Process::start("systemd", command.arg(&mounted), &log);
-        let init = wait::until("a systemd of its own", || {
+        let init = wait::until("the copy's systemd to start", || {
             if systemd.ended().is_some() {
                 return Ok(None);
             }
@@ -97,7 +97,7 @@ impl Machine {
                 Err(format!("{state:?}\n{}", systemd.log()))
             }
         });
-        let why = || format!("no systemd of its own can be started: {}", systemd.log().trim());
+        let why = || format!("cannot start a separate systemd: {}", systemd.log().trim());
         let init = init.ok_or_else(why)?;
         Ok(Self { init, _systemd: systemd, _folder: folder })
     }

@@ -78,7 +78,7 @@ impl NameServer {
             _ => SocketAddr::new(loopback::fresh(), 5300),
         };
         let zones = zones.iter().map(|zone| (*zone).to_owned()).collect();
-        let folder = tempfile::tempdir().expect("a folder can be made");
+        let folder = tempfile::tempdir().expect("a temporary directory can be created");
         let (primaries, notify, top, of_zones, options) = Default::default();
         Self {
             maker,
@@ -107,7 +107,7 @@ impl NameServer {
     /// Writes a zone file, and makes the server reload it if it is running.
     pub fn write_zone(&self, zone: &str, text: &str) {
         let (next, file) = (self.path("next"), self.path(&format!("{zone}.zone")));
-        std::fs::write(&next, text).expect("the folder can be written");
+        std::fs::write(&next, text).expect("the directory is writable");
         // Advance the modification time, because some servers detect changes by it with a resolution of one second.
         let before = std::fs::metadata(&file).and_then(|of| of.modified());
         if let Ok(before) = before {
@@ -115,19 +115,19 @@ impl NameServer {
                 before.max(std::time::SystemTime::now()) + std::time::Duration::from_secs(2);
             std::fs::File::open(&next)
                 .and_then(|of| of.set_modified(later))
-                .expect("it was just written");
+                .expect("the file was just written");
         }
-        std::fs::rename(next, file).expect("the folder can be written");
+        std::fs::rename(next, file).expect("the directory is writable");
         match (&self.process, self.maker) {
             (None, _) => {}
             (Some(_), Maker::PowerDns) => {
                 for order in ["bind-reload-now", "notify"] {
                     let mut control = Command::new(
-                        programs::find("pdns_control").expect("it comes with the server"),
+                        programs::find("pdns_control").expect("pdns_control is installed with the server"),
                     );
                     control.arg(format!("--socket-dir={}", self.folder.path().display()));
                     let said =
-                        Said::of(&control.args([order, zone]).output().expect("it can be started"));
+                        Said::of(&control.args([order, zone]).output().expect("pdns_control can be started"));
                     assert_eq!(said.code, 0, "{said:?}");
                 }
             }
@@ -144,8 +144,8 @@ impl NameServer {
             Maker::Nsd => ("nsd", self.nsd(&folder), "-d -c"),
             Maker::PowerDns => ("pdns_server", self.power_dns(&folder), ""),
         };
-        std::fs::write(&file, config).expect("the folder can be written");
-        let mut command = Command::new(programs::find(program).expect("it is installed"));
+        std::fs::write(&file, config).expect("the directory is writable");
+        let mut command = Command::new(programs::find(program).expect("the server is installed"));
         match self.maker {
             Maker::PowerDns => command.arg(format!("--config-dir={folder}")),
             _ => command.args(arguments.split(' ')).arg(file),
@@ -252,7 +252,7 @@ impl NameServer {
             false => format!("type slave; masters {{ {} }};", list(&self.primaries, "; ")),
         };
         std::fs::write(self.path("zones"), self.zones_for_bind(folder, &options))
-            .expect("it can be written");
+            .expect("the directory is writable");
         format!(
             "launch=bind\nbind-config={folder}/zones\nlocal-address={}\nquery-local-address={}\nsocket-dir={folder}\n\
              primary=yes\nsecondary=yes\nonly-notify=\nalso-notify={}\nsecurity-poll-suffix=\nxfr-cycle-interval=1\n\

@@ -69,7 +69,7 @@ impl Node {
         if self.host.is_some() {
             return inside;
         }
-        let inside = inside.strip_prefix("/").expect("the folder is absolute").to_owned();
+        let inside = inside.strip_prefix("/").expect("the directory is an absolute path").to_owned();
         Path::new("/proc").join(self.process().id().to_string()).join("root").join(inside)
     }
 
@@ -131,7 +131,7 @@ impl Node {
         if self.disk_mib.is_some() {
             text.push_str("\n[space]\nlow_mib = 16\nshort_mib = 10\nstop_mib = 5\n");
         }
-        std::fs::write(self.config(), text).expect("the folder of a node can be written");
+        std::fs::write(self.config(), text).expect("the node's directory is writable");
     }
 
     /// Configures the node as an observer with the upstream nodes `from`. Without its own GeoIP files, it receives them
@@ -148,11 +148,11 @@ impl Node {
         let text = std::fs::read_to_string(self.config()).expect("the node has a file");
         let new = change(&text);
         assert_ne!(new, text, "nothing was changed");
-        std::fs::write(self.config(), new).expect("the folder of a node can be written");
+        std::fs::write(self.config(), new).expect("the node's directory is writable");
     }
 
     pub fn start(&mut self) {
-        assert!(self.process.is_none(), "{} runs already", self.name);
+        assert!(self.process.is_none(), "{} is already running", self.name);
         let mut command = match (&self.host, self.disk_mib) {
             (None, None) => Command::new("env"),
             (Some(host), _) => {
@@ -162,7 +162,7 @@ impl Node {
             }
             (None, Some(mib)) => {
                 let data = self.folder.join("data");
-                std::fs::create_dir_all(&data).expect("the folder of a node can be written");
+                std::fs::create_dir_all(&data).expect("the node's directory is writable");
                 let data = data.display();
                 let script = format!("mount -t tmpfs -o size={mib}m gslb '{data}' && exec \"$@\"");
                 let mut command = Command::new("unshare");
@@ -184,7 +184,7 @@ impl Node {
 
     #[track_caller]
     pub fn restart_with(&mut self, change: impl FnOnce(&str) -> String) {
-        assert_eq!(self.stop(), Some(0), "{} ends well", self.name);
+        assert_eq!(self.stop(), Some(0), "{} exits successfully", self.name);
         self.edit_config(change);
         self.start();
     }
@@ -195,7 +195,7 @@ impl Node {
     }
 
     pub fn process(&mut self) -> &mut Process {
-        self.process.as_mut().expect("the node runs")
+        self.process.as_mut().expect("the node is running")
     }
 
     pub fn kill(&mut self) {
@@ -203,7 +203,7 @@ impl Node {
     }
 
     pub fn stop(&mut self) -> Option<i32> {
-        let mut process = self.process.take().expect("the node runs");
+        let mut process = self.process.take().expect("the node is running");
         process.stop().code()
     }
 
@@ -219,7 +219,7 @@ impl Node {
 /// Returns the libfaketime environment that falsifies a process's wall clock. The monotonic clock stays correct.
 fn wrong_clock(file: &Path) -> [String; 6] {
     [
-        format!("LD_PRELOAD={}", programs::wrong_clock().expect("it was asked for").display()),
+        format!("LD_PRELOAD={}", programs::wrong_clock().expect("libfaketime is installed").display()),
         format!("FAKETIME_TIMESTAMP_FILE={}", file.display()),
         // Reread the file every second, so that the clock can jump while the process runs.
         "FAKETIME_CACHE_DURATION=1".to_owned(),

@@ -34,7 +34,7 @@ impl Said {
     }
 
     pub fn json(&self) -> Value {
-        serde_json::from_str(&self.out).unwrap_or_else(|e| panic!("no JSON: {e}\n{self:?}"))
+        serde_json::from_str(&self.out).unwrap_or_else(|e| panic!("the output is not JSON: {e}\n{self:?}"))
     }
 }
 
@@ -79,7 +79,7 @@ impl Operator {
     /// Repeats a `gslbctl` command until it succeeds.
     #[track_caller]
     pub fn retry(&self, line: &str, more: &[&str]) -> Said {
-        wait::until(&format!("gslbctl {line} {more:?} to end well"), || {
+        wait::until(&format!("gslbctl {line} {more:?} to succeed"), || {
             let said = self.attempt(line, more);
             if said.code == 0 { Ok(said) } else { Err(said) }
         })

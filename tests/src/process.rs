@@ -62,7 +62,7 @@ impl Process {
     /// Waits until the process exits by itself.
     pub fn wait(&mut self) -> ExitStatus {
         let name = self.name.clone();
-        wait::until(&format!("{name} to end"), || self.ended().ok_or("it runs"))
+        wait::until(&format!("{name} to exit"), || self.ended().ok_or("still running"))
     }
 
     pub fn wait_for(&mut self, text: &str) {

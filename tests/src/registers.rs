@@ -156,7 +156,7 @@ impl<'a> Client<'a> {
         for (number, register) in self.shared.of.iter().enumerate() {
             let line = set.get(&(register.region.to_owned(), register.pool.map(str::to_owned)));
             let held = line.map(|line| line["weight"].as_u64().expect("a weight"));
-            let changed = line.map_or("none", |line| line["changed"].as_str().expect("a place"));
+            let changed = line.map_or("none", |line| line["changed"].as_str().expect("a revision"));
             self.seen[number] = (held, changed.to_owned());
             self.shared.record(number, self.number, from, Some(to), Ask::Read(held));
         }
@@ -232,7 +232,7 @@ fn context<'n>(cluster: &Cluster, name: &str, nodes: impl Iterator<Item = &'n No
     let text = std::fs::read_to_string(path).expect("the context can be read");
     let servers: Vec<String> = nodes.map(|node| format!("\"https://{}\"", node.api())).collect();
     let begin = text.find("servers = ").expect("the context names the servers");
-    let end = begin + text[begin..].find(']').expect("in a list") + 1;
+    let end = begin + text[begin..].find(']').expect("the servers are a list") + 1;
     let text = format!("{}servers = [{}]{}", &text[..begin], servers.join(", "), &text[end..]);
     let own = path.with_file_name(format!("ctl-{name}.toml"));
     std::fs::write(&own, text).expect("the context can be written");

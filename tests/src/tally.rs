@@ -10,7 +10,7 @@ pub struct Tally(Mutex<BTreeMap<String, u64>>);
 
 impl Tally {
     fn counts(&self) -> MutexGuard<'_, BTreeMap<String, u64>> {
-        self.0.lock().expect("nobody panics with it")
+        self.0.lock().expect("the lock is not poisoned")
     }
 
     pub fn note(&self, what: &str) {

@@ -36,7 +36,7 @@ pub fn until_within<T, E: Debug>(
         match probe() {
             Ok(value) => return value,
             Err(why) if start.elapsed() > patience => {
-                panic!("waited {patience:?} for {what}; the last look said: {why:?}")
+                panic!("waited {patience:?} for {what}; the last poll returned: {why:?}")
             }
             Err(_) => std::thread::park_timeout(interval(start.elapsed(), look.elapsed())),
         }

@@ -100,7 +100,7 @@ fn every_licence_is_allowed() {
             wrong.push(format!("{} {}: {licence}", package.name, package.version));
         }
     }
-    assert!(wrong.is_empty(), "licences to look at:\n{}", wrong.join("\n"));
+    assert!(wrong.is_empty(), "licences that need review:\n{}", wrong.join("\n"));
 }
 
 #[test]

@@ -85,7 +85,7 @@ fn change(stage: &Stage, board: &Board, act: Act, until_ms: u64) {
     if let Some(out) = &out {
         out.ends.store(true, Ordering::SeqCst);
     }
-    wait::until("a change to be taken back", || {
+    wait::until("a change to be reverted", || {
         let said = said_by(stage, board, &clear);
         let is_gone = said.code == 0 || said.err.contains("not_found");
         // Clearing a weight that is not set also succeeds.
@@ -158,7 +158,7 @@ fn follow(stage: &Stage, board: &Board, (region, number, for_ms): (usize, u64, u
     let until_ms = gives_back_ms(&ended);
     for (at_ms, what) in board.take_suspects() {
         if at_ms < until_ms {
-            board.breaks(format!("{what}, although the drill held it out until {until_ms} ms"));
+            board.breaks(format!("{what}, although the drill excluded it until {until_ms} ms"));
         }
     }
     let how = ended["ended"]["how"].as_str().unwrap_or_default();

@@ -21,7 +21,7 @@ pub(crate) struct Api {
 impl Api {
     /// Creates a client that authenticates with the admin certificate in `directory`.
     pub(crate) fn new(runtime: &Handle, folder: &Path, node: &Node) -> Self {
-        let identity = AdminIdentity::load(folder).expect("an operator's folder");
+        let identity = AdminIdentity::load(folder).expect("the directory has an admin identity");
         let client = reqwest::Client::builder()
             .tls_backend_preconfigured(identity.client_config().expect("a certificate"))
             .http2_prior_knowledge()

@@ -177,7 +177,7 @@ impl Board {
 }
 
 pub(crate) fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
-    of.lock().expect("nobody panics with it")
+    of.lock().expect("the lock is not poisoned")
 }
 
 /// Returns the current time in ms since the Unix epoch. It is comparable with cluster time, which follows this

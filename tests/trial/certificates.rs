@@ -21,7 +21,7 @@ impl Certificates {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let key = KeyPair::generate().expect("a key");
-        let issuer = CertifiedIssuer::self_signed(params, key).expect("an authority");
+        let issuer = CertifiedIssuer::self_signed(params, key).expect("a CA certificate");
         let server = |ends: i32| {
             let key = KeyPair::generate().expect("a key");
             let mut params = CertificateParams::new([NAME.to_owned()]).expect("a name");
@@ -33,7 +33,7 @@ impl Certificates {
                 .expect("versions")
                 .with_no_client_auth()
                 .with_single_cert(vec![leaf.der().clone()], private);
-            Arc::new(server.expect("key and certificate fit"))
+            Arc::new(server.expect("the key matches the certificate"))
         };
         Self { valid: server(2100), ended: server(2001), authority: issuer.pem() }
     }

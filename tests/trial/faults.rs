@@ -70,6 +70,6 @@ pub(crate) fn word(kind: Kind) -> &'static str {
         Kind::Slower => "slower, in time",
         Kind::Flapping => "flapping",
         Kind::Broken => "answering 500",
-        Kind::Expired => "with an ended certificate",
+        Kind::Expired => "with an expired certificate",
     }
 }

@@ -55,7 +55,7 @@ fn look(stage: &Stage, board: &Board, node: usize) -> Result<Option<(Revision, T
     let health = api.get("/v1/health")?;
     if !health["frozen"].as_array().is_none_or(Vec::is_empty) {
         lock(&board.frozen_ms).push(unix_ms());
-        board.tally.note("look while the brake held");
+        board.tally.note("sample while the brake was active");
     }
     let states = States::read(&health)?;
     let mut answers = BTreeMap::new();
@@ -71,7 +71,7 @@ fn look(stage: &Stage, board: &Board, node: usize) -> Result<Option<(Revision, T
                 (0..REGIONS.len()).for_each(|r| allowed.extend(states.without(r).answers(name)));
             }
             if !allowed.contains(&given) {
-                wrong.push(format!("{} for {client} gives {given:?} of {allowed:?}", name.name));
+                wrong.push(format!("{} for {client} returns {given:?}, expected one of {allowed:?}", name.name));
             }
             if name.policy != "shares" {
                 answers.insert((name.name, client), given);
@@ -84,10 +84,10 @@ fn look(stage: &Stage, board: &Board, node: usize) -> Result<Option<(Revision, T
     let is_one = before == after && revisions == [Some(after); 2];
     let still = board.life(node) == life && drill == board.drill.load(Ordering::SeqCst);
     if !is_one || !still {
-        board.tally.note("look in which something changed");
+        board.tally.note("sample discarded after a change");
         return Ok(None);
     }
-    board.tally.note("look at what follows from health");
+    board.tally.note("answers checked against health");
     if !wrong.is_empty() {
         board.breaks(format!("node {node} at {after:?}: {}, {states:?}", wrong.join("; ")));
     }

@@ -34,7 +34,7 @@ pub(crate) fn run(stage: &Stage, board: &Board, node: usize, (seed, rate): (u64,
         let outs = board.outs(served);
         board.tally.note("query");
         let answer = query.send(stage.dns[node]).or_else(|_| {
-            board.tally.note("query asked again");
+            board.tally.note("query retried");
             query.send(stage.dns[node])
         });
         let at_ms = unix_ms();
@@ -65,7 +65,7 @@ fn judge(name: &Name, declared: &BTreeSet<String>, answer: &Response) -> Result<
         return Err(format!("{} is answered with {answer:?}", name.name));
     }
     match data.iter().find(|address| !declared.contains(*address)) {
-        Some(other) => Err(format!("{} is answered with {other}, which is not its own", name.name)),
+        Some(other) => Err(format!("{} is answered with {other}, which is not in its pool", name.name)),
         None => Ok(()),
     }
 }
@@ -84,7 +84,7 @@ fn judge_out(
     }
     board.tally.note(if out.is_drill { "answer during a drill" } else { "answer during a drain" });
     if let Some(given) = given {
-        let what = format!("{told} gives {given}: {} since {:?}, {served:?}", out.what, out.since);
+        let what = format!("{told} returns {given}: {} since {:?}, {served:?}", out.what, out.since);
         if out.is_drill { board.suspect(at_ms, what) } else { board.breaks(what) }
     }
 }

@@ -2,19 +2,19 @@
 //! failover.
 //!
 //! ```text
-//! seed --> plan: faults of endpoints, faults of nodes, acts of operators, over so many minutes
+//! seed --> plan: endpoint faults, node faults and operator actions for the length of the run
 //!            |
-//! stage      three nodes on hosts of their own, twelve endpoints that are real servers
-//!   |        certificates, server: what an endpoint says, to all nodes or to one only
+//! stage      three nodes on separate hosts, twelve endpoints that are real servers
+//!   |        certificates, server: how an endpoint responds, to all nodes or to only one
 //!   |
-//!   +-- faults, node_faults, acts have the plan happen, each on a thread of its own
-//!   +-- load                      asks all live nodes all the time
-//!   +-- watch                     the revision that each node serves
-//!   +-- judge                     what each node says of itself against what it answers
-//!   +-- turns                     turns of agreed health against the faults that explain them
+//!   +-- faults, node_faults, acts execute the plan, each on its own thread
+//!   +-- load                      queries all live nodes continuously
+//!   +-- watch                     tracks the revision that each node serves
+//!   +-- judge                     compares each node's answers with the health that it reports
+//!   +-- turns                     checks that a fault explains every change of committed health
 //!   |
-//! watchdog   that the run goes on, and when this process stood still itself
-//! board      what they tell each other, and what was broken
+//! watchdog   prints progress, and detects pauses of the test process
+//! board      state shared between the threads, and the violations found
 //! ```
 //!
 //! These guarantees are checked continuously:
@@ -33,7 +33,7 @@
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::indexing_slicing,
-    reason = "test code: what it does not expect ends the run"
+    reason = "test code: a panic on unexpected input ends the run"
 )]
 
 mod acts;
@@ -78,7 +78,7 @@ fn main() -> ExitCode {
             true
         }
         Err(why) => {
-            println!("{why}\ntrial of seed {}: FAILED\nagain: {}", options.seed, options.command());
+            println!("{why}\ntrial of seed {}: FAILED\nto reproduce: {}", options.seed, options.command());
             false
         }
     })

@@ -71,7 +71,7 @@ fn end(cluster: &mut Cluster, stage: &Stage, board: &Board, node: usize, node_fa
 
 fn wait_for_touch(stage: &Stage, board: &Board) {
     for node in 0..NODES {
-        wait::until("every node to be in touch", || {
+        wait::until("every node to be in contact with a quorum", || {
             if board.is_over() {
                 return Ok(());
             }

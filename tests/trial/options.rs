@@ -18,8 +18,8 @@ const SHORT_S: u64 = 45;
 #[command(after_help = "\
 Examples (each after `cargo test -p gslb-tests --test trial --`):
                           45 seconds of seed 1
-  --minutes 60 --seed 7   an hour of another one
-  --minutes 60 --plan     what would happen, and when")]
+  --minutes 60 --seed 7   one hour with another seed
+  --minutes 60 --plan     print the schedule without running it")]
 pub(crate) struct Options {
     /// The seed from which the plan is generated.
     #[arg(long, default_value_t = 1)]

@@ -11,9 +11,9 @@ use gslb_tests::cluster::Cluster;
 /// Events that must occur in every run, however short.
 const ALWAYS: [&str; 9] = [
     "query",
-    "turn up",
-    "turn down",
-    "look at what follows from health",
+    "health changed to up",
+    "health changed to down",
+    "answers checked against health",
     "two nodes compared at one revision",
     "answer during a drain",
     "fault that had to be noticed",
@@ -90,7 +90,7 @@ fn ends_with<T>(board: &Board, work: impl FnOnce() -> T) -> T {
 fn wanted(plan: &Plan) -> Vec<&'static str> {
     let mut wanted = ALWAYS.to_vec();
     if plan.faults.iter().any(|fault| fault.everywhere) {
-        wanted.push("look while the brake held");
+        wanted.push("sample while the brake was active");
     }
     // An aborted drill may be too short for any query to fall into it, so require this event only if there are many
     // drills.
@@ -101,9 +101,9 @@ fn wanted(plan: &Plan) -> Vec<&'static str> {
     for fault in &plan.faults {
         if fault.kind == Kind::Expired {
             wanted.push(if fault.seen_by.is_some() {
-                "endpoint with an ended certificate for one node only"
+                "endpoint with an expired certificate for one node only"
             } else {
-                "endpoint with an ended certificate for all"
+                "endpoint with an expired certificate for all"
             });
         }
     }

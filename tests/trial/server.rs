@@ -61,7 +61,7 @@ impl Server {
     /// clears the fault.
     pub(crate) fn be(&self, kind: Option<Kind>, seen_by: Option<usize>) {
         let ill = kind.map(|kind| Ill { kind, since: Instant::now() });
-        let mut ills = self.shared.ills.lock().expect("nobody panics with it");
+        let mut ills = self.shared.ills.lock().expect("the lock is not poisoned");
         for (node, of_node) in ills.iter_mut().enumerate() {
             if seen_by.is_none_or(|only| only == node) {
                 *of_node = ill;
@@ -71,18 +71,18 @@ impl Server {
 
     /// Stops listening, so that new connections are refused.
     pub(crate) fn go(&self) {
-        let Some(listening) = self.listening.lock().expect("nobody panics with it").take() else {
+        let Some(listening) = self.listening.lock().expect("the lock is not poisoned").take() else {
             return;
         };
         self.shared.ends.store(true, Ordering::SeqCst);
         // Connect once to wake the accept loop, which checks the stop flag only after accepting a connection.
         let _ = TcpStream::connect(self.shared.address);
-        listening.join().expect("it ends");
+        listening.join().expect("the accept thread does not panic");
         self.shared.ends.store(false, Ordering::SeqCst);
     }
 
     pub(crate) fn come_back(&self) {
-        let mut listening = self.listening.lock().expect("nobody panics with it");
+        let mut listening = self.listening.lock().expect("the lock is not poisoned");
         if listening.is_none() {
             let listener = TcpListener::bind(self.shared.address).expect("its port is free");
             *listening = Some(listen(listener, &self.shared));
@@ -108,7 +108,7 @@ impl Shared {
         let IpAddr::V4(v4) = peer else { return None };
         // The last byte of a node's address is its index plus one.
         let node = usize::from(v4.octets()[3]).checked_sub(1).filter(|node| *node < NODES)?;
-        let ill = self.ills.lock().expect("nobody panics with it")[node]?;
+        let ill = self.ills.lock().expect("the lock is not poisoned")[node]?;
         match ill.kind {
             Kind::Flapping => {
                 let turn = ill.since.elapsed().as_millis() / FLAP.as_millis();

@@ -70,7 +70,7 @@ impl Stage {
             Setup { hosts: Some(Arc::clone(&hosts)), timers: "continent", ..Setup::default() };
         let cluster = Cluster::form(&setup);
         cluster.apply(&file(&servers, &certificates.authority));
-        let folder = cluster.operator.context().parent().expect("a context lies in a folder");
+        let folder = cluster.operator.context().parent().expect("the context file has a parent directory");
         let api = |node| Api::new(runtime, folder, node);
         let apis = cluster.nodes.iter().map(api).collect();
         let operators = (0..NODES).map(|node| first(&cluster, node)).collect();

@@ -59,7 +59,7 @@ impl Turns {
 
     fn take(&mut self, board: &Board, turn: &Value) {
         let (Some(index), Some(id)) = (turn["index"].as_u64(), turn["endpoint"].as_str()) else {
-            return board.breaks(format!("no turn: {turn}"));
+            return board.breaks(format!("malformed transition: {turn}"));
         };
         let known = Turn {
             at_ms: turn["at_ms"].as_u64().unwrap_or(0),
@@ -69,14 +69,14 @@ impl Turns {
         if self.seen.insert((index, id.to_owned()), known.clone()).is_some() {
             return;
         }
-        board.tell(&format!("{id} turns to {}: {}", if known.up { "up" } else { "down" }, turn));
+        board.tell(&format!("{id} changes to {}: {}", if known.up { "up" } else { "down" }, turn));
         let is_first = !self.seen.iter().any(|((at, of), _)| of == id && *at < index);
         if is_first && known.up {
             return;
         }
-        board.tally.note(if known.up { "turn up" } else { "turn down" });
+        board.tally.note(if known.up { "health changed to up" } else { "health changed to down" });
         if known.reason.contains(BRAKE) {
-            board.tally.note("turn by the brake");
+            board.tally.note("health changed by the brake");
         }
         let explains = |cause: &Cause| {
             id_of(cause.endpoint) == id
@@ -88,7 +88,7 @@ impl Turns {
         let stood_still = |at: &u64| (*at..=at + scaled_count(LATE_MS)).contains(&known.at_ms);
         let by_stall = lock(&board.stalls_ms).iter().any(stood_still);
         if !known.up && !by_stall && !lock(&board.causes).iter().any(explains) {
-            board.breaks(format!("{id} turned down, and no fault explains it: {turn}"));
+            board.breaks(format!("{id} went down, and no fault explains it: {turn}"));
         }
     }
 
@@ -107,7 +107,7 @@ impl Turns {
             // afterwards.
             let most = 1 + explained + 2 * by_brake + OF_ONE * lock(&board.stalls_ms).len();
             if of.len() > most {
-                board.breaks(format!("{id} turned {} times, {most} at most: {of:?}", of.len()));
+                board.breaks(format!("{id} changed its health {} times, but at most {most} are explained: {of:?}", of.len()));
             }
             for cause in causes.iter().filter(|cause| cause.endpoint == endpoint) {
                 was_noticed(board, cause, &of);
@@ -129,7 +129,7 @@ fn was_noticed(board: &Board, cause: &Cause, turns: &[&Turn]) {
     board.tally.note("fault that had to be noticed");
     if !turns.iter().any(|turn| !turn.up && seen.contains(&turn.at_ms)) {
         let (id, kind) = (id_of(cause.endpoint), crate::faults::word(cause.kind));
-        board.breaks(format!("{id} was {kind} for {} ms, unnoticed", to_ms - from_ms));
+        board.breaks(format!("{id} was {kind} for {} ms without being detected", to_ms - from_ms));
     }
 }
 

@@ -34,8 +34,8 @@ pub(crate) fn run(board: &Board, length_ms: u64) {
             let (at, planned) = (board.elapsed_ms() / 60_000, length_ms.div_ceil(60_000));
             // A run can exceed its planned duration, because slow elections and restarts delay events and no event is
             // skipped.
-            let late = if at > planned { ", what is late is still to come" } else { "" };
-            eprintln!("{at} minutes of {planned}: nothing is broken{late}");
+            let late = if at > planned { ", finishing the delayed events" } else { "" };
+            eprintln!("{at} of {planned} minutes: no violations{late}");
         }
     }
 }

@@ -33,11 +33,11 @@ pub(crate) fn city() -> Vec<u8> {
     };
     for n in 0..3_500_000u32 {
         let address = Ipv4Addr::from_bits(0x0100_0000 + (n << 10));
-        insert(Ipv4Net::new(address, 22).expect("22 is a length").into(), n);
+        insert(Ipv4Net::new(address, 22).expect("22 is a valid prefix length").into(), n);
     }
     for n in 0..2_000_000u32 {
         let address = Ipv6Addr::from_bits((0x2400 << 48 | u128::from(n) << 16) << 64);
-        insert(Ipv6Net::new(address, 48).expect("48 is a length").into(), n);
+        insert(Ipv6Net::new(address, 48).expect("48 is a valid prefix length").into(), n);
     }
     writer.to_bytes().expect("the database fits")
 }

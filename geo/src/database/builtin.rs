@@ -23,7 +23,7 @@ pub const LABEL: &str = "built-in, coarse: country of registration (NRO)";
 
 #[expect(clippy::expect_used, reason = "the data is part of the executable; a test reads it all")]
 pub(crate) static PLACES: LazyLock<Places> =
-    LazyLock::new(|| unpack().expect("the built-in data is sound"));
+    LazyLock::new(|| unpack().expect("the built-in data is valid"));
 
 pub(crate) fn edition() -> Edition {
     let id = EditionId::default().with(V4).with(V6);

@@ -214,7 +214,7 @@ impl<'de> Visitor<'de> for RecordVisitor {
     type Value = Record<'de>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a record of place data")
+        f.write_str("a GeoIP record")
     }
 
     fn visit_borrowed_str<E>(self, text: &'de str) -> Result<Record<'de>, E> {

@@ -88,7 +88,7 @@ code!(
 
 /// A continent, with the codes of the MaxMind schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "the names say it")]
+#[allow(missing_docs, reason = "the variant names are self-explanatory")]
 pub enum Continent {
     Africa,
     Antarctica,

@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! raft (log, votes, snapshots)  --+
-//!                                 +--> builder: this node's certificate, names by a book of their own
-//! follow (feed, place files)    --+
+//!                                 +--> builder: this node's certificate, the caller's resolver
+//! follow (feed, GeoIP files)    --+
 //! ```
 
 mod client;

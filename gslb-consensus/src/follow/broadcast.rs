@@ -77,9 +77,9 @@ pub(crate) struct FeedBroadcast {
 /// The state and messages that were last sent to followers.
 ///
 /// ```text
-///  no sum ---- somebody joins: of all objects ----> sum -- a change: moved along --+
+///  no sum ---- follower joins: compute in full ---> sum -- change: update the sum -+
 ///    ^                                              | ^----------------------------+
-///    +--------- a change, and nobody follows -------+
+///    +--------- a change, with no followers --------+
 /// ```
 #[derive(Clone, Default)]
 struct Sent {

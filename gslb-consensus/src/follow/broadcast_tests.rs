@@ -63,18 +63,18 @@ async fn objects_are_added_up_only_while_somebody_follows() {
     stands_at(&hub, 1).await;
     states.send_replace(state(2));
     stands_at(&hub, 2).await;
-    assert!(!hub.has_sum(), "nobody asked for it");
+    assert!(!hub.has_sum(), "no follower has requested the checksum");
     let (one, other) = tokio::join!(hub.join(None), hub.join(None));
     assert!(hub.has_sum());
-    assert_eq!(one.first, other.first, "both begin alike");
+    assert_eq!(one.first, other.first, "both followers get the same initial messages");
     drop(other);
     states.send_replace(state(3));
     stands_at(&hub, 3).await;
-    assert!(hub.has_sum(), "one is left");
+    assert!(hub.has_sum(), "one follower is left");
     drop(one);
     states.send_replace(state(4));
     stands_at(&hub, 4).await;
-    assert!(!hub.has_sum(), "nobody is left");
+    assert!(!hub.has_sum(), "no follower is left");
 }
 
 #[tokio::test]
@@ -111,7 +111,7 @@ async fn who_missed_messages_is_told_in_one_what_changed_since() {
             }
         }
     }
-    assert_eq!(begun, [true, false], "all objects, then what changed");
+    assert_eq!(begun, [true, false], "the full state, then one delta");
     assert_eq!(*assembly.serving().unwrap().state().nodes, *state(500).nodes);
 }
 

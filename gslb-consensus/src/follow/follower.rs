@@ -1,10 +1,10 @@
 //! Follows the feed of one upstream node at a time, failing over to the next, for as long as the observer runs.
 //!
 //! ```text
-//!  order: the declared, then the members --> dial --> Hello, Full or nothing --> beats, deltas --+
-//!    ^   ^                                    | none   | unfit, cut off, behind                  |
-//!    |   +----------- the next one <----------+--------+<--- lost, or silent for 5 s ------------+
-//!    +---- pause, once round                  a sum that differs, a gap: once more, with all anew
+//!  order: configured nodes, then members --> dial --> Hello, Full or nothing --> beats, deltas --+
+//!    ^   ^                                    | none   | unsuitable, cut off, behind             |
+//!    |   +-------------- next node <----------+--------+<--- lost, or silent for 5 s ------------+
+//!    +---- back off after a full round        checksum mismatch or gap: retry once with the full state
 //! ```
 
 use std::collections::BTreeMap;

@@ -1,12 +1,12 @@
 //! The feed that carries the state from a node to observers, with both the sending and the receiving side.
 //!
 //! ```text
-//! state --> FeedBroadcast (encodes once) --> routes: one stream a follower --HTTP/2, mutual TLS--+
-//!            ^      ^ beat each second          |  ObserverReports: what followers say            |
-//!            |                                  |  PlaceFileStore: place files by their hash      |
-//!   Follower's states (a relay feeds on) <---- Follower: dials one after the other <--------------+
+//! state --> FeedBroadcast (encodes once) --> routes: stream per follower ----HTTP/2, mutual TLS--+
+//!            ^      ^ beat each second          |  ObserverReports: followers' reports            |
+//!            |                                  |  PlaceFileStore: GeoIP files by their hash      |
+//!   Follower's states (a relay feeds on) <---- Follower: tries each node in turn   <--------------+
 //!                                               |
-//!                                              Keeper, later --> Store: for a cold start
+//!                                              StateSaver, delayed --> Store: for a cold start
 //! ```
 //!
 //! A follower that cannot keep up receives one catch-up delta instead of a longer queue. Followers are identified by

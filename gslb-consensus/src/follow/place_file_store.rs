@@ -50,11 +50,11 @@ impl PlaceFileStore {
     pub(super) async fn read(&self, sha256: [u8; 32], from: u64) -> Result<Vec<u8>, String> {
         let known = self.files.lock().ignore_poison().get(&sha256).cloned();
         let (path, was) =
-            known.ok_or_else(|| "this node does not have this place file".to_owned())?;
+            known.ok_or_else(|| "this node does not have this GeoIP file".to_owned())?;
         let read = spawn_blocking(move || {
             if stamp(&path)? != was {
                 return Err(io::Error::other(
-                    "the place file was replaced on disk by one that is not in use",
+                    "the GeoIP file was replaced on disk by a file that is not in use",
                 ));
             }
             piece(&path, from)

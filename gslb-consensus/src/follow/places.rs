@@ -2,9 +2,9 @@
 //! needed.
 //!
 //! ```text
-//! places/<sha256>/<name>     a file, whole and checked
-//! places/<sha256>.part       one that is on its way: goes on where it stopped
-//! places/editions            the files of the newest edition, then of the one before
+//! places/<sha256>/<name>     a complete, verified file
+//! places/<sha256>.part       a partial download, which can be resumed
+//! places/editions            the files of the newest edition, then those of the previous edition
 //! ```
 
 use std::fs::{self, File, OpenOptions};
@@ -64,7 +64,7 @@ impl PlaceStore {
             piece(&file.path(), from)
         };
         let read = spawn_blocking(read).await.map_err(|error| error.to_string())?;
-        read.map_err(|error| format!("this node does not have this place file: {error}"))
+        read.map_err(|error| format!("this node does not have this GeoIP file: {error}"))
     }
 
     /// Returns the directory in which to write files before passing them to [`Self::import`].
@@ -270,11 +270,11 @@ fn line_of(file: &PlaceFile) -> Result<String, String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._- ".contains(c);
     let name = &file.name;
     if name.is_empty() || name.starts_with('.') || name.len() > 200 || !name.chars().all(is_plain) {
-        return Err(format!("{name:?} is not a valid name for a place file"));
+        return Err(format!("{name:?} is not a valid name for a GeoIP file"));
     }
     if file.bytes > PLACE_FILE_BYTES_MAX {
         return Err(format!(
-            "{name} has {} bytes, which is too large for a place file",
+            "{name} has {} bytes, which is too large for a GeoIP file",
             file.bytes
         ));
     }
@@ -332,7 +332,7 @@ mod tests {
             let named = name_of(&part).unwrap();
             let line = line_of(&file(named.sha256, "city.mmdb")).unwrap();
             assert!(!take_in(&part, &store.root.join(&line), [0; 32]).unwrap());
-            assert!(!part.exists(), "what is wrong is begun anew");
+            assert!(!part.exists(), "a file with the wrong hash is deleted");
             fs::write(&part, text).unwrap();
             assert!(take_in(&part, &store.root.join(&line), named.sha256).unwrap());
             store.keep(vec![line.clone()], &[]).unwrap();

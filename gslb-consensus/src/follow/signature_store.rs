@@ -2,7 +2,7 @@
 //! observers never hold a private key.
 //!
 //! ```text
-//!  member:   key --sign--> SignatureStore --/feed/v1/signatures--> observer: SignatureStore --> those behind it
+//!  member:   key --sign--> SignatureStore --/feed/v1/signatures--> observer: SignatureStore --> its followers
 //! ```
 
 use gslb_sync::IgnorePoison;

@@ -77,7 +77,7 @@ async fn the_others_go_on_without_the_leader_and_it_catches_up_when_it_is_back()
     assert!(later > index);
     has(&three, later).await;
     let one = lab.start(1);
-    assert!(one.state().index >= index, "what was committed is there at once");
+    assert!(one.state().index >= index, "the committed state is available immediately");
     has(&one, later).await;
     let last = write(&one).await;
     has(&two, last).await;
@@ -109,7 +109,7 @@ async fn a_removed_node_is_refused_over_a_connection_that_it_has_still() {
     let ask = async |path: &str| two.peer(1).get(path).await.unwrap();
     let vote = async || two.peer(1).post("/raft/v1/vote", "no vote").await.unwrap();
     assert_eq!(ask("/node/v1/who").await.0, 200);
-    assert_eq!(vote().await.0, 400, "it is listened to");
+    assert_eq!(vote().await.0, 400, "the request is admitted");
     three.remove_node(2, Origin::new("test")).await.unwrap();
     until(&one, "node 2 is no member", |s, state| {
         !state.nodes.contains_key(&2) && s.members.len() == 2
@@ -211,7 +211,7 @@ async fn a_wiped_node_never_comes_back_under_its_number() {
         scaled(Duration::from_secs(20)),
         status.wait_for(|status| status.has_wrong_data_folder),
     );
-    drop(told.await.expect("it learns that it is not what joined").unwrap());
+    drop(told.await.expect("the node detects that its data directory is not the expected one").unwrap());
     assert!(!one.status().has_wrong_data_folder);
     shutdown([one, two, three]).await;
 }
@@ -268,7 +268,7 @@ async fn a_failed_disk_stops_raft_and_the_supervisor_starts_it_again() {
     // The node reports the halt only briefly, so watch for it during the write.
     let (written, ()) = tokio::join!(
         pass_time(&one, Duration::from_millis(500)),
-        until(&one, "it says why it stopped", |s, _| s.halted.is_some()),
+        until(&one, "the node reports why Raft halted", |s, _| s.halted.is_some()),
     );
     let error = written.unwrap_err();
     assert!(matches!(error, ProposeError::Unknown { .. }), "{error:?}");
@@ -285,7 +285,7 @@ async fn a_command_that_is_not_known_stops_applying_and_is_never_skipped() {
     let index = write(&one).await;
     one.poison_for_test();
     let halted = |s: &RaftStatus| s.halted.as_ref().is_some_and(|why| why.contains("upgraded"));
-    until(&one, "it says that it has stopped", |s, _| halted(s)).await;
+    until(&one, "the node reports that Raft halted", |s, _| halted(s)).await;
     let error = pass_time(&one, Duration::from_secs(1)).await.unwrap_err();
     assert!(matches!(error, ProposeError::Stopped { .. }), "{error:?}");
     assert!(one.state().index >= index);
@@ -318,7 +318,7 @@ async fn a_founder_whose_data_is_gone_begins_no_second_cluster() {
     let lab = TestCluster::new();
     lab.start(1).shutdown().await;
     std::fs::remove_dir_all(lab.data(1)).unwrap();
-    let Err(error) = lab.start_with(1, None) else { panic!("it began anew") };
+    let Err(error) = lab.start_with(1, None) else { panic!("the founder started a second cluster") };
     assert!(matches!(error, StartError::Open(OpenError::Missing { .. })), "{error}");
 }
 
@@ -331,7 +331,7 @@ async fn a_node_that_moved_is_found_again() {
     lab.advertised[3] = lab.ports[3];
     let three = lab.start(3);
     let address = lab.address(3);
-    until(&one, "the new address is agreed", |s, state| {
+    until(&one, "the new address is committed", |s, state| {
         state.nodes[&3].raft == address && s.members.iter().any(|m| m.id == 3 && m.raft == address)
     })
     .await;
@@ -361,7 +361,7 @@ async fn new_nodes_whose_ports_were_changed_before_they_were_taken_in_tell_the_o
     }
     let nodes = [3, 2, 1].map(|id| lab.start(id));
     for node in &nodes {
-        until(node, "all three vote, where they are", |s, state| {
+        until(node, "all three nodes vote at their new addresses", |s, state| {
             let is_recorded = |id: u64| state.nodes.get(&id) == Some(&lab.record(id));
             (1..=3).all(is_recorded) && voters(s) == [1, 2, 3]
         })
@@ -388,7 +388,7 @@ async fn a_leader_that_ends_hands_over_first() {
         if two.status().term == term + 1 {
             break;
         }
-        assert!(again < 5, "one vote was never enough");
+        assert!(again < 5, "the handover never completed in one term");
         one = lab.start(1);
         until(&one, "it is back", |s, _| s.leader.is_some()).await;
         two.transfer_leader(1).await.unwrap();
@@ -411,7 +411,7 @@ async fn a_leader_whose_clock_is_400_days_off_expires_nothing_and_hands_over() {
         if one.status().leader != Some(1) {
             lab.ahead_ms[1].store(0, Ordering::Relaxed);
             let in_order = |s: &RaftStatus| s.role == Role::Leader && s.clocks_apart_s.is_empty();
-            until_any(&[&two, &three], "its clock is no alarm", in_order).await;
+            until_any(&[&two, &three], "no clock skew is reported", in_order).await;
             two.transfer_leader(1).await.unwrap();
             write(&one).await;
         }
@@ -421,7 +421,7 @@ async fn a_leader_whose_clock_is_400_days_off_expires_nothing_and_hands_over() {
         assert!((begun..begun + 600_000).contains(&agreed), "{begun} {agreed}");
         until(&two, "another leads", |s, _| s.leader.is_some_and(|id| id != 1)).await;
         let told = |s: &RaftStatus| s.clocks_apart_s.get(&1).copied();
-        until_any(&[&two, &three], "the new leader tells whose clock it is", |s| {
+        until_any(&[&two, &three], "the new leader reports the skewed clock", |s| {
             told(s).is_some_and(|s| (s - far / 1_000).abs() < 600)
         })
         .await;

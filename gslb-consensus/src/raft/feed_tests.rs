@@ -172,7 +172,7 @@ async fn a_removed_observer_is_cut_off_and_a_non_member_is_refused() {
     lab.done(Command::RemoveNode(RemoveNode { id })).await;
     lab.put("us").await;
     assert_eq!(until_refused(&gone, "was removed").await.upstream, None);
-    assert_eq!(gone.state().config, before.config, "it goes on with what it had");
+    assert_eq!(gone.state().config, before.config, "the observer keeps its last state");
     // The ID of a removed observer is never reused. A node with a member identity does not follow the feed.
     let next = lab.observer("next").await;
     assert!(next.node_id > id);
@@ -195,7 +195,7 @@ async fn a_cold_start_with_nobody_reachable_serves_what_was_stored() {
     let again = Identity::load(&lab.dir.path().join("id-cold")).unwrap();
     let again = start(lab.dir.path(), "cold", again, vec![from]);
     has(&again, &state).await;
-    assert_eq!(again.status().quorum_age_ms, None, "it has heard nobody");
+    assert_eq!(again.status().quorum_age_ms, None, "no upstream node was reached");
     again.shutdown().await;
     // A corrupt state file is set aside, and the observer starts without a state.
     let file = lab.dir.path().join("cold/serving.gslb");

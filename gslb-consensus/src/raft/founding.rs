@@ -2,8 +2,8 @@
 //! must not initialise a second cluster and draw the other nodes into it.
 //!
 //! ```text
-//! first node, no data --- hello, from folder F ---> the others
-//!                     <-- 409: it joined with another folder; 403: it was removed
+//! first node, no data --- hello, with data UUID ---> other initial members
+//!                     <-- 409: node joined with another data UUID; 403: node was removed
 //! ```
 
 use std::time::Duration;

@@ -96,7 +96,7 @@ impl StateMachine {
             Ok(envelope) => envelope,
             Err(unknown) => {
                 let why = format!("entry {}: {unknown}", log_id.index);
-                tracing::error!(%why, "this version cannot apply what the cluster has agreed: upgrade this node");
+                tracing::error!(%why, "this version cannot apply a command that the cluster has committed: upgrade this node");
                 self.publish();
                 self.view.set_halted(Some(why.clone()));
                 let _ = self.closing.wait_for(|closing| *closing).await;

@@ -3,10 +3,10 @@
 //! ```text
 //!            Cluster (the handle) -- propose, watch, status, linearizable, add_node, peer
 //!               |
-//!   changes --> core <-- supervisor (starts Raft, starts it again) --> leader: tasks of who leads
+//!   changes --> core <-- supervisor (starts and restarts Raft) ------> leader: the leader's tasks
 //!               |
 //!            openraft ----- disk::log  log and vote (redb)
-//!               |     \---- machine    the state in memory; snapshot files; view = what is published
+//!               |     \---- machine    the state in memory; snapshot files; view = the published state
 //!               |
 //!   transport: network --> client --> HTTP/2 over mutual TLS --> listener --> routes of the other node
 //! ```

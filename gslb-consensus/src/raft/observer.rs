@@ -141,7 +141,7 @@ impl Core {
         let store = part.store.counting_deaths();
         let stored = in_place(|| store.load()).map_err(StartError::System)?;
         if let Some(serving) = &stored {
-            tracing::info!(revision = %serving.mark().revision, "a stored serving state");
+            tracing::info!(revision = %serving.mark().revision, "loaded the stored serving state");
             self.learn_addresses(serving.state());
             self.view.show(Arc::new(serving.state().clone()));
         }

@@ -2,9 +2,9 @@
 //! node.
 //!
 //! ```text
-//!  start --> running -- storage error, panic, full disk --> stopped -- room, 1..60 s --> start again
+//!  start --> running -- storage error, panic, full disk --> stopped -- free space, 1..60 s --> restart
 //!               |                                       |
-//!               +------------- the node closes ---------+--> closed: log and folder are free
+//!               +------------- node shuts down ---------+--> closed: log and directory released
 //! ```
 
 use std::collections::BTreeMap;
@@ -112,8 +112,7 @@ impl Running {
                 .await
                 .map_err(|error| raft_error(&error))?;
             if let Err(error) = core.identity.set_founded() {
-                tracing::warn!(%error, "cannot record that this data folder is in use, so its loss \
-                                        would go unnoticed");
+                tracing::warn!(%error, "cannot record that this data directory is in use, so its loss would go unnoticed");
             }
         }
         // A sole voter starts an election immediately. It cannot disrupt another leader, and DNS service is waiting for

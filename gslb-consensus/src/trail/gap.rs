@@ -1,9 +1,9 @@
 //! Finds gaps in the audit trail's hash chain, and verifies the records from another node that fill them.
 //!
 //! ```text
-//!  files:  ... n-1  n  |  gap  |  m  m+1 ...  head of the agreed state
-//!                      |<------|   the record before m has the hash that m names, and so on down
-//!                  n must be what the lowest names: then the gap is closed
+//!  files:  ... n-1  n  |  gap  |  m  m+1 ...  head of the committed state
+//!                      |<------|   m holds the hash of the record before it, and so on backwards
+//!                  the gap is closed when the lowest fetched record links to n
 //! ```
 //!
 //! A gap is filled from newest to oldest. Each record's hash is known before the record arrives, through a chain that

@@ -1,9 +1,9 @@
 //! Inserts audit records into a gap, by writing them to a new file between the existing files.
 //!
 //! ```text
-//!  00000007 | gap | 00000008       no number is free between: all from 8 on move up, the newest first
-//!  00000007 | gap | 00010008  -->  00010007 00010006 ..  each page, from above
-//!  a gap within 00000007:          what is behind it is copied to NUMBER.tail, cut off, then renamed
+//!  00000007 | gap | 00000008       no free number: files from 8 on are renumbered, newest first
+//!  00000007 | gap | 00010008  -->  00010007 00010006 ..  one file per page, newest first
+//!  a gap within 00000007:          copy the rest to NUMBER.tail, truncate, then rename the copy
 //! ```
 //!
 //! After every step, the files in numeric order contain each record exactly once, in chain order. [`finish`] completes

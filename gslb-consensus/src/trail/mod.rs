@@ -2,8 +2,8 @@
 //!
 //! ```text
 //!  applied state --> follow --> writer --> audit/00000001.jsonl  00000002.jsonl ...
-//!                                             |   a head line, then one record a line, synced
-//!                     newest, verify <--------+   8 MiB at most, then the next
+//!                                             |   a header line, then one record per line, synced
+//!                     newest, verify <--------+   a new file starts after 8 MiB
 //! ```
 //!
 //! The records come from the replicated state, so all nodes hold the same records. If a crash removes a record from the

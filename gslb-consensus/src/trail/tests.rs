@@ -150,7 +150,7 @@ fn a_restored_cluster_goes_on_behind_an_earlier_record() {
     let verdict = checked(dir.path(), &restored);
     assert_eq!((verdict.broken, verdict.records, verdict.last), (None, 6, 4));
     let broken = checked(dir.path(), &audit).broken;
-    assert!(broken.is_some(), "the state of before holds what the files gave up");
+    assert!(broken.is_some(), "the state from before the restore has records that the files abandoned");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The audit trail: a hash chain of records with the author, content, time, origin and reason of each change.
 //!
 //! ```text
-//!  record n-1 --hash--> record n: number, revision, time, who, what, before, after | previous | hash
+//!  record n-1 --hash--> record n: number, revision, time, actor, change, before, after | previous | hash
 //! ```
 //!
 //! Each hash is SHA-256 over the previous hash and the canonical bytes of the record, so changing, inserting or

@@ -93,11 +93,11 @@ impl Bench {
     ) -> (RefusalCode, String) {
         let mut before = self.state.clone();
         let Reply::Refused { code, message, .. } = self.send_as(proof, actor, proposal) else {
-            panic!("it was done")
+            panic!("expected a refusal, but the command succeeded")
         };
         let State { index, time_ms, sessions, drills, .. } = self.state.clone();
         before = State { index, time_ms, sessions, drills, ..before };
-        assert!(self.state == before, "{message}: something was changed");
+        assert!(self.state == before, "{message}: the refused command changed the state");
         (code, message)
     }
 

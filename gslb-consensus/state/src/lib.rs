@@ -1,11 +1,11 @@
 //! The replicated state of the cluster and the commands that change it.
 //!
 //! ```text
-//! Envelope (who, when, once, what) --> apply(&mut State, index, ..) --> Reply
+//! Envelope (sender, time, command) --> apply(&mut State, index, ..) --> Reply
 //!                                   |  rights: may the caller do this?
-//!   config, runtime weights, overrides, votes --> agreed health, nodes and their roles, access, audit
+//!   config, runtime weights, overrides, votes --> committed health, nodes and their roles, access, audit
 //!                                   |
-//!                 effective: what of an endpoint counts now, and why
+//!                 the effective state of each endpoint, and its cause
 //! ```
 //!
 //! A large configuration arrives in chunks, which `config::staging` holds until one command applies them.

@@ -267,7 +267,7 @@ mod tests {
         })]
 
         #[test]
-        fn it_does_what_an_ordinary_map_does_and_earlier_copies_stay_as_they_were(
+        fn matches_btree_map_and_preserves_clones(
             steps in prop::collection::vec((0..40_u8, prop::option::of(0..3_u8), 0..9_usize), 0..200),
         ) {
             let mut copies = vec![(SharedMap::default(), BTreeMap::new())];
@@ -279,17 +279,17 @@ mod tests {
                 }
                 assert_eq!(map.len(), plain.len());
                 assert_eq!(postcard::to_stdvec(&map), postcard::to_stdvec(&plain));
-                let (asked, pair) = (key.wrapping_mul(7) % 41, |(k, v): (&u8, &u8)| (*k, *v));
-                assert_eq!(map.get(&asked), plain.get(&asked));
-                let before = plain.range(..asked).next_back().map(pair);
-                assert_eq!(map.last_where(|key| *key < asked).copied(), before);
-                assert_eq!(map.count_before(|key| *key < asked), plain.range(..asked).count());
-                let rest = plain.range(asked..).map(pair);
-                assert!(map.skipping(|key| *key < asked).copied().eq(rest));
+                let (probe, pair) = (key.wrapping_mul(7) % 41, |(k, v): (&u8, &u8)| (*k, *v));
+                assert_eq!(map.get(&probe), plain.get(&probe));
+                let before = plain.range(..probe).next_back().map(pair);
+                assert_eq!(map.last_where(|key| *key < probe).copied(), before);
+                assert_eq!(map.count_before(|key| *key < probe), plain.range(..probe).count());
+                let rest = plain.range(probe..).map(pair);
+                assert!(map.skipping(|key| *key < probe).copied().eq(rest));
                 let (earlier, was) = &copies[copies.len().saturating_sub(1 + back)];
                 let all = (0..40).map(|key| (key, was.get(&key), plain.get(&key)));
-                let told = earlier.differing(&map).map(|of| (*of.key, of.old, of.new));
-                assert!(told.eq(all.filter(|(_, old, new)| old != new)));
+                let found = earlier.differing(&map).map(|diff| (*diff.key, diff.old, diff.new));
+                assert!(found.eq(all.filter(|(_, old, new)| old != new)));
                 copies.push((map, plain));
             }
         }

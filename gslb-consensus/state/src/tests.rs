@@ -166,7 +166,7 @@ fn the_serial_moves_with_zone_data_only() {
     bench.report(1, 1, false);
     assert_eq!(serial(&bench), Some(10));
     bench.put(&DOCUMENT.replace("ns1 60 A 192.0.2.53", "ns1 60 A 192.0.2.54"));
-    assert_eq!(serial(&bench), Some(11), "the file's serial did not move, so the agreed one does");
+    assert_eq!(serial(&bench), Some(11), "the serial in the file is unchanged, so the served serial is incremented");
     bench.put(&DOCUMENT.replace("hostmaster 10", "hostmaster 2026112300"));
     assert_eq!(serial(&bench), Some(2_026_112_300));
     bench.put(&DOCUMENT.replace("hostmaster 10", "hostmaster 5"));

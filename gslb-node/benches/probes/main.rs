@@ -1,9 +1,9 @@
 //! Measures the CPU and memory cost of probing 10,000 HTTP endpoints, each every 10 s.
 //!
 //! ```text
-//! cargo bench -p gslb-node --bench probes             tells what it takes
-//! cargo bench -p gslb-node --bench probes -- --check  fails beyond 30 % of a core or 300 MiB
-//! cargo bench -p gslb-node --bench probes -- --names  half of them by host names, looked up every 60 s
+//! cargo bench -p gslb-node --bench probes             prints the CPU and memory usage
+//! cargo bench -p gslb-node --bench probes -- --check  fails above 30 % of a core or 300 MiB
+//! cargo bench -p gslb-node --bench probes -- --names  uses host names, resolved every 60 s, for half of the endpoints
 //! ```
 //!
 //! The endpoints are addresses in 127.0.0.0/8. A separate process serves them, so that the cost of responding is not

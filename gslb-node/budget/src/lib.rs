@@ -3,7 +3,7 @@
 //! ```text
 //! sys     the global allocator counts the bytes of each thread
 //! meter   run(limits, work): own thread -> geo::checkpoint -> over a limit? -> unwind, which frees everything
-//! cost    what the work used, in total and by object
+//! cost    memory and time used, in total and by object
 //! memory  the limits of this process (RAM, cgroups, rlimits) and its distance from them
 //! ```
 //!

@@ -277,7 +277,7 @@ mod tests {
     fn an_allocation_that_the_process_cannot_afford_is_never_made() {
         let measured = run(Limits::NONE, || {
             checkpoint::reserve(crate::memory_limit().unwrap());
-            panic!("the work went on");
+            panic!("the work was not stopped");
         });
         assert_eq!(measured.result.err(), Some(Stop::OutOfMemory));
     }

@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! now      monotonic: intervals, deadlines, ages; follows tokio's paused time in tests
-//! unix_ms  wall clock: stamps for people and for the leader's agreed time
-//! ticks    what is done again and again; after one that was late the others keep their distance
+//! unix_ms  wall clock: timestamps for display and for the leader's cluster time
+//! ticks    timer for periodic tasks; a late tick delays the following ticks
 //! ```
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};

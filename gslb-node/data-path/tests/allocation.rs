@@ -61,7 +61,7 @@ fn no_query_of_any_kind_allocates() {
     );
     let before = ALLOCATIONS.get();
     drop(std::hint::black_box(Box::new(1)));
-    assert_eq!(ALLOCATIONS.get(), before + 1, "the count counts");
+    assert_eq!(ALLOCATIONS.get(), before + 1, "the allocator counts allocations");
 }
 
 #[test]

@@ -148,7 +148,7 @@ pub async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryEr
     }
     // Do not mistake a referral for the absence of DS records.
     if ds.answers.is_empty() && !ds.metadata.authoritative {
-        return Err(format!("it is no server of the parent zone of {zone}").into());
+        return Err(format!("it is not a server of the parent zone of {zone}").into());
     }
     let key_tags = ds.answers.iter().filter_map(key_tag).collect();
     let ds_ttl = ds.answers.iter().map(|record| record.ttl).max().unwrap_or(0);

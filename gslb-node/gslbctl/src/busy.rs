@@ -57,8 +57,8 @@ mod tests {
         }
         assert_eq!((waits, start.elapsed()), (8, Duration::from_secs(56)));
         assert!(!patience.wait("a", Duration::from_secs(u32::MAX.into()), None).await);
-        assert!(patience.wait("a", Duration::ZERO, None).await, "what is left may be used");
-        assert!(start.elapsed() > Duration::from_secs(56), "a node is never asked without a pause");
+        assert!(patience.wait("a", Duration::ZERO, None).await, "the remaining budget can be used");
+        assert!(start.elapsed() > Duration::from_secs(56), "every retry has a minimum delay");
     }
 
     #[test]

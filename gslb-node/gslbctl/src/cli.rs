@@ -272,7 +272,7 @@ mod tests {
             (add.at.as_str(), add.abort_if.as_deref()),
             ("tue 09:00", Some("share(iad)>60%"))
         );
-        assert_eq!(add.window, ["someday"], "a newer node may know it");
+        assert_eq!(add.window, ["someday"], "a newer node may support this value");
     }
 
     #[test]

@@ -127,9 +127,9 @@ impl CtlError {
 /// Formats the number of errors that prevented a file from being sent.
 fn count(faults: usize) -> String {
     match faults {
-        1 => "1 fault; nothing was changed".to_owned(),
-        n if n >= FAULTS_MAX => format!("{n} faults or more; nothing was changed"),
-        n => format!("{n} faults; nothing was changed"),
+        1 => "1 error; nothing was changed".to_owned(),
+        n if n >= FAULTS_MAX => format!("{n} errors or more; nothing was changed"),
+        n => format!("{n} errors; nothing was changed"),
     }
 }
 

@@ -1,10 +1,10 @@
 //! `gslbctl`, the command-line client for operators.
 //!
 //! ```text
-//! cli (what was typed) --> one file for each command --> client (any node, the next if it is silent)
+//! cli (argument parser) -> one file for each command --> client (any node, with failover)
 //!                               |            |                     |
-//!          session (which cluster, who asks) |                 gslb-api
-//!                                            +--> change: previews, sends and waits, for all of them
+//!          session (cluster and credentials) |                 gslb-api
+//!                                            +--> change: previews, sends and waits, for all commands
 //!                                            +--> print: tables for people, JSON for programs
 //! ```
 //!

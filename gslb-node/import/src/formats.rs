@@ -48,7 +48,7 @@ pub const FORMATS: &[Format] = &[
     Format {
         word: "gdnsd",
         product: "gdnsd",
-        files: "its folder, with config and zones/",
+        files: "its configuration directory, with config and zones/",
         read: crate::gdnsd::read,
     },
     Format {

@@ -74,7 +74,7 @@ impl Input<'_> {
             let before = paths.len();
             self.collect(path, 0, endings, &mut paths);
             if paths.len() == before {
-                let what = format!("this folder has no file ending in {}", endings.join(" or "));
+                let what = format!("this directory has no file ending in {}", endings.join(" or "));
                 return Err(fault_in(path, None, what));
             }
         }

@@ -3,7 +3,7 @@
 //! ```text
 //! files --[a reader for each format]--> Draft --[write]--> traffic.toml, zone files, notes
 //!                                         ^                  |
-//!                                         +-- what `apply` would refuse is taken out and reported
+//!                                         +-- objects that `apply` would reject are removed and reported
 //! ```
 //!
 //! Each format is a module with a `read` function and a row in `formats.rs`. A reader fails only if a file cannot be

@@ -208,7 +208,7 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 40, ..seeded() })]
 
         #[test]
-        fn every_client_gets_its_best_endpoints_that_are_up(
+        fn clients_get_best_healthy_endpoints(
             rows in prop::collection::vec(prop::collection::vec(0..3_u64, 4), RULES.len()),
             is_down in prop::collection::vec(any::<bool>(), 3),
         ) {

@@ -71,7 +71,7 @@ pub(crate) fn parse(text: &str, include: Include<'_>) -> Result<Vec<Node>, YamlE
             }
             Event::Alias { anchor_id, .. } => {
                 let node: &Node = (anchors.get(&anchor_id))
-                    .ok_or_else(|| error("this alias is a part of what it stands for".into()))?;
+                    .ok_or_else(|| error("this alias refers to a node that contains it".into()))?;
                 (Node { line, ..node.clone() }, 0)
             }
             _ => continue,
@@ -120,7 +120,7 @@ impl Open {
             match &key.value {
                 Value::Text(text) if &**text == "<<" => merged.push(value),
                 Value::Text(text) if !keys.insert(Rc::clone(text)) => {
-                    return error(format!("{text:?} is there twice: remove or merge one of them"));
+                    return error(format!("{text:?} appears twice: remove or merge one of them"));
                 }
                 Value::Text(text) => {
                     entries.push((Rc::clone(text), Node { line: key.line, ..value }))
@@ -128,7 +128,7 @@ impl Open {
                 Value::Null => entries.push(("null".into(), value)),
                 _ => {
                     return error(
-                        "a key must be a text: is this a template, not yet filled in?".into(),
+                        "a key must be a string: is this an unexpanded template?".into(),
                     );
                 }
             }

@@ -1,8 +1,8 @@
 //! Tracks the open connections of a listener, and limits them per source and in total.
 //!
 //! ```text
-//!  a new one --> room for its source? no: the source's longest idle one ends, or the new one is refused
-//!            --> room in all?         no: the longest idle one of the source that has most ends
+//!  accepted  --> source at its limit? close its longest-idle connection, or refuse if none is idle
+//!            --> total at the limit?  close the longest-idle connection of the source with the most
 //! ```
 
 use gslb_sync::IgnorePoison;
@@ -161,7 +161,7 @@ mod tests {
         let more = enter(&slots, "2001:db8:2::ffff", 1);
         assert_eq!((more.len(), ended(&own[..1]), ended(&other)), (1, 1, 0));
         let busy = more[0].ask();
-        assert!(enter(&slots, "2001:db8:2::2", 1).is_empty(), "all of them are being answered");
+        assert!(enter(&slots, "2001:db8:2::2", 1).is_empty(), "all connections of the source are busy");
         drop((asking, busy));
         assert_eq!(enter(&slots, "2001:db8:2::2", 1).len(), 1);
     }

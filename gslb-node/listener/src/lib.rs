@@ -2,7 +2,7 @@
 //! others.
 //!
 //! ```text
-//! accept --> connections: is there room? --> open (TLS, who is it) --> requests --> routes
+//! accept --> connections: within limits? --> open (TLS, identity)  --> requests --> routes
 //!                                              5 s                      10 s to the first
 //! ```
 
@@ -68,7 +68,7 @@ pub async fn serve<S, F>(
                 Ok((stream, from)) => {
                     let from = from.ip().to_canonical();
                     let Some(slot) = slots.enter(from).map(Arc::new) else {
-                        tracing::debug!(%from, "connection refused: this client has too many");
+                        tracing::debug!(%from, "connection refused: this client has too many connections");
                         continue;
                     };
                     // Disable Nagle's algorithm, so that small responses are sent without delay.

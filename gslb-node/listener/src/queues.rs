@@ -48,6 +48,6 @@ mod tests {
         assert!(queues.turn("a").now_or_never().is_some());
         drop(other);
         drop(queues.turn("c").now_or_never().unwrap());
-        assert_eq!(queues.0.lock().unwrap().len(), 1, "nobody waits in the others any more");
+        assert_eq!(queues.0.lock().unwrap().len(), 1, "unused queues are removed");
     }
 }

@@ -2,11 +2,11 @@
 //!
 //! ```text
 //! server  bind, start, stop
-//!   udp     one thread a worker: recvmmsg 32 -> look at all, answer each -> sendmmsg   (sys: calls)
+//!   udp     one thread per worker: recvmmsg 32 -> parse all, answer each -> sendmmsg   (sys: system calls)
 //!   tcp     one thread, for TLS too: accept within limits -> read, answer(), write
-//!   proxy   the client behind a listed proxy, for both
+//!   proxy   the client address behind a trusted proxy, for UDP and TCP
 //!   tap     copies of queries and answers, for logs
-//!   slow    odd queries of both: a bounded channel -> handler (hickory) -> answer
+//!   slow    unusual queries: a bounded channel -> handler (hickory) -> answer
 //! ```
 //!
 //! All transports answer from the serving set in [`Publication`]. The control plane replaces the set with an atomic

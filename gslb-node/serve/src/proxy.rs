@@ -160,7 +160,7 @@ mod tests {
         })]
 
         #[test]
-        fn the_client_is_read_as_it_was_written(ip: IpAddr, port: u16, optional in vec(any::<u8>(), 0..40)) {
+        fn client_address_round_trips(ip: IpAddr, port: u16, optional in vec(any::<u8>(), 0..40)) {
             let bytes = naming(SocketAddr::new(ip, port), &optional);
             let client = Some(SocketAddr::new(ip.to_canonical(), port));
             let expected = ProxyHeader { length: bytes.len(), client };
@@ -169,7 +169,7 @@ mod tests {
         }
 
         #[test]
-        fn a_damaged_header_is_the_same_over_both_transports(
+        fn damaged_header_parses_equally_on_both_transports(
             client: SocketAddr,
             changes in vec((10..28_usize, any::<u8>()), 1..4),
         ) {

@@ -164,7 +164,7 @@ mod tests {
         let mut reader = publication.reader();
         assert_eq!(reader.current().revision.index, 1);
         publication.publish(set(2));
-        assert_eq!(publication.sweep(), 1, "the reader has not looked yet");
+        assert_eq!(publication.sweep(), 1, "the reader still holds the old set");
         assert_eq!(reader.current().revision.index, 2);
         assert_eq!(publication.sweep(), 0);
         assert_eq!(publication.current().revision.index, 2);
@@ -177,7 +177,7 @@ mod tests {
             publication.set_stale(stale);
             assert_eq!(publication.staleness(), stale);
         }
-        assert!(!publication.signatures_ended(u64::MAX - 1), "none are known");
+        assert!(!publication.signatures_ended(u64::MAX - 1), "no expiry time is set");
         publication.set_signatures_end(100);
         assert_eq!([99, 100].map(|now_s| publication.signatures_ended(now_s)), [false, true]);
     }

@@ -133,7 +133,7 @@ mod tests {
         }
         let (own, may_leave) = (own(partly, NONE), ByFamily::default());
         let facts = Facts { node: 2, own: &own, agreed: &agreed, has_waited: false, may_leave };
-        assert_eq!(facts.route(Family::Ipv4), None, "the cluster may answer yet");
+        assert_eq!(facts.route(Family::Ipv4), None, "the cluster may still respond");
         // With no announcers in the committed state, this node may be the only one.
         let nobody = Anycast::default();
         assert_eq!(routes(9, &own, false, &nobody)[0], Some(Route::Kept));

@@ -66,7 +66,7 @@ mod tests {
         assert!(!drain.is_over(after(0), 5_100));
         assert!(!drain.is_over(after(1), 5_800));
         assert!(!drain.is_over(after(2), 5_810));
-        assert!(!drain.is_over(after(3), 5_900), "some came back");
+        assert!(!drain.is_over(after(3), 5_900), "the query rate rose again");
         assert!(!drain.is_over(after(4), 5_910));
         assert!(drain.is_over(after(5), 5_915));
         let mut stuck = Drain::new(start, 0, QueryRates { before: 1_000.0, own: 4.0 }, longest);

@@ -19,7 +19,7 @@ const REST_MAX: Duration = Duration::from_secs(15 * 60);
 /// The health of one address family, derived from the self-check results.
 ///
 /// ```text
-/// Gone (not checked yet) --rise--> Well --fall--> Failing --rise, and a rest if it flaps--> Well
+/// Gone (not checked yet) --rise--> Well --fall--> Failing --rise, plus hold-down after flapping--> Well
 ///   ^                               |               |
 ///   '-- the machine no longer has an address -------'
 /// ```

@@ -1,11 +1,11 @@
 //! Anycast: the node announces the service addresses to its routers as long as it answers queries at them.
 //!
 //! ```text
-//! own answers --> health (rise, fall) --> report --> agreed: which sites stay announced
+//! self-checks --> health (rise, fall) --> report --> committed state: which sites stay announced
 //!                        |                                       |
 //!                        '--------> decision <-------------------'
 //!                                      |  ^
-//!                                      |  '-- other sites: whether one of them stays
+//!                                      |  '-- other sites: promises to stay announced
 //!                        a BGP session to each router: announced, draining or withdrawn
 //! ```
 //!

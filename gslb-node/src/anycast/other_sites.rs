@@ -2,9 +2,9 @@
 //! cluster.
 //!
 //! ```text
-//! answers of this node fail in part --asks, each second--> another one answers and announces: "I stay for 5 s"
+//! this node partly fails --one request per second--> a healthy, announcing node promises to stay for 5 s
 //!                                                                  |
-//!       withdraws the routes for as long as it is told so <--------'
+//!       withdraws its routes while the promises are valid <--------'
 //! ```
 //!
 //! Only a healthy node gives a promise, and a node that is bound by its own promise does not withdraw on the promise of
@@ -120,16 +120,16 @@ mod tests {
         let start = Instant::now();
         let after = |seconds| start + Duration::from_secs(seconds);
         let mut promises = Promises::default();
-        assert!(!promises.may_leave(Family::Ipv4, start), "nobody said anything");
+        assert!(!promises.may_leave(Family::Ipv4, start), "no promise was received");
         promises.receive(Family::Ipv4, 2, Some(after(5)));
         assert!(promises.may_leave(Family::Ipv4, start));
         assert!(!promises.may_leave(Family::Ipv6, start));
-        assert!(!promises.may_leave(Family::Ipv4, after(5)), "it was not said again");
+        assert!(!promises.may_leave(Family::Ipv4, after(5)), "the promise was not renewed");
         promises.receive(Family::Ipv4, 2, Some(after(20)));
         promises.give(Family::Ipv4, after(2));
-        assert!(!promises.may_leave(Family::Ipv4, after(6)), "somebody relies on this one");
+        assert!(!promises.may_leave(Family::Ipv4, after(6)), "this node's own promise is still valid");
         assert!(promises.may_leave(Family::Ipv4, after(7)));
         promises.receive(Family::Ipv4, 2, None);
-        assert!(!promises.may_leave(Family::Ipv4, after(8)), "it fails, too");
+        assert!(!promises.may_leave(Family::Ipv4, after(8)), "the other node revoked its promise");
     }
 }

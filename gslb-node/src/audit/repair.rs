@@ -1,9 +1,9 @@
 //! Fetches missing audit records from the other nodes and deletes expired ones, in the background.
 //!
 //! ```text
-//!  started, a snapshot came --> gaps? --> ask a node for the page below what is here --> checked, written
-//!                 ^               |            | not there, not reached, forged: the next node
-//!                 +--- later -----+------------+ nobody: said so, asked again later
+//!  startup or Raft snapshot --> gaps? --> request the newest missing page from a node --> verify, write
+//!                 ^               |            | missing, unreachable or forged: try the next node
+//!                 +--- later -----+------------+ no node has it: log a warning, retry later
 //! ```
 
 use super::AuditTrail;

@@ -231,7 +231,7 @@ mod tests {
     #[test]
     fn a_member_that_is_busy_counts_by_what_it_told_a_moment_ago() {
         let words = LastWords::default();
-        assert_eq!(words.recall(1, &[]), None, "it never told anything");
+        assert_eq!(words.recall(1, &[]), None, "no report is cached yet");
         assert_eq!(words.recall(1, &[word(7, 0, 9), word(1, 0, 5)]), None);
         let again = words.recall(1, &[word(7, 0, 9)]).unwrap();
         assert_eq!((again.id, again.said), (1, word(1, 0, 5).said));

@@ -54,7 +54,7 @@ impl Capacity {
             let written = spawn_blocking(move || history.add(&minute)).await;
             let error = written.map_err(std::io::Error::other).flatten().err();
             if let Some(error) = error.as_ref().filter(|_| !failed) {
-                tracing::warn!(%error, "cannot write down the load of the regions");
+                tracing::warn!(%error, "cannot write the load history");
             }
             failed = error.is_some();
         }
@@ -149,7 +149,7 @@ pub(crate) async fn load(
     Params(ask): Params<LoadParams>,
 ) -> Result<Json<LoadReply>> {
     if !(1..=HOURS_MAX).contains(&ask.hours) || ask.step_minutes == 0 {
-        let what = format!("`hours` is 1 to {HOURS_MAX}, and `step_minutes` at least 1");
+        let what = format!("`hours` must be 1 to {HOURS_MAX}, and `step_minutes` at least 1");
         return Err(ApiError::bad_request(what));
     }
     let span_s = u64::from(ask.hours) * 3_600;

@@ -11,11 +11,11 @@ use std::fmt;
 pub(crate) fn write_capacities(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
     let declared = || state.config.regions.values().filter(|region| region.capacity.is_some());
     let most = declared().map(|region| (&region.id, region.answers_max().unwrap_or_default()));
-    let help = "Declared capacity of a region, in answers a second";
+    let help = "Declared capacity of a region, in answers per second";
     out.gauges("region_capacity_answers", help, by("region", most))?;
     let kept = |region: &RegionId| f64::from(state.load_kept(region)) / 1_000.0;
     let kept = declared().map(|region| (&region.id, kept(&region.id)));
-    let help = "Part of its traffic that a region keeps under load shedding; 1: all";
+    let help = "Fraction of its traffic that a region keeps under load shedding; 1 means all";
     out.gauges("region_kept_ratio", help, by("region", kept))
 }
 
@@ -30,7 +30,7 @@ pub(crate) fn write_balancers(
         ("servers", "Servers behind the load balancers of a region", |of| {
             of.servers.map(|count| count as f64)
         }),
-        ("servers_up", "Servers that the load balancers of a region have up", |of| {
+        ("servers_up", "Servers that are up behind the load balancers of a region", |of| {
             of.servers_up.map(|count| count as f64)
         }),
         ("connections", "Open connections at the load balancers of a region", |of| {
@@ -39,10 +39,10 @@ pub(crate) fn write_balancers(
         ("queue", "Requests that wait for a server at the load balancers of a region", |of| {
             of.queue.map(|count| count as f64)
         }),
-        ("error_ratio", "Part of the requests of a region that end with a server error", |of| {
+        ("error_ratio", "Fraction of the requests of a region that end with a server error", |of| {
             of.errors_permille.map(|errors| f64::from(errors) / 1_000.0)
         }),
-        ("response_seconds", "How long the servers of a region take to answer", |of| {
+        ("response_seconds", "Response time of the servers of a region", |of| {
             of.response_ms.map(|ms| ms as f64 / 1_000.0)
         }),
     ];

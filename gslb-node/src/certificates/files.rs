@@ -1,8 +1,8 @@
 //! Reloads the node's certificate and the certificate for DNS over TLS when their files are replaced, or on SIGHUP.
 //!
 //! ```text
-//!   files change, SIGHUP --> Identity::reload --> new connections show and trust the new ones
-//!                                 | refused: the old ones stay; log, status and metrics say so
+//!   files change, SIGHUP --> Identity::reload --> new connections use the new certificates
+//!                                 | invalid: keep the old ones; report in log, status and metrics
 //! ```
 
 use gslb_identity::Identity;

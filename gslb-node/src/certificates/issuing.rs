@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  POST /join (token) ----------> SpendInvite -------+
-//!                                                    +--> agreed --> sign as the state says
+//!                                                    +--> committed --> sign the grant
 //!  POST /v1/certificate (mTLS) -> GrantCertificate --+
 //! ```
 //!

@@ -21,7 +21,7 @@ pub(crate) fn write_metrics(report: CertificateReport, out: &mut Exposition<'_>)
     let ends = [("node", left_s(report.ends_s)), ("authority", left_s(report.authority_ends_s))];
     let ends = ends.into_iter().chain(report.dns.as_ref().map(|of| ("dns", left_s(of.ends_s))));
     let help =
-        "Time until the certificates of the node, of the authority and for DNS over TLS expire";
+        "Time until the node certificate, the CA certificate and the certificate for DNS over TLS expire";
     out.gauges("certificate_left_seconds", help, by("of", ends))?;
     let help = "1 while new certificate files are rejected and the old ones are used";
     let refused = report.refused.or(report.dns.and_then(|of| of.refused));

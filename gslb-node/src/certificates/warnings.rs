@@ -27,8 +27,8 @@ pub(crate) fn certificate_warnings(
             ));
         }
         let what = format!("the certificate of node {node}");
-        let new = "create a new node.pem and node.key (gslbctl node renew) and copy them to its \
-                   identity folder; no restart is needed";
+        let new = "create a new node.pem and node.key (gslbctl node renew) and copy them to its identity directory; no \
+             restart is needed";
         warnings.extend(told(&what, certificate.ends_s, now_s, new));
         let what = format!("the certificate authority that node {node} trusts");
         let new = "start a new one: gslbctl cluster rotate-ca --help has the steps";

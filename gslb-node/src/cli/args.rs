@@ -10,12 +10,12 @@ const EXAMPLES: &str = "\
 Examples:
   gslb-node demo                      three nodes on this machine, to try out
   gslb-node demo --more               more to try while the demo runs
-  gslb-node check --config node.toml  find what would keep it from starting
+  gslb-node check --config node.toml  find problems that would prevent a start
   gslb-node --config node.toml        run a node; stop it with SIGTERM or Ctrl-C
   gslb-node --join 192.0.2.53:8053 --token-file fra-2.token --dir fra-2
                                       join a cluster and run, or just run
   gslb-node data verify --config node.toml
-                                      check its data folder for damage
+                                      check its data directory for damage
   gslb-node ctl status                the same as gslbctl status
   gslb-node completions bash > /etc/bash_completion.d/gslb-node
 

@@ -21,7 +21,7 @@ pub(super) fn copy(from: &Path, to: &Path) -> Result<(), String> {
         && (&there.cluster_uuid, there.node_id) != (&identity.cluster_uuid, identity.node_id)
     {
         return Err(format!(
-            "{} belongs to another node ({}, number {}): give {} an empty folder",
+            "{} belongs to another node ({}, number {}): give {} an empty directory",
             to.display(),
             there.name,
             there.node_id,

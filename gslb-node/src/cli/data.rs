@@ -23,7 +23,7 @@ pub(super) fn verify(file: Option<&Path>, folder: Option<PathBuf>, json: bool) -
         },
         (None, Some(folder)) => folder,
         (None, None) => {
-            return fail("missing argument: --config FILE or the data folder", CONFIGURATION);
+            return fail("missing argument: --config FILE or the data directory", CONFIGURATION);
         }
     };
     let report = match verify_data(&folder) {
@@ -101,8 +101,8 @@ fn told(report: &DataReport) -> String {
         ),
         _ if report.has(Verdict::Altered) => writeln!(
             text,
-            "{folder}: the audit trail is not as it was written. The node starts all the same; gslbctl audit verify \
-             says whether other nodes have it whole"
+            "{folder}: the audit trail was altered. The node still starts; gslbctl audit verify shows whether \
+             other nodes have an intact copy"
         ),
         _ => writeln!(text, "{folder}: not everything was checked"),
     };

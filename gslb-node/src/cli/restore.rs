@@ -78,7 +78,7 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
             identity.name, about.cluster
         ));
         if let Some(before) = &done.before {
-            o.line(&format!("the old contents of its data folder are in {}", before.display()));
+            o.line(&format!("the old contents of its data directory are in {}", before.display()));
         }
         print_lost_headers(&lost.headers, o);
         tell_lost_keys(&lost.zones, &lost.keys, o);
@@ -187,8 +187,8 @@ fn opened(
 fn cannot_open(cluster: &str) -> CtlError {
     CtlError::Usage(format!(
         "nothing was restored: this key does not decrypt the secrets in the backup. Use --cluster-key with the \
-         cluster.key that cluster {cluster} had when the backup was saved (in the identity folder of each node). If it \
-         is lost: --without-secrets, but signed zones then get SERVFAIL"
+         cluster.key that cluster {cluster} had when the backup was saved (in the identity directory of each \
+         node). If it is lost: --without-secrets, but signed zones then get SERVFAIL"
     ))
 }
 
@@ -201,15 +201,16 @@ fn tell_what_is_next(others: &BTreeSet<String>, new_cluster: bool, o: Output) {
         }
         (true, false) => {
             o.line(&format!(
-                "next: start the node, then the others ({names}): they join by themselves if their data folders are empty."
+                "next: start the node, then the others ({names}): they join by themselves if their data \
+                 directories are empty."
             ));
         }
         (false, _) => {
             let names = if names.is_empty() { "none known" } else { &names };
             o.line("next: start the node. It is the only node now. Add each of the others again");
             o.line(&format!("({names}):"));
-            o.line("  1. stop it, and empty its data folder and its identity folder;");
-            o.line("  2. create a new identity folder with gslbctl node add; then start it.");
+            o.line("  1. stop it, and empty its data directory and its identity directory;");
+            o.line("  2. create a new identity directory with gslbctl node add; then start it.");
             o.line("Never start one of them with its old data.");
         }
     }

@@ -84,7 +84,7 @@ fn join(
         (Some(file), _) => Place::File(file),
         (None, Some(folder)) => Place::Folder(folder),
         (None, None) => {
-            let what = "missing folder for the node's files: use --dir DIR or --config FILE";
+            let what = "missing directory for the node's files: use --dir DIR or --config FILE";
             return Err(fail(what, CONFIGURATION));
         }
     };
@@ -115,7 +115,7 @@ fn check(file: &Path) -> ExitCode {
                 let _ = writeln!(io::stderr(), "{}: warning: {what}", file.display());
             }
             if is_in_use(&config.data) {
-                let what = "the node is running: ports in use are taken for its own";
+                let what = "the node is running: ports that are in use are assumed to be its own";
                 let _ = writeln!(io::stderr(), "{}: {what}", file.display());
             }
             check_world(&config)

@@ -93,7 +93,7 @@ pub(super) fn read_anycast(
     let addresses: Vec<IpAddr> = addresses.into_iter().map(|Address(ip)| ip).collect();
     if !(1..=ADDRESSES_MAX).contains(&addresses.len()) && !fields.is_broken() {
         let what =
-            format!("list 1 to {ADDRESSES_MAX} addresses that clients ask: [\"192.0.2.53\"]");
+            format!("list 1 to {ADDRESSES_MAX} addresses that clients query: [\"192.0.2.53\"]");
         fields.fault("addresses", what);
     }
     let mut prefixes: Vec<Prefix> = fields.list("prefixes");
@@ -157,7 +157,7 @@ fn listener(fields: &Fields<'_, '_>, ip: IpAddr, listen: &[SocketAddr]) -> Optio
     if listen.iter().filter(|listener| listener.port() == DNS_PORT).any(|of| takes(&of)) {
         return Some(at);
     }
-    let what = format!("clients ask {at}, where [dns] does not listen: add it to its `listen`");
+    let what = format!("clients query {at}, where [dns] does not listen: add it to its `listen`");
     fields.fault("addresses", what);
     None
 }
@@ -199,7 +199,7 @@ mod tests {
         let told: Vec<String> = faults.iter().map(ToString::to_string).collect();
         let wanted = [
             "node.toml:5: anycast.prefixes: 198.51.100.0/24 has none of `addresses`",
-            "node.toml:4: anycast.addresses: clients ask 192.0.2.53:53, where [dns] does not listen",
+            "node.toml:4: anycast.addresses: clients query 192.0.2.53:53, where [dns] does not listen",
             "node.toml:3: anycast.as: an AS number is needed",
             "node.toml:10: anycast.routers[10.0.0.1].communities: \"no:export\": expected AS:NUMBER",
             "node.toml:9: anycast.routers[10.0.0.1].hold_time: \"1s\" is not within 3s",

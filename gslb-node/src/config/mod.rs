@@ -1,7 +1,7 @@
 //! The node's configuration file, `node.toml`. It holds the settings that are local to one node and not replicated.
 //!
 //! ```text
-//! node.toml --[read: every fault with its line]--> NodeConfig --[world: ports, folders, data]--> start
+//! node.toml --[read: all errors, with line numbers]--> NodeConfig --[world: check ports, directories, data]--> start
 //! ```
 //!
 //! Paths in the file are relative to the file's directory. Zones, regions and everything else that determines DNS

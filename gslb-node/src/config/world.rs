@@ -26,7 +26,7 @@ pub fn check_world(config: &NodeConfig) -> Faults {
     }
     for (path, folder) in folders {
         if let Err(error) = could_be_written(folder) {
-            faults.add(path, format!("cannot write to the folder {}: {error}", folder.display()));
+            faults.add(path, format!("cannot write to the directory {}: {error}", folder.display()));
         }
     }
     match Identity::load(&config.identity) {
@@ -40,7 +40,7 @@ pub fn check_world(config: &NodeConfig) -> Faults {
             if config.name.as_ref().is_some_and(|name| *name != identity.name) {
                 faults.add(
                     "name",
-                    format!("the identity folder belongs to a node named {}", identity.name),
+                    format!("the identity directory belongs to a node named {}", identity.name),
                 );
             }
         }
@@ -307,8 +307,8 @@ mod tests {
             format!("node.toml:6: api.listen: TCP {tcp_address}: another program"),
             "node.toml:8: raft.listen: TCP 192.0.2.1:1: this machine does not have this address"
                 .to_owned(),
-            "node.toml:2: data: cannot write to the folder ".to_owned(),
-            "node.toml:1: name: the identity folder belongs to a node named n1".to_owned(),
+            "node.toml:2: data: cannot write to the directory ".to_owned(),
+            "node.toml:1: name: the identity directory belongs to a node named n1".to_owned(),
             "node.toml:10: place.databases: ".to_owned(),
         ];
         for start in &starts {

@@ -174,7 +174,7 @@ impl Context {
         if (missed.is_none() || within >= ASK_WITHIN) && self.heartbeats.travelled(id, trip) {
             let name = self.cluster.state().nodes.get(&id).map(|node| node.name.clone());
             let why = match missed {
-                Some((Miss::Removed, _)) => "it says that this node was removed".to_owned(),
+                Some((Miss::Removed, _)) => "the peer reports that this node was removed".to_owned(),
                 missed => missed.and_then(|(_, why)| why).unwrap_or_default(),
             };
             tracing::warn!(node = name, why, "no contact with another node");
@@ -206,11 +206,11 @@ mod tests {
     fn the_shortest_of_the_last_round_trips_tells_how_long_a_way_is() {
         let roll = Heartbeats::default();
         let way = || roll.ways([2, 3].into_iter()).get(&2).cloned();
-        assert_eq!(way(), None, "never asked");
+        assert_eq!(way(), None, "never polled");
         for took in [90, 95, 91, 92] {
             roll.travelled(2, Ok(Some(ms(took))));
         }
-        assert_eq!(way().unwrap().rtt_ms, None, "too few to tell");
+        assert_eq!(way().unwrap().rtt_ms, None, "too few samples");
         // A request that waited on the peer yields no RTT sample.
         roll.travelled(2, Ok(None));
         roll.travelled(2, Ok(Some(ms(99))));

@@ -24,7 +24,7 @@ impl Context {
         let what = command.summary();
         match self.cluster.propose(command, Origin::new("leader")).await {
             Ok(Reply::Done { .. }) => return true,
-            Ok(Reply::Refused { message, .. }) => tracing::debug!(what, message, "not needed"),
+            Ok(Reply::Refused { message, .. }) => tracing::debug!(what, message, "the leader's change was refused as unnecessary"),
             Err(error) => tracing::warn!(what, %error, "the leader's change failed"),
         }
         false

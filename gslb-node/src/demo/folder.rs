@@ -28,7 +28,7 @@ pub(super) struct Folder {
 impl Folder {
     /// Creates the demo's directory in `parent`, after removing the directories that killed demos left there.
     pub(super) fn make(within: &Path, keep: bool) -> Result<Self, String> {
-        let failed = |error| format!("a temporary folder: {error}");
+        let failed = |error| format!("cannot create a temporary directory: {error}");
         remove_left(within);
         // Use a short name that is easy to type, unless another demo already has it.
         let make = |prefix: &str, random| {

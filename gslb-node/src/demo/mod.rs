@@ -1,10 +1,10 @@
 //! `gslb-node demo`: a whole cluster on one machine, to try things out.
 //!
 //! ```text
-//! this process:  six HTTP endpoints in three regions, the switch that kills and revives regions
-//! its children:  three nodes, each with its own file, folder and ports
-//! the folder:    authority and admin's certificate, traffic.toml and its zone, logs, ./gslbctl; it goes
-//!                with the demo, or before the next one starts
+//! this process:  six HTTP endpoints in three regions, the control server that kills and revives regions
+//! its children:  three nodes, each with its own node.toml, directory and ports
+//! its directory: the CA and admin certificates, traffic.toml and its zone, logs, ./gslbctl; removed
+//!                when the demo ends, or before the next one starts
 //! ```
 //!
 //! The cluster is set up as an operator would do it, with the functions behind `gslbctl cluster init`, `gslbctl node

@@ -109,7 +109,7 @@ async fn show(folder: &Path, nodes: &mut Vec<Node>, all: bool) -> Result<(), Str
     let switch = tokio_listener(switch)?;
     tokio::select! {
         served = axum::serve(switch, routes(board)) => {
-            served.map_err(|error| format!("the switch: {error}"))
+            served.map_err(|error| format!("control server: {error}"))
         }
         error = watch_over(nodes, &card) => Err(error),
         ended = site.serve() => ended.map_err(cluster_error),
@@ -237,7 +237,7 @@ async fn any_ended(nodes: &mut [Node]) -> String {
 fn tokio_listener(listener: std::net::TcpListener) -> Result<tokio::net::TcpListener, String> {
     let listener = listener.set_nonblocking(true).map(|()| listener);
     let listener = listener.and_then(tokio::net::TcpListener::from_std);
-    listener.map_err(|error| format!("the switch: {error}"))
+    listener.map_err(|error| format!("control server: {error}"))
 }
 
 fn say(text: &str) {

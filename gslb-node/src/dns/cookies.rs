@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  member:   cluster key, day --> secrets --> Publication
-//!                                    '--/feed/v1/cookie-secrets--> observer --> Publication, and those behind it
+//!                                    '--/feed/v1/cookie-secrets--> observer --> Publication, downstream observers
 //! ```
 
 use crate::config::CookieSecret;
@@ -34,7 +34,7 @@ pub(crate) async fn follow(
     // Fallback for a node without the cluster key, and for an observer that has not received secrets yet.
     let own = match ClusterKey::create() {
         Ok(own) => own,
-        Err(error) => return tracing::warn!(%error, "cannot make DNS cookies"),
+        Err(error) => return tracing::warn!(%error, "cannot generate a secret for DNS cookies"),
     };
     let mut told: Option<CookieSecrets> = None;
     loop {

@@ -31,7 +31,7 @@ pub(crate) fn write(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {
         *by_cookie.entry(result).or_insert(0) += count;
     }
     let help =
-        "Queries with a DNS cookie: the client's own only, one that this cluster gave, and others";
+        "Queries with a DNS cookie: only a client cookie, a valid server cookie of this cluster, or any other";
     out.counters("dns_cookies", help, by("result", by_cookie))?;
     let by_region = by("region", dns.answers());
     out.counters("dns_steered", "Steered answers, by region", by_region)?;
@@ -43,12 +43,12 @@ pub(crate) fn write(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {
         ("slow_full", "Queries dropped because the slow path was full", |c| &c.slow_full),
         ("dropped", "Packets that are not queries", |c| &c.dropped),
         ("above_rate_limit", "Answers above the rate limit of a network", |c| &c.above_limit),
-        ("rate_limited", "Answers that were cut short or dropped by the rate limit", |c| {
+        ("rate_limited", "Answers that were truncated or dropped by the rate limit", |c| {
             &c.limited
         }),
         (
             "bad_proxy_headers",
-            "Datagrams and connections of listed proxies without a sound PROXY header",
+            "Datagrams and connections from listed proxies without a valid PROXY header",
             |c| &c.bad_proxy_header,
         ),
         ("unsent", "Answers that the kernel did not send", |c| &c.unsent),
@@ -64,7 +64,7 @@ pub(crate) fn write(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {
     let written = by("log", logs().map(|(name, log)| (name, log.written())));
     out.counters("dns_logged", "Queries written to the query log or to dnstap", written)?;
     let dropped = by("log", logs().map(|(name, log)| (name, log.dropped())));
-    let help = "Sampled queries that a log lacks, because it was too slow or could not be written";
+    let help = "Sampled queries that were not logged, because the log was too slow or could not be written";
     out.counters("dns_log_dropped", help, dropped)?;
     write_streams(dns, out)
 }
@@ -80,7 +80,7 @@ fn write_streams(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {
     let help = "TCP connections: accepted, refused, closed when idle, closed while idle to make room for others";
     out.counters("dns_tcp_connections", help, by("result", happened))?;
     let help =
-        "Attempts to accept a TCP connection that failed, as when no file descriptor is left";
+        "Failed attempts to accept a TCP connection, for example for lack of file descriptors";
     out.counter("dns_tcp_accepts_failed", help, streams.accept_failed.get())?;
     let failed = streams.handshake_failed.get();
     out.counter("dns_tls_handshakes_failed", "Handshakes of DNS over TLS that failed", failed)

@@ -26,7 +26,7 @@ pub(crate) fn rate_limit_warnings(nodes: &[NodeStatus]) -> Vec<String> {
     let told = (!named.is_empty()).then(|| {
         format!(
             "the rate limit cuts the answers to {}. If these are resolvers, raise rate_limit in [dns] of \
-             node.toml; if they never asked, somebody forges their address",
+             node.toml; if they sent no queries, their addresses are being spoofed",
             named.join(", ")
         )
     });

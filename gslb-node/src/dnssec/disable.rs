@@ -38,8 +38,9 @@ pub(crate) fn disable_steps(
 pub(crate) fn disable_notes(state: &Agreed, command: &Command) -> Vec<String> {
     let note = match command {
         Command::DisableZone(DisableZone { zone, step: DisableStep::Begin, .. }) => format!(
-            "{zone} stays signed until caches have forgotten its DS record and keys. It now asks its parent to delete the \
-             record (CDS); if the parent does not follow CDS records, have it removed. gslbctl dnssec status says until when"
+            "{zone} stays signed until caches have forgotten its DS record and keys. It now publishes a CDS record \
+             that requests deletion of the DS record; if the parent does not follow CDS records, have it removed. \
+             gslbctl dnssec status shows until when"
         ),
         Command::UnsignZone(UnsignZone { zone, .. }) if state.dnssec.contains_key(zone) => format!(
             "{zone} is not signed any more: if its parent had a DS record lately, validating resolvers reject every answer \
@@ -103,7 +104,7 @@ mod tests {
         let removed = |ttl_ms| Some(DisableStep::DsRemoved { ttl_ms });
         assert_eq!(due(None, &gone), None);
         assert_eq!(due(Some(None), &there), None);
-        assert_eq!(due(Some(None), &BTreeMap::new()), None, "an operator says it then");
+        assert_eq!(due(Some(None), &BTreeMap::new()), None, "without a parent watch, an operator confirms the removal");
         assert_eq!(due(Some(None), &line(&[], 3_600, Some("no answer"))), None);
         assert_eq!(due(Some(None), &gone), removed(3_600_000));
         let mut stale = gone.clone();

@@ -24,8 +24,8 @@ fn unable(what: impl ToString) -> RequestError {
 fn all_nodes_open_keys(context: &Context) -> Result<(), RequestError> {
     let Some((node, why)) = cannot_open_keys(context) else { return Ok(()) };
     Err(unable(format!(
-        "node {node} would answer for the zone with SERVFAIL, for it cannot open its key: {why}. Copy cluster.key \
-         from the identity folder of a healthy node to its own (mode 0600)"
+        "node {node} would answer for the zone with SERVFAIL, because it cannot decrypt its key: {why}. Copy \
+         cluster.key from the identity directory of a healthy node to that of this node (mode 0600)"
     )))
 }
 

@@ -193,7 +193,7 @@ impl Keyring {
                 Some(key)
             }
             Err(error) => {
-                tracing::error!(%error, "cannot open the key of a signed zone: it is answered with SERVFAIL");
+                tracing::error!(%error, "cannot decrypt the key of a signed zone: it is answered with SERVFAIL");
                 None
             }
         }
@@ -231,6 +231,6 @@ mod tests {
         keyring.of(&State::default(), None);
         assert!(keyring.0.store.zones().borrow().is_empty());
         keyring.of(&State { index: 1, ..State::default() }, None);
-        assert_eq!(&keyring.0.store.zones().borrow()[..], [0], "a list of none");
+        assert_eq!(&keyring.0.store.zones().borrow()[..], [0], "an encoded empty list");
     }
 }

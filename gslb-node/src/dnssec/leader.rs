@@ -131,7 +131,7 @@ fn planned_keys(context: &Context, state: &Agreed) -> Vec<Command> {
             Ok(key) => commands.push(command(key)),
             Err(error) => {
                 let error = error.body.message;
-                tracing::warn!(%zone, error, "cannot make the next key of a signed zone");
+                tracing::warn!(%zone, error, "cannot generate the next key of a signed zone");
             }
         };
     let reason = || "planned".to_owned();
@@ -221,7 +221,7 @@ mod tests {
             })
         };
         assert_eq!(ttl_ms(&[new], None), Some(60_000));
-        assert_eq!(ttl_ms(&[], None), None, "somebody may add the old one again");
+        assert_eq!(ttl_ms(&[], None), None, "the old DS record may be added again");
         assert_eq!(ttl_ms(&[new], Some("timed out")), None);
         assert_eq!((ttl_ms(&[old], None), ttl_ms(&[new, old], None)), (None, None));
     }

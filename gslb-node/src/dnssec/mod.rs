@@ -3,7 +3,7 @@
 //! ```text
 //! key_generation -> replicated state, encrypted -> keyring -> signatures -> serving -> served_keys -> node report
 //!                         ^                                                                               |
-//!                         `-- leader: takes the next of the steps once all nodes serve the keys <---------'
+//!                         `-- leader: takes the next step once all nodes serve the keys <-----------------'
 //!                               ^-- parent_watch: the DS records at the parents -> routes, warnings
 //! ```
 
@@ -55,7 +55,7 @@ impl Dnssec {
     pub(crate) fn write_metrics(&self, out: &mut Exposition<'_>) -> fmt::Result {
         let left = self.keys.report().map(|of| of.ends_in_s as f64);
         let help =
-            "Time until the first signatures of signed zones end; they are renewed every 3 days";
+            "Time until the first signatures of signed zones expire; they are renewed every 3 days";
         out.gauge("dnssec_signatures_left_seconds", help, left)
     }
 }

@@ -136,7 +136,7 @@ mod tests {
         assert_eq!(report.changed.len(), CHANGED_MAX);
         assert!(
             (0..3_000).all(|of| report.served_for_s(&zone(of)) == 30),
-            "never more than it was"
+            "the reported age is never too high"
         );
     }
 }

@@ -48,8 +48,9 @@ fn warning(state: &Agreed, zone: &DnsName, at_parent: &[u16]) -> Option<String> 
     let is_known = |tag: &u16| *tag == own || Some(*tag) == second;
     (!at_parent.iter().any(is_known)).then(|| {
         format!(
-            "the parent of {zone} has a DS record for key {first}, but the zone is signed with key {own}: resolvers that \
-             validate reject every answer. Replace the record by what gslbctl dnssec ds {zone} --early prints"
+            "the parent of {zone} has a DS record for key {first}, but the zone is signed with key {own}: \
+             resolvers that validate reject every answer. Replace the record with the output of gslbctl dnssec ds \
+             {zone} --early"
         )
     })
 }

@@ -19,6 +19,6 @@ pub(crate) fn write_metrics(state: &State, out: &mut Exposition<'_>) -> fmt::Res
         let labels = vec![("drill", id), ("region", region), ("pool", pool)];
         (labels, f64::from(drill.keep) / 1_000.0)
     });
-    let help = "Running drills, and the part of its traffic that the region keeps";
+    let help = "Running drills, and the share of its traffic that the region keeps";
     out.gauges("drill_kept_ratio", help, drills)
 }

@@ -1,7 +1,7 @@
 //! Stores the last working serving state in the data directory.
 //!
 //! ```text
-//! serving          1, its revision and versions, then a state with the structure only
+//! serving          format (1), revision and versions, then a state with the structure only
 //! serving-traffic  a state with the traffic state only, as it was before the last new configuration or later
 //! ```
 //!

@@ -29,9 +29,9 @@ pub(crate) async fn offer(shelf: Arc<PlaceFileStore>, mut reports: watch::Receiv
             match offered.await {
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => {
-                    tracing::warn!(%error, "cannot offer place files to observers");
+                    tracing::warn!(%error, "cannot offer GeoIP files to observers");
                 }
-                Err(error) => tracing::error!(%error, "cannot offer place files to observers"),
+                Err(error) => tracing::error!(%error, "cannot offer GeoIP files to observers"),
             }
         }
         if reports.changed().await.is_err() {
@@ -61,12 +61,12 @@ pub(crate) async fn fetch(cluster: Cluster, files: watch::Sender<Vec<PathBuf>>) 
             let (label, edition) = (offered.label, offered.edition);
             match cluster.fetch_places(offered.files).await {
                 Ok(paths) => {
-                    tracing::info!(label, edition, "place data loaded from the feed");
+                    tracing::info!(label, edition, "GeoIP data loaded from the feed");
                     files.send_replace(paths);
                     break;
                 }
                 Err(why) => {
-                    tracing::warn!(label, edition, why, "cannot download place data; retrying");
+                    tracing::warn!(label, edition, why, "cannot download GeoIP data; retrying");
                     // Wait before the retry, unless a new offer arrives.
                     let _ = timeout(pause, places.changed()).await;
                     pause = (pause * 2).min(SELDOM);

@@ -51,11 +51,11 @@ impl PlaceFiles {
         match read(&self.files.paths) {
             Ok(table) => self.use_from_now_on(table),
             Err(error) => {
-                tracing::error!(%error, "no place data: every client is treated as unknown");
+                tracing::error!(%error, "no GeoIP data: every client is treated as unknown");
                 self.note_refused(error.to_string());
             }
         }
-        tracing::info!(data = self.tables.borrow().own.edition().label, "place data");
+        tracing::info!(data = self.tables.borrow().own.edition().label, "GeoIP data");
     }
 
     pub(crate) async fn follow(mut self) {
@@ -84,13 +84,13 @@ impl PlaceFiles {
         }
         let why = match read {
             Ok(Ok(table)) => {
-                tracing::info!(data = table.edition().label, "new place data");
+                tracing::info!(data = table.edition().label, "new GeoIP data");
                 return self.use_from_now_on(table);
             }
             Ok(Err(error)) => error.to_string(),
             Err(error) => error.to_string(),
         };
-        tracing::error!(error = why, "new place data rejected; still using the old data");
+        tracing::error!(error = why, "new GeoIP data rejected; still using the old data");
         self.note_refused(why);
     }
 

@@ -22,7 +22,7 @@ use tempfile::TempDir;
 use tokio::fs::File;
 use tokio::io::AsyncWriteExt;
 
-const FAILED: &str = "cannot read the place data: see the node's log";
+const FAILED: &str = "cannot read the GeoIP data: see the node's log";
 
 /// Handles `GET /v1/place-data/lookup`. Returns the location that this node uses to steer an address.
 pub(crate) async fn lookup(
@@ -138,7 +138,7 @@ async fn save_files(body: Upload, lengths: &[u32], directory: &Path) -> Result<V
 }
 
 fn wrong_length() -> ApiError {
-    ApiError::bad_request("the body is not as long as `lengths` says")
+    ApiError::bad_request("the length of the body does not match `lengths`")
 }
 
 fn disk_error(error: io::Error) -> ApiError {

@@ -104,10 +104,10 @@ impl Geoip {
         let report = self.report.borrow().clone();
         let age_s = (clock::unix_ms() / 1_000).saturating_sub(report.built_s);
         let known = (report.built_s > 0).then_some(age_s as f64);
-        out.gauge("place_data_age_seconds", "Time since the place data was built", known)?;
+        out.gauge("place_data_age_seconds", "Time since the GeoIP data was built", known)?;
         let labels = vec![("edition", report.edition), ("label", report.label)];
-        out.gauges("place_data", "Place data in use", [(labels, 1.0)])?;
-        let help = "1 while a new place file is rejected and the old data is used";
+        out.gauges("place_data", "GeoIP data in use", [(labels, 1.0)])?;
+        let help = "1 while a new GeoIP file is rejected and the old data is used";
         out.gauge("place_data_stuck", help, f64::from(report.refused.is_some()))
     }
 }

@@ -74,7 +74,7 @@ impl PlaceRollout {
             if let Err(why) = &loaded
                 && told.as_ref() != Some(why)
             {
-                tracing::error!(error = why, "cannot load the place data for all nodes; retrying");
+                tracing::error!(error = why, "cannot load the GeoIP data for all nodes; retrying");
             }
             self.report(&state, loaded.as_ref().err());
             told = loaded.err();
@@ -86,7 +86,8 @@ impl PlaceRollout {
                         return;
                     }
                     if !state.places.active.files.is_empty() {
-                        tracing::warn!("new place files on this node are not used: what was rolled out to all nodes counts");
+                        tracing::warn!("new GeoIP files on this node are not used: the files that were rolled out to all \
+                             nodes take precedence");
                     }
                 }
                 () = sleep(AGAIN), if !is_whole => {}

@@ -1,9 +1,9 @@
 //! API routes that upload GeoIP files for all nodes, and report the progress of a rollout.
 //!
 //! ```text
-//! PUT /v1/place-data/files/NAME   a file, kept by the node that is asked
-//! PUT /v1/place-data              its hash, for all nodes (RollOutPlaces): they fetch it from each other and load it
-//! GET /v1/place-data              what they answer by, and what each has
+//! PUT /v1/place-data/files/NAME   uploads a file to the node that receives the request
+//! PUT /v1/place-data              commits its hash (RollOutPlaces); the nodes fetch it from each other and load it
+//! GET /v1/place-data              returns the active rollout, and the data that each node has loaded
 //! ```
 
 use super::Geoip;
@@ -53,7 +53,7 @@ pub(crate) async fn upload(
         return Err(too_large());
     }
     let store = geoip.store.clone();
-    let disk = |error: std::io::Error| ApiError::internal(format!("cannot keep the file: {error}"));
+    let disk = |error: std::io::Error| ApiError::internal(format!("cannot store the file: {error}"));
     let written = NamedTempFile::new_in(store.folder().map_err(disk)?).map_err(disk)?;
     let mut file = tokio::fs::File::from_std(written.reopen().map_err(disk)?);
     let (mut stream, mut bytes) = (body.into_data_stream(), 0);

@@ -62,15 +62,15 @@ pub(crate) fn unknown_places(config: &Config, table: &PlaceTable) -> Vec<String>
                 .flatten()
                 .map_or_else(String::new, |meant| format!("; did you mean {meant:?}?"));
             notes.insert(format!(
-                "policy {policy}: the place data of this node does not contain {places}, so no client \
-                 matches the rule{meant}"
+                "policy {policy}: the GeoIP data of this node does not contain {places}, so no client matches the \
+                 rule{meant}"
             ));
         }
     }
     notes.extend(blind.into_iter().map(|((policy, lacking), rules)| {
         let rules = first_and_more(&rules);
         format!(
-            "policy {policy}: the place data of this node contains no {lacking}, so no client matches the rule for \
+            "policy {policy}: the GeoIP data of this node contains no {lacking}, so no client matches the rule for \
              {rules}: install an edition that has them ([place] in node.toml)"
         )
     }));

@@ -14,7 +14,7 @@ pub(crate) fn differing_warnings(nodes: &[NodeStatus]) -> Vec<String> {
     let label = |r: &NodeReport| format!("{} on {}", r.places.label, r.name);
     let list = heard_reports(nodes).map(label).collect::<Vec<_>>().join(", ");
     vec![format!(
-        "the nodes use different place data and may give different answers: {list}. Install the same files on all"
+        "the nodes use different GeoIP data and may give different answers: {list}. Install the same files on all"
     )]
 }
 
@@ -24,7 +24,7 @@ pub(crate) fn refused_warnings(nodes: &[NodeStatus]) -> Vec<String> {
     refused
         .map(|(r, why)| {
             let (name, label) = (&r.name, &r.places.label);
-            format!("node {name} rejected its new place data and still uses {label}: {why}")
+            format!("node {name} rejected its new GeoIP data and still uses {label}: {why}")
         })
         .collect()
 }

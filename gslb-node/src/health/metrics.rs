@@ -58,7 +58,8 @@ pub(crate) fn write_health(state: &State, out: &mut Exposition<'_>) -> fmt::Resu
             (labels, f64::from(here.into_iter().filter(works).count() >= needs))
         })
     });
-    let help = "1 while enough endpoints of a pool pass their health checks in a region, as the nodes agreed, whatever operators set";
+    let help = "1 while enough endpoints of a pool pass their health checks in a region, by the committed health and \
+         regardless of overrides";
     out.gauges("region_up", help, regions)?;
     let endpoints = state.config.endpoints().filter(|(pool, _)| pool.monitor.is_some());
     let endpoints = endpoints.map(|(pool, endpoint)| {
@@ -66,7 +67,7 @@ pub(crate) fn write_health(state: &State, out: &mut Exposition<'_>) -> fmt::Resu
         let labels = vec![("endpoint", id), ("pool", pool.id.to_string()), ("region", region)];
         (labels, f64::from(state.health.is_up(&endpoint.id)))
     });
-    out.gauges("endpoint_up", "Agreed health of an endpoint: 1 up, 0 down", endpoints)
+    out.gauges("endpoint_up", "Committed health of an endpoint: 1 up, 0 down", endpoints)
 }
 
 /// Removes the probe metrics of endpoints that this node no longer probes. Runs until the node stops.

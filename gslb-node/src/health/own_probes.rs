@@ -1,11 +1,11 @@
 //! Decides which of this node's own probe verdicts affect its answers while it cannot commit them to the cluster.
 //!
 //! ```text
-//!  down by own probes --> waits --- not agreed in time ---> counts
+//!  down by own probes --> waits -- not committed in time -> applies
 //!                           |                                 |
-//!                           +------------- agreed ------------+
+//!                           +----------- committed -----------+
 //!                                             |
-//!                 no new leader since: over <-+-> a new leader: counts on until the others had their time
+//!                    same Raft leader: ends <-+-> new leader: applies until the other nodes had time to vote
 //! ```
 //!
 //! After an election, the nodes report the failures that they found in the meantime one after another. A failed

@@ -1,7 +1,7 @@
 //! Resolves the host names of endpoints to addresses.
 //!
 //! ```text
-//! resolver --(by its TTL)--> Found, on each node --(asked by the leader)--> agreed addresses --> answers, probes
+//! resolver --(per TTL)--> result on each node --(polled by the leader)--> committed addresses --> answers, probes
 //! ```
 //!
 //! A DNS query never waits for a lookup. A wrong or missing answer from one node's resolver does not change the

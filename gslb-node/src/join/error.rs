@@ -30,7 +30,7 @@ impl fmt::Display for JoinError {
         match self {
             Self::Config(faults) => faults.fmt(f),
             Self::Token(why) => write!(f, "cannot use the token file: {why}"),
-            Self::Identity(error) => write!(f, "cannot use the identity folder: {error}"),
+            Self::Identity(error) => write!(f, "cannot use the identity directory: {error}"),
             Self::File(why) => f.write_str(why),
             Self::Unreachable(why) => {
                 write!(f, "cannot join through any node of the cluster: {why}")

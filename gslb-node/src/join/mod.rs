@@ -1,10 +1,10 @@
 //! `gslb-node --join`: joins a node to a cluster with a token.
 //!
 //! ```text
-//!  token file (cluster, authority, secret) --+
-//!  node.key (made here, never leaves) -------+--> POST /join --> number, certificate, cluster key
-//!                                                                     |
-//!  identity folder: cluster.key, node.toml, ca.pem, node.pem, identity.toml (last) <--+
+//!  token file (cluster, CA, secret) ---------+
+//!  node.key (created here, never sent) ------+--> POST /join --> node ID, certificate, cluster key
+//!                                                                                        |
+//!  identity directory: cluster.key, node.toml, ca.pem, node.pem, identity.toml (last) <--+
 //! ```
 //!
 //! `gslbctl node invite` writes a [`TokenFile`](gslb_identity::TokenFile), and [`join`] does the rest. The token is

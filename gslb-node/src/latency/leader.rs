@@ -128,7 +128,7 @@ async fn put(context: &Context, measured: &Measured) {
     }
     if context.propose_as_leader(Command::PutMeasured(put)).await {
         let (networks, regions) = (measured.networks, measured.reporting.len());
-        tracing::info!(networks, regions, "new table of measured round trips");
+        tracing::info!(networks, regions, "new latency table from measured RTTs");
     }
 }
 

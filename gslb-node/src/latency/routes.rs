@@ -32,7 +32,7 @@ pub(crate) async fn report(
         return Err(ApiError::not_found(format!("there is no region {id}")));
     };
     if report.networks.len() > NETWORKS_MAX {
-        let what = format!("a report has at most {NETWORKS_MAX} networks: send several");
+        let what = format!("a report may have at most {NETWORKS_MAX} networks: send several");
         return Err(ApiError::bad_request(what));
     }
     let (places, hour) = (tables.geoip.table(), hour());

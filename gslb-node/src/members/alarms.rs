@@ -204,7 +204,7 @@ pub(crate) mod tests {
         };
         assert_eq!(told([Some(1); 3], first), [""; 0]);
         assert_eq!(told([Some(2); 3], second), [""; 0]);
-        assert_eq!(told([Some(2); 3], first), [""; 0], "it rises in a moment");
+        assert_eq!(told([Some(2); 3], first), [""; 0], "the generation is about to be raised");
         assert_eq!(told([Some(2), Some(2), None], second), [""; 0]);
         let unfinished = told([Some(1), Some(2), None], first);
         let wanted = "the upgrade is not finished: n1 runs an older version, n3 is unreachable. ";

@@ -20,7 +20,7 @@ pub(crate) fn write_raft(cluster: &Cluster, out: &mut Exposition<'_>) -> fmt::Re
         out.gauge(name, help, value)?;
     }
     let free = status.space.free_bytes.map(|bytes| bytes as f64);
-    out.gauge("data_free_bytes", "Free bytes on the disk of the data folder", free)?;
+    out.gauge("data_free_bytes", "Free bytes on the disk of the data directory", free)?;
     let help = "0 enough space; 1 low: refuses configurations; 2 short: gives up leadership; 3 full: Raft stopped";
     out.gauge("data_space_level", help, f64::from(status.space.level as u8))?;
     let disk = status.disk;

@@ -1,10 +1,10 @@
 //! Alarms for nodes that cannot reach each other or have slow links, each with advice for the operator.
 //!
 //! ```text
-//!  not heard by the asked node:  added, never joined --> start it
-//!                                heard by others     --> the way between is cut
-//!                                by nobody           --> refused: not running; silent: frozen, down, cut off
-//!  heard by the asked node, not by another one       --> the way between is cut
+//!  unreachable from this node:   added, never joined --> start it
+//!                                others reach it     --> the link is broken
+//!                                no node reaches it  --> refused: not running; timeout: hung, down or partitioned
+//!  reachable from this node, but not from another    --> the link is broken
 //! ```
 
 use super::Members;

@@ -1,7 +1,7 @@
 //! Starts and stops the components of a node in the right order.
 //!
 //! ```text
-//! identity -> sockets -> place data -> cluster -> serving -> DNS (once there is state)
+//! identity -> sockets -> GeoIP data -> cluster -> serving -> DNS (once there is state)
 //!                                        |  `-> probes -> reports
 //!                                        `----> API
 //! ```

@@ -31,7 +31,7 @@ pub(super) async fn follow(context: Arc<Context>, removed: watch::Sender<bool>) 
             };
             tracing::error!(
                 "this node was removed from the cluster: {dns}. Stop it, and remove its addresses from the NS \
-                 records and glue of the zones. To join again it needs empty folders"
+                 records and glue of the zones. To join again it needs empty directories"
             );
         }
         is_told = is_removed;

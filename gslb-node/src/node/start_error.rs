@@ -56,12 +56,12 @@ impl fmt::Display for StartError {
             Self::Name { file, identity } => {
                 write!(
                     f,
-                    "the configuration names node {file}, but the identity folder belongs to node {identity}"
+                    "the configuration names node {file}, but the identity directory belongs to node {identity}"
                 )
             }
             Self::Role(what) => f.write_str(what),
             Self::Folder(folder, error) => {
-                write!(f, "cannot write to the data folder {}: {error}", folder.display())
+                write!(f, "cannot write to the data directory {}: {error}", folder.display())
             }
             Self::Listen { what, address, why } => write!(f, "{what} at {address}: {why}"),
             Self::Dns(error) => error.fmt(f),

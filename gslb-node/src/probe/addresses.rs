@@ -110,7 +110,7 @@ mod tests {
         while !addresses.probe().await.ok {}
         let so_far = probes.load(Ordering::Relaxed);
         assert!(addresses.probe().await.ok);
-        assert_eq!(probes.load(Ordering::Relaxed), so_far + 1, "the others are left alone");
+        assert_eq!(probes.load(Ordering::Relaxed), so_far + 1, "the other addresses are not probed");
         well.store(9, Ordering::Relaxed);
         assert!(!addresses.probe().await.ok);
         let gone = probes_at(Vec::new()).probe().await;

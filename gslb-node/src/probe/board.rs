@@ -264,7 +264,7 @@ mod tests {
         let (board, id) = board(Need::All, false, 1);
         let other: EndpointId = "other".parse().unwrap();
         board.set(&other, &"a".parse().unwrap(), true, "x");
-        assert!(board.all().is_empty(), "nobody declared it");
+        assert!(board.all().is_empty(), "the endpoint has no rule");
         board.set(&id, &"a".parse().unwrap(), true, "x");
         board.follow(BTreeMap::new());
         assert!(board.all().is_empty());

@@ -1,9 +1,9 @@
 //! Health probes: every node checks every endpoint, and reports to the cluster when its verdict changes.
 //!
 //! ```text
-//! state watch --> targets --> scheduler --(one task a target)--> check --> observation
-//!                                                                             |
-//!   ReportHealth <-- reporter <-- board (own verdicts) <-- edge <-- verdict <--+
+//! state watch --> targets --> scheduler --(a task per target)--> check --> observation
+//!                                                                              |
+//!   ReportHealth <-- reporter <-- board (own verdicts) <-- change <-- verdict <+
 //! ```
 //!
 //! A **target** is an endpoint together with a monitor that probes it. A **verdict** is this node's view of a target

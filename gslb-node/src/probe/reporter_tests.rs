@@ -212,7 +212,7 @@ async fn a_probing_node_that_reaches_no_reference_takes_its_votes_back_and_begin
     board.renewals().wait_for(|renewals| renewals.done == 1).await.unwrap();
     board.set(&id("c"), &m(), false, "refused");
     agreed.vote_is("c", false).await;
-    assert_eq!(agreed.reported(), [vec!["a"], vec!["c"]], "what it saw meanwhile is void");
+    assert_eq!(agreed.reported(), [vec!["a"], vec!["c"]], "verdicts from the time of abstention are discarded");
 }
 
 #[tokio::test(start_paused = true)]

@@ -402,7 +402,7 @@ mod tests {
         assert!(!board.all()["a"].up);
         heartbeats.beat(&endpoint);
         holds(&board, &[("a", true)]).await;
-        assert!(!heartbeats.beat(&"other".parse().unwrap()), "nobody waits for it");
+        assert!(!heartbeats.beat(&"other".parse().unwrap()), "no push monitor waits for this endpoint");
     }
 
     #[tokio::test(start_paused = true)]

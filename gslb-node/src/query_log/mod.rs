@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! tap -> writer -> lines  -> files <- search <- GET /v1/queries
-//! tap -> writer -> dnstap -> files | socket          (frame_streams around it)
+//! tap -> writer -> dnstap -> files | socket          (framed by frame_streams)
 //! ```
 
 mod dnstap;

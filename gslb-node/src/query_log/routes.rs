@@ -26,7 +26,7 @@ pub(crate) async fn queries(
     if !may_read(&who.grant, &wanted, &context.cluster.state().config) {
         let (name, grant) = (&wanted.name, &who.grant);
         return Err(ApiError::forbidden(format!(
-            "{} is {grant}; addresses of clients need the role operator for each zone that {name} stands for",
+            "{} is {grant}; addresses of clients need the role operator for each zone that {name} covers",
             who.name
         )));
     }

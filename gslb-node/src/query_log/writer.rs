@@ -107,7 +107,7 @@ impl<F: Format, O: Output> Writer<F, O> {
             self.write_all(Exchange::all(&taken));
         }
         if let Err(error) = self.output.close() {
-            tracing::warn!(log = self.name, %error, "cannot end a log of queries");
+            tracing::warn!(log = self.name, %error, "cannot close a query log");
         }
         self.log.closed.notify_one();
     }

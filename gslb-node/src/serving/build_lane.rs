@@ -180,7 +180,7 @@ impl Builder {
     /// suspended or its clock was set.
     async fn confirm_time(&self) {
         tracing::warn!(
-            "the signatures of signed zones ended while this machine slept: signing anew"
+            "the signatures of signed zones expired while this machine slept: signing again"
         );
         // Clear the zone list, so that observers wait for the new signatures.
         self.signatures.store.set_zones(Bytes::new());

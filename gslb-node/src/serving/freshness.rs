@@ -111,7 +111,7 @@ pub(crate) async fn mark_stale(
         match stale {
             Staleness::Fresh => tracing::info!("connected to the quorum"),
             Staleness::Marked => {
-                tracing::warn!("cut off from the quorum: using the last agreed state");
+                tracing::warn!("cut off from the quorum: using the last committed state");
             }
             Staleness::Refused => tracing::warn!("cut off from the quorum: answering SERVFAIL"),
         }

@@ -58,11 +58,11 @@ impl Default for Metrics {
         registry.register("probe_duration_seconds", help, probes.clone());
         let help = "Health reports that had to be sent again";
         registry.register("health_reports_failed", help, reports_failed.clone());
-        let help = "Time from an agreed change until this node serves it";
+        let help = "Time from the commit of a change until this node serves it";
         registry.register("compile_duration_seconds", help, compile.clone());
-        let help = "Agreed states that could not be compiled; the previous one stayed in use";
+        let help = "Committed states that could not be compiled; the previous one stayed in use";
         registry.register("compile_failed", help, compile_failed.clone());
-        let help = "New place files that were rejected; the old data stayed in use";
+        let help = "New GeoIP files that were rejected; the old data stayed in use";
         registry.register("place_data_refused", help, places_refused.clone());
         let refused = Family::<[(&'static str, String); 1], Counter>::default();
         let help = "API requests with a wrong or missing token or certificate, or without a role";

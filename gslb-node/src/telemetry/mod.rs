@@ -1,9 +1,9 @@
 //! Logging with `tracing`, and metrics for Prometheus.
 //!
 //! ```text
-//! tracing events ------> log      a line for people, or one JSON object
+//! tracing events ------> log      a human-readable line, or one JSON object
 //! probes, compilation -> Metrics  counted when they happen
-//! all else ------------> Source   read at each scrape: the data path counts for itself only
+//! other values --------> Source   read at each scrape: the data path has its own counters
 //! ```
 //!
 //! Every metric name starts with `gslb_`. Label values are bounded: there are labels for type, code, region and

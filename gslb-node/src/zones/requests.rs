@@ -2,10 +2,10 @@
 //! queries.
 //!
 //! ```text
-//! message -> signature -> update:   read -> what the key may -> UpdateRecords -> Raft -> signed answer
-//!                     |-> transfer: who may -> a copy of the zone, or its changes -> message by message, each signed
-//!                     |-> NOTIFY:   of a primary? -> the leader refreshes the zone
-//!                     `-> query:    answered as any other, and signed
+//! message -> signature -> update:   read -> key permissions -> UpdateRecords -> Raft -> signed answer
+//!                     |-> transfer: authorize -> a copy of the zone, or its changes -> message by message, each signed
+//!                     |-> NOTIFY:   from a primary? -> the leader refreshes the zone
+//!                     `-> query:    answered as usual, and signed
 //! ```
 
 use super::signature::Authenticated;

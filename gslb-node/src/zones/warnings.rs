@@ -30,7 +30,7 @@ pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {
     };
     let mut warnings: Vec<String> = all.iter().take(NAMED).map(warning).collect();
     if all.len() > NAMED {
-        warnings.push(format!("so it is with {} more zones: gslbctl zone list", all.len() - NAMED));
+        warnings.push(format!("{} more zones have similar problems: gslbctl zone list", all.len() - NAMED));
     }
     warnings
 }

@@ -18,7 +18,7 @@ pub(crate) struct Api {
 impl Api {
     /// Creates a client that authenticates with the admin certificate in `directory`.
     pub(crate) fn new(folder: &Path, node: &Node) -> Self {
-        let identity = AdminIdentity::load(folder).expect("an operator's folder");
+        let identity = AdminIdentity::load(folder).expect("the directory has an admin identity");
         let client = reqwest::Client::builder()
             .tls_backend_preconfigured(identity.client_config().expect("a certificate"))
             .http2_prior_knowledge()
@@ -49,7 +49,7 @@ impl Api {
 
     /// Waits up to three seconds for the node to serve `revision`. Panics on timeout.
     pub(crate) async fn serves(&self, revision: &str) {
-        self.try_serves(revision).await.expect("the node serves it");
+        self.try_serves(revision).await.expect("the node serves the revision");
     }
 
     /// Waits up to three seconds for the node to serve `revision`. Returns the reason on failure.
@@ -59,7 +59,7 @@ impl Api {
         let text = answer.text().await.map_err(|error| format!("{error:?}"))?;
         let told: Value = serde_json::from_str(&text).map_err(|error| error.to_string())?;
         let served = told["served"].as_str().ok_or_else(|| text.clone())?;
-        if index(served) >= index(revision) { Ok(()) } else { Err(format!("it serves {served}")) }
+        if index(served) >= index(revision) { Ok(()) } else { Err(format!("the node serves revision {served}")) }
     }
 }
 

@@ -33,24 +33,24 @@ pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
         let before = cluster.nodes[away].log().len();
         let begun = Instant::now();
         cluster.nodes[away].start();
-        wait::until("the node to serve what it missed", || {
+        wait::until("the node to serve the missed changes", || {
             runtime.block_on(one.try_serves(&revision))
         });
         back.push(ms(begun));
         let log = cluster.nodes[away].log();
         let taken = log[before..].lines().find(|line| line.contains(TAKEN));
-        installed.push(ms_of(taken.expect("it came back by a snapshot, not by the log")));
+        installed.push(ms_of(taken.expect("the voter caught up from a snapshot, not from the log")));
     }
     let what = "snapshot of 100,000 records";
-    figures.add(format!("{what}: its length"), "KiB", snapshot_kib(&cluster.nodes[0].folder));
-    figures.add(format!("{what}: taken over, median"), "ms", quantile(&installed, 50));
-    let what = format!("voter that lacks {MISSED} changes: from its start until it serves all");
+    figures.add(format!("{what}: size"), "KiB", snapshot_kib(&cluster.nodes[0].folder));
+    figures.add(format!("{what}: time to install, median"), "ms", quantile(&installed, 50));
+    let what = format!("voter that missed {MISSED} changes: from start until caught up");
     figures.add(format!("{what}, median"), "ms", quantile(&back, 50));
 }
 
 /// Returns the size of the largest snapshot file below `directory`, in KiB.
 fn snapshot_kib(folder: &Path) -> f64 {
-    let entries = std::fs::read_dir(folder).expect("the folder of a node").flatten();
+    let entries = std::fs::read_dir(folder).expect("the node's directory is readable").flatten();
     let kib = entries.map(|entry| {
         let path = entry.path();
         match path.extension() {

@@ -48,7 +48,7 @@ pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
             let what = format!("during {}: from {cause} until no node returns it", work.describe());
             figures.add(format!("{what}, samples"), "", times.len() as f64);
             figures.add(format!("{what}, median"), "ms", quantile(&times, 50));
-            figures.add(format!("{what}, 99 of 100"), "ms", quantile(&times, 99));
+            figures.add(format!("{what}, p99"), "ms", quantile(&times, 99));
         }
     }
 }

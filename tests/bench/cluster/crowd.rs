@@ -38,7 +38,7 @@ pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
         }
         wait_until_fed(&cluster, &observers);
         let [busy] = time_used::percent([cluster.nodes[leader].process().id()], options.seconds);
-        let what = format!("idle leader that feeds {count} observers");
+        let what = format!("idle leader with {count} observers");
         figures.add(what, "% of a core", busy);
     }
     let folder = lab::admin(&cluster);
@@ -60,13 +60,13 @@ pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
         times.push(took);
     }
     let what = format!("change until all {} observers serve it", observers.len());
-    figures.add(format!("{what}, the first"), "ms", first.expect("one was made"));
+    figures.add(format!("{what}, first change"), "ms", first.expect("at least one change was made"));
     figures.add(format!("{what}, median"), "ms", quantile(&times, 50));
-    figures.add(format!("{what}, longest of {CHANGES}"), "ms", quantile(&times, 100));
+    figures.add(format!("{what}, maximum of {CHANGES}"), "ms", quantile(&times, 100));
 }
 
 fn wait_until_fed(cluster: &Cluster, observers: &[Node]) {
-    cluster.operator.until("all observers to serve what the nodes do", "status", |status| {
+    cluster.operator.until("all observers to serve the cluster's revision", "status", |status| {
         let serves = |node: &&serde_json::Value| {
             node["member"] == "observer" && node["report"]["served"] == status["revision"]
         };
@@ -97,7 +97,7 @@ async fn change(
         let begun = Instant::now();
         *revision = leader.set_weight(number).await.expect("a change");
         let ends = futures::future::join_all(asked).await;
-        let last = ends.into_iter().map(|end| end.expect("it serves")).max();
+        let last = ends.into_iter().map(|end| end.expect("the observer serves the revision")).max();
         // A different revision means that another log entry came first and the observers waited for that entry, so try
         // again.
         if *revision == next {

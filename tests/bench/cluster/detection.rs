@@ -33,10 +33,10 @@ const OTHER: &str = "198.51.100.200";
 
 /// Measures the detection time for endpoints that are probed every second, with `fall = 1` and with `fall = 3`.
 pub(crate) fn run(options: &Options, figures: &mut Figures) {
-    let what = "endpoint dies, probed each second";
+    let what = "endpoint fails, probed every second";
     let once = deaths(options.kills, 1);
     let decided: Vec<f64> = once.iter().map(|death| death.from_probe_ms).collect();
-    let to_last = "until the last answer with it";
+    let to_last = "until it is last returned";
     figures.spread(&format!("{what}: from the deciding probe {to_last}"), &decided);
     let all: Vec<f64> = once.iter().map(|death| death.from_death_ms).collect();
     figures.spread(&format!("{what}, fall 1: {to_last}"), &all);
@@ -74,11 +74,11 @@ fn death(nodes: &[SocketAddr], endpoint: &Endpoint, victim: usize) -> Death {
     let last_wrong = std::thread::scope(|scope| {
         let asked = nodes.iter().map(|node| scope.spawn(|| last_wrong(&query, *node, victim)));
         let asked: Vec<_> = asked.collect();
-        asked.into_iter().map(|node| node.join().expect("it asks")).max().expect("nodes")
+        asked.into_iter().map(|node| node.join().expect("the query thread does not panic")).max().expect("nodes")
     });
     let failed = endpoint.failed_at();
     endpoint.answer_with(200);
-    let deciding = failed.get(known + 1).copied().expect("two probes failed at least");
+    let deciding = failed.get(known + 1).copied().expect("at least two probes failed");
     let from = |moment: Instant| last_wrong.saturating_duration_since(moment).as_secs_f64() * 1e3;
     Death { from_death_ms: from(died), from_probe_ms: from(deciding) }
 }
@@ -86,7 +86,7 @@ fn death(nodes: &[SocketAddr], endpoint: &Endpoint, victim: usize) -> Death {
 /// Queries a node until it returns the fallback address. Returns the time of its last answer with the failed endpoint.
 fn last_wrong(query: &Query, node: SocketAddr, victim: usize) -> Instant {
     let mut last = Instant::now();
-    wait::until("the victim to be given no more", || {
+    wait::until("the failed endpoint to leave the answers", || {
         let begun = Instant::now();
         while ms(begun) < 1_000.0 {
             let data = query.ask(node).data();
@@ -97,7 +97,7 @@ fn last_wrong(query: &Query, node: SocketAddr, victim: usize) -> Instant {
             last = Instant::now();
             std::thread::park_timeout(APART);
         }
-        Err("it is given")
+        Err("the endpoint is still returned")
     })
 }
 

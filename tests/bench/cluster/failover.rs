@@ -23,12 +23,12 @@ pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
             times.push(ms(start));
             cluster.nodes[leader].start();
             let back = lab::clients(&cluster);
-            gslb_tests::wait::until("the node to be back", || {
+            gslb_tests::wait::until("the restarted node to accept a change", || {
                 runtime.block_on(back[leader].set_weight(1))
             });
         }
         let what = format!("leader killed, {timers} timers: next change acknowledged");
         figures.add(format!("{what}, median"), "ms", quantile(&times, 50));
-        figures.add(format!("{what}, longest"), "ms", quantile(&times, 100));
+        figures.add(format!("{what}, maximum"), "ms", quantile(&times, 100));
     }
 }

@@ -14,7 +14,7 @@ impl Figures {
     /// Records the median and the 99th percentile of durations given in ms.
     pub(crate) fn spread(&mut self, what: &str, times_ms: &[f64]) {
         self.add(format!("{what}, median"), "ms", quantile(times_ms, 50));
-        self.add(format!("{what}, 99 of 100"), "ms", quantile(times_ms, 99));
+        self.add(format!("{what}, p99"), "ms", quantile(times_ms, 99));
     }
 
     pub(crate) fn table(&self) -> String {

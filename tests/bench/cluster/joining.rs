@@ -21,12 +21,12 @@ pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
             let name = format!("j{records}-{round}");
             let begun = Instant::now();
             cluster.add(&name, &lab::setup("region"));
-            let added = cluster.nodes.last().expect("it was added");
+            let added = cluster.nodes.last().expect("the node was added");
             let www = Query::new("www.shop.example.", "A");
             www.until(added.dns(), |answer| answer.rcode == "NOERROR");
             times.push(ms(begun));
             cluster.operator.run(&format!("node remove {name}"), &[]);
-            let mut gone = cluster.nodes.pop().expect("it was added");
+            let mut gone = cluster.nodes.pop().expect("the node was added");
             gone.kill();
             lab::write(runtime, &lab::clients(&cluster));
         }

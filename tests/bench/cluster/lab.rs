@@ -31,7 +31,7 @@ pub(crate) fn large(records: usize) -> String {
 }
 
 pub(crate) fn admin(cluster: &Cluster) -> PathBuf {
-    cluster.operator.context().parent().expect("a context lies in a folder").to_owned()
+    cluster.operator.context().parent().expect("the context file has a parent directory").to_owned()
 }
 
 pub(crate) fn clients(cluster: &Cluster) -> Vec<Api> {

@@ -1,25 +1,25 @@
 //! Benchmarks cluster operations with real nodes on loopback, with disk syncs enabled.
 //!
 //! ```text
-//! options    what can be typed
-//! lab        nodes, and clients of their API     api   one client, one HTTP/2 connection
-//! writes     changes one at a time, to the nodes that serve them, and as many as go at once
-//! updates    DNS updates in a zone of 100,000 records        updater    their client
-//! failover   the leader is killed: until the next change is acknowledged
-//! joining    a node that comes to the cluster, with little state and with much
-//! behind     a voter that gets a snapshot, since the log that it lacks is gone
-//! idle       what nodes cost that do nothing                 time_used  time on a core
-//! crowd      observers: what they cost the node that feeds them, and a change until all serve it
-//! detection  an endpoint dies: until no node gives it out
-//! busy       the same during large changes                   busy_work  those changes
-//! figures    a table for people, JSON for programs
+//! options    command-line options
+//! lab        cluster setup and API clients       api   a client with one HTTP/2 connection
+//! writes     latency of sequential changes, and throughput of concurrent changes
+//! updates    DNS updates in a zone of 100,000 records        updater    the update client
+//! failover   time from killing the leader until the next change is acknowledged
+//! joining    time to add a node, with a small and with a large state
+//! behind     time for a voter to catch up from a snapshot
+//! idle       CPU usage of idle nodes                         time_used  CPU time of processes
+//! crowd      many observers: CPU usage of their upstream node, and time until all serve a change
+//! detection  time from an endpoint failure until no node returns the endpoint
+//! busy       detection time during large changes             busy_work  the large changes
+//! figures    results as a table or as JSON
 //! ```
 
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::indexing_slicing,
-    reason = "test code: what it does not expect ends the run"
+    reason = "test code: a panic on unexpected input ends the run"
 )]
 
 mod api;
@@ -50,7 +50,7 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let options = Options::parse();
     if !options.bench {
-        println!("run it by: cargo bench -p gslb-tests --bench cluster -- --help");
+        println!("run with: cargo bench -p gslb-tests --bench cluster -- --help");
         return ExitCode::SUCCESS;
     }
     let runtime = tokio::runtime::Builder::new_multi_thread()

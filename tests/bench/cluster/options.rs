@@ -13,10 +13,10 @@ use clap::{Parser, ValueEnum};
 #[command(after_help = "\
 Examples (each after `cargo bench -p gslb-tests --bench cluster --`):
                              everything, in a few minutes
-  --only writes --json       changes only, for programs
+  --only writes --json       changes only, as JSON
   --only failover --rounds 9 more rounds for each set of timers
   --only detection --kills 400
-                             more endpoints that die
+                             more endpoint failures
   --only crowd --followers 50 fewer observers; 200 of them take 3 GiB")]
 pub(crate) struct Options {
     /// Run only this part. May be repeated [default: all].

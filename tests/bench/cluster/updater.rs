@@ -29,8 +29,8 @@ pub(crate) fn add_key(cluster: &Cluster) {
 /// Adds an A record for each of `labels` to the zone, in one update over TCP.
 pub(crate) fn add_many(server: SocketAddr, labels: &[String]) {
     let (update, mut stream) = (update(labels), TcpStream::connect(server).expect("a node"));
-    let length = u16::try_from(update.len()).expect("it fits").to_be_bytes();
-    stream.write_all(&[&length, &update[..]].concat()).expect("it is sent");
+    let length = u16::try_from(update.len()).expect("the update fits into a DNS message").to_be_bytes();
+    stream.write_all(&[&length, &update[..]].concat()).expect("the update is sent");
     let mut head = [0; 6];
     stream.read_exact(&mut head).expect("an answer");
     assert_eq!(head[5] & 0x0f, 0, "the update is accepted");
@@ -74,7 +74,7 @@ fn wire(name: &str) -> Vec<u8> {
 }
 
 fn update(labels: &[String]) -> Vec<u8> {
-    let [high, low] = u16::try_from(labels.len()).expect("they fit").to_be_bytes();
+    let [high, low] = u16::try_from(labels.len()).expect("the record count fits into 16 bits").to_be_bytes();
     let head = [0, 1, 0x28, 0, 0, 1, 0, 0, high, low, 0, 0];
     let mut message = [&head, &wire(ZONE)[..], &[0, 6, 0, 1]].concat();
     for label in labels {
@@ -92,6 +92,6 @@ fn update(labels: &[String]) -> Vec<u8> {
     // TSIG signs a request like a response, except that no request MAC is prepended. Skip the two length bytes of that
     // MAC.
     let sign = |bytes: &[u8]| hmac::sign(&key, &bytes[2..]).as_ref().to_vec();
-    tsig.answer(&mut message, 0, now_s, Some(&sign), usize::MAX).expect("it is signed");
+    tsig.answer(&mut message, 0, now_s, Some(&sign), usize::MAX).expect("the update is signed");
     message
 }

@@ -26,8 +26,8 @@ enum Records {
 }
 
 pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
-    measure(runtime, options, figures, "records of the file", zone(Records::InFile));
-    measure(runtime, options, figures, "records by updates", zone(Records::ByUpdates));
+    measure(runtime, options, figures, "static records", zone(Records::InFile));
+    measure(runtime, options, figures, "dynamic records", zone(Records::ByUpdates));
     in_file(options, figures);
 }
 
@@ -35,13 +35,13 @@ pub(crate) fn run_signed(runtime: &Runtime, options: &Options, figures: &mut Fig
     let sign = "dnssec enable large.example --reason bench --wait --timeout 120s";
     let cluster = zone(Records::InFile);
     cluster.operator.run(sign, &[]);
-    measure(runtime, options, figures, "NSEC, records of the file", cluster);
+    measure(runtime, options, figures, "NSEC, static records", cluster);
     let cluster = zone(Records::ByUpdates);
     cluster.operator.run(sign, &[]);
     cluster
         .operator
         .run("dnssec hide-names large.example --reason bench --wait --timeout 120s", &[]);
-    measure(runtime, options, figures, "NSEC3, records by updates", cluster);
+    measure(runtime, options, figures, "NSEC3, dynamic records", cluster);
 }
 
 fn zone(records: Records) -> Cluster {
@@ -74,7 +74,7 @@ fn measure(
         let times: Vec<f64> = (0..options.changes).map(change).collect();
         figures.spread(&format!("{zone}: {what}, served by all three"), &times);
         let each = (cpu_ms() - before) / times.len() as f64;
-        figures.add(format!("{zone}: {what}, CPU of a node"), "ms", each);
+        figures.add(format!("{zone}: {what}, CPU per node"), "ms", each);
     };
     one_by_one("a weight", &|number| writes::one(runtime, &clients, at, number).served_ms);
     one_by_one("an update", &|number| {
@@ -87,18 +87,18 @@ fn measure(
     let numbers = options.changes..options.changes + 5 * options.seconds * u64::from(RATE);
     let all = runtime.block_on(steadily(&servers, numbers));
     let times: Vec<f64> = all.iter().flatten().copied().collect();
-    let what = format!("{zone}: {RATE} updates a second");
-    figures.add(format!("{what}, served"), "a second", times.len() as f64 / ms(start) * 1_000.0);
+    let what = format!("{zone}: {RATE} updates per second");
+    figures.add(format!("{what}, served"), "per second", times.len() as f64 / ms(start) * 1_000.0);
     figures.add(format!("{what}, lost"), "", (all.len() - times.len()) as f64);
     figures.spread(&format!("{what}, served by all three"), &times);
-    figures.add(format!("{what}, served by all three, longest"), "ms", quantile(&times, 100));
+    figures.add(format!("{what}, served by all three, maximum"), "ms", quantile(&times, 100));
     figures.add(
-        format!("{what}, CPU of a node"),
+        format!("{what}, CPU per node"),
         "% of a core",
         (cpu_ms() - before) / ms(start) * 100.0,
     );
     figures.add(
-        format!("{what}, all names compiled meanwhile"),
+        format!("{what}, full recompilations"),
         "times",
         (logged(&cluster) - compiled) as f64,
     );
@@ -117,7 +117,7 @@ async fn steadily(servers: &[SocketAddr], numbers: std::ops::Range<u64>) -> Vec<
             due,
         )));
     }
-    join_all(sent).await.into_iter().map(|served| served.expect("it ends")).collect()
+    join_all(sent).await.into_iter().map(|served| served.expect("the task does not panic")).collect()
 }
 
 /// Adds a name that sorts between the existing names. Returns the time from `start` until all nodes answer for the

@@ -36,7 +36,7 @@ pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
     let (clients, start) = (many_clients(&cluster, &[0, 1, 2]), Instant::now());
     let times = runtime.block_on(many(&clients, move |_| start.elapsed() < within));
     let rate = times.len() as f64 / within.as_secs_f64();
-    figures.add(format!("changes by {CLIENTS} clients at once"), "a second", rate);
+    figures.add(format!("changes by {CLIENTS} concurrent clients"), "per second", rate);
     figures.spread(&format!("change by one of {CLIENTS} clients"), &times);
 }
 
@@ -96,5 +96,5 @@ pub(crate) async fn many(
         })
     });
     let ended = futures::future::join_all(work).await;
-    ended.into_iter().flat_map(|times| times.expect("it ends")).collect()
+    ended.into_iter().flat_map(|times| times.expect("the task does not panic")).collect()
 }

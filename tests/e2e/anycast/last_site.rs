@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 /// Waits until the node at `index` reports the wanted IPv4 and IPv6 route states.
 fn wait_for_families(cluster: &Cluster, place: usize, wanted: [&str; 2]) {
-    let what = format!("node {} to have its routes {wanted:?}", place + 1);
+    let what = format!("node {} to report the route states {wanted:?}", place + 1);
     cluster.operator.until(&what, "anycast status", |said| {
         let families = &said["sites"][place]["nodes"][0]["report"]["families"];
         (0..2).all(|at| families[at]["route"] == wanted[at])
@@ -86,13 +86,13 @@ fn the_last_site_stays_while_it_answers_over_udp(
         said["sites"][2]["nodes"][0]["report"].clone()
     };
     let is_failing = |report: &Value| report["condition"] == "failing";
-    wait::until_fits("the last site to find that it fails", || report(cluster), is_failing);
+    wait::until_fits("the last site to detect its failure", || report(cluster), is_failing);
     // The site decides within half a second whether to withdraw. The client needs two seconds for 200 queries.
     client.wait_for_answers("n3", 200 * gslb_slowdown::factor() as usize);
     assert_eq!(report(cluster)["route"], "announced");
     assert_eq!(client.lost_since(since), 0, "queries to the last site were lost");
     let said = || cluster.operator.run("anycast status", &[]).out;
-    wait::until_fits("status to say what it does not know", said, |said| {
+    wait::until_fits("status to show two nodes as unknown", said, |said| {
         said.matches("unknown since").count() == 2
     });
 }

@@ -90,7 +90,7 @@ impl Client {
     /// Waits until a node other than `node` answers. Returns its name, and how long after `since` the answered query
     /// was sent.
     fn moved_from(&self, node: &str, since: Instant) -> (String, Duration) {
-        wait::until(&format!("another node than {node} to answer"), || {
+        wait::until(&format!("a node other than {node} to answer"), || {
             let seen = self.seen.lock().unwrap();
             let mut later = seen.iter().filter(|(at, _)| *at > since);
             let other = later.find_map(|(at, answer)| {
@@ -108,7 +108,7 @@ impl Client {
             let seen = self.seen.lock().unwrap();
             seen.iter().filter(|(at, answer)| *at > since && *at < now && answer.is_none()).count()
         };
-        wait::until_true("the last answers", || lost() == 0 || now.elapsed() > scaled(LOST));
+        wait::until_true("the outstanding answers", || lost() == 0 || now.elapsed() > scaled(LOST));
         lost()
     }
 }
@@ -261,7 +261,7 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
     cluster.operator.until("the site to be withdrawn", "anycast status", |said| {
         said["sites"][0]["nodes"][0]["report"]["route"] == "withdrawn"
     });
-    assert_eq!(client.lost_since(since), 0, "queries were lost by a drain");
+    assert_eq!(client.lost_since(since), 0, "queries were lost during a drain");
     let refused = cluster.operator.attempt("anycast withdraw n2 --reason", &["CHG-2"]);
     assert!(refused.code == 1 && refused.err.contains("at least 2 of 3"), "{refused:?}");
     cluster.operator.run("anycast announce n1 --reason", &["CHG-1"]);
@@ -273,7 +273,7 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
     let since = Instant::now();
     assert_eq!(cluster.nodes[0].stop(), Some(0));
     client.moved_from("n1", since);
-    assert_eq!(client.lost_since(since), 0, "queries were lost by a stop");
+    assert_eq!(client.lost_since(since), 0, "queries were lost during a graceful stop");
     cluster.nodes[0].start();
     client.wait_for("n1");
 
@@ -289,7 +289,7 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
     // Restart the node to reset its count of failures.
     cluster.nodes[place].kill();
     cluster.nodes[place].start();
-    println!("elsewhere after: answers fail {wedged:?}, killed {killed:?}, frozen {frozen:?}");
+    println!("failover time: blocked {wedged:?}, killed {killed:?}, frozen {frozen:?}");
 
     cluster.nodes[0].start();
     client.wait_for("n1");
@@ -305,7 +305,7 @@ fn half_of_the_sites_stay_without_any_zone(cluster: &mut Cluster) {
         let of = |word| routes.iter().filter(|route| route.ends_with(word)).count();
         (of("kept"), of("withdrawn")) == (2, 1)
     };
-    wait::until_fits("half of the sites to stay", || routes(cluster), is_half);
+    wait::until_fits("half of the sites to stay announced", || routes(cluster), is_half);
     cluster.apply(&file);
     wait_for_routes(cluster, &["n1 announced", "n2 announced", "n3 announced"]);
 }
@@ -318,7 +318,7 @@ fn a_drill_ends_by_itself(cluster: &Cluster, client: &Client) {
     assert!(running.contains("site n1"), "{running}");
     client.moved_from("n1", since);
     client.wait_for("n1");
-    assert_eq!(client.lost_since(since), 0, "queries were lost by a drill");
+    assert_eq!(client.lost_since(since), 0, "queries were lost during a drill");
     let report = cluster.operator.json("drill report");
     assert_eq!(
         (&report[0]["site"], &report[0]["ended"]["how"]),
@@ -333,7 +333,7 @@ fn rests_once_it_flaps(cluster: &Cluster, hosts: &Hosts) {
         wedge(hosts, 0, true);
         wait_for_routes(cluster, &["n1 withdrawn", "n2 announced", "n3 announced"]);
         wedge(hosts, 0, false);
-        wait::until("the site to come back, or to rest", || {
+        wait::until("the site to be announced again or held down", || {
             let (routes, said) = (routes(cluster), cluster.operator.run("anycast status", &[]).out);
             let is_over = routes[0] == "n1 announced" || said.contains("failed 3 times within");
             if is_over { Ok(()) } else { Err(said) }
@@ -402,7 +402,7 @@ fn routes_pass_through_a_routing_daemon_and_end_with_the_node_and_its_machine() 
     let since = Instant::now();
     run(&format!("ip netns exec {} nft add rule ip lab out drop", hosts.name(0)));
     let (_, cut) = client.moved_from("n1", since);
-    println!("elsewhere after: killed {killed:?}, machine silent {cut:?}");
+    println!("failover time: node killed {killed:?}, host unreachable {cut:?}");
 }
 
 /// Stops the first node and configures it to peer with a routing daemon on its own host, as the sample's comments
@@ -460,7 +460,7 @@ fn routes_pass_through_frr_and_gobgp_on_the_nodes_machine() {
         let since = Instant::now();
         drop(own);
         let (_, alone) = client.moved_from("n1", since);
-        println!("{sample}: elsewhere after: node killed {killed:?}, daemon killed {alone:?}");
+        println!("{sample}: failover time: node killed {killed:?}, daemon killed {alone:?}");
     }
 }
 

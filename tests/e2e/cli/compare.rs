@@ -245,7 +245,7 @@ fn differences_are_named_with_place_and_shares(cluster: &Cluster) {
     let said = compare(cluster, &old, "www.shop.example --from DE --ignore-ttl").out;
     let lines =
         "www.shop.example. MX: other answer\n  old  10 mail.shop.example.\n  new  no records\n";
-    assert!(said.contains("\ndifferences in 1 name; asked for 1 name from 2 networks"), "{said}");
+    assert!(said.contains("\ndifferences in 1 name; queried 1 name from 2 networks"), "{said}");
     assert!(said.starts_with(lines), "{said}");
 }
 

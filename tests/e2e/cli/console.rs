@@ -243,7 +243,7 @@ fn a_revoked_token_ends_what_it_opened(cluster: &Cluster, wall: &Visitor) {
     wait::until_true("the stream to be open", is_open);
     cluster.operator.run("token remove wall --reason lost", &[]);
     let ended = stream.join().unwrap();
-    assert!(ended.status.success(), "the stream goes on: {ended:?}");
+    assert!(ended.status.success(), "the stream is still open: {ended:?}");
     assert!(wall.open("/").contains("Sign in"));
 }
 
@@ -283,7 +283,7 @@ fn a_drain_is_made_by_mouse_and_by_keyboard_and_an_open_page_follows_a_region_th
     let is_lost = || browser.run("return !document.getElementById('lost').hidden") == true;
     wait::until_true("the page to be connected", || !is_lost());
     cluster.nodes[0].kill();
-    wait::until_true("the page to say that it is cut off", is_lost);
+    wait::until_true("the page to show that it is disconnected", is_lost);
     cluster.nodes[0].start();
     wait::until_true("the page to be connected again", || !is_lost());
     browser.wait_for("#region-iad", "drained");

@@ -84,7 +84,7 @@ fn assert_empty(folder: &Path) {
 /// Waits until the demo has written its CA key, and returns the demo's directory.
 fn wait_for_keys(within: &Path) -> std::path::PathBuf {
     let folder = within.join("gslb-demo");
-    wait::until_true("the demo to make its keys", || folder.join("ca.key").exists());
+    wait::until_true("the demo to create its keys", || folder.join("ca.key").exists());
     folder
 }
 
@@ -105,8 +105,8 @@ fn no_key_is_left_when_the_terminal_ends_and_a_killed_demo_is_cleaned_up_by_the_
     let mut piped = demo(within).stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
     wait_for_keys(within);
     drop(piped.stdout.take());
-    let ended = wait::until("the demo to end without a reader", || {
-        piped.try_wait().unwrap().ok_or("it runs")
+    let ended = wait::until("the demo to exit after its stdout was closed", || {
+        piped.try_wait().unwrap().ok_or("still running")
     });
     assert!(ended.success(), "{ended}");
     assert_empty(within);
@@ -116,7 +116,7 @@ fn no_key_is_left_when_the_terminal_ends_and_a_killed_demo_is_cleaned_up_by_the_
     killed.kill();
     assert!(left.exists());
     let mut next = start();
-    wait::until_true("what was left to be removed", || !left.exists());
+    wait::until_true("the leftover files to be removed", || !left.exists());
     wait_for_keys(within);
     next.signal("TERM");
     assert!(next.wait().success(), "{}", next.log());

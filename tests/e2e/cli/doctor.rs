@@ -32,7 +32,7 @@ fn findings(said: &Said) -> Vec<String> {
 /// Runs `doctor` until it exits with `code` and reports all wanted findings. `...` in a finding matches any text.
 #[track_caller]
 fn finds(operator: &Operator, line: &str, code: i32, wanted: &[&str]) -> Vec<String> {
-    wait::until(&format!("gslbctl {line} to find all"), || {
+    wait::until(&format!("gslbctl {line} to report all findings"), || {
         let said = operator.attempt(line, &["--json"]);
         let found = findings(&said);
         let has =

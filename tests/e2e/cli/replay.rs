@@ -108,7 +108,7 @@ fn a_replay_gives_what_the_node_gave_and_says_what_a_candidate_changes() {
         assert_eq!((&other["moves"], &other["changed"]), (&report["moves"], &json!(11)));
     }
     let said = operator.run(&format!("replay {} {candidate}", lines.display()), &[]).out;
-    assert!(said.contains("! the nodes have other place data"), "{said}");
+    assert!(said.contains("! the nodes use different GeoIP data"), "{said}");
     let said = nobody.attempt(&format!("replay {same} {candidate} --alone"), &[]);
     assert!(said.code == 1 && said.err.contains("no query was found"), "{said:?}");
     it_ends_when_nobody_reads_its_lines(&same, &logged);

@@ -94,7 +94,7 @@ fn scripts_that_change_much_in_a_row_get_through(cluster: &Cluster) {
             scope.spawn(move || {
                 for file in files {
                     let applied = operator.run("apply --json -f", &[&file]);
-                    assert_eq!(applied.err, "", "programs are told nothing else");
+                    assert_eq!(applied.err, "", "--json must print nothing to stderr");
                     assert_eq!(applied.json()["changes"].as_array().map(Vec::len), Some(1));
                 }
             });
@@ -114,7 +114,7 @@ fn a_file_is_applied_as_it_was_saved_and_a_country_that_is_none_is_named() {
     let utf16: Vec<u8> =
         [0xfeff].into_iter().chain(windows.encode_utf16()).flat_map(u16::to_le_bytes).collect();
     for (how, bytes) in [
-        ("with a mark", [b"\xef\xbb\xbf", windows.as_bytes()].concat()),
+        ("UTF-8 with a BOM", [b"\xef\xbb\xbf", windows.as_bytes()].concat()),
         ("UTF-16", utf16),
         ("Latin-1 in a comment", [b"# B\xfcro\n", text.as_bytes()].concat()),
         ("JSON", serde_json::to_vec(&table).unwrap()),

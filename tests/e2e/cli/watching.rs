@@ -35,5 +35,5 @@ fn a_watch_in_a_pipe_tells_again_until_it_is_interrupted() {
         assert_eq!(watch.wait().unwrap().code(), Some(0));
     }
     let said = cluster.operator.attempt("status --watch=100ms", &[]);
-    assert!(said.code == 2 && said.err.contains("1s at least"), "{said:?}");
+    assert!(said.code == 2 && said.err.contains("at least 1s"), "{said:?}");
 }

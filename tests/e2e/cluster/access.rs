@@ -69,14 +69,14 @@ fn a_user_gets_a_new_certificate_and_keeps_the_role(cluster: &Cluster) {
     let (path, out) = folder(cluster, "nobody");
     let refused = cluster.operator.attempt("user renew nobody --out", &[&out]);
     assert!(refused.code == 1 && refused.err.contains("there is no user nobody"), "{refused:?}");
-    assert!(!path.exists(), "nothing is left of what was refused");
+    assert!(!path.exists(), "a refused command must leave no files");
 }
 
 fn a_token_acts_until_it_is_removed(cluster: &Cluster) -> Operator {
     let (path, out) = folder(cluster, "ci");
     let made = cluster.operator.run("token add ci --role viewer --for 1h --out", &[&out]);
     let secret = std::fs::read_to_string(path.join("token")).unwrap();
-    assert!(!made.out.contains(secret.trim()), "it lies in its folder only");
+    assert!(!made.out.contains(secret.trim()), "the token must only be written to its directory");
     let ci = Operator::new(&path.join("ctl.toml"));
     ci.wait_for("whoami", "ci is viewer, by token");
     ci.run("audit", &[]);
@@ -128,7 +128,7 @@ fn a_second_admin_is_told_how_to_let_colleagues_in(cluster: &Cluster) {
     assert!(told.code == 1 && told.err.contains("gslbctl node invite n9 "), "{told:?}");
     let told = cluster.operator.attempt("node add n2 --raft h:1 --api h:2 --out", &[&out]);
     assert!(told.code == 1 && told.err.contains("gslbctl node renew n2 "), "{told:?}");
-    assert!(!std::path::Path::new(&out).exists(), "nothing is left of what was refused");
+    assert!(!std::path::Path::new(&out).exists(), "a refused command must leave no files");
 }
 
 fn the_trail_tells_who_from_where_why_before_and_after(cluster: &Cluster) {
@@ -141,7 +141,7 @@ fn the_trail_tells_who_from_where_why_before_and_after(cluster: &Cluster) {
     assert!(change["from"].as_str().unwrap().starts_with("127."), "{change}");
     assert_eq!(change["before"], "weight 60 as declared");
     assert_eq!(change["after"], "weight 33");
-    assert!(!audit.to_string().contains("set-weight iad 33"), "what was refused is no change");
+    assert!(!audit.to_string().contains("set-weight iad 33"), "refused changes must not be audited");
     let table = cluster.operator.run("audit", &[]).out;
     for word in ["WHEN", "FROM", "BEFORE", "set-weight fra 33", "CHG-9"] {
         assert!(table.contains(word), "{word} in {table}");

@@ -55,7 +55,7 @@ fn purge_at_start(cluster: &mut Cluster, node: usize) {
     let node = &mut cluster.nodes[node];
     node.restart_with(|text| text.to_owned() + "\n[space]\nlow_mib = 1000000\n");
     let is_smaller = |log: &String| log.contains("log compacted");
-    wait::until_fits("the log to be made smaller", || node.log(), is_smaller);
+    wait::until_fits("the log to be compacted", || node.log(), is_smaller);
 }
 
 /// Tampers with the reason of one record in a node's audit file.
@@ -96,7 +96,7 @@ fn a_node_that_was_away_for_long_gets_its_audit_trail_from_the_others_and_no_for
     forge(&cluster.nodes[forger].folder, 100);
     cluster.nodes[2].start();
     let third = || verdict(&cluster, "n3");
-    let whole = wait::until_fits("the trail of n3 to be whole", third, |verdict| {
+    let whole = wait::until_fits("the audit trail of n3 to be complete", third, |verdict| {
         let is_whole = verdict["broken"].is_null() && verdict["missing"].is_null();
         is_whole && verdict["records"].as_u64() > Some(CHANGES)
     });
@@ -106,11 +106,11 @@ fn a_node_that_was_away_for_long_gets_its_audit_trail_from_the_others_and_no_for
     assert!(refused.contains("rejected audit records from a node"), "{refused}");
     let own =
         fs::read_to_string(cluster.nodes[2].folder.join("data/audit/00000001.jsonl")).unwrap();
-    assert!(!own.contains("\"number\":100,"), "it was away then: {own}");
+    assert!(!own.contains("\"number\":100,"), "n3 must not have its own copy of record 100: {own}");
     let status = cluster.operator.run("status", &[]).out;
     assert!(!status.contains("lacks part of the audit trail"), "{status}");
     let name = cluster.nodes[forger].name.clone();
-    assert_eq!(verdict(&cluster, &name)["broken"]["number"], 100, "the forger's own is told");
+    assert_eq!(verdict(&cluster, &name)["broken"]["number"], 100, "the forged record must be reported");
     expired_records_are_deleted_on_every_node(&mut cluster);
     a_deletion_of_retained_records_is_reported_and_repaired(&cluster);
 }

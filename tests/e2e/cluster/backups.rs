@@ -151,14 +151,14 @@ fn a_new_cluster_begins_with_it(cluster: &Cluster, file: &Path) {
     lost.start();
     let context = shown(&folder.path().join("lost/cluster/ctl.toml"));
     let status = || gslbctl(&["--context", &context, "status"]);
-    wait::until_fits("status to begin with what clients notice", status, |status| {
+    wait::until_fits("status to start with the impact on clients", status, |status| {
         let told =
             "shop.example gets SERVFAIL from every node: the DNSSEC key cannot be decrypted.";
         status.out.starts_with(told)
     });
     let key = shown(&cluster.nodes[0].folder.join("cluster.key"));
     let done = gslbctl(&[&restore[..], &["--cluster-key", &key]].concat());
-    assert_eq!(done.code, 0, "nothing is given up: {done:?}");
+    assert_eq!(done.code, 0, "the restore with the cluster key must succeed: {done:?}");
     assert!(done.out.contains("then add others with gslbctl node add"), "{done:?}");
     node.start();
     let www = Query::new("www.shop.example.", "A");
@@ -229,7 +229,7 @@ fn a_node_makes_backups_by_itself_and_keeps_the_newest() {
     }
     let told = gslbctl(&["snapshot", "inspect", seen.last().unwrap()]);
     assert_eq!(told.code, 0, "{told:?}");
-    wait::until_fits("the older ones to go", there, |there| there.len() == 2);
+    wait::until_fits("older backups to be deleted", there, |there| there.len() == 2);
     let (_, metrics) = cluster.nodes[0].get("/metrics");
     assert!(metrics.contains("gslb_backup_failed{} 0.0"), "{metrics}");
 }

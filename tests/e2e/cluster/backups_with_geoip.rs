@@ -98,7 +98,7 @@ fn a_rollout_repairs_the_cluster(backup: &[u8], names: &[&str], files: &[&Path])
     assert!(output.contains("lacks these rolled-out GeoIP files: lab-city.mmdb"), "{output}");
     for node in &cluster.nodes {
         jakarta().until(node.dns(), |answer| !answer.answers.is_empty());
-        assert!(node.log().contains("no reachable node has this"), "it waited: {}", node.log());
+        assert!(node.log().contains("no reachable node has this"), "the node must log the missing file: {}", node.log());
     }
     assert!(warns_of_missing_files(&cluster));
     assert_eq!(cluster.operator.attempt("status --check", &[]).code, 1);

@@ -49,7 +49,7 @@ fn wait_until_later(cluster: &Cluster, field: &str, before: &[Value]) {
         now["refused"].is_null() && now[field].as_i64() > before[field].as_i64()
     };
     let all = |now: &Vec<Value>| now.iter().zip(before).all(is_later);
-    wait::until_fits("every node to use what is new", || reports(cluster), all);
+    wait::until_fits("every node to use the new certificate", || reports(cluster), all);
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn certificates_are_replaced_under_load_and_nobody_is_cut_off() {
         cluster.operator.run(&format!("set-weight iad {weight} --wait --timeout 30s"), &[]);
     }
     load.all_answered(100);
-    assert_eq!(term(&cluster), term_before, "nobody had to be elected");
+    assert_eq!(term(&cluster), term_before, "no election must have happened");
     let metrics = cluster.nodes[0].get("/metrics").1;
     assert!(metrics.contains("gslb_certificate_left_seconds{of=\"node\"} 1"), "{metrics}");
 }

@@ -104,7 +104,7 @@ fn a_node_that_was_cut_off_while_it_joined_gets_its_number(cluster: &mut Cluster
     node.kill();
     fs::remove_file(&node.joins.as_ref().unwrap().1).unwrap();
     node.start();
-    cluster.operator.until("it to run again", "status", |status| {
+    cluster.operator.until("n4 to run again", "status", |status| {
         find(&status["nodes"], "name", "n4")["heard"] == true
     });
 }
@@ -132,7 +132,7 @@ fn a_first_node_without_its_data_takes_the_others_into_no_new_cluster() {
     cluster.nodes[1..].iter_mut().for_each(Node::kill);
     cluster.nodes[0].start();
     let alone = only(&cluster, 0);
-    wait::until_true("it to lead alone", || alone.attempt("status", &[]).code == 0);
+    wait::until_true("the first node to lead alone", || alone.attempt("status", &[]).code == 0);
     cluster.nodes[1..].iter_mut().for_each(Node::start);
     alone.wait_for("status", "wrong data folder");
     others_answer(&cluster);
@@ -191,7 +191,7 @@ fn an_invite_ends_by_time(cluster: &Cluster) {
     let token = cluster.token(&node, "1s");
     cluster
         .operator
-        .until("the invite to end", "node invites", |invites| !invites.to_string().contains("n7"));
+        .until("the invite to expire", "node invites", |invites| !invites.to_string().contains("n7"));
     let said = attempt(cluster, &token, &node.folder);
     assert!(said.code == 1 && said.err.contains("not known here"), "{said:?}");
     assert!(cluster.operator.run("audit", &[]).out.contains("invite of node n7 has expired"));
@@ -368,7 +368,7 @@ fn the_key_of_the_nodes_and_the_cluster_key_are_changed_and_nodes_without_it_are
     assert!(new != old && fs::read(folder.join("cluster.key.old")).unwrap() == old);
     let names = |cluster: &Cluster, wanted: &[&str]| {
         let status = || cluster.operator.run("status", &[]).out;
-        wait::until_fits("the nodes without the new key to be named", status, |status| {
+        wait::until_fits("status to list the nodes without the new key", status, |status| {
             ["n1", "n2"].iter().all(|name| {
                 let told = format!("node {name} cannot open the cluster's keys");
                 status.contains(&told) == wanted.contains(name)

@@ -20,7 +20,7 @@ fn a_node_is_removed_for_good_and_a_new_one_takes_its_place() {
     for (asked, told) in
         [(&only(&cluster, gone), "was removed from the cluster"), (&others, "still runs")]
     {
-        asked.until("status to tell of the removed one", "status", |status| {
+        asked.until("status to warn about the removed node", "status", |status| {
             status["warnings"].to_string().contains(told)
         });
     }
@@ -97,7 +97,7 @@ fn a_voter_is_replaced_stood_in_for_and_drained() {
     let leader = cluster.leader();
     let name = cluster.nodes[leader].name.clone();
     operator.run(&format!("node drain {name} --reason test"), &[]);
-    wait::until_true("another to lead", || cluster.leader() != leader);
+    wait::until_true("another node to become leader", || cluster.leader() != leader);
     assert!(cluster.nodes[leader].get("/readyz").0.contains("503"));
     let told = operator.run("status", &[]).out;
     assert!(told.contains(&format!("node {name} is drained")), "{told}");
@@ -160,5 +160,5 @@ fn a_vote_that_the_majority_needs_is_not_taken() {
     cluster.operator.run(&format!("node remove {silent}"), &[]);
     cluster
         .operator
-        .until("the cluster to be of two", "node list", |listed| list(&listed["nodes"]).len() == 2);
+        .until("the cluster to have two nodes", "node list", |listed| list(&listed["nodes"]).len() == 2);
 }

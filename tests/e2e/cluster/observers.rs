@@ -48,7 +48,7 @@ fn wait_until_fed_by(cluster: &Cluster, observer: &Node, by: &[&str]) -> Vec<Str
         let names = list(&node["report"]["feed"]["path"]).iter();
         names.filter_map(|name| name.as_str().map(str::to_owned)).collect()
     };
-    let what = format!("be fed by one of {by:?}");
+    let what = format!("follow one of {by:?}");
     path(&wait_for(cluster, observer, &what, |node| {
         let is_fed = path(node).last().is_some_and(|last| by.contains(&&**last));
         is_fed && node["heard"] == true
@@ -81,7 +81,7 @@ fn observers_answer_as_members_do_move_on_and_start_with_nobody_there() {
     let nodes = &cluster.operator.json("status")["nodes"];
     let edition = &find(nodes, "name", "n1")["report"]["places"]["id"];
     for observer in [&near, &far, &edge] {
-        wait_for(&cluster, observer, "have the place data by the feed", |node| {
+        wait_for(&cluster, observer, "have the members' GeoIP data", |node| {
             node["report"]["places"]["id"] == *edition
         });
         assert!(observer.get("/readyz").1.contains("[+]feed ok"), "{:?}", observer.get("/readyz"));
@@ -136,7 +136,7 @@ fn observers_answer_as_members_do_move_on_and_start_with_nobody_there() {
     // Members refuse a removed observer, but it keeps answering DNS queries.
     cluster.operator.run("node remove edge", &[]);
     let is_refused = |log: &String| log.contains("was removed");
-    wait::until_fits("the removed one to be refused", || edge.log(), is_refused);
+    wait::until_fits("the removed observer to be refused", || edge.log(), is_refused);
     same_answers(&edge, &wanted);
     edge.kill();
 

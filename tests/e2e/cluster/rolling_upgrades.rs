@@ -54,11 +54,11 @@ impl Mixed {
         let file = self.cluster.folder().join("large.toml");
         std::fs::write(&file, zone + &traffic::file(&[])).unwrap();
         let before = self.newest_snapshot(next_leader);
-        assert_ne!(self.cluster.leader(), next_leader, "a leader keeps what it still has to send");
+        assert_ne!(self.cluster.leader(), next_leader, "a leader does not purge entries that it still has to send");
         // On a busy machine, the command may report an unknown outcome.
         let file = file.display().to_string();
         let said = self.cluster.operator.attempt("apply --timeout 60s -f", &[&file]);
-        wait::until("a snapshot of it", || {
+        wait::until("a snapshot with the large change", || {
             if self.newest_snapshot(next_leader) > before { Ok(()) } else { Err(&said) }
         });
         self.make_lead(next_leader);
@@ -115,7 +115,7 @@ impl Mixed {
         if !self.raises_generation() {
             return;
         }
-        let status = wait::until("status to tell of the unfinished upgrade", || {
+        let status = wait::until("status to report the unfinished upgrade", || {
             let status = self.status(asked);
             let told = status["warnings"].to_string();
             let runs = |i: &usize| format!("{} runs an older version", self.cluster.nodes[*i].name);
@@ -231,7 +231,7 @@ fn upgrade_from(commit: &str) {
     mixed.make_lead(leader);
     mixed.replace(second, &old, Some(first));
     assert!(mixed.logged(first, "sent a snapshot"));
-    wait::until("a new leader to say why it refuses what is new", || {
+    wait::until("an upgraded leader to refuse the new feature with a reason", || {
         // Another node may have become leader during the previous writes.
         mixed.make_lead(first);
         if !mixed.knows_less() {
@@ -282,7 +282,7 @@ fn an_old_program_refuses_what_is_written_now(mixed: &mut Mixed, index: usize) {
     let before = mixed.cluster.nodes[index].log().len();
     mixed.cluster.nodes[index].program = mixed.old.node();
     mixed.cluster.nodes[index].start();
-    wait::until("the old program to refuse", || {
+    wait::until("the old binary to refuse the new format", || {
         let log = mixed.cluster.nodes[index].log();
         let told = log.get(before..).unwrap_or_default().to_owned();
         if told.contains("must be upgraded before it can follow") { Ok(()) } else { Err(told) }

@@ -115,13 +115,13 @@ fn a_weight_of_zero_empties_a_region_until_it_is_cleared(cluster: &Cluster) {
     assert!(set["revision"].as_str().is_some_and(|r| r.contains('.')), "{set}");
     let wait_until_it_is = |given: bool| {
         let is_given = |node: &Node| seen(node, name).contains(&REGIONS[0].v4());
-        wait::until_true("every node to know of it", || {
+        wait::until_true("every node to serve the weight", || {
             cluster.nodes.iter().all(|node| is_given(node) == given)
         });
     };
     wait_until_it_is(false);
     cluster.apply(&traffic::file(&[]));
-    assert!(!seen(&cluster.nodes[1], name).contains(&REGIONS[0].v4()), "it survives an apply");
+    assert!(!seen(&cluster.nodes[1], name).contains(&REGIONS[0].v4()), "the runtime weight must survive an apply");
     let status = cluster.operator.json("status");
     let fra = find(&status["regions"], "id", "fra");
     assert_eq!((&fra["weight"], &fra["declared"]), (&0.into(), &60.into()), "{fra}");
@@ -212,7 +212,7 @@ fn the_cluster_says_what_it_does(cluster: &Cluster) {
         list(&status["nodes"]).len() == 3 && differ(status, |report| &report["served"]) == 1
     });
     let editions = differ(&status, |report| &report["places"]["id"]);
-    assert_eq!(editions, 1, "all use one edition of place data: {status}");
+    assert_eq!(editions, 1, "all nodes must use the same GeoIP data: {status}");
     for line in ["status", "health", "audit", "overrides", "node list"] {
         let said = cluster.operator.run(line, &[]);
         assert!(

@@ -53,7 +53,7 @@ fn ask_until_it_counts(cluster: &Cluster, query: &Query) -> Value {
         cluster.nodes.iter().for_each(|node| drop(query.ask(node.dns())));
         cluster.apply_dry(OTHER)["removal"].clone()
     };
-    wait::until_fits("the nodes to know what is asked for", ask_and_try, |removal| {
+    wait::until_fits("the nodes to count the queries", ask_and_try, |removal| {
         removal["queries"].as_f64() > Some(0.0)
     })
 }

@@ -42,7 +42,7 @@ fn assert_near(told: &BTreeMap<String, f64>, measured: &BTreeMap<String, f64>) {
     for region in REGIONS.iter().map(|r| r.id) {
         let of = |shares: &BTreeMap<String, f64>| shares.get(region).copied().unwrap_or(0.0);
         let off = (of(told) - of(measured)).abs();
-        assert!(off < POINTS, "{region}: told {told:?}, measured {measured:?}");
+        assert!(off < POINTS, "{region}: forecast {told:?}, measured {measured:?}");
     }
 }
 
@@ -55,7 +55,7 @@ fn a_plan_tells_within_five_points_what_the_change_then_does() {
 
     let (before, asked) = ask(&cluster);
     let drain = "drain fra --for 10m --reason test --plan";
-    let plan = operator.until("the nodes have counted what was asked", drain, |plan| {
+    let plan = operator.until("the nodes to count the queries", drain, |plan| {
         plan["forecast"]["seen"].as_f64() > Some(0.98 * asked)
     });
     assert_eq!(plan["nodes"].as_array().map(Vec::len), Some(3), "{plan}");
@@ -94,7 +94,7 @@ fn a_plan_of_a_file_tells_what_would_change_and_who_would_move() {
         + "[[policies]]\nid = \"first-iad\"\nfilters = [{ kind = \"failover\", order = [\"iad\"] }]\n";
     let line = format!("apply --plan -f {}", cluster.write("other.toml", &other));
     let planned =
-        cluster.operator.until("the nodes have counted what was asked", &line, |planned| {
+        cluster.operator.until("the nodes to count the queries", &line, |planned| {
             planned["plan"]["forecast"]["seen"].as_f64() > Some(0.98 * asked)
         });
     let plan = &planned["plan"];

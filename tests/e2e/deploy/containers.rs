@@ -185,7 +185,7 @@ fn the_services_of_the_compose_file_form_a_cluster() {
     wait::until_fits("a healthy container", health, |said| said.code == 0);
     engine.assert_cluster(&operator);
     operator.retry("node drain n1", &[]);
-    wait::until_fits("an unhealthy one", health, |said| {
+    wait::until_fits("an unhealthy container", health, |said| {
         said.code == 1 && said.err.contains("[-]drained")
     });
     let status = fs::read_to_string(format!("/proc/{}/status", nodes[0].id())).unwrap();

@@ -117,7 +117,7 @@ fn every_alert_fires_for_its_fault_and_no_other() {
     let Some(()) = programs::need(&["promtool"]) else { return };
     let rules = rules();
     let names = lines(&rules, "- alert:");
-    assert_eq!(names, FAULTS.map(|(name, ..)| name), "each alert has a fault here, in their order");
+    assert_eq!(names, FAULTS.map(|(name, ..)| name), "FAILURES must list every alert, in order");
     for page in lines(&rules, "runbook:") {
         assert!(tree::root().join(page).exists(), "{page}");
     }

@@ -88,8 +88,8 @@ fn the_package_is_installed_upgraded_and_removed() {
     let load = Load::start(&[server]);
     let said = install(&newer);
     let (asked, wrong) = load.finish();
-    assert!(asked > 50 && wrong.is_empty(), "{asked} asked, {wrong:?}");
-    assert_eq!(process(), before, "the old version runs on");
+    assert!(asked > 50 && wrong.is_empty(), "{asked} queries sent, {wrong:?}");
+    assert_eq!(process(), before, "the upgrade must not restart the node");
     assert!(said.contains("\n  systemctl restart gslb-node\n"), "{said}");
     machine.run("systemctl restart gslb-node");
     assert_ne!(process(), before);
@@ -206,7 +206,7 @@ fn the_demo_runs_as_anybody(machine: &Machine) {
 
 fn keys_and_data_outlive_the_package(machine: &Machine, server: SocketAddr) {
     machine.run("dpkg --remove gslb && ! ls /usr/bin/gslb-node");
-    assert!(Query::new("www.shop.example.", "A").send(server).is_err(), "the node runs on");
+    assert!(Query::new("www.shop.example.", "A").send(server).is_err(), "the node is still running");
     let said = machine.run("dpkg --purge gslb");
     assert!(said.contains("\n  rm -r /etc/gslb /var/lib/gslb\n"), "{said}");
     machine.run("test -s /etc/gslb/node.key && test -s /var/lib/gslb/data.toml");

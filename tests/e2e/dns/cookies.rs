@@ -45,11 +45,11 @@ fn a_cookie_of_knot_is_good_for_a_node_with_the_same_secret() {
     let mut command = Command::new(programs::find("knotd").unwrap());
     let _knot = Process::start("knotd", command.args(["-c", &path]), &dir.join("knot.log"));
     const OWN: &str = "2464c4abcf10c957";
-    let cookie = wait::until("Knot to give a cookie", || given(knot, OWN));
+    let cookie = wait::until("Knot to return a cookie", || given(knot, OWN));
     assert_eq!(cookie.len(), 48, "{cookie}");
     let dns = cluster.nodes[0].dns();
-    let by_node = || wait::until("the node to give a cookie", || given(dns, &cookie));
-    assert_ne!(by_node(), cookie, "another secret: it gets a new one");
+    let by_node = || wait::until("the node to return a cookie", || given(dns, &cookie));
+    assert_ne!(by_node(), cookie, "a node with another secret must issue a new cookie");
     cluster.nodes[0].restart_with_dns(&format!("cookie_secret = {SECRET:?}"));
     assert_eq!(by_node(), cookie);
 }

@@ -41,7 +41,7 @@ fn flood(server: SocketAddr, waited_for: usize) -> (usize, usize, usize) {
             socket.send_to(QUERY, server).unwrap();
         }
         for _ in 0..waited_for {
-            assert!(take(scaled_count(10_000)), "the node answers nothing any more");
+            assert!(take(scaled_count(10_000)), "the node stopped answering");
         }
         while take(2) {}
     }
@@ -86,7 +86,7 @@ fn a_client_with_a_cookie_of_any_node_is_not_limited() {
     assert!(given.starts_with(b"12345678"));
     // Every node accepts the cookie, and echoes it unchanged while it is valid.
     for node in [&cluster.nodes[1], &edge] {
-        wait::until_true("the node to know the cookie", || get(node, &given) == given);
+        wait::until_true("the node to accept the cookie", || get(node, &given) == given);
     }
     for _ in 0..200 {
         assert_eq!(exchange(&socket, cluster.nodes[1].dns(), &given).as_ref(), Some(&given));
@@ -96,7 +96,7 @@ fn a_client_with_a_cookie_of_any_node_is_not_limited() {
     assert!(text.contains("gslb_dns_cookies_total{result=\"known\"} 20"), "{text}");
     // Check that BIND's `dig` accepts the cookie too.
     let Some(dig) = programs::find("dig") else {
-        return programs::skip("what dig says of a cookie", "not installed: dig");
+        return programs::skip("the cookie check with dig", "not installed: dig");
     };
     let mut dig = std::process::Command::new(dig);
     let (at, port) = (edge.dns().ip(), edge.dns().port().to_string());
@@ -112,7 +112,7 @@ fn a_flood_of_one_network_gets_few_answers_once_there_is_a_limit() {
     cluster.operator.run("dnssec enable shop.example --reason test --wait", &[]);
     let node = &mut cluster.nodes[0];
     let (whole, short, bytes) = flood(node.dns(), BURST);
-    assert_eq!((whole, short), (QUERIES, 0), "an existing file only counts");
+    assert_eq!((whole, short), (QUERIES, 0), "without a configured limit, the node only counts");
     assert!(limited(node, "above_rate_limit") > 0 && limited(node, "rate_limited") == 0);
     let factor = |bytes: usize| bytes as f64 / (QUERIES * QUERY.len()) as f64;
     println!("amplification without a limit: {:.1}", factor(bytes));
@@ -122,7 +122,7 @@ fn a_flood_of_one_network_gets_few_answers_once_there_is_a_limit() {
         Query::new("shop.example.", "SOA").send(node.dns()).map(drop)
     });
     let (whole, short, bytes) = flood(node.dns(), BURST / 2 - 1);
-    println!("with 20 answers a second: {:.1}, {whole} whole, {short} cut short", factor(bytes));
+    println!("with 20 answers per second: {:.1}, {whole} full, {short} truncated", factor(bytes));
     assert!(whole < QUERIES / 4 && short > QUERIES / 4 && short < QUERIES * 3 / 5);
     assert_eq!(limited(node, "rate_limited"), QUERIES - whole);
     // `status` lists rate-limited networks, so that operators can find out why those clients are slow.

@@ -62,7 +62,7 @@ fn a_member_and_its_observer_give_valid_answers_before_and_after_all_names_are_c
     send(&each.join("send\n"));
     all_validate("n19");
     let denied = Query::new("alias.shop.example.", "AAAA").ask(cluster.nodes[0].dns());
-    assert!(denied.authorities[0].contains(" 22 7200 "), "the serial of now: {denied:?}");
+    assert!(denied.authorities[0].contains(" 22 7200 "), "the SOA must have the current serial: {denied:?}");
 
     // Add more than the 1,024 names that an overlay holds, in batches that each fit into it.
     for round in 0..6 {

@@ -114,12 +114,12 @@ fn dnstap_reaches_a_reader_that_comes_late_or_stands_still_and_is_written_to_fil
     let node = &mut cluster.nodes[0];
     traffic::www().ask(node.dns());
     node.process().wait_for("cannot log queries");
-    wait::until_true("it to be counted", || counted(node, "log_dropped") == 1);
+    wait::until_true("the dropped query to be counted", || counted(node, "log_dropped") == 1);
 
     let mut reader = Command::new("fstrm_capture");
     reader.args(["-t", "protobuf:dnstap.Dnstap", "-u"]).arg(&socket).arg("-w").arg(&captured);
     let mut reader = Process::start("fstrm_capture", &mut reader, &log);
-    wait::until_true("the reader to be found", || {
+    wait::until_true("the node to connect to the reader", || {
         www_from("127.1.0.1").ask(node.dns());
         counted(node, "logged") > 0
     });
@@ -135,7 +135,7 @@ fn dnstap_reaches_a_reader_that_comes_late_or_stands_still_and_is_written_to_fil
     wait::until_true("each query to be logged or dropped", || total(node) == asked(node));
     let logged = counted(node, "logged") as usize;
     node.restart_with(|text| text.replace(&to_socket, ""));
-    wait::until_true("the reader to have it all", || {
+    wait::until_true("the reader to receive all messages", || {
         reader.signal("HUP");
         let read = Command::new("dnstap-read").arg(&captured).output().unwrap();
         Said::of(&read).out.lines().count() == 2 * logged

@@ -140,7 +140,7 @@ fn no_answer_is_bogus_while_the_records_get_keys_of_their_own_and_another_algori
     world.answers("shop.example.", "DNSKEY", (2, 1));
     operator.run("dnssec zone-key shop.example --reason now", &[]);
     let second = zone_key(&|of| of["tag"].is_u64() && of["tag"] != first && settled(of));
-    assert_eq!(second["every_ms"], 90_u64 * 86_400_000, "the plan stays");
+    assert_eq!(second["every_ms"], 90_u64 * 86_400_000, "the rollover schedule must be kept");
     let change = "dnssec roll shop.example --algorithm ed25519 --reason test";
     let refused = operator.attempt(change, &[]);
     assert!(
@@ -267,7 +267,7 @@ fn signed_zones_keep_their_keys_when_the_cluster_key_is_replaced() {
     let again = cluster.operator.attempt("cluster rotate-key --reason again", &[]);
     assert!(
         again.code != 0 && again.err.contains("first"),
-        "the other node needs it yet: {again:?}"
+        "the other node still needs the old key: {again:?}"
     );
     let sealed = |cluster: &Cluster| {
         let audit = cluster.operator.run("audit", &[]).out;
@@ -277,7 +277,7 @@ fn signed_zones_keep_their_keys_when_the_cluster_key_is_replaced() {
     put(&cluster, 1);
     // Once all nodes have the new cluster key, the zone keys are re-encrypted so that the old key no longer decrypts
     // them.
-    wait::until_fits("the old key to be of no use", || sealed(&cluster), |count| *count == 2);
+    wait::until_fits("the second re-encryption", || sealed(&cluster), |count| *count == 2);
     restart(&mut cluster, 0);
     restart(&mut cluster, 1);
 }

@@ -159,7 +159,7 @@ fn a_chain_of_trust_leads_from_the_parent_to_the_zone() {
             query.map_or_else(|error| error.to_string(), |answer| answer.rcode)
         };
         let all = || wanted.iter().map(judge).collect::<Vec<String>>();
-        wait::until_fits("the resolver to judge each zone", all, |got| {
+        wait::until_fits("the resolver to return the expected RCODEs", all, |got| {
             got.iter().eq(wanted.iter().map(|(_, rcode)| rcode))
         });
     };
@@ -289,7 +289,7 @@ fn nodes_that_slept_for_weeks_sign_anew_before_they_answer() {
     for (node, old) in cluster.nodes.iter_mut().zip(old) {
         node.process().signal("CONT");
         let new = wait::until("a signature", || signature(node));
-        assert_ne!(new, old, "{} gave out a signature that has ended", node.name);
+        assert_ne!(new, old, "{} served an expired signature", node.name);
     }
 }
 

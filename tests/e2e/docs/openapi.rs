@@ -78,7 +78,7 @@ impl Told {
             Some("kebab-case") => "-",
             Some("lowercase") => "",
             None => return name.to_owned(),
-            Some(other) => panic!("teach this test rename_all = {other:?}"),
+            Some(other) => panic!("this generator does not support rename_all = {other:?}"),
         };
         let mut text = String::new();
         for (at, letter) in name.char_indices() {
@@ -203,7 +203,7 @@ impl Types {
             "Box" | "Arc" => self.schema(inner[0]),
             "Point" => json!({"type": "object"}),
             name => {
-                assert!(self.items.contains_key(name), "teach this test the type {name:?}");
+                assert!(self.items.contains_key(name), "this generator does not know the type {name:?}");
                 self.needed.insert(name.to_owned());
                 json!({"$ref": format!("#/components/schemas/{name}")})
             }
@@ -320,9 +320,9 @@ impl Types {
         let mut operation = json!({
             "summary": what,
             "responses": {
-                "200": {"description": "done", "content": content},
+                "200": {"description": "Success.", "content": content},
                 "default": {
-                    "description": "refused or failed",
+                    "description": "The request was refused or failed.",
                     "content": {"application/json": {"schema": error}},
                 },
             },
@@ -416,8 +416,8 @@ fn the_openapi_document_is_what_a_node_routes_and_answers() {
         "info": {
             "title": "gslb",
             "version": env!("CARGO_PKG_VERSION"),
-            "description": "The API of every node. Any node takes any request. Callers show a certificate of the \
-                            cluster or a bearer token.",
+            "description": "The API that every node serves. Any node accepts any request. Callers authenticate with a \
+                 certificate issued by the cluster or with a bearer token.",
             "license": {"name": "MIT OR Apache-2.0"},
         },
         "servers": [{"url": "https://{node}:8053", "variables": {"node": {"default": "127.0.0.1"}}}],

@@ -60,7 +60,7 @@ fn the_page_of_commands_is_what_the_programs_say() {
     {
         let name = program.file_name().unwrap().to_string_lossy().into_owned();
         let mut text =
-            format!("# {name}\n\nMade from the program: every command with its options.\n");
+            format!("# {name}\n\nGenerated from the binary: every command with its options.\n");
         help(&program, &[], &mut text);
         hold(&format!("docs/reference/{page}"), &text);
     }
@@ -82,7 +82,7 @@ fn the_page_of_metrics_is_what_a_node_tells() {
     }
     rows.sort();
     assert!(rows.len() > 20, "{metrics}");
-    let head = "# Metrics\n\nMade from a node: what `/metrics` tells, without the samples. Counters are given with `_total` behind \
+    let head = "# Metrics\n\nGenerated from a node's `/metrics` output, without the samples. Counters have `_total` appended to \
                 their names.\n\n| name | kind | what it counts |\n|---|---|---|\n";
     hold("docs/reference/metrics.md", &format!("{head}{}\n", rows.join("\n")));
 }
@@ -209,8 +209,8 @@ pub(crate) fn source_of(handler: &str) -> (String, String) {
 
 #[test]
 fn the_page_of_the_api_is_what_a_node_routes() {
-    let mut text = "# API\n\nMade from the code: every path that operators and programs may ask. Requests and answers are JSON, as \
-                    `gslbctl --json`\nprints them; `gslbctl api` prints every field with its meaning, as an OpenAPI\n3.1 document; nodes have it at `/v1/openapi.json`.\n\n\
+    let mut text = "# API\n\nGenerated from the code: every path that operators and programs can call. Requests and responses are JSON, as \
+                    `gslbctl --json`\nprints them; `gslbctl api` prints every field with its meaning, as an OpenAPI\n3.1 document; nodes serve it at `/v1/openapi.json`.\n\n\
                     | path | method | what it does |\n|---|---|---|\n"
         .to_owned();
     let mut all = routes();
@@ -222,7 +222,7 @@ fn the_page_of_the_api_is_what_a_node_routes() {
         // The doc comment starts with the method and the path.
         let what = what.as_deref().and_then(|what| what.split_once("`: ")).map(|(_, what)| what);
         let what =
-            what.unwrap_or_else(|| panic!("{handler}: say what it does")).trim_end_matches('.');
+            what.unwrap_or_else(|| panic!("{handler} needs a doc comment that describes the route")).trim_end_matches('.');
         let _ = writeln!(text, "| `{path}` | {method} | {} |", what.replace('|', "\\|"));
     }
     hold("docs/reference/api.md", &text);

@@ -72,7 +72,7 @@ impl Load {
     pub(crate) fn all_answered(self, least: u64) {
         let (asked, wrong) = self.finish();
         assert!(wrong.is_empty(), "{} of {asked} queries: {:?}", wrong.len(), wrong.first());
-        assert!(asked > least, "{asked} queries were asked");
+        assert!(asked > least, "only {asked} queries were sent");
     }
 }
 

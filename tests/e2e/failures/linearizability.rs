@@ -53,7 +53,7 @@ pub(crate) fn judge(cluster: &mut Cluster, mut disturb: impl FnMut(&mut Cluster,
         }
         let pass = |steps: usize| {
             let until = (registers.done() + steps).min(STEPS);
-            wait::until_true("the clients to go on", || registers.done() >= until);
+            wait::until_true("the clients to make progress", || registers.done() >= until);
         };
         while registers.done() + 2 * APART <= STEPS {
             pass(APART);
@@ -63,7 +63,7 @@ pub(crate) fn judge(cluster: &mut Cluster, mut disturb: impl FnMut(&mut Cluster,
     for (number, register) in REGISTERS.iter().enumerate() {
         let mut history = registers.history(number);
         let took = history.iter().filter(|o| matches!(o.ask, Ask::Swap { took: Some(true), .. }));
-        assert!(took.count() > 0, "no swap of {register:?} took");
+        assert!(took.count() > 0, "no swap of {register:?} succeeded");
         if let Err(why) = history::check(&history) {
             panic!("{register:?}: {why}\n{}", cluster.logs());
         }
@@ -71,8 +71,8 @@ pub(crate) fn judge(cluster: &mut Cluster, mut disturb: impl FnMut(&mut Cluster,
         let reads = |o: &&mut Operation| matches!(o.ask, Ask::Read(Some(_)));
         let old = history.iter_mut().filter(reads).min_by_key(|o| o.from).unwrap().ask;
         let late = history.iter_mut().filter(reads).max_by_key(|o| o.from).unwrap();
-        assert_ne!(late.ask, old, "too little happened to {register:?}");
+        assert_ne!(late.ask, old, "too few operations on {register:?}");
         late.ask = old;
-        assert!(history::check(&history).is_err(), "a stale read of {register:?}");
+        assert!(history::check(&history).is_err(), "the checker missed a stale read of {register:?}");
     }
 }

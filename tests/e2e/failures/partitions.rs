@@ -35,7 +35,7 @@ fn it_answers_says_so_and_is_caught_where_it_is_stale(cluster: &Cluster, hosts: 
     hosts.cut(cut);
     other.retry("set-weight fra 2 --json", &[]);
     // The node detects its isolation, reports it, and refuses requests that need a quorum.
-    let status = alone.until("the node to notice", "status", |status| {
+    let status = alone.until("the node to detect its isolation", "status", |status| {
         status.to_string().contains("changes are refused")
     });
     assert_eq!(status["consistency"], "local");
@@ -60,7 +60,7 @@ fn it_answers_says_so_and_is_caught_where_it_is_stale(cluster: &Cluster, hosts: 
         done(3, Ask::Write(Some(2))),
         done(5, Ask::Read(weights["weights"][0]["weight"].as_u64())),
     ];
-    assert!(history::check(&history).is_err(), "a stale read was not told");
+    assert!(history::check(&history).is_err(), "the checker missed a stale read");
     hosts.mend();
     let weights = only.retry("weights --consistency linearizable --json", &[]).json();
     history[2].ask = Ask::Read(weights["weights"][0]["weight"].as_u64());
@@ -109,7 +109,7 @@ fn failover_goes_on_without_a_quorum_and_ends_without_a_flap() {
 
     // Once there is a quorum, the nodes commit the failure. Until then, the failed region must stay out of the answers.
     cluster.nodes[1].start();
-    wait::until("the nodes to agree", || {
+    wait::until("the failure to be committed", || {
         for server in both {
             let answer = www.ask(server);
             assert!(gives(&answer, 1), "{answer:?}");

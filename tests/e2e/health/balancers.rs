@@ -91,8 +91,8 @@ fn clients_follow_the_servers_that_load_balancers_have_up() {
         asked.filter(|is_fra| *is_fra).count()
     };
     let health = || cluster.operator.json("health").to_string();
-    wait::until_true("NGINX to tell its connections", || health().contains(" connections"));
-    wait::until_true("HAProxy to tell of its servers", || health().contains("3 of 3 servers up"));
+    wait::until_true("NGINX to report its connections", || health().contains(" connections"));
+    wait::until_true("HAProxy to report its servers", || health().contains("3 of 3 servers up"));
     assert!((95..=155).contains(&to_fra()), "{} of 250", to_fra());
     let status = || cluster.operator.run("status", &[]).out;
     wait::until_true("all servers to be counted", || status().matches(" 3 of 3 ").count() == 2);
@@ -124,7 +124,7 @@ fn a_region_whose_balancer_exceeds_its_limits_gives_traffic_away() {
     cluster.apply(&file.finish());
     let status = || cluster.operator.json("status");
     let region = |id| find(&status()["regions"], "id", id).clone();
-    wait::until_true("NGINX to tell its connections", || region("fra")["limit_percent"] == 10);
+    wait::until_true("NGINX to report its connections", || region("fra")["limit_percent"] == 10);
     assert!(region("fra")["kept_per_mille"].is_null());
 
     let _clients: Vec<TcpStream> =

@@ -149,7 +149,7 @@ fn each_check_tells_a_server_that_is_well_from_one_that_is_not() {
     wait_for(&cluster, "web", true, "HTTP 200");
     wait_for(&cluster, "hung", true, "HTTP 204");
     let table = || cluster.operator.run("health --probes", &[]).out;
-    wait::until_fits("the table of probes to say it all", table, |said| {
+    wait::until_fits("the probe table to show all results", table, |said| {
         let words = ["ENDPOINT", "P99", "NOERROR", "before the expected text"];
         words.iter().all(|word| said.contains(word))
     });
@@ -256,7 +256,7 @@ fn a_certificate_that_has_ended_ends_soon_or_is_of_others_is_told() {
     // An update of the system trust store takes effect without restarting the node.
     std::fs::write(&bundle, &ca).unwrap();
     wait_for(&cluster, "public", true, "HTTP 200");
-    cluster.operator.until("the warning of a certificate that ends soon", "health", |health| {
+    cluster.operator.until("the warning about an expiring certificate", "health", |health| {
         let warning = |name: &str| &find(&health["probes"], "endpoint", name)["warning"];
         warning("good").is_null() && warning("soon").is_string()
     });
@@ -288,14 +288,14 @@ fn an_endpoint_that_reports_in_to_any_node_is_up_on_all_until_it_falls_silent() 
         if fit == 3 { Ok(votes) } else { Err(votes) }
     };
     let heard_by_all = |said: &String| said.contains("[1,2,3]");
-    wait::until_fits("a heartbeat that all nodes hear", || beat(0, "push"), heard_by_all);
-    wait::until("all to find it up", || {
+    wait::until_fits("all nodes to record a heartbeat", || beat(0, "push"), heard_by_all);
+    wait::until("all nodes to vote up", || {
         beat(1, "push");
         votes(true)
     });
-    let silent = wait::until("all to find it silent", || votes(false));
+    let silent = wait::until("all nodes to vote down", || votes(false));
     assert!(silent[0]["reason"].as_str().unwrap().contains("no heartbeat"), "{silent:?}");
-    wait::until("all to find it up again", || {
+    wait::until("all nodes to vote up again", || {
         // The endpoint needs two heartbeats within two intervals.
         beat(2, "push");
         beat(2, "push");
@@ -322,7 +322,7 @@ fn a_flapping_endpoint_is_held_down_and_its_flaps_are_counted() {
         wait_for(&cluster, "web", false, "503");
         assert_eq!(of_probe("flaps"), flaps);
         web.answer_with(200);
-        let what = "it to be held down although it answers";
+        let what = "the recovered endpoint to be held down";
         wait::until_fits(what, || of_probe("phase"), |phase| phase == "held");
         wait_for(&cluster, "web", true, "HTTP 200");
     }

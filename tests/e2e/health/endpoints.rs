@@ -104,7 +104,7 @@ fn answers_leave_a_region_whose_endpoints_die_and_come_back_with_them() {
     assert!(back.1.contains("204"), "{of_fra:?}");
     let are_all = |health: &Value| list(&health["probes"]).len() == 3 * 6;
     let health =
-        cluster.operator.until("all nodes to tell of their probes", "health --probes", are_all);
+        cluster.operator.until("all nodes to report their probes", "health --probes", are_all);
     let is_timed = |probe: &Value| probe["rtt_us_ewma"].as_u64() > Some(0);
     assert!(list(&health["probes"]).iter().all(is_timed), "{health}");
 }
@@ -173,7 +173,7 @@ fn as_many_nodes_probe_as_asked_of_every_site_and_another_takes_the_place_of_a_l
     let others = gslb_tests::registers::only(&cluster, 2);
     // The leader needs several seconds to notice that a node is silent.
     let patience = Duration::from_secs(120);
-    wait::until_within(patience, "the other node of the site to take its place", || {
+    wait::until_within(patience, "the site's other node to take over the probes", || {
         let seen = probing_nodes(&others);
         if two_with(left)(&seen) { Ok(()) } else { Err(seen) }
     });

@@ -69,7 +69,7 @@ fn a_load_balancer_is_followed_by_its_name() {
     let without = ask("shop.example.", "AAAA").ask(cluster.nodes[0].dns());
     assert_eq!((without.rcode.as_str(), without.data().len()), ("NOERROR", 0), "{without:?}");
     let alias = ask("www.shop.example.", "A").ask(cluster.nodes[1].dns());
-    assert_eq!(alias.data(), ["lb.fra.cloud.example."], "below the apex a CNAME does");
+    assert_eq!(alias.data(), ["lb.fra.cloud.example."], "below the apex, the answer must be a CNAME");
     let app = ask("app.shop.example.", "A");
     cluster.wait_for_answer(&[0, 1, 2], &app, gives(old));
 
@@ -81,7 +81,7 @@ fn a_load_balancer_is_followed_by_its_name() {
 
     // All of the balancer's addresses change at once.
     elsewhere.apply(&provider(2, &[format!("A {new}"), "AAAA 2001:db8::7".to_owned()]));
-    wait::until_true("the new address to join", || {
+    wait::until_true("the new address to be served", || {
         let answer = apex.ask(cluster.nodes[2].dns());
         assert_eq!(answer.rcode, "NOERROR");
         assert!(!answer.data().is_empty(), "a query went unanswered");
@@ -99,7 +99,7 @@ fn a_load_balancer_is_followed_by_its_name() {
     assert!(why.contains("no address of lb.fra.cloud.example. is known"), "{why}");
     let status = cluster.operator.run("status", &[]).out;
     assert!(status.contains("(it does not exist): no client is sent to lb-fra, p-fra"), "{status}");
-    wait::until_true("probes to say why", || {
+    wait::until_true("the probes to report NXDOMAIN", || {
         cluster.operator.run("health", &[]).out.contains("does not exist (NXDOMAIN)")
     });
 }

@@ -254,7 +254,7 @@ fn a_tier_that_is_up_in_part_hands_over_what_it_lacks_on_every_node() {
     servers[1].answer_with(200);
     ["fra", "iad", "sin"].iter().for_each(|region| wait_for_all(&cluster, region, "up"));
     let shares = || shares(&cluster, "whole");
-    wait::until_fits("no node to lead to the last tier", shares, |shares| shares[2] == 0.0);
+    wait::until_fits("no node to route to the last tier", shares, |shares| shares[2] == 0.0);
     assert_shares(&cluster, "part", [0.5, 0.5, 0.0]);
 }
 
@@ -374,7 +374,7 @@ fn a_node_that_is_cut_off_leaves_out_what_its_own_probes_call_down_if_it_is_told
     let alone = registers::only(&cluster, 2);
     let warnings = || alone.json("status")["warnings"].to_string();
     let left_out = "removed web-fra-4, web-fra-6 from its answers without a quorum";
-    wait::until_fits("both to be left out", warnings, |told| told.contains(left_out));
+    wait::until_fits("both endpoints to be subtracted", warnings, |told| told.contains(left_out));
     let why = alone.run("explain www.shop.example --client 192.0.2.1", &[]).out;
     assert!(why.contains("this client is sent to iad"), "{why}");
 

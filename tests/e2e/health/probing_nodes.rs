@@ -89,7 +89,7 @@ fn nodes_whose_own_network_fails_abstain_until_it_is_well(
     }
     let history = cluster.operator.json("health --history");
     let down = list(&history["turns"]).iter().filter(|of| of["up"] == false).count();
-    assert_eq!(down, 2, "one of each family, and none more: {history}");
+    assert_eq!(down, 2, "expected only the earlier failure of each address family: {history}");
     // Their network recovers but Frankfurt stays unreachable, so their votes count again.
     [1, 2].into_iter().for_each(|node| hosts.set_blind(node, reference.address(), false));
     wait_for(&cluster.operator, "fra", "down", 2);
@@ -104,12 +104,12 @@ fn probes_go_on_without_a_leader_and_what_they_saw_counts_once_there_is_one() {
     cluster.nodes[1].kill();
     let left = only(&cluster, 2);
     let change = || left.attempt("set-weight iad 7", &[]);
-    wait::until_fits("no change to be taken", change, |said| said.code == 1);
+    wait::until_fits("changes to be refused", change, |said| said.code == 1);
     // From now on, all probes come from the surviving node.
     let before = servers[0].requests();
-    wait::until_true("probes to go on", || servers[0].requests() > before + 10);
+    wait::until_true("probes to continue", || servers[0].requests() > before + 10);
     servers[0].answer_with(500);
-    left.until("its own verdict to change", "health --probes", |health| {
+    left.until("the node's own verdict to change", "health --probes", |health| {
         let probe = find(&health["probes"], "endpoint", "web-fra-4");
         probe["phase"] == "down" && probe["node"] == 3
     });

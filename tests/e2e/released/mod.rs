@@ -143,7 +143,7 @@ fn the_state_keeps_its_bytes(folder: &Path, release: &Release) -> State {
 
 #[test]
 fn clusters_of_released_versions_go_on_with_all_that_they_had() {
-    let test = "clusters_of_released_versions_go_on_with_all_that_they_had";
+    let test = "released_clusters_reopen_with_all_data";
     if let Some(why) = programs::missing(&["xz"]) {
         return programs::skip(test, &why);
     }

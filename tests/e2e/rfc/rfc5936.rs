@@ -51,7 +51,7 @@ fn section_3_bind_knot_nsd_and_powerdns_take_a_signed_zone_with_its_steered_name
     let anchor = cluster.write("key", operator.run("dnssec ds shop.example --dnskey", &[]).out);
     let verify = |denial: &str| {
         for server in &servers[..3] {
-            wait::until("a zone that is signed right", || {
+            wait::until("a correctly signed zone", || {
                 let zone = records(&dig(server.address, "+key shop.example AXFR")).join("\n");
                 let mut ldns = Command::new(programs::find("ldns-verify-zone").unwrap());
                 let said = Said::of(
@@ -75,7 +75,7 @@ fn section_3_bind_knot_nsd_and_powerdns_take_a_signed_zone_with_its_steered_name
     for node in &cluster.nodes {
         assert!(node.log().contains("IXFR"), "{}", node.log());
     }
-    operator.until("all to be up to date", "secondary list", |listed| {
+    operator.until("all secondaries to be up to date", "secondary list", |listed| {
         let (now, transfers) = (&listed["serials"]["shop.example."], list(&listed["transfers"]));
         transfers.len() >= 2 && transfers.iter().all(|transfer| transfer["serial"] == *now)
     });
@@ -183,7 +183,7 @@ fn section_6_100_000_records_count_whole_or_not_at_all_though_connections_break(
     let cut = records(&dig(way_out, "+key shop.example AXFR"));
     assert!((1_000..100_000).contains(&cut.len()), "{}", cut.len());
     let whole = dig(way_out, "+key shop.example AXFR");
-    assert!(!whole.contains("rror") && !whole.contains("WARNING"), "a signature is wrong");
+    assert!(!whole.contains("rror") && !whole.contains("WARNING"), "a TSIG signature is invalid");
     let [mut whole, mut theirs] =
         [whole, dig(primary.address, "+key shop.example AXFR")].map(|of| records(&of));
     whole.sort();

@@ -58,12 +58,12 @@ fn section_4_a_client_authenticates_the_node_by_a_certificate_that_is_replaced_w
     cluster.nodes[0].process().signal("HUP");
     cluster.operator.wait_for("status", "rejected its new files for DNS over TLS");
     let answers = |trusted: &str| dig(trusted, "www.shop.example A").contains("198.51.100.1");
-    assert!(answers(&first_trusted) && !answers(&second_trusted), "the old one stays");
+    assert!(answers(&first_trusted) && !answers(&second_trusted), "the old certificate must stay in use");
     cluster.write("dns.key", second_key);
     wait::until_true("the new certificate", || answers(&second_trusted));
     let metrics = || cluster.nodes[0].get("/metrics").1;
     let metrics =
-        wait::until_fits("its report", metrics, |text| text.contains("certificate_stuck{} 0"));
+        wait::until_fits("the metrics to show the reload", metrics, |text| text.contains("certificate_stuck{} 0"));
     for part in ["left_seconds{of=\"dns\"}", "{type=\"A\",transport=\"tls\"} 3"] {
         assert!(metrics.contains(part), "{part}: {metrics}");
     }

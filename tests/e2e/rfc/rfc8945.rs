@@ -59,7 +59,7 @@ fn section_5_2_the_record_is_the_last_of_the_additional_section_and_the_only_one
             spoil(&mut signed.bytes, message.bytes.len());
             signed
         });
-        assert_eq!(answers.map(|answer| answer.code), ["FORMERR"; 3], "fault {number}");
+        assert_eq!(answers.map(|answer| answer.code), ["FORMERR"; 3], "corruption {number}");
     }
 }
 

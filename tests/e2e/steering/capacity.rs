@@ -75,7 +75,7 @@ fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
     // The demand stabilizes once the first seconds have left the measurement window.
     let mut last = 0.0;
     // On a slow machine 2,000 queries alone take half a minute.
-    let asked = wait::until_within(3 * wait::PATIENCE, "the demand to hold still", || {
+    let asked = wait::until_within(3 * wait::PATIENCE, "the demand to stabilize", || {
         let (now, seen) = demand(&cluster);
         let before = std::mem::replace(&mut last, now);
         let is_still = seen > 2_000 && (now - before).abs() < now / 50.0;
@@ -110,17 +110,17 @@ fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
     assert_eq!(
         operator.json("overrides"),
         Value::Array(Vec::new()),
-        "what is refused changes nothing"
+        "refused changes must have no effect"
     );
     a_file_that_overloads_is_refused_unless_it_is_meant(&cluster, &file);
 
     // When Frankfurt fails, traffic fails over, and Singapore takes the excess over Ashburn's capacity.
     servers[0].answer_with(500);
-    wait::until("the relief of Ashburn", || shed_load(&cluster, "iad").ok_or("none"));
+    wait::until("Ashburn to shed load", || shed_load(&cluster, "iad").ok_or("none"));
     let is_spread = |now: &[f64; 3]| now[0] == 0.0 && now[1] > 0.03 && now[1] < 0.55;
-    let what = "what is too much to be answered elsewhere";
+    let what = "the excess to move to Singapore";
     let spread = wait::until_fits(what, || shares(&cluster), is_spread);
-    assert!((spread.iter().sum::<f64>() - 1.0).abs() < 1e-9, "an answer for everybody: {spread:?}");
+    assert!((spread.iter().sum::<f64>() - 1.0).abs() < 1e-9, "every query must be answered: {spread:?}");
     let told = operator.json("status")["warnings"].to_string();
     assert!(told.contains("region iad sheds load and keeps"), "{told}");
     let trail = operator.run("audit", &[]).out;
@@ -150,7 +150,7 @@ fn what_only_observers_are_asked_for_counts_in_plans_and_against_capacities() {
     let load = Load::start(&servers);
     let operator = &cluster.operator;
     let plan = || operator.attempt("drain fra --for 10m --reason test --plan --json", &[]).json();
-    let plan = wait::until_fits("both observers to tell what they are asked for", plan, |plan| {
+    let plan = wait::until_fits("both observers to report their queries", plan, |plan| {
         plan["observers"] == 2 && plan["forecast"]["queries"].as_f64() > Some(10.0)
     });
     let regions = &plan["forecast"]["regions"];
@@ -166,7 +166,7 @@ fn what_only_observers_are_asked_for_counts_in_plans_and_against_capacities() {
         Err(said)
     });
     assert!(refused.err.contains("iad would get"), "{refused:?}");
-    operator.until("the status to tell it, too", "status", |status| {
+    operator.until("status to count the observers' answers", "status", |status| {
         find(&status["regions"], "id", "fra")["answers_last_minute"].as_u64() > Some(100)
     });
     load.all_answered(100);

@@ -36,7 +36,7 @@ fn ask(server: SocketAddr, client: u32) -> String {
     let [_, a, b, c] = (client * 7919 + 65_536).to_be_bytes();
     let query = Query::new("shares.shop.example.", "A").subnet(&format!("{a}.{b}.{c}.0/24"));
     let data = query.ask(server).data();
-    assert_eq!(data.len(), 1, "one endpoint a region");
+    assert_eq!(data.len(), 1, "each region has one endpoint");
     data[0].clone()
 }
 

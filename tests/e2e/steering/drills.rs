@@ -83,7 +83,7 @@ fn a_drill_empties_its_region_and_reverts_whoever_leads() {
     cluster.nodes[leader].kill();
     let survivors = [(leader + 1) % 3, (leader + 2) % 3];
     for node in survivors {
-        assert!(!gives(&cluster, node, 0), "node {node} while nobody leads");
+        assert!(!gives(&cluster, node, 0), "node {node} while there is no leader");
     }
     let ended = drill(&cluster, id, "over", is_over);
     assert_eq!(how(&ended), "completed", "{ended}");
@@ -127,7 +127,7 @@ fn the_drill_stands_in_the_way(cluster: &Cluster, id: u64) {
 
 fn the_report_tells_it_all(cluster: &Cluster, id: u64) {
     // Wait, because the restarted node reports outdated state until it has caught up.
-    let report = drill(cluster, id, "over and noted", |d| {
+    let report = drill(cluster, id, "over and recorded", |d| {
         let noted = |steps: &Vec<Value>| {
             steps.iter().filter(|step| step["shares"]["fra"] == 0).count() == 1
         };
@@ -173,7 +173,7 @@ fn a_drill_is_given_up_when_something_is_wrong_elsewhere() {
     let started = cluster.operator.run(line, &["share(sin)>95%", "--json"]).json();
     let id = started["id"].as_u64().unwrap();
     cluster.operator.run("set-weight iad 0 --wait --timeout 30s", &[]);
-    let ended = drill(&cluster, id, "given up", is_over);
+    let ended = drill(&cluster, id, "aborted", is_over);
     assert_eq!(how(&ended), "aborted", "{ended}");
     assert!(
         ended["ended"]["why"].as_str().unwrap().starts_with("share(sin)>95%: it is"),
@@ -184,7 +184,7 @@ fn a_drill_is_given_up_when_something_is_wrong_elsewhere() {
     let id = start(&cluster, "fra --for 10m --wait --timeout 30s");
     assert!((0..3).all(|node| !gives(&cluster, node, 0)));
     servers[1].answer_with(500);
-    let ended = drill(&cluster, id, "given up", is_over);
+    let ended = drill(&cluster, id, "aborted", is_over);
     assert_eq!(how(&ended), "aborted", "{ended}");
     assert_eq!(ended["ended"]["why"], "region iad is down in pool web");
     (0..3).for_each(|node| wait_until_back(&cluster, node));
@@ -252,7 +252,7 @@ fn a_weekly_drill_begins_when_it_is_due_and_is_skipped_if_something_stands_again
     };
     let came = |name: &str, fits: &dyn Fn(&Value) -> bool| {
         let line = "drill schedule list";
-        let listed = operator.until("the weekly drill to be dealt with", line, |listed| {
+        let listed = operator.until("the weekly drill to be started or skipped", line, |listed| {
             fits(find(&listed["schedules"], "name", name))
         });
         find(&listed["schedules"], "name", name).clone()
@@ -261,7 +261,7 @@ fn a_weekly_drill_begins_when_it_is_due_and_is_skipped_if_something_stands_again
     let line = came("w", &|line| !line["last_drill"].is_null());
     let ended = drill(&cluster, line["last_drill"].as_u64().unwrap(), "over", is_over);
     assert_eq!((how(&ended), &ended["schedule"]), ("completed", &"w".into()), "{ended}");
-    assert_eq!(operator.json("drill report").as_array().map(Vec::len), Some(1), "once");
+    assert_eq!(operator.json("drill report").as_array().map(Vec::len), Some(1), "the drill must run only once");
     operator.run("drain iad --for 1h --reason CHG-9", &[]);
     add("w", "iad", &in_seconds(15));
     let line = came("w", &|line| !line["skipped"].is_null());

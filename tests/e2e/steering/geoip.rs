@@ -111,7 +111,7 @@ fn a_scope_holds_for_every_client_within_it(cluster: &Cluster) {
         for step in 0..8 {
             let other = (first + step * (size / 8)) & 0xFFFF_FF00;
             let other = ask(&std::net::Ipv4Addr::from_bits(other).to_string());
-            assert_eq!(other.data(), answer.data(), "{told} holds {other:?}");
+            assert_eq!(other.data(), answer.data(), "{told} includes a client with another answer: {other:?}");
             assert_eq!(other.subnet.unwrap().rsplit('/').next(), told.rsplit('/').next());
         }
     }
@@ -207,7 +207,7 @@ fn new_place_data_counts_on_all_nodes_at_once_and_is_rolled_back_by_one_command(
     cluster.wait_for_answer(&[0, 1, 2], &jakarta, gives(2));
     assert_ne!(editions(&cluster)[0], with_both);
     let again = cluster.operator.attempt("geo rollback --reason test", &[]);
-    assert!(again.err.contains("there is no rollout to take back"), "{again:?}");
+    assert!(again.err.contains("there is no rollout to roll back"), "{again:?}");
     cluster.operator.run("geo rollout --node-files --wait", &[]);
     let status = cluster.operator.run("geo status", &[]).out;
     assert!(status.contains("the files of their own configuration"), "{status}");

@@ -120,7 +120,7 @@ fn the_service_rolls_out_what_is_new_and_moves_few(cluster: &Cluster, other: &Pa
 
     std::fs::remove_file(state.path().join("handed-over")).unwrap();
     let (said, _) = run(&tree::data(LAB), "5%");
-    assert!(said.code == 0 && said.out.contains("use this place data already"), "{said:?}");
+    assert!(said.code == 0 && said.out.contains("already use this GeoIP data"), "{said:?}");
     cluster.operator.run("geo rollback --reason test --wait", &[]);
     let (said, files) = run(&tree::data(LAB), "5%");
     assert!(files == 0 && said.code == 0, "{said:?}");

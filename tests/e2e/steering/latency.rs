@@ -131,7 +131,7 @@ fn real_load_balancers_report(cluster: &Cluster) -> [Process; 3] {
         lines(&haproxy.log(), "127.1.7.9 127.1.7.9") >= 12
     });
     report(&cluster.operator, "fra", &haproxy.log());
-    wait::until_true("the nodes to know of those at nginx, too", || {
+    wait::until_true("NGINX to log connections", || {
         (0..4).for_each(|_| visit(other, 8));
         lines(&fs::read_to_string(&nginx_log).unwrap(), "127.1.8.9 127.1.8.9") >= 12
     });

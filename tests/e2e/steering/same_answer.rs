@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! DNS answer for www --> is the server of that address up? --+
-//! status, metrics, console, top --> what they say -----------+--> the same, at every moment of an outage
+//! status, metrics, console, top --> reported state ----------+--> the same, at every moment of an outage
 //! ```
 
 use crate::cli::console::Visitor;
@@ -106,7 +106,7 @@ fn status_metrics_console_and_top_tell_what_clients_get() {
     let terminal = Terminal::start(&mut top);
     let works = [true; 3].map(Cell::new);
     let mut world = World { cluster, servers, works, browser, terminal };
-    world.all_tell("all works", "well");
+    world.all_tell("all regions are up", "well");
     world.set(0, false);
     world.all_tell("fra has failed", "moved");
     world.cluster.operator.run("force fra up --for 1h --reason INC-1", &[]);
@@ -118,7 +118,7 @@ fn status_metrics_console_and_top_tell_what_clients_get() {
     world.set(2, false);
     world.all_tell("all have failed", "failing");
     (0..3).for_each(|server| world.set(server, true));
-    world.all_tell("all work again", "well");
+    world.all_tell("all regions are up again", "well");
 
     world.cluster.nodes[1].kill();
     world.cluster.nodes[2].kill();
@@ -126,5 +126,5 @@ fn status_metrics_console_and_top_tell_what_clients_get() {
     world.set(0, false);
     // With a newly generated configuration, the node would use its own health checks. This node serves the committed
     // state.
-    world.all_tell("fra fails while nothing can be agreed", "failing");
+    world.all_tell("fra fails without a quorum", "failing");
 }

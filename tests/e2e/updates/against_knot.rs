@@ -183,5 +183,5 @@ fn generated_updates_come_to_the_same_as_in_knot() {
             }
         }
     }
-    assert!(codes.len() == 8 && codes["NOERROR"] > UPDATES, "all codes come up: {codes:?}");
+    assert!(codes.len() == 8 && codes["NOERROR"] > UPDATES, "all RCODEs must occur: {codes:?}");
 }

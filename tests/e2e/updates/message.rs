@@ -87,7 +87,7 @@ fn number(rtype: &str) -> u16 {
     match rtype {
         "AXFR" => 252,
         "ANY" => 255,
-        _ => type_number(rtype).unwrap_or_else(|| panic!("{rtype} is no type")),
+        _ => type_number(rtype).unwrap_or_else(|| panic!("unknown record type {rtype}")),
     }
 }
 

@@ -128,7 +128,7 @@ fn dnscontrol_pushes_its_changes_and_finds_none_afterwards() {
         "@ 0 NONE NS ns1.shop.example.",
         "@ 0 NONE NS dnscontrol.invalid.",
     ];
-    assert_eq!(key.update(server, ZONE, &servers), "REFUSED", "they belong to the traffic file");
+    assert_eq!(key.update(server, ZONE, &servers), "REFUSED", "the apex NS records belong to the traffic file");
 }
 
 /// Follows `internal/provider/provider.go` and its resources: each update is followed immediately by a signed query.

@@ -17,10 +17,10 @@ impl Invariant for Acknowledged {
     }
 
     fn finish(&mut self, lab: &Lab) -> Result<(), String> {
-        let Some((_, leader)) = lab.leader() else { return Err("nobody leads".to_owned()) };
+        let Some((_, leader)) = lab.leader() else { return Err("there is no leader".to_owned()) };
         let state = leader.state();
         if state.audit.count != state.audit.entries.len() as u64 {
-            return Err("the run is too long: the audit trail no longer has all of it".to_owned());
+            return Err("the run is too long: the audit trail no longer has all records".to_owned());
         }
         state.audit.verify().map_err(|(number, why)| format!("record {number}: {why}"))?;
         let mut found: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
@@ -35,7 +35,7 @@ impl Invariant for Acknowledged {
                 Fate::Unknown => at.len() <= 1,
             };
             if !fits {
-                return Err(format!("{name} was told {fate:?}, and took effect at {at:?}"));
+                return Err(format!("{name} had the outcome {fate:?}, but took effect at {at:?}"));
             }
         }
         for (register, history) in lab.ledger.histories() {

@@ -55,11 +55,11 @@ fn follows_the_rule(state: &State) -> Result<(), String> {
         let asked = monitor.and_then(|monitor| monitor.vantages).map_or(0, usize::from);
         if agreed != Some(says) && !is_held && of.len() >= asked {
             let id = &endpoint.id;
-            return Err(format!("{id} is agreed {agreed:?}, {ups} of {} votes say up", of.len()));
+            return Err(format!("the committed health of {id} is {agreed:?}, but {ups} of {} votes are up", of.len()));
         }
         let last = state.health_transitions.newest().find(|of| of.endpoint == endpoint.id);
         if let Some(transition) = last.filter(|transition| Some(transition.up) != agreed) {
-            return Err(format!("{} is agreed {agreed:?} behind {transition:?}", endpoint.id));
+            return Err(format!("the committed health of {} is {agreed:?} after {transition:?}", endpoint.id));
         }
     }
     Ok(())
@@ -86,5 +86,5 @@ fn changes_for_a_reason(before: &State, state: &State) -> Result<(), String> {
     if voted || braked || declared {
         return Ok(());
     }
-    Err(format!("{} changed without a vote, an end of one, or the brake", endpoint.id))
+    Err(format!("{} changed its health without a change of votes, brake or configuration", endpoint.id))
 }

@@ -35,13 +35,13 @@ impl Invariant for AgreedTime {
         let after = self.at.range(index + 1..).next().filter(|(_, time)| **time < time_ms);
         if let Some((other, time)) = before.or(after) {
             return Err(format!(
-                "on node {node} it is {time_ms} after entry {index}, and {time} after {other}"
+                "on node {node} cluster time is {time_ms} after entry {index}, but {time} after {other}"
             ));
         }
         let true_ms = EPOCH_MS + published.at_ms;
         if time_ms > true_ms + AHEAD_MS {
             let ahead = time_ms - true_ms;
-            return Err(format!("on node {node} it is {ahead} ms ahead of the true time"));
+            return Err(format!("on node {node} cluster time is {ahead} ms ahead of true time"));
         }
         Ok(())
     }
@@ -51,7 +51,7 @@ impl Invariant for AgreedTime {
         let newest = lab.clusters().map(|(_, cluster)| cluster.state().time_ms).max();
         match newest {
             Some(time_ms) if time_ms + BEHIND_MS >= true_ms => Ok(()),
-            other => Err(format!("at the end it is {other:?}, the true one is {true_ms}")),
+            other => Err(format!("at the end cluster time is {other:?}, but true time is {true_ms}")),
         }
     }
 }

@@ -42,7 +42,7 @@ impl Invariant for ElectionSafety {
                 continue;
             }
             if sight.vote.1 != *id {
-                return Err(format!("node {id} leads under the vote {:?}", sight.vote));
+                return Err(format!("node {id} is leader under the vote {:?}", sight.vote));
             }
             let led = *self.leaders.entry(sight.vote).or_insert((*id, seen.start));
             if led != (*id, seen.start) {

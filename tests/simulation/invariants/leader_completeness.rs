@@ -26,7 +26,7 @@ impl LeaderCompleteness {
         let (Some(sight), Some(known)) = (&seen.sight, self.known) else { return Ok(()) };
         if sight.last.or(sight.purged.map(|line| line.index)) < Some(known) {
             return Err(format!(
-                "node {id} leads under {:?} with a log up to {:?}; committed was {known}",
+                "node {id} is leader under {:?} with a log up to {:?}, but {known} was committed",
                 sight.vote, sight.last
             ));
         }

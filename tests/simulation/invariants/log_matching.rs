@@ -40,7 +40,7 @@ impl Invariant for LogMatching {
                     let (leader, first) = *self.before.entry(place).or_insert((before.leader, *id));
                     if leader != before.leader {
                         return Err(format!(
-                            "what is before entry {place:?} differs on nodes {first} and {id}"
+                            "the predecessor of entry {place:?} differs on nodes {first} and {id}"
                         ));
                     }
                 }

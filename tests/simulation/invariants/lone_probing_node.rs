@@ -29,7 +29,7 @@ impl Invariant for LoneProbingNode {
         let by_one = falls.find(|of| of.votes.0 + of.votes.1 >= 3);
         if let Some(transition) = by_one {
             return Err(format!(
-                "node {}: one node alone has missed it: {transition:?}",
+                "node {}: the endpoint went down although only one node cannot reach it: {transition:?}",
                 published.node
             ));
         }

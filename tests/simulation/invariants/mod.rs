@@ -1,10 +1,10 @@
 //! Invariants that must hold under all faults, one per file.
 //!
 //! ```text
-//! of Raft       election_safety  log_matching  leader_completeness  commit_monotonic
-//! of the state  equal_state  observers  agreed_time  agreed_health  feed  safety_rules
-//! of health     lone_vantage  flap_storm (and two in converge.rs)
-//! of answers    acknowledged (at the end)
+//! Raft          election_safety  log_matching  leader_completeness  commit_monotonic
+//! state         equal_state  observers  agreed_time  agreed_health  feed  safety_rules
+//! health        lone_probing_node  flap_storm (and two in converge.rs)
+//! clients       acknowledged (at the end)
 //! ```
 
 mod acknowledged;

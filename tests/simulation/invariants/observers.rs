@@ -24,7 +24,7 @@ impl Observers {
         let at = state.revision();
         match self.agreed.get(&at) {
             Some(wanted) if wanted != state => {
-                Err(format!("the observer shows at {at} what the members did not agree to"))
+                Err(format!("the observer's state at {at} differs from the members' state"))
             }
             Some(_) => Ok(()),
             None => {
@@ -52,13 +52,13 @@ impl Invariant for Observers {
 
     fn finish(&mut self, lab: &Lab) -> Result<(), String> {
         let Some((_, cluster)) = lab.observer.running() else {
-            return Err("the observer does not run".to_owned());
+            return Err("the observer is not running".to_owned());
         };
         let state = cluster.state();
         self.compare(&state)?;
         match self.agreed.last_key_value().map(|(newest, _)| *newest) {
             Some(newest) if newest == state.revision() => Ok(()),
-            other => Err(format!("it ends at {}, the members at {other:?}", state.revision())),
+            other => Err(format!("the observer ends at {}, the members at {other:?}", state.revision())),
         }
     }
 }

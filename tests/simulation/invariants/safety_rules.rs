@@ -41,7 +41,7 @@ impl SafetyRules {
         };
         if now.iter().filter(heard).count() <= now.len() / 2 {
             return Err(format!(
-                "{gone:?} vote no more, {new:?} do: of {now:?} too few were heard lately"
+                "voters {gone:?} were removed and {new:?} added, but too few of {now:?} were recently reachable"
             ));
         }
         Ok(())
@@ -79,7 +79,7 @@ impl Invariant for SafetyRules {
         let node = published.node;
         for (target, one) in state.overrides.iter() {
             if one.expires_ms.is_some_and(|at| at <= state.time_ms) {
-                return Err(format!("on node {node} the override on {target} has ended"));
+                return Err(format!("on node {node} the override on {target} remains after its expiry"));
             }
         }
         if let Some(at) = state.drills.next_ms().filter(|at| *at <= state.time_ms) {
@@ -89,7 +89,7 @@ impl Invariant for SafetyRules {
             return Ok(());
         }
         if state.nodes.keys().any(|id| *id > state.last_node_id) {
-            return Err(format!("node {node} knows a node whose number was never given"));
+            return Err(format!("node {node} has a member whose ID was never assigned"));
         }
         if let Some(id) = state
             .health
@@ -98,7 +98,7 @@ impl Invariant for SafetyRules {
             .flat_map(|votes| votes.keys())
             .find(|id| !state.nodes.contains_key(id))
         {
-            return Err(format!("on node {node} the vote of {id} counts, which is no node"));
+            return Err(format!("on node {node} the vote of {id} counts, although that node is not a member"));
         }
         Ok(())
     }

@@ -1,14 +1,14 @@
 //! The parts of the load generator in `tests/bench` that do no I/O, and so can be unit-tested.
 //!
 //! ```text
-//! random     --->  template  --->  flight  --->  verdict     a query, and what becomes of it
-//! (drawn)          (written)       (by id)       (judged)
+//! random     --->  template  --->  flight  --->  verdict     the life cycle of a query
+//! (generated)      (written)       (tracked)     (checked)
 //!
-//! pacer      when queries are due at a fixed rate
-//! histogram  how long answers took
-//! quartiles  what many short slices say together
-//! question   where the question of a message ends, and a mark of it
-//! reply      the answer of the bare responder, which costs nothing but the kernel's path
+//! pacer      schedules queries at a fixed rate
+//! histogram  response latencies
+//! quartiles  median and quartiles over many time slices
+//! question   end offset and fingerprint of a message's question
+//! reply      the bare responder's minimal answer
 //! ```
 
 pub mod flight;

@@ -1,12 +1,12 @@
 //! Code that `cargo verify` shares with the tests.
 //!
 //! ```text
-//! tree       the files of the project
+//! tree       paths of the project's files
 //! programs   builds gslb-node and gslbctl once, finds the other programs
-//! old        the same programs of released versions
+//! old        the binaries of released versions
 //! ```
 
-#![allow(clippy::expect_used, reason = "test code: what it does not expect ends the test")]
+#![allow(clippy::expect_used, reason = "test code: a panic on unexpected input fails the test")]
 
 pub mod old;
 pub mod programs;

@@ -64,10 +64,10 @@ pub fn cargo() -> Command {
 /// Returns the target directory in which cargo built this binary, and the name of its profile directory.
 pub fn target() -> (PathBuf, String) {
     // This binary is at `TARGET/PROFILE/PROGRAM` or `TARGET/PROFILE/deps/TEST`.
-    let this = std::env::current_exe().expect("a program knows its own path");
+    let this = std::env::current_exe().expect("the path of this binary is known");
     let is_test = this.parent().is_some_and(|folder| folder.ends_with("deps"));
-    let folder = this.ancestors().nth(1 + usize::from(is_test)).expect("cargo puts it there");
-    let target = folder.parent().expect("a profile has a folder in the target folder");
+    let folder = this.ancestors().nth(1 + usize::from(is_test)).expect("the binary is in a profile directory");
+    let target = folder.parent().expect("the profile directory is in the target directory");
     let profile = folder.file_name().expect("a profile has a name");
     (target.to_owned(), profile.to_string_lossy().into_owned())
 }
@@ -131,7 +131,7 @@ pub fn missing(names: &[&str]) -> Option<String> {
 }
 
 pub fn test() -> String {
-    std::thread::current().name().expect("a test has a thread of its name").to_owned()
+    std::thread::current().name().expect("a test's thread is named after the test").to_owned()
 }
 
 /// Reports the current test as skipped and returns `None` if any of these programs is not installed.

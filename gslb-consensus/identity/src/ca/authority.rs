@@ -354,7 +354,7 @@ pub(crate) mod tests {
         }
         let error = Identity::load(&folder).unwrap_err().to_string();
         assert!(
-            error.contains("it belongs to node 4, but identity.toml says observer 4"),
+            error.contains("it belongs to node 4, but identity.toml declares observer 4"),
             "{error}"
         );
     }

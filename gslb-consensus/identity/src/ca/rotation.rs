@@ -69,7 +69,7 @@ mod tests {
         let folder = dir.path().join("n1");
         let one = node(&Authority::load(dir.path()).unwrap(), &folder, 1);
         assert_eq!(one.tls().credentials.authorities.len(), 2);
-        assert!(Authority::succeed(dir.path()).is_err(), "one at a time");
+        assert!(Authority::succeed(dir.path()).is_err(), "only one rotation can run at a time");
         let alone = Authority::retire(dir.path()).unwrap();
         assert_eq!(alone.certificate_pem().to_owned() + &first, new.certificate_pem());
         // Certificates from the new CA stay valid without the old CA.
@@ -77,6 +77,6 @@ mod tests {
         Identity::load(&folder).unwrap().reload(std::time::SystemTime::now()).unwrap();
         alone.issue_admin("ann").unwrap().save(dir.path()).unwrap();
         assert_eq!(AdminIdentity::load(dir.path()).unwrap().name, "ann");
-        assert!(Authority::retire(dir.path()).is_err(), "there is one only");
+        assert!(Authority::retire(dir.path()).is_err(), "only one CA is left");
     }
 }

@@ -63,7 +63,7 @@ impl Identity {
             Ok(peer) if peer == self.as_peer() => Ok(()),
             Ok(peer) => {
                 let why =
-                    format!("it belongs to {peer}, but identity.toml says {}", self.as_peer());
+                    format!("it belongs to {peer}, but identity.toml declares {}", self.as_peer());
                 Err(IdentityError::broken(&path, why))
             }
             Err(error) => Err(IdentityError::broken(&path, error)),

@@ -145,7 +145,7 @@ impl ClusterKey {
 
     pub fn open_next(&self, sealed: &[u8]) -> Result<Self, IdentityError> {
         let bytes = self.open(NEXT_KEY, sealed)?.try_into();
-        bytes.map(Self).map_err(|_| crypto("this is no cluster key"))
+        bytes.map(Self).map_err(|_| crypto("the decrypted data is not a cluster key"))
     }
 
     /// Derives the DNS cookie secret for a day. All nodes with the same cluster key derive the same secret.
@@ -244,16 +244,16 @@ mod tests {
         let first = ClusterKey::create().unwrap();
         first.save(dir.path()).unwrap();
         let next = ClusterKey::next(dir.path()).unwrap();
-        assert_eq!(ClusterKey::next(dir.path()).unwrap(), next, "a second attempt has the same");
+        assert_eq!(ClusterKey::next(dir.path()).unwrap(), next, "a second attempt returns the same key");
         assert_eq!(ClusterKey::load(dir.path()).unwrap(), Some(first.clone()));
         ClusterKey::take_next(dir.path()).unwrap();
         assert_eq!(ClusterKey::load(dir.path()).unwrap(), Some(next));
         let old = std::fs::read_to_string(dir.path().join(OLD)).unwrap();
         assert_eq!(old.trim(), first.to_hex());
-        assert!(ClusterKey::take_next(dir.path()).is_err(), "there is none");
-        assert!(ClusterKey::load(dir.path()).unwrap().is_some(), "the present one stays");
+        assert!(ClusterKey::take_next(dir.path()).is_err(), "there is no next key");
+        assert!(ClusterKey::load(dir.path()).unwrap().is_some(), "the current key is kept");
         std::fs::write(dir.path().join(NEXT), "12").unwrap();
-        assert!(ClusterKey::next(dir.path()).is_err(), "what is no key is not written over");
+        assert!(ClusterKey::next(dir.path()).is_err(), "an invalid key file is not overwritten");
     }
 
     #[test]

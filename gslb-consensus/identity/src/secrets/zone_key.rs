@@ -116,7 +116,7 @@ impl ZoneKey {
         Ok(match &self.pair {
             Pair::P256(pair) => {
                 let signed = pair.sign(&SystemRandom::new(), data);
-                signed.map_err(|_| crypto("a zone key does not sign"))?.as_ref().to_vec()
+                signed.map_err(|_| crypto("cannot sign with a zone key"))?.as_ref().to_vec()
             }
             Pair::Ed25519(pair) => pair.sign(data).as_ref().to_vec(),
         })

@@ -28,8 +28,8 @@ impl fmt::Display for TlsTrouble {
             Self::PeerNotValidYet => "its certificate is not valid yet by the clock here: this clock is behind",
             Self::PeerExpired => "its certificate has expired, or the clock here is ahead",
             Self::OwnExpired => {
-                "it says that the certificate used here is expired or not valid yet: its clock is wrong, or the \
-                 certificate has ended"
+                "it rejects the certificate used here as expired or not valid yet: its clock is wrong, or the \
+                 certificate has expired"
             }
             Self::OtherCluster => "its certificate belongs to another cluster",
             Self::WrongAddress => "its certificate is not valid for this address",

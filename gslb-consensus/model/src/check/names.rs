@@ -85,8 +85,8 @@ pub(super) fn check_hints(config: &Config, faults: &mut Faults) {
                 continue;
             }
             let what = "the zone has an SVCB or HTTPS record at this name with ipv4hint or ipv6hint (RFC 9460 7.3): \
-                        clients would go by these addresses, wherever they are led. Put it under `records` of the steered name \
-                        instead, with ipv4hint=auto";
+                 clients would use these addresses regardless of steering. Put it under `records` of the steered \
+                 name instead, with ipv4hint=auto";
             faults.add(format!("names[{name}]"), what);
             last = Some(name);
         }

@@ -15,7 +15,7 @@ pub(super) fn notes(config: &Config) -> Vec<Fault> {
     let pools = config.pools.values().filter(|pool| monitors_balancer(pool));
     let monitored: BTreeSet<_> = pools.flat_map(|pool| pool.regions()).collect();
     let limited = config.regions.values().filter(|region| region.limits.is_some());
-    let what = "these have no effect: no monitor of kind haproxy, nginx or envoy asks a load balancer of the region";
+    let what = "these limits have no effect: no monitor of kind haproxy, nginx or envoy probes a load balancer of the region";
     let unheard = limited.filter(|region| !monitored.contains(&region.id));
     unheard.map(|region| Fault::new(format!("regions[{}].limits", region.id), what)).collect()
 }

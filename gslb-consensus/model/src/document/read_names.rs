@@ -41,7 +41,7 @@ pub(super) fn names(tables: &[Fields<'_, '_>], names: &mut BTreeMap<DnsName, Arc
             SteeredName { name: name.clone(), pool, policy, ttl, ttl_min, records }
         });
         if others.contains_key(end) {
-            fields.fault("same_as", format!("{first} is itself to be answered as {name}"));
+            fields.fault("same_as", format!("`same_as` forms a cycle: {first} refers back to {name}"));
         } else if found.is_none() {
             fields.fault("same_as", format!("{end} is not a steered name"));
         }
@@ -91,8 +91,8 @@ mod tests {
         assert!(!write(&config).contains("same_as"));
         for (more, told) in [
             (same("shop", "api"), "api.a.example. is not a steered name"),
-            (same("shop", "shop"), "shop.a.example. is itself to be answered as shop.a.example."),
-            (same("shop", "api") + &same("api", "shop"), "is itself to be answered as"),
+            (same("shop", "shop"), "shop.a.example. refers back to shop.a.example."),
+            (same("shop", "api") + &same("api", "shop"), "forms a cycle"),
             (same("shop", "www") + "pool = \"web\"\n", "either this or `same_as`"),
         ] {
             let faults = read(&more).unwrap_err().to_string();

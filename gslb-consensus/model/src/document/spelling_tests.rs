@@ -231,7 +231,7 @@ fn a_code_of_no_country_is_a_doubt_that_an_agreed_configuration_may_have() {
     assert_eq!(told, starts);
     let agreed = Doubts::of(&config);
     assert!(doubts.iter().all(|doubt| agreed.has(doubt)), "{agreed:?}");
-    assert_eq!(parse(&write(&config)).unwrap(), config, "what is agreed can be read again");
+    assert_eq!(parse(&write(&config)).unwrap(), config, "a committed configuration can be read again");
     let clean = Doubts::of(&clean());
     assert!(!doubts.iter().any(|doubt| clean.has(doubt)), "{clean:?}");
 }

@@ -34,7 +34,7 @@ pub(super) fn declare(lines: Vec<(DnsName, AliasLine)>, config: &mut Config) -> 
         }
         waited = 0;
         if config.names.contains_key(&line.owner) {
-            let what = "this name has an ANAME or ALIAS line and is declared another time";
+            let what = "this name has an ANAME or ALIAS line and is also declared elsewhere";
             faults.push(Fault::new(format!("zones[{apex}].{} ANAME", line.owner), what));
             continue;
         }
@@ -102,12 +102,12 @@ mod tests {
         assert!(told[0].contains("lb.cloud.example."), "{told:?}");
         assert!(told[1].starts_with("*.w.a.example. 5 alias-"), "{told:?}");
         assert!(told[1].contains("lb.a.example."), "{told:?}");
-        assert_eq!(read(&document::write(&config)).unwrap(), config, "an export is the same");
+        assert_eq!(read(&document::write(&config)).unwrap(), config, "the export reads back unchanged");
         let config = read(&zone("@ 60 ALIAS www\nwww 5 ANAME lb.cloud.example.")).unwrap();
         let pools: Vec<&str> = config.names.values().map(|name| name.pool.as_str()).collect();
-        assert_eq!(pools, ["alias-www.a.example"; 2], "one line leads to the other");
+        assert_eq!(pools, ["alias-www.a.example"; 2], "one alias points to the other");
         for (lines, why) in [
-            ("@ 60 ANAME x.example.\n@ 60 ALIAS y.example.", "declared another time"),
+            ("@ 60 ANAME x.example.\n@ 60 ALIAS y.example.", "also declared elsewhere"),
             ("@ 60 ANAME", "name of a host"),
             ("@ 60 ANAME a..b", "empty label"),
             ("@ 60 ANAME x.example. y", "name of a host"),

@@ -60,7 +60,7 @@ pub(super) fn read(fields: &Fields<'_, '_>, program: Program) -> Option<Balancer
         && backend.is_some()
         && !fields.has("path")
     {
-        fields.fault("backend", format!("needs a `path` that tells of it: {path}"));
+        fields.fault("backend", format!("needs a `path` that lists the backends: {path}"));
     }
     let mut http = http::read(fields, None)?;
     let (port, path) = program.usual();

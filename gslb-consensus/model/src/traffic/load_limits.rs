@@ -36,7 +36,7 @@ impl LoadLimits {
         };
         fields.done();
         if found == Self::default() && !fields.is_broken() {
-            fields.fault("", "names no limit: connections, response_time or errors");
+            fields.fault("", "needs at least one limit: connections, response_time or errors");
         }
         Some(found)
     }
@@ -81,7 +81,7 @@ mod tests {
         assert_eq!(read("{ errors = \"0.5 %\" }"), Ok(Some(one(Some(5)))));
         assert_eq!(read("{ errors = \"0,02\" }"), Ok(Some(one(Some(20)))));
         for (wrong, why) in [
-            ("{}", "names no limit"),
+            ("{}", "needs at least one limit"),
             ("{ connections = 0 }", "is not within 1"),
             ("{ errors = \"0.25%\" }", "errors"),
             ("{ errors = \"0%\" }", "errors"),

@@ -115,7 +115,7 @@ pub(crate) fn read(name: &Fields<'_, '_>) -> RegionRecords {
         let Some(rtype) = known else {
             fields.fault(
                 word,
-                "is no type of records that can differ by region, such as HTTPS or SRV",
+                "is not a record type that can differ by region, such as HTTPS or SRV",
             );
             continue;
         };
@@ -240,12 +240,12 @@ endpoints = [
     #[test]
     fn what_cannot_be_answered_is_refused() {
         for (records, why) in [
-            ("{ A = \"192.0.2.1\" }", "no type of records that can differ"),
-            ("{ FOO = \"x\" }", "no type of records that can differ"),
+            ("{ A = \"192.0.2.1\" }", "not a record type that can differ"),
+            ("{ FOO = \"x\" }", "not a record type that can differ"),
             ("{ SRV = \"0 5 x y\" }", "PORT"),
             ("{ SRV = 5 }", "in quotes"),
             ("{ SRV = [] }", "at least one"),
-            ("{ CDS = \"0 0 0 00\" }", "no type of records that can differ"),
+            ("{ CDS = \"0 0 0 00\" }", "not a record type that can differ"),
             ("{ HTTPS = \"1 . ipv4hint=192.0.2.1\" }", "ipv4hint=auto"),
             ("{ SRV = { fra = \"0 5 1 x\" } }", "region iad"),
             ("{ SRV = { fra = \"0 5 1 x\", iad = \"0 5 1 x\", sin = \"0 5 1 x\" } }", "region sin"),

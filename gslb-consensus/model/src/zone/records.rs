@@ -296,7 +296,7 @@ mod tests {
         let ends: Vec<usize> = (1..packed.len())
             .filter(|end| Records::from_packed(packed[..*end].to_vec()).is_ok())
             .collect();
-        assert_eq!(ends.len(), some().len() - 1, "it ends between records only");
+        assert_eq!(ends.len(), some().len() - 1, "only a cut between records is valid");
         let one = pack(&[record("a.b.", 1, 60, &[1, 2, 3, 4])]).packed().to_vec();
         for (at, byte) in [(1, 64), (2, b'A'), (1, 0), (5, 1), (0, 4), (0, 6)] {
             let mut bad = one.clone();

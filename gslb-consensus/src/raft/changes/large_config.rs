@@ -1,9 +1,9 @@
 //! Commits a large configuration: dry run, split into chunks, stage each chunk, then apply atomically.
 //!
 //! ```text
-//!  newest state -> trial -> cut -> StageChunk, those that are not staged yet, a few at a time
+//!  newest state -> trial -> cut -> StageChunk for each chunk not yet staged, a few at a time
 //!       ^                               |
-//!       +--- another one was applied ---+-> prepare -> PutStaged -> Reply
+//!       +--- the base config changed ---+-> prepare -> PutStaged -> Reply
 //! ```
 //!
 //! The configuration has no effect until the last command. Chunks staged by an interrupted attempt can be reused by the

@@ -67,10 +67,10 @@ async fn a_large_configuration_goes_in_small_entries_from_any_node_and_the_next_
         if oldest < most {
             break (next, index);
         }
-        assert!(number < 4, "not heard for {oldest} ms");
+        assert!(number < 4, "no heartbeat for {oldest} ms");
     };
     for node in &nodes {
-        until(node, "it has all of it", |_, state| state.index >= index).await;
+        until(node, "the node has the whole configuration", |_, state| state.index >= index).await;
         assert_eq!(node.state().config, first.config);
         assert!(node.state().staged.is_empty());
         let largest = node.largest_command_for_test().await;
@@ -82,7 +82,7 @@ async fn a_large_configuration_goes_in_small_entries_from_any_node_and_the_next_
     let again = put(&nodes[2], &next).await;
     assert_eq!(again, later + 1, "nothing differs");
     for node in &nodes {
-        until(node, "it has the next one", |_, state| state.index >= again).await;
+        until(node, "the node has the next configuration", |_, state| state.index >= again).await;
         assert_eq!(node.state().config, next.config);
         node.shutdown().await;
     }

@@ -68,7 +68,7 @@ async fn a_node_that_cannot_write_its_log_hands_changes_to_another_member() {
     two.close().await;
     lab.full = vec![2];
     let two = lab.start(2);
-    until(&two, "Raft rests", |status, _| status.halted.is_some()).await;
+    until(&two, "Raft is halted", |status, _| status.halted.is_some()).await;
     write(&two).await;
     for node in [one, two, three] {
         node.close().await;

@@ -51,7 +51,7 @@ mod tests {
         assert_eq!(age.due(Some(11), start + ALONE / 2), None);
         assert_eq!(age.due(Some(10), start + ALONE), None, "nothing new");
         assert_eq!(age.due(Some(11), start + ALONE), Some(Some(10)));
-        assert_eq!(age.due(Some(11), start + ALONE), None, "asked for already");
+        assert_eq!(age.due(Some(11), start + ALONE), None, "already requested");
         age.note(Some(11), start + ALONE);
         assert_eq!(age.due(Some(12), start + ALONE + ALONE / 2), None);
         assert_eq!(age.due(Some(12), start + ALONE * 2), Some(Some(11)));

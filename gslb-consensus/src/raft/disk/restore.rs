@@ -1,7 +1,7 @@
 //! Restores a backup into a data directory. The node then continues as the only member, with a higher history number.
 //!
 //! ```text
-//!  backup + identity --> data/restoring/: snapshot, log, data.toml (a new folder id)
+//!  backup + identity --> data/restoring/: snapshot, log, data.toml (a new data UUID)
 //!  data/*            --> data/before-H/             nothing is deleted
 //!  data/restoring/*  --> data/, data.toml last      until then no node starts here
 //! ```

@@ -92,7 +92,7 @@ async fn a_survivor_goes_on_alone_if_that_is_confirmed_and_what_was_is_kept() {
     assert!(matches!(refused, RestoreError::NeedsConfirmation), "{refused}");
     for history in [1, 2] {
         let done = restored(&lab, 3, &saved, true).unwrap();
-        assert_eq!(done.revision.history, history, "each time a higher one");
+        assert_eq!(done.revision.history, history, "each restore raises the history number");
         assert!(done.before.unwrap().join("log.redb").exists());
         let three = lab.start(3);
         let restored = told(&three, &saved);
@@ -121,7 +121,7 @@ async fn a_survivor_goes_on_alone_if_that_is_confirmed_and_what_was_is_kept() {
 fn told(cluster: &Cluster, backup: &Backup) -> AuditEntry {
     let state = cluster.state();
     let entry = state.audit.after(backup.state.audit.count).next().unwrap();
-    assert_eq!(entry.previous, backup.state.audit.head, "it is bound to the last one before");
+    assert_eq!(entry.previous, backup.state.audit.head, "the record is chained to the backup's last record");
     let (by, from) = (entry.actor.as_str(), entry.caller.from.as_str());
     assert_eq!((by, from, entry.reason.as_str()), ("ann", "host-1", "CHG-7"));
     let of = format!("snapshot restore of revision {} of cluster lab", backup.about.revision());
@@ -152,7 +152,7 @@ async fn a_state_of_generation_1_is_raised_once_every_member_reads_more() {
     let one = lab.start(1);
     assert!(raised(&one.state()), "it is kept by the snapshot");
     write(&one).await;
-    assert_eq!(told(&one.state()), 1, "no leader repeats it");
+    assert_eq!(told(&one.state()), 1, "no later leader raises the generation again");
     one.shutdown().await;
 }
 

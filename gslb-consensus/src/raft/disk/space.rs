@@ -2,8 +2,8 @@
 //!
 //! ```text
 //!  roomy --> low: snapshot, purge, compact; then refuse configurations
-//!        --> short: hand the lead over to a voter that is heard
-//!        --> full: stop Raft, answer on          (every step back by itself, with a margin)
+//!        --> short: transfer leadership to a reachable voter
+//!        --> full: stop Raft, keep serving DNS   (each step reverts automatically, with a margin)
 //! ```
 
 use std::path::Path;
@@ -117,7 +117,7 @@ mod tests {
         assert_eq!(refusal(&space(SpaceLevel::Short), &Command::PassTime(PassTime {})), None);
         let Some(Reply::Refused { code, message, .. }) = refusal(&space(SpaceLevel::Low), &put)
         else {
-            panic!("it was let through");
+            panic!("the command was not refused");
         };
         assert_eq!(code.as_str(), "no_space");
         assert!(message.contains("(3 MiB free). Free up 5 MiB"), "{message}");

@@ -187,7 +187,7 @@ fn the_folder_of_another_node_or_cluster_is_refused() {
     disk.make();
     let other = identity(disk.dir.path(), &Authority::create("test").unwrap(), 2);
     let Err(error) = Folder::open(&disk.data(), &other) else {
-        panic!("the folder was accepted");
+        panic!("the data directory was accepted");
     };
     assert!(matches!(error, OpenError::Foreign { .. }), "{error}");
 }
@@ -243,7 +243,7 @@ async fn a_torn_snapshot_is_never_installed() {
     for end in 0..bytes.len() {
         std::fs::write(&received.path, &bytes[..end]).unwrap();
         machine.install_snapshot(&meta, received.clone()).await.unwrap_err();
-        assert!(received.read_meta().is_err(), "turned away before Raft hears of it");
+        assert!(received.read_meta().is_err(), "the file is rejected before it reaches Raft");
     }
     // An intact snapshot is also rejected if it differs from the announced metadata.
     std::fs::write(&received.path, &bytes).unwrap();

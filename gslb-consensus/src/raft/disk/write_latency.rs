@@ -130,7 +130,7 @@ mod tests {
         let pace = read(31);
         assert_eq!((pace.commits, pace.last_minute, pace.slow), (4, 4, 2), "{pace:?}");
         assert_eq!((pace.slowest_ms, pace.limit_ms, pace.total_us), (90, 50, 201_000));
-        assert_eq!((read(62).last_minute, read(62).slow), (2, 2), "the first step is over");
+        assert_eq!((read(62).last_minute, read(62).slow), (2, 2), "the first slot has expired");
         let later = read(95);
         assert_eq!((later.commits, later.last_minute, later.slowest_ms), (4, 0, 0), "{later:?}");
     }
@@ -145,7 +145,7 @@ mod tests {
         assert!(!slow(&[(1, 60), (2, 60), (3, 10)]), "two may be an accident");
         assert!(slow(&[(1, 60), (2, 60), (3, 60)]));
         assert!(!slow(&[(1, 399)]));
-        assert!(slow(&[(1, 400)]), "one that stands still");
+        assert!(slow(&[(1, 400)]), "a single stalled commit");
         let many: Vec<(u64, u64)> = (0..350).map(|n| (30, if n < 3 { 60 } else { 1 })).collect();
         assert!(!slow(&many), "three of 350");
     }

@@ -3,11 +3,11 @@
 //!
 //! ```text
 //!            clocks of a majority were read
-//!  unknown ---- within 2 s of their median ----> agrees: the clock, never before agreed time
+//!  unknown ---- within 2 s of their median ----> agrees: the wall clock, never before cluster time
 //!     ^  \                                         |
-//!     |   +---- farther ----> apart: agreed time as last learnt, and what has passed since by the
-//!     |                         |      monotonic clock; an alarm; another node is to lead
-//!     +--- another leads; the clock was set ---+
+//!     |   +---- farther ----> skewed: last known cluster time plus the time elapsed on the
+//!     |                         |      monotonic clock; log an error; transfer leadership
+//!     +--- new leader, or clock was stepped ---+
 //! ```
 //!
 //! While the status is unknown, timestamps are computed as for a skewed clock. A leader whose clock is a year ahead
@@ -283,9 +283,9 @@ mod tests {
             [2, 3].iter().for_each(|id| keeper.read(*id, theirs, at));
             keeper.judge(1, &voters, at)
         };
-        assert_eq!(keeper.stamp(0, begin), 0, "nothing is known, nothing was agreed");
+        assert_eq!(keeper.stamp(0, begin), 0, "no clock status and no cluster time yet");
         keeper.learn(40_000, begin);
-        assert_eq!(keeper.stamp(40_000, later(3)), 43_000, "what has passed since");
+        assert_eq!(keeper.stamp(40_000, later(3)), 43_000, "cluster time plus the elapsed time");
         read(0, later(3));
         assert_eq!(keeper.stamp(40_000, later(3)), 50_000, "the clock");
         assert_eq!(keeper.stamp(60_000, later(3)), 60_000, "never back");
@@ -369,7 +369,7 @@ mod tests {
         wall.store(50_000 + FAR.unsigned_abs(), Ordering::Relaxed);
         assert!(clock.voters_ms() < 200_000);
         assert!(clock.forget_if_set() && !clock.forget_if_set());
-        assert!(clock.voters_ms() >= 50_000 + FAR.unsigned_abs(), "its own until they are read");
+        assert!(clock.voters_ms() >= 50_000 + FAR.unsigned_abs(), "the local clock is used until the other clocks are read");
         read(100_000);
         assert!(clock.voters_ms() >= 150_000 + FAR.unsigned_abs());
     }
@@ -412,7 +412,7 @@ mod tests {
         assert!(!keeper.is_settled(now));
         assert_eq!(keeper.stamp(1_000, now), 1_000);
         keeper.judge(1, &(1..=3).collect(), now);
-        assert!(keeper.is_settled(now), "asked a moment ago");
+        assert!(keeper.is_settled(now), "the clocks were just read");
         assert!(!keeper.is_settled(now + Duration::from_secs(1)));
         keeper.judge(1, &BTreeSet::from([1]), now);
         assert!(keeper.is_settled(now));

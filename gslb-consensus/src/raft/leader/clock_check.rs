@@ -124,7 +124,7 @@ impl Core {
         let apart_s = self.time.apart_s().get(&self.identity.node_id).copied().unwrap_or(0);
         tracing::error!(
             apart_s,
-            "this node's clock differs from the other voters', which the cluster goes by. Correct the \
+            "this node's clock differs from the other voters' clocks, which the cluster uses instead. Correct the \
              clock (chronyc tracking, timedatectl)"
         );
     }

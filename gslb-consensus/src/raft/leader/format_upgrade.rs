@@ -3,9 +3,9 @@
 //!
 //! ```text
 //!  new leader, every 2 s while behind, a command that needs more
-//!     -> ask every member: /cluster/v1/generation    404: a version of the first generation
-//!                          /cluster/v1/observers     if there are any
-//!     -> all read it: SetGeneration into the log     one does not, or is silent: nothing
+//!     -> query each member: /cluster/v1/generation   404: a version of the first generation
+//!                           /cluster/v1/observers    if there are observers
+//!     -> all support it: commit SetGeneration        one is older or unreachable: no change
 //! ```
 
 use std::collections::BTreeMap;

@@ -4,8 +4,8 @@
 //!  recorded --- hello ---> learner --- caught up, stable ---> voter (seven at most)
 //!                             ^                                 |  |
 //!                             +---------- demoted --------------+  | replaced: one change, in which
-//!                             +-- (autopilot: stands by) ----------+ the other becomes a voter
-//!  recorded no more ---> no voter ---> no member
+//!                             +-- (autopilot: standby) ------------+ the other becomes a voter
+//!  removed from the state ---> not a voter ---> not a member
 //! ```
 //!
 //! The first three voters (the founders) are promoted without waiting to be stable, because staying at one or two
@@ -330,8 +330,8 @@ mod tests {
         let sight = |alive: &[u64]| Sight { alive: alive.iter().copied().collect(), ..stable(&[]) };
         let three = metrics(&[&[1, 2, 3]], &[1, 2, 3]);
         for state in [with_roles(&[1, 2, 3], &[learner(2)]), state(&[1, 3])] {
-            assert_eq!(steps(&state, &three, &sight(&[1, 2])), vec![], "3 was not heard");
-            assert_eq!(steps(&state, &three, &sight(&[1, 3])).len(), 1, "2 is the silent one");
+            assert_eq!(steps(&state, &three, &sight(&[1, 2])), vec![], "node 3 is unreachable");
+            assert_eq!(steps(&state, &three, &sight(&[1, 3])).len(), 1, "only node 2 is unreachable");
         }
     }
 

@@ -1,9 +1,9 @@
 //! Chooses the next leader, preferring a voter that has free disk space and an up-to-date log.
 //!
 //! ```text
-//!  may lead (not drained, not leaving), heard lately --> asked for its room: /cluster/v1/space
-//!     answers? no: no target     404, a version that does not say: taken for roomy
-//!     --> of those that have caught up the one with the most room, then the farthest
+//!  eligible (not drained, not leaving), responsive --> query its disk space: /cluster/v1/space
+//!     no response: not a target     404 (an older version): assume enough space
+//!     --> among caught-up voters, the best space level wins, then the longest log
 //! ```
 
 use std::cmp::Reverse;

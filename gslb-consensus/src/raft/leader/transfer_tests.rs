@@ -9,7 +9,7 @@ async fn a_leader_whose_disk_is_short_hands_over_to_the_voter_that_has_room() {
         lab.short = vec![1, 5 - next_leader];
         let [one, two, three] = lab.three().await;
         for node in [&one, &two, &three] {
-            until(node, "the one with room leads", |s, _| s.leader == Some(next_leader)).await;
+            until(node, "the node with free space is the leader", |s, _| s.leader == Some(next_leader)).await;
         }
         // Shut the leader down last, so that leadership does not return to a node that is short of space.
         let (leader, other) = if next_leader == 2 { (two, three) } else { (three, two) };

@@ -3,10 +3,10 @@
 //! ```text
 //!   start ---> Cluster (the real one: log, state machine, snapshots, supervisor, tasks of the leader)
 //!                |   \
-//!     Post <-----+    +----> Disk     instead of HTTP over TLS, and of a file
+//!     Transport <+    +----> Disk     replace HTTP over TLS and the log file
 //!      |  a Call                      (see `World`)
 //!      v
-//!   Routes of the other node           look ---> Sight: what it holds, for invariants
+//!   Routes of the other node           observe_raft ---> RaftObservation, for invariant checks
 //! ```
 //!
 //! This module is hidden from the documentation but always compiled, so that simulations test the product itself rather

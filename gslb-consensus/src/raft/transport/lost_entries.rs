@@ -23,8 +23,8 @@ impl LostEntries {
     pub(crate) fn note(&self, id: u64) {
         tracing::error!(
             node = id,
-            "the node lost log entries that it had confirmed: its disk does not keep what it reports as \
-             written, or an old copy of its data folder was put back; sending them again"
+            "the node lost log entries that it had confirmed: its disk loses data that it reports as written, or \
+             an old copy of its data directory was restored; sending the entries again"
         );
         self.0.lock().ignore_poison().insert(id, Instant::now());
     }
@@ -94,7 +94,7 @@ mod tests {
         assert!(!confirmed.lacks_some(0, 85, &SUCCESS));
         assert!(!confirmed.lacks_some(85, 85, &SUCCESS));
         assert!(confirmed.lacks_some(85, 345, &CONFLICT));
-        assert!(!confirmed.lacks_some(40, 345, &CONFLICT), "the leader searches where they agree");
+        assert!(!confirmed.lacks_some(40, 345, &CONFLICT), "the leader is searching for the matching index");
         assert!(!confirmed.lacks_some(36, 345, &SUCCESS));
         assert!(confirmed.lacks_some(345, 346, &CONFLICT), "it lost entries again");
     }

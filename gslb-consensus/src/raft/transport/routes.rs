@@ -158,7 +158,7 @@ fn admit(
         let is_wrong_folder = meant.as_bytes() != core.data_uuid.as_bytes();
         core.set_wrong_data_folder(is_wrong_folder);
         if is_wrong_folder {
-            let why = "this node's data folder is not the one that joined the cluster";
+            let why = "this node's data directory is not the one that joined the cluster";
             return Err(Refusal::new(StatusCode::MISDIRECTED_REQUEST, why));
         }
     }
@@ -266,7 +266,7 @@ async fn install(core: &Core, raft: &Raft, vote: Vote, file: SnapshotFile) -> An
 async fn hello(call: Call<String>) -> Result<String, Refusal> {
     let Call { core, from, body: folder, .. } = call;
     if core.metrics().is_some_and(|known| founding::is_known_otherwise(&known, from, &folder)) {
-        let why = format!("node {from} joined this cluster with another data folder");
+        let why = format!("node {from} joined this cluster with another data directory");
         return Err(Refusal::new(StatusCode::CONFLICT, why));
     }
     Ok(core.data_uuid.clone())

@@ -4,8 +4,8 @@
 //! ```text
 //!  n2 is recorded at 192.0.2.2:8054; this node has the new port 9054
 //!  no quorum --> 192.0.2.2:8054; if n2 is not there, 192.0.2.2:9054 and each of `peers` in node.toml
-//!            <-- the certificate of n2: from now on it is called there
-//!  a quorum  --> each node has its new address recorded (`leader::tasks`)
+//!            <-- the certificate of n2: n2 is now called at that address
+//!  a quorum  --> each node records its new address (`leader::tasks`)
 //! ```
 //!
 //! A node that has never joined has no state. Its identity directory lists the other nodes' addresses at the time of
@@ -112,7 +112,7 @@ impl Core {
         for node in found {
             let asked = self.forward(*node, &envelope, Instant::now() + TELL).await;
             if let Attempt::Done(reply) = asked {
-                tracing::info!(node, ?reply, "told the other nodes the address of this node");
+                tracing::info!(node, ?reply, "sent this node's address to the other nodes");
                 if matches!(reply, Reply::Done { .. }) {
                     return;
                 }

@@ -65,7 +65,7 @@ async fn a_snapshot_that_stands_still_delays_neither_heartbeats_nor_the_log() {
             write(&one).await;
         }
     });
-    waited.await.expect("the snapshot stands still");
+    waited.await.expect("the snapshot transfer stalls");
     let stalled_at = Instant::now();
     // A busy machine can make some measurement windows fail, so retry until one succeeds.
     while let Err(why) = calm(&one, &three).await {

@@ -1,8 +1,8 @@
 //! Authorization: checks whether a caller may run a command.
 //!
 //! ```text
-//!  a request -> the node that took it: grant_of, may  (early, by its own state)
-//!            -> log -> apply:          grant_of, may  (again, by the agreed state: this one counts)
+//!  a request -> the node that took it: grant_for, authorize  (early check against the local state)
+//!            -> log -> apply:          grant_for, authorize  (authoritative check against the replicated state)
 //! ```
 
 use super::{Grant, Role};

@@ -101,7 +101,7 @@ fn each_role_may_do_what_it_is_for_and_no_more() {
     bench.done(user("ann", Grant::of(Role::Operator)));
     let new_admin = user("eve", Grant::of(Role::Admin));
     let (code, _) = bench.refused_as(Proof::UserCertificate, "ann", new_admin);
-    assert_eq!(code, RefusalCode::Forbidden, "nobody makes itself an admin");
+    assert_eq!(code, RefusalCode::Forbidden, "an operator must not create an admin");
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn a_users_certificate_alone_gives_no_rights_and_an_admins_gives_all_until_it_is
     bench.done(user("ann", Grant::of(Role::Operator)));
     bench.done_as(Proof::AdminCertificate, "ann", weigh("fra", 2));
     let (code, _) = bench.refused_as(Proof::AdminCertificate, "ann", remove("root"));
-    assert_eq!(code, RefusalCode::Forbidden, "what the state says goes before the certificate");
+    assert_eq!(code, RefusalCode::Forbidden, "the stored role takes precedence over the certificate");
 }
 
 #[test]
@@ -267,7 +267,7 @@ fn every_accepted_change_is_told_with_who_from_where_why_before_and_after() {
     assert_eq!(bench.state.audit.verify(), Ok(()));
     assert_eq!(bench.state.audit.count, 9);
     let text = format!("{:?}", bench.state.audit);
-    assert!(!text.contains(&format!("{:?}", [1_u8; 32])), "no hash of a token is told");
+    assert!(!text.contains(&format!("{:?}", [1_u8; 32])), "the audit trail must not contain token hashes");
 }
 
 #[test]
@@ -390,7 +390,7 @@ fn secret_headers_go_only_where_somebody_sends_them_who_may_change_the_monitor()
         let lack = all.iter().filter(|id| !bench.state.withheld_from(id).is_empty());
         lack.map(ToString::to_string).collect()
     };
-    assert!(lack(&bench).is_empty(), "what was there has them");
+    assert!(lack(&bench).is_empty(), "existing endpoints keep their secret headers");
 
     // A limited operator adds an endpoint, changes an address, and restores an endpoint by a rollback. The headers are
     // withheld each time.

@@ -3,9 +3,9 @@
 //! and read the secrets.
 //!
 //! ```text
-//!  an endpoint comes, or its address changes
-//!    by who may change the monitor --------> sent
-//!    by an operator of some regions -------> withheld, until the other applies a configuration that has it
+//!  an endpoint is added, or its address changes
+//!    by a user who may change the monitor -> sent
+//!    by an operator of some regions -------> withheld, until an unlimited user applies the endpoint
 //! ```
 
 use crate::command::PutConfig;

@@ -91,7 +91,7 @@ fn the_bytes_of_a_configuration_beyond_the_old_layout_are_golden() {
         r#""quorum":{"rule":"majority","min_vantages":1,"min_regions":1}}}"#,
     );
     assert!(told.contains(regions) && told.contains(monitors), "{told}");
-    assert_eq!(body.first(), Some(&0), "zones stand before, as they are packed");
+    assert_eq!(body.first(), Some(&0), "the packed zones come first");
     assert!(body.ends_with(b"\x02{}\x02{}\x02{}\x02[]\x00\x00\x00"), "{told}");
     assert_eq!(Command::read(70, &body), Ok(command));
 }

@@ -1,9 +1,9 @@
 //! Commands, which are the only way to change the replicated state.
 //!
 //! ```text
-//! Envelope (who, when, once) | Proposal (conditions) | Command --> log --> State::apply --> Change::apply
+//! Envelope (sender and time) | Proposal (conditions) | Command --> log --> State::apply --> Change::apply
 //!                                                                           |  rights, drills, safety rules, audit:
-//!                                                                           |  by what the command answers
+//!                                                                           |  as defined by the command
 //! ```
 //!
 //! Each command has one file in the module of its feature, which defines its fields, its effect, its audit text and its

@@ -116,22 +116,22 @@ pub(crate) struct Changes {
 
 impl Changes {
     pub(crate) fn new(old: &Config, new: &Config) -> Self {
-        let mut of = Self::default();
+        let mut changes = Self::default();
         macro_rules! compare {
             ($kind:ident) => {
                 for key in differing(&old.$kind, &new.$kind) {
                     let these = match (old.$kind.contains_key(key), new.$kind.contains_key(key)) {
-                        (false, _) => &mut of.added,
-                        (true, true) => &mut of.changed,
-                        (true, false) => &mut of.removed,
+                        (false, _) => &mut changes.added,
+                        (true, true) => &mut changes.changed,
+                        (true, false) => &mut changes.removed,
                     };
                     these.$kind.insert(key.clone());
                 }
             };
         }
         each_kind!(compare);
-        of.changed.places = old.places != new.places;
-        of
+        changes.changed.places = old.places != new.places;
+        changes
     }
 
     pub(crate) fn touch(&self, objects: &Objects) -> bool {

@@ -1,9 +1,9 @@
 //! Large configurations, which are staged in chunks and then applied by one small command.
 //!
 //! ```text
-//!  StageChunk --> staged, for 10 minutes of agreed time --> gone, if nobody names it
+//!  StageChunk --> staged, for 10 minutes of cluster time --> expires if unused
 //!                    |
-//!  PutStaged (names of chunks) --> delta + the configuration of now = PutConfig, applied as ever
+//!  PutStaged (names of chunks) --> delta + the current configuration = PutConfig, applied as usual
 //! ```
 //!
 //! Staged chunks have no visible effect. Authorization and auditing happen when `PutStaged` is applied.

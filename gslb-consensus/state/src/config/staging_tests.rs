@@ -178,7 +178,7 @@ fn the_bounds_of_what_is_staged_hold() {
         assert_eq!(bench.stage(large.as_slice()), None);
     }
     assert_eq!(bench.state.staged.bytes(), STAGED_BYTES_MAX);
-    assert_eq!(bench.stage(large.as_slice()), None, "it is there already");
+    assert_eq!(bench.stage(large.as_slice()), None, "the chunk is already staged");
     assert_eq!(bench.stage(b"x".as_slice()), Some(RefusalCode::Limit));
     let mut bench = cluster();
     for number in 0..STAGED_CHUNKS_MAX {

@@ -151,7 +151,7 @@ fn a_zone_signing_key_is_replaced_once_caches_are_ready_and_goes_in_the_same_way
     assert_eq!(keys(&state), [0, 1, 0]);
     assert_eq!(send(&mut state, 3_600_999, step()), Err(RefusalCode::Conflict));
     assert_eq!(send(&mut state, 3_601_000, step()), Ok(()));
-    assert_eq!(keys(&state), [1, 0, 0], "the key of the zone signed before, and stays");
+    assert_eq!(keys(&state), [1, 0, 0], "the KSK signed before, so there is no previous ZSK");
     assert_eq!(send(&mut state, 3_602_000, step()), Err(RefusalCode::Conflict));
     assert!(!state.dnssec[&zone].zone_signing.as_ref().unwrap().is_due(93_600_999));
     assert!(state.dnssec[&zone].zone_signing.as_ref().unwrap().is_due(93_601_000));

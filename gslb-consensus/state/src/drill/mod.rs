@@ -1,8 +1,8 @@
 //! Drills, which take a region out of the answers for a planned time and restore it automatically.
 //!
 //! ```text
-//!  start --ramp--> hold --ramp--> ended: completed      keep: per mille of what the region is
-//!    |               |                                   answered that it still is: 1000 .. 0 .. 1000
+//!  start --ramp--> hold --ramp--> ended: completed      keep: share of its normal traffic that the
+//!    |               |                                   region gets, per mille: 1000 .. 0 .. 1000
 //!    +--- stop, or something is wrong elsewhere --> ended: stopped, aborted (keep = 1000 at once)
 //! ```
 //!

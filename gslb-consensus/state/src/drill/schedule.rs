@@ -1,7 +1,7 @@
 //! Weekly drill schedules.
 //!
 //! ```text
-//!  due --leader: StartDrill--> started        late, or something stands against it --> skipped, and told
+//!  due --leader: StartDrill--> started        late or refused --> skipped and audited
 //! ```
 //!
 //! The schedule records the last handled drill, so each week's drill is started or skipped exactly once, even after a

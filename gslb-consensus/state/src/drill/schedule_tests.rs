@@ -35,7 +35,7 @@ fn a_weekly_drill_is_started_once_when_it_is_due() {
     let start = |bench: &Bench, due_ms| {
         Command::StartDrill(bench.state.drills.schedules["w"].start("w", due_ms))
     };
-    assert_eq!(due(&bench), None, "the last week's is past");
+    assert_eq!(due(&bench), None, "last week's drill is not due");
     let early = start(&bench, TUESDAY);
     assert_eq!(bench.refused(early.clone()).0, RefusalCode::Conflict);
     assert!(bench.state.drills.running.is_empty());
@@ -52,7 +52,7 @@ fn a_weekly_drill_is_started_once_when_it_is_due() {
     bench.done(drain(region("fra")));
     let stands = start(&bench, TUESDAY + WEEK);
     assert_eq!(bench.refused(stands).0, RefusalCode::Drill);
-    assert_eq!(due(&bench), Some(TUESDAY + WEEK), "refused, it is still to be dealt with");
+    assert_eq!(due(&bench), Some(TUESDAY + WEEK), "a refused drill remains due");
     let (name, why) = ("w".to_owned(), "a drain stands".to_owned());
     let skip = Command::SkipSchedule(SkipSchedule { name, due_ms: TUESDAY + WEEK, why });
     bench.done(skip.clone());

@@ -1,7 +1,7 @@
 //! The feed for observers, which carries the part of the replicated state that DNS answers depend on.
 //!
 //! ```text
-//! State (a member's) --[Difference]--> Objects, Commit --[Frame]--> stream --[Frames]--> Assembly
+//! State (a member's) --[Difference]--> Objects, Commit --[Frame]--> FrameDecoder ------> Assembly
 //!                                                                                          |
 //!   Serving: the state without users, tokens, votes, audit, sessions; its Sum  <-----------+
 //! ```

@@ -326,7 +326,7 @@ $GENERATE 1-40000 host-$ 60 A 192.0.2.1
     let mut sender = State { config: crate::bench::read(text), ..state(1, &[1]) };
     let zone = Object::Zone(Arc::clone(sender.config.zones.values().next().unwrap()));
     let pool = Object::Pool(Arc::clone(sender.config.pools.values().next().unwrap()));
-    assert_eq!(pool.encode()[0], 3, "the cutter recognizes a pool by this tag");
+    assert_eq!(pool.encode()[0], 3, "the decoder recognizes a pool by this tag");
 
     let put = vec![pool.clone(), zone];
     let bytes = Frame::encode_all(&[Frame::Objects { gone: Vec::new(), put }]);

@@ -2,11 +2,11 @@
 //! the endpoints.
 //!
 //! ```text
-//!         at once more than the share of *each* region falls
+//!         simultaneous failures exceed the threshold in *each* region
 //!  off ------------------------------------------------------------------> braked
 //!   ^  \                                                                  /  |
-//!   |   +--- fewer fall for the time that verdicts of one cause take, ----+   | an operator accepts, or the nodes
-//!   |        or nothing does: what still falls is followed                    | confirm it and there is a fallback
+//!   |   +--- failures stay below the threshold for one window, -----------+   | an operator accepts, or the nodes
+//!   |        or all recover: remaining failures are applied                   | confirm it and there is a fallback
 //!   |                                                                        v
 //!   +----------------------- the window is over ------------------------ accepted
 //! ```

@@ -1,9 +1,9 @@
 //! Replicated health: probe assignment, the votes of the probing nodes, and the committed health derived from them.
 //!
 //! ```text
-//! Report of a node --> votes --quorum of the monitor--> agreed health --> transitions, manual failback, slow start
+//! Report of a node --> votes --quorum of the monitor--> committed health --> transitions, manual failback, slow start
 //!                                   ^
-//!                                   +-- brake: most of every region of a pool fell at once, and nobody has confirmed that
+//!                                   +-- brake: most endpoints of every region failed at once, without confirmation
 //! ```
 
 pub(crate) mod brake;

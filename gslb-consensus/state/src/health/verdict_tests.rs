@@ -122,7 +122,7 @@ fn verdicts_from_several_sites_are_enough_only_if_they_are_of_several_sites() {
     bench.vote(3, true, &["fra-1"]);
     assert_eq!(bench.down(), ["fra-1"]);
     bench.done(Command::RemoveNode(RemoveNode { id: 3 }));
-    assert_eq!(bench.down(), ["fra-1"], "what was agreed stays");
+    assert_eq!(bench.down(), ["fra-1"], "committed health is unchanged");
 
     // Existing votes come from two sites once one node reports a different site.
     let mut bench = cluster(2, "min_regions = 2", "");
@@ -142,14 +142,14 @@ fn only_the_votes_of_assigned_nodes_count_and_another_takes_the_place_of_a_silen
     let [a, b] = assigned(&bench)[..] else { panic!("{:?}", assigned(&bench)) };
     let other = (1..=5).find(|node| ![a, b].contains(node)).unwrap();
     bench.vote(other, false, &["fra-1"]);
-    assert!(bench.down().is_empty(), "it was not asked");
+    assert!(bench.down().is_empty(), "the node is not assigned");
     assert!(!bench.state.health.votes.contains_key(&id));
     bench.vote(a, false, &["fra-1"]);
-    assert_eq!(bench.down(), ["fra-1"], "it alone has looked so far");
+    assert_eq!(bench.down(), ["fra-1"], "the only vote so far decides");
     bench.vote(b, true, &["fra-1"]);
-    assert_eq!(bench.down(), ["fra-1"], "a tie keeps what was");
+    assert_eq!(bench.down(), ["fra-1"], "a tie keeps the previous health");
     bench.expire(a);
-    assert_eq!(bench.down(), ["fra-1"], "it stands until the one that takes over has looked");
+    assert_eq!(bench.down(), ["fra-1"], "health is unchanged until the replacement node has probed");
     let now = assigned(&bench);
     assert!(now.len() == 2 && now.contains(&b) && !now.contains(&a), "{now:?}");
     let votes = &bench.state.health.votes[&id];
@@ -162,7 +162,7 @@ fn only_the_votes_of_assigned_nodes_count_and_another_takes_the_place_of_a_silen
     assert!(bench.down().is_empty());
     let late = assigned(&bench).into_iter().find(|id| *id != b).unwrap();
     bench.vote(late, true, &["fra-1"]);
-    assert!(bench.down().is_empty(), "a tie keeps what was");
+    assert!(bench.down().is_empty(), "a tie keeps the previous health");
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn with_fewer_that_are_asked_those_that_are_left_decide_at_once() {
     let left = bench.assigned("fra-1")[0];
     bench.put(&traffic("", ""));
     (1..=3).for_each(|node| bench.vote(node, node != left, &["fra-1"]));
-    assert!(bench.down().is_empty(), "two of three say up");
+    assert!(bench.down().is_empty(), "two of three nodes vote up");
     bench.put(&traffic("vantages = 1", ""));
     assert_eq!(bench.down(), ["fra-1"]);
 }
@@ -193,7 +193,7 @@ fn a_node_takes_over_once_it_is_there_and_what_was_agreed_stands_until_it_has_lo
     let mut bench = cluster(2, "vantages = 2", "");
     bench.vote(1, true, &ALL);
     bench.vote(2, false, &ALL);
-    assert!(bench.down().is_empty(), "a tie keeps what was");
+    assert!(bench.down().is_empty(), "a tie keeps the previous health");
     bench.done(Command::AddNode(record("late")));
     assert!(ALL.iter().all(|id| bench.state.health.votes[*id].len() == 2), "it does not run yet");
     bench.vote(3, true, &[]);
@@ -311,12 +311,12 @@ fn an_operator_accepts_what_is_held_and_what_falls_right_after() {
 fn verdicts_that_are_the_first_are_no_fall_and_one_region_has_no_brake() {
     let mut bench = cluster(3, "", "");
     agreed(&mut bench, false, &ALL);
-    assert_eq!(bench.down(), ALL, "nobody ever saw them up");
+    assert_eq!(bench.down(), ALL, "the endpoints were never up");
     let mut bench = all_up("");
     agreed(&mut bench, false, &ALL[..4]);
     bench.now_ms += 3_600_000;
     agreed(&mut bench, false, &ALL[4..]);
-    assert_eq!(bench.down(), ALL, "long after the others the last one is alone");
+    assert_eq!(bench.down(), ALL, "the last region failed long after the others");
 }
 
 #[test]

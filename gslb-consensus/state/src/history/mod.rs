@@ -1,11 +1,11 @@
 //! The history of recent changes, which allows each to be undone.
 //!
 //! ```text
-//!  PutConfig --> AppliedConfig: when, who, why, and Back: what leads to the configuration before
+//!  PutConfig --> AppliedConfig: time, actor, reason, and an UndoRecord with the reverse delta
 //!
-//!  configuration of now --newest Back--> the one before --Back--> ... --> the one before the oldest kept
+//!  current configuration --UndoRecord--> previous --UndoRecord--> ... --> predecessor of the oldest entry
 //!
-//!  Revert (undo, apply --from-revision) --> the PutConfig that it comes to --> applied as ever
+//!  Revert (undo, apply --from-revision) --> the resulting PutConfig --> applied as usual
 //! ```
 //!
 //! Authorization, drills, safety rules and the audit trail treat the result of a [`Revert`] as if it had been sent as a

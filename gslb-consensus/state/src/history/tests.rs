@@ -133,7 +133,7 @@ fn what_was_set_since_stays() {
     bench.done(drain(region("iad"), Some(60_000)));
     bench.done(weigh("iad", None, 20));
     let mistake = bench.put_at(OTHER);
-    assert_eq!(bench.state.overrides.len(), 1, "the region stays, and so does what is said of it");
+    assert_eq!(bench.state.overrides.len(), 1, "the region still exists, so its override stays");
     assert!(bench.state.weights.regions.is_empty(), "another weight is declared");
     bench.done(weigh("iad", None, 5));
     bench.done(undo(mistake));
@@ -214,7 +214,7 @@ fn the_newest_are_kept_and_the_configuration_before_the_oldest_is_known() {
     assert_eq!(bench.state.applied.iter().count(), APPLIED_MAX);
     assert_eq!(bench.state.applied.since(), all[2]);
     bench.put(&weight(APPLIED_MAX + 2));
-    assert_eq!(bench.state.applied.iter().count(), APPLIED_MAX, "what changes nothing is none");
+    assert_eq!(bench.state.applied.iter().count(), APPLIED_MAX, "an unchanged configuration adds no entry");
     assert_eq!(bench.state.config_at(all[2]), Ok((*read(&weight(2))).clone()));
     assert!(bench.state.config_at(all[1]).is_err());
 }
@@ -314,7 +314,7 @@ fn a_monitor_of_the_past_is_found_although_it_is_gone() {
         |kind: &str| format!("{SHOP}\n[[monitors]]\nid = \"m\"\nkind = \"{kind}\"\nport = 1\n");
     let had = |bench: &Bench| bench.state.had_monitor(|of| matches!(of.check, Check::Tcp(_)));
     bench.put(&with("tcp"));
-    assert!(!had(&bench), "it is there now, and was not before");
+    assert!(!had(&bench), "the monitor exists only in the current configuration");
     bench.put(&with("http"));
     bench.put(SHOP);
     assert!(had(&bench));

@@ -1,9 +1,9 @@
 //! Self-service joining of nodes: invites and the CA key that signs node certificates.
 //!
 //! ```text
-//!  PutInvite --> waits ---- SpendInvite (key) --> spent: the node has its number
-//!                  |                                |  the same key again: the same number
-//!                  +---- agreed time has passed ----+--> gone
+//!  PutInvite --> waits ---- SpendInvite (key) --> spent: the node has its ID
+//!                  |                                |  the same key again: the same ID
+//!                  +---- the invite has expired ----+--> gone
 //! ```
 //!
 //! The state holds only the SHA-256 hash of an invite's secret, and the signing key is encrypted. Reading the state, a

@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! PutMeasured: new table -> next                                every 10 minutes at most, by the leader
-//! UseMeasured: measured -> before, next -> measured             once the nodes have built what they need for it
-//! HoldLatency: before -> measured, and no new table is taken    until an operator lets them come again
+//! UseMeasured: measured -> before, next -> measured             once the nodes have built their lookup structures
+//! HoldLatency: before -> measured, and no new table is taken    until an operator releases the rollback
 //! ForceLatency: ends a rollback                                 and the next table may exceed the budget
 //! ```
 

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! RollOutPlaces: files -> next                    the nodes fetch and load them
-//! UsePlaces:     active -> before, next -> active  once every node that the leader hears has loaded them
+//! UsePlaces:     active -> before, next -> active  once every node that the leader reaches has loaded them
 //! ```
 //!
 //! Only file names and hashes are replicated. The nodes transfer the files among themselves.

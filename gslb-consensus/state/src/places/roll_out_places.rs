@@ -83,7 +83,7 @@ mod tests {
         assert_eq!(copy, bench.state);
         bench.done(roll_out(&[]));
         assert_eq!(used(&mut bench), []);
-        assert_eq!(bench.state.places.before, None, "whoever goes back twice stays there");
+        assert_eq!(bench.state.places.before, None, "a rollback cannot be rolled back");
         bench.done(roll_out(&[file(2)]));
         assert_eq!(used(&mut bench), [file(2)]);
         assert_eq!(bench.state.places.before, Some(Vec::new()));

@@ -361,7 +361,7 @@ pub(super) mod tests {
         bench.done(remove("x.a.example.", Some("TXT")));
         assert_eq!((serial(&bench), bench.state.single_records.len()), (9, 0));
         bench.done(crate::bench::put(&FILE.replace("host 7 2", "host 3 2")));
-        assert_eq!(serial(&bench), 10, "a file does not take it back");
+        assert_eq!(serial(&bench), 10, "a lower serial in the file does not lower the served serial");
     }
 
     #[test]

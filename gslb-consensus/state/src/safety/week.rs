@@ -197,7 +197,7 @@ mod tests {
         };
         assert!(holds("tue 10:00-tue 10:01", TUESDAY, 0, "+00:00"));
         assert!(!holds("tue 10:01-tue 10:00", TUESDAY, 0, "+00:00"));
-        assert!(!holds("tue 09:00-tue 10:00", TUESDAY, 0, "+00:00"), "the end is behind it");
+        assert!(!holds("tue 09:00-tue 10:00", TUESDAY, 0, "+00:00"), "the end is exclusive");
         assert!(holds("tue 11:00-tue 12:00", TUESDAY, 59 * 60_000, "+01:00"));
         assert!(!holds("tue 11:00-tue 12:00", TUESDAY, 60 * 60_000, "+01:00"));
         assert!(holds("sun 22:00-wed 00:00", TUESDAY, 0, "-11:00"));

@@ -1,8 +1,8 @@
 //! External secondary servers, which receive zones from the nodes by zone transfer.
 //!
 //! ```text
-//! gslbctl secondary add --> SetSecondary --> who may transfer what, and who is notified
-//! leader: steered names or signatures in a transfer are others --> RaiseSerials --> NOTIFY --> transfer
+//! gslbctl secondary add --> SetSecondary --> transfer permissions and NOTIFY targets
+//! leader: steered names or signatures in a transfer changed --> RaiseSerials --> NOTIFY --> transfer
 //! ```
 
 mod raise_serials;

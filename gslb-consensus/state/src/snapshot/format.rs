@@ -3,11 +3,11 @@
 //! ```text
 //! format 3:  the state before there were generations; written in generation 1
 //! format 4:  the state; written in generation 2
-//! format 11: the same, and behind it what undoes changes, anycast and the signed zones; written in generation 13
-//! format 12: the same, and behind it which nodes confirmed that endpoints are down, the endpoints whose probes send no
-//!            secret headers, the signed zones that are being disabled, pauses of probes, measured round trips,
-//!            the place data that was rolled out, the addresses behind host names, the servers that load balancers
-//!            have up, the records that were set one by one, the keys for DNS updates, secondary servers and
+//! format 11: the same, followed by the undo history, anycast and the signed zones; written in generation 13
+//! format 12: the same, followed by the nodes' confirmations of endpoint failures, the endpoints whose probes send no
+//!            secret headers, the signed zones that are being disabled, pauses of probes, measured RTTs,
+//!            the GeoIP rollouts, the resolved addresses of host names, the servers that load balancers
+//!            have up, the dynamic records, the keys for DNS updates, secondary servers and
 //!            secondary zones; written in generation 14
 //! format 13: the same, followed by the retention of the audit trail
 //! ```

@@ -203,7 +203,7 @@ fn envelope(proposal: Proposal) -> Envelope {
 #[test]
 fn the_golden_files_of_released_versions_are_as_they_were() {
     for (number, (bytes, hash)) in (1..).zip(RELEASED) {
-        let told = "a released format may not change: make a new one beside it";
+        let told = "a released format must not change: add a new format instead";
         assert_eq!(hex(&sha256(bytes)), hash, "line {number}: {told}");
     }
 }

@@ -82,7 +82,7 @@ fn a_region_is_left_for_another_and_stays_so_until_it_is_resumed() {
     bench.refused_because(fra, RefusalCode::Conflict, "still down in pool web");
     bench.votes(&[("f1", true)]);
     bench.votes(&[("f1", false)]);
-    assert_eq!(bench.left_since(), [("fra", since_ms)], "since it was left first");
+    assert_eq!(bench.left_since(), [("fra", since_ms)], "the time of the first failover is kept");
     bench.votes(&[("f1", true)]);
     bench.refused_because(resume("fra", Some("app")), RefusalCode::NotFound, "of pool app");
     bench.done(resume("fra", Some("web")));

@@ -46,7 +46,7 @@ fn a_region_that_comes_back_gets_its_answers_in_steps_of_agreed_time() {
     assert_eq!(bench.all_kept()[0], 550);
     bench.vote(1, false, &["fra-1"]);
     bench.vote(1, true, &["fra-2"]);
-    assert_eq!(bench.all_kept()[0], 100, "down again is from the beginning again");
+    assert_eq!(bench.all_kept()[0], 100, "another outage restarts the ramp");
     bench.pass(10_000);
     assert_eq!((bench.all_kept(), bench.unsettled()), ([1_000; 3], None));
     assert!(bench.state.slow_starts.is_empty() && bench.state.next_expiry().is_none());
@@ -90,18 +90,18 @@ fn an_endpoint_is_disputed_while_a_probing_node_says_another_thing_than_what_is_
     let disputed = "the probing nodes do not agree on iad-1";
     assert_eq!(bench.unsettled(), None);
     bench.vote(1, false, &["iad-1"]);
-    assert_eq!((bench.unsettled(), bench.down()), (None, vec!["iad-1"]), "who is alone decides");
+    assert_eq!((bench.unsettled(), bench.down()), (None, vec!["iad-1"]), "a single vote decides");
     (1..=3).for_each(|node| bench.vote(node, true, &ALL));
     assert_eq!(bench.unsettled(), None);
     bench.vote(2, false, &["iad-1"]);
     assert_eq!(bench.unsettled().as_deref(), Some(disputed));
     bench.done(say(region("iad"), OverrideKind::Drain, None));
-    assert_eq!(bench.unsettled(), None, "an operator said what counts");
+    assert_eq!(bench.unsettled(), None, "an override hides the dispute");
     bench.done(clear(region("iad")));
     bench.vote(3, false, &["iad-1"]);
     assert_eq!((bench.unsettled().as_deref(), bench.down()), (Some(disputed), vec!["iad-1"]));
     bench.vote(1, false, &["iad-1"]);
-    assert_eq!(bench.unsettled(), None, "all say the same");
+    assert_eq!(bench.unsettled(), None, "all votes agree");
     bench.vote(1, true, &["iad-1"]);
     assert!(bench.unsettled().is_some());
     // The vote of a silent node no longer counts.

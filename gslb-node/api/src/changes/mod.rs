@@ -73,7 +73,7 @@ macro_rules! changes {
         },)+];
 
         impl $changes {
-            pub fn proposal(&self, on: &Asked<'_>) -> Result<Proposal> {
+            pub fn proposal(&self, on: &RequestContext<'_>) -> Result<Proposal> {
                 match self {
                     $(Self::$name(request) => request.clone().command(on).map(Into::into),)+
                 }

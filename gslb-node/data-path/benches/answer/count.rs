@@ -16,8 +16,8 @@ pub(crate) fn missing() -> bool {
 ///
 /// A single callgrind run counts all benchmarks, because their setup takes seconds under callgrind.
 pub(crate) fn instructions(rounds: u32) -> Vec<(String, u64)> {
-    let this = std::env::current_exe().expect("a program knows its path");
-    let folder = tempfile::tempdir().expect("a folder can be made");
+    let this = std::env::current_exe().expect("the benchmark binary has a path");
+    let folder = tempfile::tempdir().expect("a temporary directory can be created");
     let out = folder.path().join("counts");
     let output = Command::new("valgrind")
         .args(["--tool=callgrind", "--collect-atstart=no"])

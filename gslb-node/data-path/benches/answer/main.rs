@@ -100,7 +100,7 @@ fn check(ceilings: &Ceilings) -> ExitCode {
     }
     if failed > 0 {
         println!(
-            "find out why; if it is worth it, run this again with --accept in the place of --check"
+            "investigate the increase; if it is justified, run again with --accept instead of --check"
         );
     }
     println!("instruction counts: {passed} passed, {failed} failed");

@@ -34,7 +34,7 @@ fn main() {
         return region_sets::run(&files);
     }
     let bytes = made_up::city();
-    let places = PlaceTable::from_bytes(&[("made-up.mmdb", &bytes)]).expect("it is sound");
+    let places = PlaceTable::from_bytes(&[("the database is valid", &bytes)]).expect("it is sound");
     let places = Arc::new(places);
     let (v4, v6) = places.ranges();
     println!("{} networks, {} places, {REGIONS} regions", v4 + v6, places.places().len());
@@ -43,12 +43,12 @@ fn main() {
         let mut state = state(filter);
         Arc::make_mut(&mut state.latency).measured = Arc::new(measured(networks, 4));
         let begin = Instant::now();
-        Compiler::new(1).compile(&state, &places).expect("the state is sound");
+        Compiler::new(1).compile(&state, &places).expect("the state is valid");
         let took = begin.elapsed().as_secs_f64();
         is_slow |= took > MOST_S;
         println!("{filter:<9} {networks:>6} measured networks {took:>6.2} s, at most {MOST_S}");
     }
-    assert!(!is_slow, "it takes too long");
+    assert!(!is_slow, "compilation takes too long");
 }
 
 /// Returns a state with one steered name, whose policy applies `filter` to all regions.
@@ -71,9 +71,9 @@ fn state(filter: &str) -> State {
 }
 
 fn state_of(text: &str) -> State {
-    let config = document::read(text, None, &|_| Err(String::new())).expect("it is sound");
+    let config = document::read(text, None, &|_| Err(String::new())).expect("the traffic file is valid");
     let empty = State { generation: Generation::NEWEST, ..State::default() };
-    empty.tried(Command::PutConfig(PutConfig::new(config.into()))).expect("it is sound")
+    empty.tried(Command::PutConfig(PutConfig::new(config.into()))).expect("the configuration is accepted")
 }
 
 /// Returns measured RTTs for `networks` networks, each to `rows_each` regions.

@@ -58,12 +58,12 @@ fn measure(kind: &str, files: &[String]) {
         Arc::make_mut(&mut state.latency).measured = Arc::new(measured);
     }
     let mut compiler = Compiler::new(1);
-    let published = compiler.compile(&state, &places).expect("the state is sound");
+    let published = compiler.compile(&state, &places).expect("the state is valid");
     query_ns(&published, 0, 1);
     let (cpu_s, mib, peak_mib) = (cpu_s(), status_mib("VmRSS:"), status_mib("VmHWM:"));
     let drained = drained(&state);
     let begin = Instant::now();
-    compiler.compile(&drained, &places).expect("the state is sound");
+    compiler.compile(&drained, &places).expect("the state is valid");
     let drain_ms = begin.elapsed().as_secs_f64() * 1e3;
     let (v4, v6) = places.ranges();
     println!(

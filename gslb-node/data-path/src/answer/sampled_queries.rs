@@ -128,7 +128,7 @@ mod tests {
     #[test]
     fn distances_are_even_around_what_was_asked_for() {
         let ring = SampleRing::default();
-        assert_eq!(ring.distance(u32::MAX), Some(1), "at first every query");
+        assert_eq!(ring.distance(u32::MAX), Some(1), "every query is sampled by default");
         ring.note_one_in(10);
         let all: Vec<u32> = (0..1_900).filter_map(|n| ring.distance(n)).collect();
         assert_eq!((all.iter().min(), all.iter().max()), (Some(&1), Some(&19)));

@@ -222,7 +222,7 @@ fn a_drill_takes_its_part_of_a_region_whatever_the_policy() {
             let share = bench.share_of(name, client, "fra");
             assert!((share - expected).abs() < 1e-6, "{name} keeps {kept}: {share} {expected}");
             let other = bench.share_of(name, client, "iad");
-            assert!((share + other - 1.0).abs() < 1e-6, "{name}: what goes goes to iad: {other}");
+            assert!((share + other - 1.0).abs() < 1e-6, "{name}: the shifted traffic goes to iad: {other}");
         }
     }
     // The drill does not affect clients that are not steered to fra.

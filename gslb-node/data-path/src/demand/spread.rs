@@ -187,7 +187,7 @@ mod tests {
     fn after(state: &State, asked: &[(&str, u64)]) -> [f64; 3] {
         let cells = cells(state, asked);
         let loads = cells.loads(&state.with_load_shedding(spread(&cells, state)));
-        assert!((loads.values().sum::<f64>() - cells.queries()).abs() < 1e-6, "nobody is lost");
+        assert!((loads.values().sum::<f64>() - cells.queries()).abs() < 1e-6, "no queries are lost");
         ["a", "b", "c"].map(|id| load(&loads, &id.parse().unwrap()).round())
     }
 

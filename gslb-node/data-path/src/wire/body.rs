@@ -249,7 +249,7 @@ mod tests {
         assert_eq!(body.bytes, expected);
         assert_eq!(body.fixups, [16, 34]);
         assert_eq!(body.counts, [2, 0, 0]);
-        assert_eq!(body.rotation, Rotation::default(), "a set that is pointed into stays in place");
+        assert_eq!(body.rotation, Rotation::default(), "an RRset that pointers refer to is not rotated");
     }
 
     #[test]

@@ -101,7 +101,7 @@ impl OptReply<'_> {
 
     /// Creates an OPT record without flags or options, for errors found before the options could be parsed.
     pub fn bare(rcode: u16) -> Self {
-        debug_assert!(rcode <= rcode::BADCOOKIE, "codes above it need a reason to be sent");
+        debug_assert!(rcode <= rcode::BADCOOKIE, "no RCODE above BADCOOKIE is expected");
         Self { rcode, dnssec_ok: false, options: None }
     }
 }

@@ -140,7 +140,7 @@ impl World {
         let plain = self.engine.plain(name, rtype);
         let told = |reply: &Reply| (reply.code(), reply.answers().len());
         assert_eq!(told(&plain), told(&reply), "{name}");
-        assert_eq!(plain.opt_length(), None, "without EDNS nothing is told");
+        assert_eq!(plain.opt_length(), None, "a query without EDNS gets no EDE");
         (reply, ede)
     }
 

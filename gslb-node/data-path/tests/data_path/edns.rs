@@ -21,7 +21,7 @@ fn every_answer_to_an_edns_query_has_opt_and_no_other_has() {
             let edns = engine.ask(&ask(name, rtype::A).opt(4096, 0, flags)).message.edns.unwrap();
             assert_eq!((edns.max_payload(), edns.version()), (1232, 0), "{name}");
             assert_eq!(edns.flags().dnssec_ok, flags & 0x80 != 0, "DO is echoed");
-            assert_eq!(edns.flags().z, 0, "no other flag is");
+            assert_eq!(edns.flags().z, 0, "no other flag is echoed");
         }
         assert!(engine.plain(name, rtype::A).message.edns.is_none(), "{name}");
     }
@@ -170,5 +170,5 @@ fn who_asks_for_a_cookie_alone_gets_one() {
     assert_eq!(code(&ask(cookie, secrets()).unwrap()), 0);
     let forged = [&cookie[..23], &[cookie[23] ^ 1]].concat();
     assert_eq!(code(&ask(&forged, secrets()).unwrap()), 23, "BADCOOKIE");
-    assert_eq!(ask(b"ABCDEFGH", None), None, "the slow path says FORMERR");
+    assert_eq!(ask(b"ABCDEFGH", None), None, "the query goes to the slow path, which returns FORMERR");
 }

@@ -108,7 +108,7 @@ fn sticky_clients_keep_their_endpoint_until_it_fails_and_then_only_they_move() {
     let all = |world: &mut World, rtype| -> BTreeMap<String, String> {
         let mut first = |client: &String| {
             let (addresses, scope) = world.ask(client, rtype);
-            assert_eq!((addresses.len(), scope), (1, 24), "a wider scope would give it to others");
+            assert_eq!((addresses.len(), scope), (1, 24), "with a wider scope, other clients would get this answer");
             addresses.into_iter().next().unwrap()
         };
         clients.iter().map(|client| (client.clone(), first(client))).collect()

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 #[command(after_help = "\
 Roles: a viewer reads; an operator also changes the traffic file, weights, overrides and drills; an \
 admin also changes nodes, users, tokens and safety rules. --zone and --region limit an operator to \
-changes that concern these. --out creates the user's folder; it needs the cluster's ca.key.
+changes that concern these. --out creates the user's directory; it needs the cluster's ca.key.
 
 Examples:
   gslbctl user add ann --role admin --out ann
@@ -84,7 +84,7 @@ impl Add {
 /// Prints instructions for handing the new directory to the user.
 pub(super) fn tell_folder(out: &Path, o: Output) {
     let (shown, context) = (out.display(), out.join(FILE_NAME));
-    o.line(&format!("give the folder {shown} to the user; it contains the user's private key"));
+    o.line(&format!("give the directory {shown} to the user; it contains the user's private key"));
     o.line(&format!("  gslbctl --context {} whoami", context.display()));
 }
 

@@ -12,8 +12,8 @@ use std::path::PathBuf;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 For a certificate that is lost or about to expire, and after a restore into a new cluster, which has \
-a certificate authority of its own. Old certificates of the same cluster stay valid until they \
-expire: if one was stolen, use `user remove`, and add the user anew under another name.
+its own CA. Old certificates of the same cluster stay valid until they \
+expire: if one was stolen, use `user remove`, and add the user again under another name.
 
 Examples:
   gslbctl user renew ann --out ann-new")]

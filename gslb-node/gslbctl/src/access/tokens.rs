@@ -25,8 +25,8 @@ commands! {
 /// Create a token; it is printed once, or saved with --out.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-gslbctl makes the token from 256 random bits. The cluster stores only its SHA-256, so it cannot be \
-shown again. Whoever has the token has its rights: keep it secret.
+gslbctl generates the token from 256 random bits. The cluster stores only its SHA-256, so it cannot be \
+shown again. Anyone with the token has its rights: keep it secret.
 
 Examples:
   gslbctl token add ci --role operator --zone shop.example --for 90d --out ci

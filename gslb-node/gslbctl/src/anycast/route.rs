@@ -9,7 +9,7 @@ use gslb_api::{ChangeRequest, RouteWord, SiteRouteRequest};
 /// Move the queries of a site to other sites, then withdraw its routes.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The site's routes are made worse (longer AS path, community 65535:0), and withdrawn once the queries \
+The site's routes are made less preferred (longer AS path, community 65535:0), and withdrawn once the queries \
 have moved. The site is announced again when --for is over.
 
 Examples:

@@ -75,7 +75,7 @@ impl ChangeForm {
                 region,
                 pool: None,
                 weight: Some(self.weight.trim().parse().map_err(|_| {
-                    format!("{:?} is no weight: expected a number from 0 to 1000", self.weight)
+                    format!("{:?} is not a valid weight: expected a number from 0 to 1000", self.weight)
                 })?),
                 reason,
                 expect: None,
@@ -99,7 +99,7 @@ impl ChangeForm {
                 reason,
                 override_safety,
             }),
-            other => return Err(format!("there is no change {other:?}")),
+            other => return Err(format!("unknown action {other:?}")),
         })
     }
 

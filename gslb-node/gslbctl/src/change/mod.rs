@@ -1,8 +1,8 @@
 //! The common path for all changes that an operator requests.
 //!
 //! ```text
-//! arguments --> ChangeRequest --+-- --plan: what it would do (plan)
-//!                               +-- sent where every released version takes it (routes)
+//! arguments --> ChangeRequest --+-- --plan: preview the effect (plan)
+//!                               +-- sent to a route that all releases accept (routes)
 //!                                     +-- --wait: until the nodes serve it (wait)
 //! ```
 
@@ -127,6 +127,6 @@ pub(crate) fn tell(applied: &Applied, o: Output) {
     if let Some(effect) = &applied.effect {
         o.line(&effect.summary);
     }
-    o.line(&format!("{}: agreed at revision {}", applied.change, applied.revision));
+    o.line(&format!("{}: committed at revision {}", applied.change, applied.revision));
     applied.notes.iter().for_each(|note| o.line(&format!("note: {note}")));
 }

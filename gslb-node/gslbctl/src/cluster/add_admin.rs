@@ -33,7 +33,7 @@ impl AddAdmin {
         let context = out.join(FILE_NAME);
         let told = serde_json::json!({ "admin": name, "dir": out, "context": context });
         session.output.show(&told, |o| {
-            o.line(&format!("{name} is now an admin: give them the folder {}", out.display()));
+            o.line(&format!("{name} is now an admin: give them the directory {}", out.display()));
             o.line(&format!("  gslbctl --context {} status", context.display()));
         })
     }

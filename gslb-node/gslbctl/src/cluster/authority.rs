@@ -14,8 +14,8 @@ pub(crate) fn load(dir: &Path, instead: &str) -> Result<Authority> {
     }
     let dir = dir.display();
     let what = format!(
-        "{dir} has no ca.key, which is needed to sign certificates. It is in the folder that `gslbctl \
-         cluster init` created: name that folder with --dir"
+        "{dir} has no ca.key, which is needed to sign certificates. It is in the directory that `gslbctl cluster \
+         init` created: name that directory with --dir"
     );
     Err(CtlError::File(if instead.is_empty() { what } else { format!("{what}.\n{instead}") }))
 }
@@ -32,7 +32,7 @@ mod tests {
         cluster::init(&own, "prod", "first").unwrap();
         cluster::add_admin(&own, "ann", &ann).unwrap();
         load(&own, "").unwrap();
-        let Err(error) = load(&ann, "Or do this.") else { panic!("ann has the authority's key") };
+        let Err(error) = load(&ann, "Or do this.") else { panic!("ann has the CA key") };
         let error = error.to_string();
         assert!(error.contains("ca.key") && error.contains("--dir"), "{error}");
         assert!(error.ends_with("\nOr do this."), "{error}");

@@ -150,7 +150,7 @@ mod tests {
         };
         assert_eq!(raft(read("a").founders), known);
         assert!(read("b").founders.is_empty());
-        assert_eq!(raft(read("b").members), known, "it can tell them that it has moved");
+        assert_eq!(raft(read("b").members), known, "b can notify the members of an address change");
         for (name, id) in [("a", 1), ("b", 2), ("c", 3)] {
             assert_eq!((read(name).node_id, read(name).founder), (id, id == 1), "{name}");
             let key = ClusterKey::load(&dir.path().join(name)).unwrap();

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 /// Create the directory of a new cluster: CA, your certificate and ctl.toml.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The folder contains ca.key, the private key of the cluster's certificate authority. Keep it safe, \
+The directory contains ca.key, the private key of the cluster's CA. Keep it safe, \
 and never copy it to a node.
 
 Examples:
@@ -20,7 +20,7 @@ Examples:
   export GSLBCTL_CONTEXT=$PWD/prod/ctl.toml
   gslbctl status  once the nodes run on their machines
 
-A machine in a cloud, with its own address behind the one that others know:
+A cloud machine behind NAT, with a public and a local address:
   gslbctl cluster init --dir prod --name prod \\
     --node fra-1=192.0.2.53,listen=10.0.0.5
 

@@ -32,7 +32,7 @@ impl Issuer {
         let dir = session.folder(self.dir)?;
         let applied = give_issuer(&session.client_in(&dir)?, &dir, self.reason).await?;
         session.output.show(&applied, |o| {
-            o.line(&format!("{}: agreed at revision {}", applied.change, applied.revision));
+            o.line(&format!("{}: committed at revision {}", applied.change, applied.revision));
             o.line("The nodes use this key to sign certificates of nodes that join (gslbctl node invite).");
             o.line("ca.key is now needed only for operator certificates and for the next such key.");
         })
@@ -43,7 +43,7 @@ impl Issuer {
 pub(crate) async fn give_issuer(client: &Client, dir: &Path, reason: String) -> Result<Applied> {
     let authority = authority::load(dir, "")?;
     let Some(key) = ClusterKey::load(dir)? else {
-        let what = "has no cluster.key, which encrypts secrets: use the folder that gslbctl cluster init created";
+        let what = "has no cluster.key, which encrypts secrets: use the directory that gslbctl cluster init created";
         return Err(CtlError::File(format!("{} {what}", dir.display())));
     };
     seal_issuer(client, &authority, &key, None, reason).await

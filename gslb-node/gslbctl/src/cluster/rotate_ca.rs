@@ -11,19 +11,19 @@ use std::path::{Path, PathBuf};
 #[command(
     visible_alias = "successor",
     after_help = "\
-Do this before the authority expires, or if ca.key may have leaked. The command changes only the \
-cluster's folder; you copy the files to the nodes, which load them without a restart.
+Do this before the CA expires, or if ca.key may have leaked. The command changes only the \
+cluster directory; you copy the files to the nodes, which load them without a restart.
   1. gslbctl cluster rotate-ca; copy ca.pem, which now contains both
-     authorities, to the identity folder of every node and to the folders of the
+     CAs, to the identity directory of every node and to the directories of the
      other operators.
   2. gslbctl node renew NODE --out DIR for every node and observer; copy the
      files to it.
   3. gslbctl cluster issuer; new certificates for the operators (cluster
      add-admin, user add).
   4. gslbctl cluster rotate-ca --retire; copy ca.pem, now without the old
-     authority, to every node.
+     CA, to every node.
 Nodes that joined with a token renew their certificates themselves; to be sure that they have one of \
-the new authority before step 4, use node renew for them too.
+the new CA before step 4, use node renew for them too.
 
 Examples:
   gslbctl --context prod/ctl.toml cluster rotate-ca
@@ -51,9 +51,9 @@ fn succeed(dir: &Path, output: Output) -> Result<()> {
     let ca = dir.join("ca.pem");
     output.show(&serde_json::json!({ "ca": ca, "old_key": dir.join("ca.key.old") }), |o| {
         let ca = ca.display();
-        o.line(&format!("{ca} now contains both authorities; ca.key is the key of the new one"));
+        o.line(&format!("{ca} now contains both CAs; ca.key is the key of the new one"));
         o.line("next, in this order:");
-        o.line(&format!("  1. copy {ca} to the identity folder of every node and to the other operators;"));
+        o.line(&format!("  1. copy {ca} to the identity directory of every node and to the other operators;"));
         o.line("     gslbctl status names nodes that do not accept it");
         o.line("  2. gslbctl node renew NODE --out DIR for every node and observer, and copy the files");
         o.line("  3. gslbctl cluster issuer, and new certificates for the operators (cluster add-admin)");
@@ -70,10 +70,10 @@ fn retire(dir: &Path, output: Output) -> Result<()> {
     output.show(&serde_json::json!({ "ca": ca, "admin": own }), |o| {
         let ca = ca.display();
         o.line(&format!(
-            "{ca} now contains only the new authority, which also signed the new admin.pem of {own}"
+            "{ca} now contains only the new CA, which also signed the new admin.pem of {own}"
         ));
         o.line(&format!(
-            "next: copy {ca} to the identity folder of every node, and delete ca.key.old"
+            "next: copy {ca} to the identity directory of every node, and delete ca.key.old"
         ));
     })
 }

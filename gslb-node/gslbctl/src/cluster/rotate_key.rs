@@ -13,7 +13,7 @@ use std::path::PathBuf;
     visible_alias = "rekey",
     after_help = "\
 Do this once a year, or if cluster.key may have leaked. The old file is kept as cluster.key.old.
-Copy the new cluster.key to the identity folder of every node (mode 0600); no restart is needed. A \
+Copy the new cluster.key to the identity directory of every node (mode 0600); no restart is needed. A \
 node without it cannot sign certificates, and status names it. Certificates signed before stay valid \
 until they expire.
 
@@ -45,10 +45,10 @@ impl RotateKey {
         let file = dir.join(ClusterKey::FILE);
         let told = serde_json::json!({ "applied": applied, "cluster_key": file });
         session.output.show(&told, |o| {
-            o.line(&format!("{}: agreed at revision {}", applied.change, applied.revision));
+            o.line(&format!("{}: committed at revision {}", applied.change, applied.revision));
             o.line(&format!("it is encrypted with the new {}", file.display()));
             o.line(
-                "next: copy that file to the identity folder of every node (mode 0600). A node without",
+                "next: copy that file to the identity directory of every node (mode 0600). A node without",
             );
             o.line("it cannot sign certificates; gslbctl status names it.");
         })

@@ -28,7 +28,7 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(5);
 /// Send the same queries to the old name servers and the cluster, and show every difference.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Asks for every name of the cluster, and for steered names from many places, by client subnet in IPv4 \
+Queries every name of the cluster. Steered names are queried from many locations, with ECS in IPv4 \
 and IPv6. Where answers vary, it compares their shares. Exit code 1 if something differs or could not \
 be compared. SOA records and the NS records of a zone may differ.
 

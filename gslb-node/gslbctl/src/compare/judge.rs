@@ -1,9 +1,9 @@
 //! Compares the answers to one question, repeating the query until the result is statistically clear.
 //!
 //! ```text
-//! ask once -> the same, static, for all clients? -> done
-//!          -> by place? no:  all places are one group ----------------------------------.
-//!                       yes: ask from each; group those that disagree by what they got --+-> shares of each group
+//! query once -> static and equal on both sides? -> done
+//!          -> by location? no: all locations form one group -----------------------------.
+//!                       yes: query from each; group differing locations by answer -------+-> shares of each group
 //! ```
 //!
 //! Shares are measured with fresh client subnets, so the grouping cannot bias the result into a false alarm.

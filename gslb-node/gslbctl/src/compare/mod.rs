@@ -1,9 +1,9 @@
 //! The `gslbctl compare` command, which checks that the current name servers and the cluster give the same answers.
 //!
 //! ```text
-//! questions: names and types --\                  /--> servers: within the rate, again if lost --> old, new
-//!                               +--> judge: asks +                                                   |
-//! clients: subnets of places --/       |          \<-- outcome: what a client makes of an answer <---'
+//! questions: names and types --\                  /--> servers: rate limit, retry on timeout ----> old, new
+//!                               +--> judge: query+                                                   |
+//! clients: ECS subnets --------/       |          \<-- outcome: the normalized answer <--------------'
 //!                                      +--> shares: chance, or a difference? --> report
 //! ```
 

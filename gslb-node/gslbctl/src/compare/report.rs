@@ -186,7 +186,7 @@ impl Report {
         }
         if !self.places_not_asked.is_empty() {
             let places = listed(&self.places_not_asked, o);
-            let what = format!("! not asked from {places}: the place data has no address there");
+            let what = format!("! not queried from {places}: the GeoIP database has no address there");
             o.say(Tone::Warn, &what);
         }
         let names = |kinds: &[Kind]| {
@@ -204,7 +204,7 @@ impl Report {
             }
         };
         let asked = format!(
-            "asked for {} from {}, in {} queries to the old servers",
+            "queried {} from {}, in {} queries to the old servers",
             many(self.names, "name"),
             many(self.networks, "network"),
             count(self.queries)

@@ -68,7 +68,7 @@ impl Servers {
         }
         let silent = self.new.drop_silent(first).await.join("; ");
         if self.new.addresses.is_empty() {
-            let remedy = "say with --nodes where the cluster answers queries from here";
+            let remedy = "use --nodes to give DNS addresses of the cluster that are reachable from here";
             return Err(CtlError::Answer(format!("nothing was compared: {silent}; {remedy}")));
         }
         let lacking = stream::iter(&zones).map(async |zone| {

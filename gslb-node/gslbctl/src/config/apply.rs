@@ -72,7 +72,7 @@ pub(crate) async fn agreed(client: &Client) -> Result<(Config, Option<String>)> 
     let text = client.get_text("/v1/config", &ReadParams::default()).await?;
     let at = text.lines().find_map(|line| line.strip_prefix(EXPORTED));
     let at = at.map(|revision| revision.trim().to_owned());
-    let no_files = |_: &str| Err("the node told of a file".to_owned());
+    let no_files = |_: &str| Err("the node's configuration refers to a file".to_owned());
     let config = document::read(&text, None, &no_files);
     Ok((config.map_err(|faults| CtlError::Faults(faults.0))?, at))
 }

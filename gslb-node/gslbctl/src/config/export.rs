@@ -7,7 +7,7 @@ use clap::Args;
 /// Print the current configuration as a traffic file.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Applying the export changes nothing. Runtime weights, and records that were set beside the file, are \
+Applying the export changes nothing. Runtime weights, and dynamic records (set outside the file), are \
 listed at the top as comments.
 
 Examples:

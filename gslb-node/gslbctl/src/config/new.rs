@@ -16,7 +16,7 @@ use std::path::PathBuf;
 /// Ask five questions, and write a traffic file that can be applied at once.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Asks for what the options do not say. The locations of the regions of AWS, Azure, Google Cloud, OVH and \
+Prompts for values not given as options. The locations of the regions of AWS, Azure, Google Cloud, OVH and \
 Hetzner and of large cities are known; give others as NAME=CITY or NAME=LAT/LON.
 
 Examples:
@@ -47,7 +47,7 @@ pub struct New {
     #[arg(long = "name-server", value_name = "NAME[=ADDRESS,..]")]
     name_servers: Vec<NameServer>,
     /// The output directory.
-    #[arg(long, short, default_value = ".", value_name = "FOLDER")]
+    #[arg(long, short, default_value = ".", value_name = "DIR")]
     out: PathBuf,
     /// Overwrite existing files.
     #[arg(long)]
@@ -116,7 +116,8 @@ impl New {
         let policy = ask(&question, "--policy", self.policy.as_deref(), |text| {
             match (policy_of(if text.is_empty() { usual } else { text })?, lost) {
                 ("proximity" | "latency" | "geo", Some(Region { name, .. })) => Err(format!(
-                    "this needs to know where {name} is: choose another policy, or give the region as {name}=CITY or {name}=LAT/LON"
+                    "this policy needs the location of {name}: choose another policy, or give the region as \
+                     {name}=CITY or {name}=LAT/LON"
                 )),
                 (policy, _) => Ok(policy),
             }
@@ -217,7 +218,7 @@ fn regions_of(text: &str) -> Answer<Vec<Region>> {
         let location = degrees().or_else(|| Some(cloud::find(place.unwrap_or(name))?.location));
         if let (Some(place), None) = (place, location) {
             return Err(format!(
-                "{place:?} is not a known place: give its degrees, as in {name}=50.11/8.68"
+                "{place:?} is not a known location: give its coordinates, as in {name}=50.11/8.68"
             ));
         }
         if regions.iter().any(|other| other.name == name.to_lowercase()) {

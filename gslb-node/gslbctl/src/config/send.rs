@@ -128,7 +128,7 @@ fn taken_back(changes: &[TakenBack]) -> Option<String> {
     let more = if more > 0 { format!("\n  and {more} more") } else { String::new() };
     (!lines.is_empty()).then(|| {
         format!(
-            "others have changed this since the file was exported, and it takes that back:\n{}{more}",
+            "applying the file reverts these changes, which were made after it was exported:\n{}{more}",
             lines.join("\n")
         )
     })
@@ -176,8 +176,8 @@ fn summary(applied: &ConfigApplied) -> String {
         (true, false) => {
             format!("preview: {what} (compared with revision {at}); nothing was changed")
         }
-        (false, true) => format!("no changes: agreed at revision {at}"),
-        (false, false) => format!("{what}: agreed at revision {at}"),
+        (false, true) => format!("no changes: committed at revision {at}"),
+        (false, false) => format!("{what}: committed at revision {at}"),
     }
 }
 
@@ -193,8 +193,8 @@ mod tests {
         let text = "preview: 0 added, 1 changed, 0 removed (compared with revision 1.42); nothing was changed";
         assert_eq!(summary(&applied), text);
         applied.dry_run = false;
-        assert_eq!(summary(&applied), "0 added, 1 changed, 0 removed: agreed at revision 1.42");
+        assert_eq!(summary(&applied), "0 added, 1 changed, 0 removed: committed at revision 1.42");
         applied.changes.clear();
-        assert_eq!(summary(&applied), "no changes: agreed at revision 1.42");
+        assert_eq!(summary(&applied), "no changes: committed at revision 1.42");
     }
 }

@@ -214,7 +214,7 @@ mod tests {
             text.contains("traffic.toml:7: zones[a.example].file: gone.zone: No such file"),
             "{text}"
         );
-        assert!(text.ends_with("2 faults; nothing was changed"), "{text}");
+        assert!(text.ends_with("2 errors; nothing was changed"), "{text}");
     }
 
     #[test]

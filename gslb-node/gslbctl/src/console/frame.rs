@@ -42,7 +42,7 @@ pub(super) type Page = Result<Response, Failure>;
 
 pub(super) fn filled(template: &impl Template) -> Page {
     let text = template.render().map_err(|error| {
-        let what = format!("the page cannot be made: {error}");
+        let what = format!("cannot render the page: {error}");
         Failure::new(StatusCode::INTERNAL_SERVER_ERROR, what)
     })?;
     Ok(Html(text).into_response())

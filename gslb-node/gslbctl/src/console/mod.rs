@@ -1,9 +1,9 @@
 //! The `gslbctl console` command: a web UI with the identity and rights of the user who runs it.
 //!
 //! ```text
-//! browser --> guard (host, origin, key) --> a page: asks the API, fills its template --> HTML
+//! browser --> guard (host, origin, key) --> a page: calls the API, renders template ---> HTML
 //!    ^                                                                                    |
-//!    '---- live: says that something has changed, and the script fetches the page again <-'
+//!    '---- live: reports each change, and the script then fetches the page again <--------'
 //! ```
 //!
 //! With `--listen`, `team` replaces `guard`: each user signs in and has a separate session. Each page has one file in

@@ -87,7 +87,7 @@ mod tests {
         (1..=SESSIONS_MAX + 1).for_each(|number| add("bo", number));
         assert!(is_in("ann 0", later) && is_in(&format!("bo {}", SESSIONS_MAX + 1), later));
         assert_eq!(sessions.all().len(), 1 + OF_ONE_MAX);
-        assert!(!is_in("ann 0", start + LASTS), "it ends by itself");
+        assert!(!is_in("ann 0", start + LASTS), "the session expires");
 
         // When the total limit is reached, a session of the user with the most sessions is evicted.
         (1..SESSIONS_MAX - 1).for_each(|number| add(&format!("p{number}"), number));

@@ -157,7 +157,7 @@ fn signed(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
         let advice = if key.ds_allowed {
             format!("add it to the parent zone: {}", key.ds)
         } else {
-            "wait: gslbctl dnssec status says when the parent can have it".to_owned()
+            "wait: gslbctl dnssec status shows when the DS record can be added".to_owned()
         };
         let found = format!("the zone is signed, but the parent has no DS record for key {tag}");
         check.warn(found, advice);

@@ -2,8 +2,8 @@
 //! the nodes' answers.
 //!
 //! ```text
-//! parent: find the parent's servers --> ask NS, glue, DS --\
-//! nodes:  NS and SOA from every name server and node -------+--> judge (pure) --> findings --> report
+//! parent: find the parent's servers --> get NS, glue, DS --\
+//! nodes:  NS and SOA from every name server and node -------+--> evaluate (pure) --> findings --> report
 //! zone:   its apex NS, as the nodes have them -------------/
 //! ```
 

@@ -65,8 +65,8 @@ pub(super) fn judge(evidence: &Evidence, mut check: Check<'_>) {
     let until = utc(u64::from(first_end) * 1_000);
     if first_end != u32::MAX && u64::from(first_end) < evidence.now_s + SIGNATURES_LOW_S {
         let advice = "they were not renewed: see gslbctl status";
-        check.warn(format!("signatures end {until}"), advice);
+        check.warn(format!("signatures expire {until}"), advice);
     } else if first_end != u32::MAX && is_right {
-        check.ok(format!("every server answers with signatures, which hold until {until}"));
+        check.ok(format!("every server answers with signatures, which are valid until {until}"));
     }
 }

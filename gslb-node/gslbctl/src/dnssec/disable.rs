@@ -16,10 +16,10 @@ use std::net::SocketAddr;
 #[command(after_help = "\
 1. The zone asks its parent to delete the DS record (CDS). If the parent ignores CDS records, have
    it removed
-2. If `dnssec status` still says \"remove\" then, run `disable` again: it asks the parent
-3. Once caches have forgotten the record and the keys, the cluster stops signing
+2. If `dnssec status` then still shows \"remove\", run `disable` again: it queries the parent
+3. Once the record and the keys have expired from caches, the cluster stops signing
 
-`gslbctl dnssec status` says until when the zone is signed. Until then, `dnssec enable` keeps it so:
+`gslbctl dnssec status` shows until when the zone is signed. Until then, `dnssec enable` keeps it so:
 with a new key if the parent was seen without a DS record, otherwise with the same key.
 
 Examples:
@@ -52,8 +52,9 @@ impl Disable {
         if force {
             if confirm::somebody_is_there() {
                 confirm::confirm(&format!(
-                    "This removes the signatures and the key of {zone} at once. If its parent has or had a DS record lately, \
-                     validating resolvers reject every answer until they have forgotten that record and the keys."
+                    "This removes the signatures and the key of {zone} immediately. If its parent has or recently \
+                     had a DS record, validating resolvers reject every answer until that record and the keys \
+                     expire from their caches."
                 ))?;
             }
             let change = ChangeRequest::UnsignZone(UnsignZoneRequest { zone, reason });
@@ -64,14 +65,14 @@ impl Disable {
             None => false,
             Some(DisablingLine { until_ms: Some(until_ms), .. }) => {
                 return Err(CtlError::Usage(format!(
-                    "wait: {zone} stays signed until {}, when caches have forgotten its DS record and keys. The cluster goes on \
-                     by itself",
+                    "wait: {zone} stays signed until {}, when its DS record and keys have expired from caches. The \
+                     cluster continues automatically",
                     utc(until_ms)
                 )));
             }
             Some(_) => {
                 let (tags, _) = ds_at_parent(&zone, &parent).await.map_err(|why| {
-                    CtlError::Usage(format!("cannot see the DS records at the parent: {why}"))
+                    CtlError::Usage(format!("cannot query the DS records at the parent: {why}"))
                 })?;
                 if let Some(tag) = tags.first() {
                     return Err(CtlError::Usage(format!(

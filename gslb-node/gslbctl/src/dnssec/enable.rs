@@ -10,8 +10,8 @@ use std::path::PathBuf;
 /// Sign a zone: every node answers with signatures, for steered names too.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The key is created by the cluster and stored encrypted in its state. Once caches have forgotten the \
-answers without signatures, `gslbctl dnssec ds ZONE` prints the DS record for the parent zone.
+The key is created by the cluster and stored encrypted in its state. Once the \
+unsigned answers have expired from caches, `gslbctl dnssec ds ZONE` prints the DS record for the parent zone.
 
 Examples:
   gslbctl dnssec enable shop.example --reason \"CHG-1234\" --wait

@@ -166,7 +166,7 @@ mod tests {
             ] {
                 match read {
                     Ok((algorithm, _)) => prop_assert!(algorithm.parse::<SigningAlgorithm>().is_ok()),
-                    Err(why) => prop_assert!(!why.contains("ODIyNjAz"), "no secret is told: {why}"),
+                    Err(why) => prop_assert!(!why.contains("ODIyNjAz"), "the error must not contain the secret: {why}"),
                 }
             }
         }

@@ -15,11 +15,11 @@ use std::net::SocketAddr;
 /// Start a KSK rollover of a signed zone, or continue it once the parent has the new DS record.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-1. The first run publishes a new key. The cluster signs with it once caches know it
+1. The first run publishes a new key. The cluster signs with it once caches have it
 2. Then `dnssec ds ZONE` prints its DS record: put it at the parent instead of the old one
-3. If `dnssec status` still says \"replace key\" then, run `roll` again: it asks the parent
+3. If `dnssec status` then still shows \"replace key\", run `roll` again: it queries the parent
 
-`gslbctl dnssec status` says what is waited for.
+`gslbctl dnssec status` shows what the rollover is waiting for.
 
 Examples:
   gslbctl dnssec roll shop.example --reason \"yearly\"
@@ -81,7 +81,8 @@ impl Roll {
         }
         let until = utc(other.until_ms.unwrap_or(other.since_ms));
         Err(CtlError::Usage(format!(
-            "wait: caches may need key {} until {until}, or longer if a node is down. The cluster goes on by itself",
+            "wait: caches may need key {} until {until}, or longer if a node is down. The cluster continues \
+             automatically",
             if is_coming(other) { key.tag } else { other.tag }
         )))
     }
@@ -89,7 +90,7 @@ impl Roll {
     /// Continues or abandons the rollover, if the DS records at the parent allow it.
     async fn ask_parent(&self, session: &Session, key: &ZoneKeyLine, old: u16) -> Result<()> {
         let (tags, ttl) = ds_at_parent(&self.zone, &self.parent).await.map_err(|why| {
-            CtlError::Usage(format!("cannot see the DS records at the parent: {why}"))
+            CtlError::Usage(format!("cannot query the DS records at the parent: {why}"))
         })?;
         let (has_new, has_old) = (tags.contains(&key.tag), tags.contains(&old));
         // The maximum time for which caches may keep the DS record of the old key.

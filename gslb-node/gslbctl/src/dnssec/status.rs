@@ -73,7 +73,7 @@ fn at_parent(line: &SignedZoneLine) -> Cell {
     if let Some(of) = &key.disabling {
         let what = match (of.until_ms, seen) {
             (Some(until_ms), _) => format!("must have none; signed until {}", utc(until_ms)),
-            (None, Some([])) => "none; signed until caches have forgotten it".to_owned(),
+            (None, Some([])) => "none; signed until the DS record expires from caches".to_owned(),
             (None, _) => format!("remove key {}: the zone is being disabled", key.tag),
         };
         return Cell::new(Tone::Warn, what);

@@ -95,7 +95,7 @@ fn tls_advice(error: Option<&ConnectError>) -> &'static str {
             "use the address that the node had when its certificate was signed, or renew that: gslbctl node renew"
         }
         Some(ConnectError::TimedOut) => {
-            "the node hangs, or large packets get lost on the way (MTU): look at its log, and try ping -M do -s 1400"
+            "the node hangs, or large packets get lost on the way (MTU): check its log, and try ping -M do -s 1400"
         }
         _ => {
             "check that this is the API port of a node of this cluster, with no proxy that ends TLS in between"
@@ -113,7 +113,7 @@ fn clocks(offsets: &[(&str, Option<i64>)], mut check: Check<'_>) {
     let known = offsets.iter().filter_map(|(address, ahead_s)| Some((*address, (*ahead_s)?)));
     let known: Vec<(&str, i64)> = known.collect();
     let Some(&(_, first)) = known.first() else {
-        return check.unknown("no node told its time", "compare `date -u` here and on each node");
+        return check.unknown("no node reported its time", "compare `date -u` here and on each node");
     };
     let apart: Vec<_> = known.iter().filter(|(_, by)| by.abs() > APART_MAX_S).collect();
     let agree = known.iter().all(|(_, by)| (by - first).abs() <= APART_MAX_S);
@@ -145,6 +145,6 @@ mod tests {
         assert_eq!(found(&[("a", Some(0)), ("b", Some(-90))]), [one]);
         let own = "the clock of this machine is 1h behind the nodes";
         assert_eq!(found(&[("a", Some(3_600)), ("b", Some(3_601))]), [own]);
-        assert_eq!(found(&[]), ["no node told its time"]);
+        assert_eq!(found(&[]), ["no node reported its time"]);
     }
 }

@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 /// Check ports, firewalls, clocks, certificates, disks, GeoIP data and delegations.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Checks from this machine, and says what to do about each problem. Run it outside the nodes' network, \
+Checks from this machine, and suggests a fix for each problem. Run it outside the nodes' network, \
 too: resolvers come from there. If no node answers, it still checks the hosts of the context file.
 
 Exit code 1 if there is a fault, or if something could not be checked.
@@ -46,17 +46,17 @@ struct Report {
 impl Doctor {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (context, _) = session.connect()?;
-        session.output.progress("checking; what does not answer takes a few seconds");
+        session.output.progress("checking; servers that do not answer take a few seconds");
         let mut findings = Findings::default();
         reports::own_certificate(&context.validity()?, findings.of("certificate"));
         let served = match api::check(&context, &mut findings).await? {
             Some(client) => Served::read(&client).await,
-            None => Err(CtlError::Answer("no node can be asked".to_owned())),
+            None => Err(CtlError::Answer("no node is reachable".to_owned())),
         };
         match &served {
             Ok(served) => reports::judge(served, &mut findings),
             Err(error) => findings.of("cluster").unknown(
-                format!("quorum, disks, place data and certificates: {}", error.in_short()),
+                format!("quorum, disks, GeoIP data and certificates: {}", error.in_short()),
                 "on each node: journalctl -u gslb-node, and gslb-node check --config node.toml",
             ),
         }

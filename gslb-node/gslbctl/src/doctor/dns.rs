@@ -47,7 +47,7 @@ pub(super) async fn check(context: &Context, served: Option<&Served>, port: u16)
         if addresses.is_empty() {
             findings.of("dns").unknown(
                 format!("{node} ({api}): its DNS address is not known here"),
-                "ask it yourself: dig @ADDRESS SOA ZONE, also with +tcp",
+                "query it yourself: dig @ADDRESS SOA ZONE, also with +tcp",
             );
         }
         for at in addresses {
@@ -142,8 +142,8 @@ async fn ask(at: SocketAddr, node: &str, queries: &Queries, mut check: Check<'_>
     match (&tcp, connected) {
         (Ok(_), _) => {}
         (Err(error), Ok(())) if error.kind() == ErrorKind::TimedOut => check.fault(
-            format!("{node}: {tcp_port} takes connections, but no answer comes"),
-            "the node hangs, or a proxy in front of it does: look at its log",
+            format!("{node}: {tcp_port} accepts connections, but no answer arrives"),
+            "the node hangs, or a proxy in front of it does: check its log",
         ),
         (Err(error), Ok(())) => unreachable(error, node, &tcp_port, &mut check),
         (Err(_), Err(error)) => unreachable(&error, node, &tcp_port, &mut check),
@@ -187,7 +187,7 @@ async fn large_answer(at: SocketAddr, node: &str, queries: &[Message], mut check
     match ask_over_udp(at, query).await {
         Ok(answer) if answer.metadata.truncation => check.warn(
             format!("{node}: an answer of {bytes} bytes comes truncated over UDP"),
-            format!("resolvers ask again over TCP, which is slower: let firewalls and proxies pass {PAYLOAD} bytes"),
+            format!("resolvers retry over TCP, which is slower: let firewalls and proxies pass {PAYLOAD} bytes"),
         ),
         Ok(_) => check.ok(format!("{works}, also with {bytes} bytes")),
         Err(_) => check.fault(

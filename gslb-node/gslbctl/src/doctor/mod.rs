@@ -6,7 +6,7 @@
 //!                                                                          |
 //!   dns: UDP, TCP, EDNS and a large answer at each address  <--------------+  (without it: the hosts of the context file)
 //!   zones: the delegation of each                           <--------------+
-//!   reports: what the nodes say of each other, their disks, place data and certificates
+//!   reports: the nodes' reports on their links, disks, GeoIP data and certificates
 //! ```
 //!
 //! A check that cannot be performed is reported as a finding, and fails the command just like an error.

@@ -35,7 +35,7 @@ pub(super) fn unreachable(error: &io::Error, subject: &str, port: &str, check: &
         ),
         ErrorKind::TimedOut => check.fault(
             format!("{subject}: no reply on {port}"),
-            format!("packets are dropped: allow {port} in firewalls and security groups, and see that the machine is up"),
+            format!("packets are dropped: allow {port} in firewalls and security groups, and check that the machine is up"),
         ),
         ErrorKind::HostUnreachable => check.fault(
             format!("{subject}: no route to the host on {port}"),
@@ -49,7 +49,7 @@ pub(super) fn unreachable(error: &io::Error, subject: &str, port: &str, check: &
         }
         _ => check.fault(
             format!("{subject}: {port}: {error}"),
-            "see what listens there (ss -lntup on its machine), and which proxies stand in between",
+            "check which program listens there (ss -lntup on its machine), and which proxies are in between",
         ),
     }
 }

@@ -30,7 +30,7 @@ pub(super) fn judge(served: &Served, findings: &mut Findings) {
     let silent = status.nodes.iter().filter(|node| !node.heard).map(|of| of.node.name.as_str());
     let silent = silent.collect::<Vec<_>>().join(", ");
     if !silent.is_empty() {
-        let found = format!("no report on disk, place data and certificate from {silent}");
+        let found = format!("no report on disk, GeoIP data and certificate from {silent}");
         findings.of("cluster").unknown(found, "on its machine: gslb-node check --config node.toml");
     }
     links(status, &reports, findings.of("raft"));
@@ -118,13 +118,13 @@ fn places(config: &Config, status: &StatusReply, reports: &[&NodeReport], mut ch
         let used = format!("{} on {}", edition.label, many(users, "node"));
         let days = (status.now_ms / 1_000).saturating_sub(edition.built_s) / DAY_S.unsigned_abs();
         if !is_needed {
-            check.ok(format!("{used}; no name is steered by place"));
+            check.ok(format!("{used}; no name is steered by location"));
         } else if edition.coarse {
             let advice = "install a city database on all nodes: gslbctl geo rollout --help";
             check.warn(format!("{used}: it knows little more than countries"), advice);
         } else if edition.built_s > 0 && days > PLACES_OLD_DAYS {
             let advice =
-                "networks move: fetch a new edition, and hand it over with gslbctl geo rollout";
+                "networks move: download a new edition, and distribute it with gslbctl geo rollout";
             check.warn(format!("{used}: it is {days} days old"), advice);
         } else {
             check.ok(used);
@@ -136,7 +136,7 @@ fn certificates(status: &StatusReply, reports: &[&NodeReport], mut check: Check<
     let ends = reports.iter().map(|report| (report.certificate.ends_s, &report.name));
     match ends.min() {
         Some((0, name)) => check.unknown(
-            format!("node {name} does not say when its certificate expires"),
+            format!("node {name} does not report when its certificate expires"),
             "on its machine: openssl x509 -enddate -noout -in node.pem",
         ),
         Some((ends_s, name)) if !status.codes.contains(&WarningCode::Certificate) => {

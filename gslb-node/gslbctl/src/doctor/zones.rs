@@ -39,7 +39,7 @@ async fn of_zone(zone: &DnsName, args: &Doctor, served: Option<&Served>) -> Vec<
             for Finding { level, what, found, advice, obstacle } in found {
                 // A missing route, as with IPv6 in many offices, is a problem of this machine and not of the zone.
                 let (level, advice) = match obstacle == Some(Obstacle::OutOfReach) {
-                    true => (Level::Unknown, "run this where that can be reached".to_owned()),
+                    true => (Level::Unknown, "run this from a machine that can reach those servers".to_owned()),
                     false => (level, advice),
                 };
                 // Unreachable nodes are already reported by the port checks.

@@ -27,7 +27,7 @@ commands! {
 #[command(after_help = "\
 Times are UTC, or local time at the fixed --offset; daylight saving is not followed. If the drill \
 cannot start on time, it may start up to ten minutes late, or with --window at any time that lets it \
-finish within a window. It is skipped, and status says so, if a safety rule, an override or another \
+finish within a window. It is skipped, and status reports this, if a safety rule, an override or another \
 drill prevents it.
 
 Examples:

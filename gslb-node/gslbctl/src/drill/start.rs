@@ -79,7 +79,7 @@ impl Start {
         let started: DrillStarted = client.change(&change).await?;
         if !output.json {
             let (id, at) = (started.id, started.revision);
-            output.line(&format!("{}: drill {id}, agreed at revision {at}", started.change));
+            output.line(&format!("{}: drill {id}, committed at revision {at}", started.change));
             let by = if started.measured {
                 ""
             } else {

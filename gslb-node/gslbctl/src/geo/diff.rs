@@ -19,7 +19,7 @@ const COUNTRIES: usize = 10;
 /// Show how many clients would move with other GeoIP files; changes nothing.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Each member loads the files beside its own, and places the queries of its last ten minutes by both. \
+Each member loads the files in addition to its own, and locates the queries of its last ten minutes with both. \
 Name all files, as for a rollout.
 
 Examples:

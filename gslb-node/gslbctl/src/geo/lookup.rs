@@ -14,7 +14,7 @@ use std::path::PathBuf;
 /// Show the location of an address, according to the nodes or to GeoIP files.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-`gslbctl explain NAME --client ADDRESS` shows what follows from it.
+`gslbctl explain NAME --client ADDRESS` shows the resulting answer.
 
 Examples:
   gslbctl geo lookup 203.0.113.7 2001:db8::1
@@ -60,7 +60,7 @@ impl Lookup {
             found
                 .iter()
                 .take(1)
-                .for_each(|of| o.say(Tone::Faint, &format!("place data: {}", of.data)));
+                .for_each(|of| o.say(Tone::Faint, &format!("GeoIP data: {}", of.data)));
         })
     }
 }

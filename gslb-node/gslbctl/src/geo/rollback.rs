@@ -8,7 +8,7 @@ use gslb_api::{PlaceDataReply, PlaceDataRequest, ReadParams};
 /// Switch all nodes back to the previous GeoIP files.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-While a rollout is under way, that is stopped, and nothing else changes.
+If a rollout is in progress, it is cancelled, and nothing else changes.
 
 Examples:
   gslbctl geo rollback --reason \"INC-7: clients of the US in Europe\" --wait")]
@@ -28,7 +28,7 @@ impl Rollback {
             (Some(_), _) => now.active.files,
             (None, Some(before)) => before,
             (None, None) => {
-                let what = "there is no rollout to take back: see gslbctl geo status";
+                let what = "there is no rollout to roll back: see gslbctl geo status";
                 return Err(CtlError::Usage(what.to_owned()));
             }
         };

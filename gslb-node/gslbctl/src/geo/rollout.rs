@@ -24,8 +24,8 @@ use tokio::time::sleep;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The files go to one node, and from there to the others. Once every node that can be reached has \
-loaded them, all nodes answer by them from the same revision on; others load them before they answer \
-again. From then on they count instead of `[place] databases` in node.toml.
+loaded them, all nodes use them from the same revision on; others load them before they answer \
+again. From then on they replace `[place] databases` in node.toml.
 
 Examples:
   gslbctl geo rollout GeoLite2-City.mmdb GeoLite2-ASN.mmdb --wait
@@ -63,7 +63,7 @@ impl Rollout {
             if is_served(&now, &files) {
                 return session
                     .output
-                    .show(&now, |o| o.line("the nodes use this place data already"));
+                    .show(&now, |o| o.line("the nodes already use this GeoIP data"));
             }
         }
         let Self { reason, override_safety, wait, .. } = self;
@@ -156,11 +156,11 @@ impl WaitForNodes {
         session.output.show(&applied, |o| {
             let change = cancelled
                 .map_or_else(|| applied.change.clone(), |pending| cancellation(pending, &files));
-            o.line(&format!("{change}: agreed at revision {}", applied.revision));
+            o.line(&format!("{change}: committed at revision {}", applied.revision));
             match (cancelled, self.wait) {
-                (None, true) => o.line("all nodes answer by it"),
+                (None, true) => o.line("all nodes use the GeoIP data"),
                 (None, false) => {
-                    o.line("it counts once the nodes have loaded it: gslbctl geo status")
+                    o.line("it takes effect once the nodes have loaded the files: gslbctl geo status")
                 }
                 (Some(_), _) => {}
             }
@@ -190,7 +190,7 @@ impl WaitForNodes {
             }
             if began.elapsed() > within {
                 super::status::tell(&now, output);
-                let what = "the nodes do not use it yet; they go on loading it";
+                let what = "the nodes do not use the GeoIP data yet; they continue to load it";
                 return Err(CtlError::Answer(what.to_owned()));
             }
             sleep(LOOK).await;

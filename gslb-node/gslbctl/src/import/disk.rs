@@ -71,7 +71,7 @@ pub(crate) fn write_files(
 pub(crate) fn refuse_existing(paths: &[PathBuf], force: bool) -> Result<()> {
     if let Some(taken) = paths.iter().find(|path| !force && path.symlink_metadata().is_ok()) {
         return Err(CtlError::Usage(format!(
-            "{} exists: choose another folder with --out, or replace it with --force",
+            "{} exists: choose another directory with --out, or replace it with --force",
             taken.display()
         )));
     }

@@ -18,7 +18,7 @@ use std::path::PathBuf;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Writes traffic.toml and zone files that `apply` accepts, and lists what it left out or had to guess; \
-the same notes stand in traffic.toml as comments. Works offline.
+traffic.toml contains the same notes as comments. Works offline.
 
 Examples:
   gslbctl import route53 records.json health-checks.json --out prod
@@ -32,7 +32,7 @@ pub struct Import {
     #[arg(required = true)]
     files: Vec<String>,
     /// The output directory.
-    #[arg(long, short, default_value = ".", value_name = "FOLDER")]
+    #[arg(long, short, default_value = ".", value_name = "DIR")]
     out: PathBuf,
     /// A zone that the names belong to, if the files do not specify it; repeatable.
     #[arg(long = "zone", value_name = "ZONE")]

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 /// Add a TSIG key, and print it in the format of nsupdate and BIND.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The key is made here and stored encrypted by the cluster; it is not shown again. It may change only \
+The key is generated here and stored encrypted by the cluster; it is not shown again. It may change only \
 what its options name. Records of the traffic file and steered names stay as they are.
 
 Examples:
@@ -64,7 +64,7 @@ impl Add {
         let told = serde_json::json!({ "applied": applied, "key": shown });
         session.output.show(&told, |o| match &shown {
             Some(text) => o.line(text.trim_end()),
-            None => o.line(&format!("{}: agreed at revision {}", applied.change, applied.revision)),
+            None => o.line(&format!("{}: committed at revision {}", applied.change, applied.revision)),
         })
     }
 }

@@ -28,7 +28,7 @@ const DAY_S: f64 = 86_400.0;
 /// Report the RTTs that a load balancer logs, for the `latency` filter.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Run it beside each load balancer. Reads lines that end with a client's address and its round trip in \
+Run it on each load balancer. Reads lines that end with a client's address and its RTT in \
 microseconds, such as
 
   HAProxy  log-format \"... %[fc_src] %[src] %[fc_rtt(us)]\"
@@ -157,9 +157,9 @@ fn told(sent: usize, taken: LatencyTaken, log: &Log) -> String {
             left_out.push(format!("{count} {what}"));
         }
     };
-    add(taken.impossible.into(), "networks with round trips shorter than light takes");
+    add(taken.impossible.into(), "networks with RTTs faster than the speed of light allows");
     add(log.forwarded, "lines of clients behind a proxy");
-    add(log.unread, "lines without a round trip");
+    add(log.unread, "lines without an RTT");
     match left_out.is_empty() {
         true => format!("reported {sent} networks"),
         false => format!("reported {sent} networks; does not count: {}", left_out.join(", ")),

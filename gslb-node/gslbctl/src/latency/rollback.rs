@@ -8,8 +8,8 @@ use gslb_api::{ChangeRequest, HoldLatencyRequest};
 /// Roll back to the previous RTT measurements, and keep them until `resume`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The cluster makes a new table of what load balancers report every 10 minutes at most. This command \
-brings back the one before the last, on all nodes at once, and takes no new one until `resume`.
+The cluster builds a new table from the load balancers' reports at most every 10 minutes. This command \
+restores the previous table on all nodes at once, and accepts no new table until `resume`.
 
 Examples:
   gslbctl latency rollback --reason \"INC-7: fra reports nonsense\"

@@ -9,8 +9,8 @@ use gslb_api::{LatencyReply, MeasuredLatency};
 /// Show which regions report RTTs, and where a region other than the nearest is faster.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Whatever the policies are: with `latency` clients get the faster region already; with `proximity` or \
-`geo` the table says what they would gain.
+This is independent of the policies: with `latency` clients get the faster region already; with `proximity` or \
+`geo` the table shows what they would gain.
 
 Examples:
   gslbctl latency status
@@ -26,7 +26,7 @@ impl Status {
         session.output.show(&reply, |o| {
             let measured = &reply.measured;
             match reply.at_ms {
-                None => o.line("no round trips are measured: see gslbctl latency report --help"),
+                None => o.line("no RTTs are measured: see gslbctl latency report --help"),
                 Some(at_ms) => o.line(&format!(
                     "{} measured, {}; reporting now: {}",
                     many(measured.networks as usize, "client network"),
@@ -39,7 +39,7 @@ impl Status {
                 )),
             }
             for region in &measured.doubted {
-                let what = "reports round trips shorter than light takes, so they do not count";
+                let what = "reports RTTs faster than the speed of light allows, so they are ignored";
                 let why = "is its load balancer behind a proxy?";
                 o.say(Tone::Warn, &format!("! {region} {what}: {why}"));
             }

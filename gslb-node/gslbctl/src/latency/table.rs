@@ -14,8 +14,8 @@ use std::path::PathBuf;
 /// Print a table of logged RTTs, to store and edit by hand.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-For networks that no load balancer reports of, or to test a policy. `gslbctl latency report --help` \
-says what the logs must have. Prints the median of each /24 and /48, for the `file` of the filter \
+For networks that no load balancer reports on, or to test a policy. `gslbctl latency report --help` \
+describes the log format. Prints the median of each /24 and /48, for the `file` of the filter \
 `latency`. Works offline.
 
 Examples:
@@ -61,7 +61,7 @@ impl Table {
             }
         })?;
         session.output.progress(&format!(
-            "{} networks; left out: {} with fewer than {} connections, {} lines without a round trip, {} of clients \
+            "{} networks; left out: {} with fewer than {} connections, {} lines without an RTT, {} of clients \
              behind a proxy",
             rows.len(),
             all - rows.len(),

@@ -22,7 +22,7 @@ pub(super) fn read(text: &str) -> Result<Vec<Module>, String> {
     let file: Value = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
     let modules = file.get("modules").and_then(Value::as_object).filter(|all| !all.is_empty());
     let modules =
-        modules.ok_or("this is no configuration of a blackbox_exporter: it has no `modules`")?;
+        modules.ok_or("this is not a blackbox_exporter configuration: it has no `modules`")?;
     Ok(modules.iter().map(|(name, of)| module(name, of)).collect())
 }
 
@@ -74,7 +74,7 @@ fn module(name: &str, of: &Value) -> Module {
     }
     let monitor = format!("[[monitors]]\n{}\n", draft.lines.join("\n"));
     if let Err(faults) = document::read(&monitor, None, &|_| Ok(Vec::new())) {
-        draft.notes.extend(faults.0.iter().map(|fault| format!("to be mended: {}", fault.message)));
+        draft.notes.extend(faults.0.iter().map(|fault| format!("needs fixing: {}", fault.message)));
     }
     Module { id, monitor, notes: draft.notes }
 }
@@ -192,7 +192,7 @@ fn tcp(draft: &mut Draft, own: &mut Fields) {
         draft.note("starttls is smtp: write imap, pop3 or ftp if it is one of these");
     } else if is_tls || has_tls {
         if !steps.is_empty() {
-            draft.note("what is said over TLS is not carried over");
+            draft.note("the send and expect steps over TLS are not carried over");
         }
     } else if !steps.is_empty() {
         draft.put("steps", steps);

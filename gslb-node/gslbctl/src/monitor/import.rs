@@ -12,7 +12,7 @@ use std::path::PathBuf;
 /// Print the modules of a blackbox_exporter as monitors.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Prints `[[monitors]]` tables for the traffic file, and says on standard error what it could not carry \
+Prints `[[monitors]]` tables for the traffic file, and reports on standard error what it could not carry \
 over. Works offline.
 
 Examples:

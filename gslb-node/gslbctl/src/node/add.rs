@@ -77,9 +77,9 @@ impl Add {
             o.line(&format!("node {name} (number {id}) {what}"));
             o.line("next:");
             o.line(&format!(
-                "  1. copy the folder {out} to its machine; it contains the node's private key"
+                "  1. copy the directory {out} to its machine; it contains the node's private key"
             ));
-            o.line(&format!("  2. check {out}/node.toml: DNS addresses, place data"));
+            o.line(&format!("  2. check {out}/node.toml: DNS addresses, GeoIP databases"));
             o.line(&format!("  3. gslb-node check --config {out}/node.toml"));
             o.line(&format!("  4. gslb-node --config {out}/node.toml"));
             if founds {

@@ -10,9 +10,9 @@ use std::path::PathBuf;
 /// Create a new certificate for a node.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Needs ca.key. Copy node.key, node.pem and ca.pem, in this order, into the node's identity folder.
+Needs ca.key. Copy node.key, node.pem and ca.pem, in this order, into the node's identity directory.
 The node loads them within seconds (on SIGHUP at once), without a restart or a dropped connection.
-Until they match it keeps using the old ones, and gslbctl status says why.
+Until they match it keeps using the old ones, and gslbctl status shows why.
 
 Examples:
   gslbctl node renew fra-1 --out fra-1-new")]
@@ -51,9 +51,9 @@ impl Renew {
             let (name, out) = (&line.name, out.display());
             o.line(&format!("new certificate for node {name} in {out}"));
             o.line(
-                "Copy node.key, node.pem and ca.pem, in this order, into its identity folder. It loads",
+                "Copy node.key, node.pem and ca.pem, in this order, into its identity directory. It loads",
             );
-            o.line("them within seconds; if it does not, gslbctl status says why.");
+            o.line("them within seconds; if it does not, gslbctl status shows why.");
         })
     }
 }

@@ -1,10 +1,10 @@
 //! Distributes the width of a terminal among the columns of a table.
 //!
 //! ```text
-//! all fit as they are --> so they stand
-//! too wide -------------> texts are broken at spaces, but keep room to be read
-//! still too wide -------> columns that can be spared are left out
-//! still too wide -------> words are broken as well
+//! everything fits ------> use the natural widths
+//! too wide -------------> wrap text at spaces, down to a readable width
+//! still too wide -------> drop optional columns
+//! still too wide -------> break words as well
 //! ```
 
 /// Number of spaces between two table columns.

@@ -1,10 +1,10 @@
 //! Text tables. All tables of `gslbctl` use this type, so that they follow the same rules:
 //!
 //! ```text
-//! on a terminal   fits its width and one screen: texts are broken into lines, columns that can be spared are
-//!                 left out, long tables end early; the line below tells what is missing
-//! --wide          every row, every column, also those that few need; nothing is broken or left out
-//! in a pipe       every row on one line, nothing broken or left out: grep finds everything
+//! on a terminal   fits its width and one screen: text is wrapped, optional columns are
+//!                 dropped, long tables are truncated; a footer lists what is missing
+//! --wide          every row, every column, including rarely needed columns; nothing is wrapped or omitted
+//! in a pipe       every row on one line, nothing wrapped or omitted: grep finds everything
 //! ```
 
 use super::fit::{GAP, Need, fit};

@@ -22,7 +22,7 @@ impl List {
         let reply: RecordsReply = session.client()?.get("/v1/records", &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let heads = ["NAME", "TTL", "TYPE", "DATA", "NOT SERVED"];
-            let mut table = Table::new(&heads).or_say("no records beside the traffic file");
+            let mut table = Table::new(&heads).or_say("no dynamic records");
             for of in &reply.records {
                 let hidden = of.hidden.as_deref().unwrap_or_default();
                 table.row(&[&of.name, &of.ttl.to_string(), &of.rtype, &of.data, &hidden]);

@@ -8,7 +8,7 @@ use gslb_api::{ChangeRequest, RecordRequest};
 /// Set all records of one name and type (an RRset).
 #[derive(Debug, Args)]
 #[command(after_help = "\
-They take the place of those that were set before, and stay whatever `apply` sends. Records that the \
+The records replace any that were set before, and `apply` does not remove them. Records that the \
 traffic file declares are changed there.
 
 Examples:

@@ -130,7 +130,7 @@ impl Replay {
         let is_same = data.nodes.iter().any(|of| of.places.id == places.edition().id.to_string());
         let warnings = other.or(data.nodes.first()).filter(|_| !is_same).map(|of| {
             format!(
-                "the nodes have other place data, {}: give their files with --places",
+                "the nodes use different GeoIP data, {}: give their files with --places",
                 of.places.label
             )
         });

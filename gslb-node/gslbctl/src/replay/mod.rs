@@ -1,7 +1,7 @@
 //! The `gslbctl replay` command, which shows how the queries in a log would be answered with another traffic file.
 //!
 //! ```text
-//! log: lines, dnstap, captures --> query --+--> the nodes' compiler and engine, for the configuration of now --+--> report
+//! log: lines, dnstap, captures --> query --+--> the nodes' compiler and engine, for the current config --------+--> report
 //!                                          `--> the same for the candidate ------------------------------------'
 //! ```
 

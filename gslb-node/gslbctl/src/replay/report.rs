@@ -269,7 +269,7 @@ impl Report {
         o.line("");
         self.warnings.iter().for_each(|warning| o.say(Tone::Warn, &format!("! {warning}")));
         let basis = "every endpoint up, declared weights; counts answers, not clients";
-        o.say(Tone::Faint, &format!("place data: {}; {basis}", self.places));
+        o.say(Tone::Faint, &format!("GeoIP data: {}; {basis}", self.places));
     }
 
     fn region_rows(&self) -> Vec<Vec<Cell>> {

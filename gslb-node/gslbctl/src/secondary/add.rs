@@ -51,7 +51,7 @@ impl Add {
         let SettingArgs { reason, preview } = setting;
         let next = match notify.is_empty() {
             true => "Without --notify it learns of changes only by the refresh of the SOA record.",
-            false => "gslbctl secondary list shows what it has taken.",
+            false => "gslbctl secondary list shows its transfers.",
         };
         let request = SecondaryRequest {
             name,

@@ -42,7 +42,7 @@ fn settings(reply: &SecondariesReply) -> Table {
         let steered = match &of.place {
             Some(place) => format!("as for {place}"),
             None if of.without_steered => "left out".to_owned(),
-            None => "as for an unknown place".to_owned(),
+            None => "as for an unknown location".to_owned(),
         };
         let from = or(&of.from, "anywhere") + if of.tls_only { ", over TLS" } else { "" };
         let (zones, key) = (or(&of.zones, "all"), or(of.key.as_slice(), "-"));

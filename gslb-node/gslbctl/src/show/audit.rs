@@ -18,8 +18,8 @@ const TEXT_MAX: usize = 32;
     args_conflicts_with_subcommands = true,
     after_help = "\
 Records every accepted change by an operator or a node, and everything that expired. Each record \
-contains the hash of the one before. The newest 1,000 are agreed state; every node keeps the older ones \
-in its data folder, within the limits of gslbctl audit retention. Probe results are not recorded here: see gslbctl health --history.
+contains the hash of the one before. The newest 1,000 are replicated state; every node keeps the older ones \
+in its data directory, as limited by gslbctl audit retention. Probe results are not recorded here: see gslbctl health --history.
 
 Examples:
   gslbctl audit

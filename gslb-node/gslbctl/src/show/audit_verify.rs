@@ -14,7 +14,7 @@ const VERIFY_WITHIN: Duration = Duration::from_secs(120);
 /// Verify every record and hash link on every node.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Every node in the context file checks its own audit files link by link, and against the agreed \
+Every node in the context file checks its own audit files link by link, and against the committed \
 state. Reports the first bad record. Exit code 1 if there is one, or if a node could not be reached.
 
 Examples:

@@ -21,8 +21,8 @@ const AT_ONCE: usize = 64;
 /// Show which resolvers and client subnets queried a name.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Asks every node, and adds up what their query logs have. A node logs queries if its node.toml has a \
-section [query_log]. Says where the log is off, sampled or incomplete; exit code 1 if no log could be \
+Searches the query log of every node, and adds up the results. A node logs queries if its node.toml has a \
+section [query_log]. Reports where the log is off, sampled or incomplete; exit code 1 if no log could be \
 read. Needs the role operator, for the zone of the name.
 
 Examples:

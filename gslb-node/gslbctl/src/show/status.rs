@@ -21,7 +21,7 @@ last minute, not clients: resolvers cache an answer for its TTL.
 Examples:
   gslbctl status
   gslbctl status --watch                     refresh every 2 s, until Ctrl-C
-  gslbctl status --wide                      also revisions and place data
+  gslbctl status --wide                      also revisions and GeoIP data
   gslbctl status --json | jq '.warnings'
   gslbctl status --consistency linearizable  fails without a quorum
   gslbctl status --check                     for Nagios, Icinga and the like")]

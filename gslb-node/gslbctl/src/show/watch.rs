@@ -2,8 +2,8 @@
 //! another.
 //!
 //! ```text
-//! ask --> page --> draw --> wait for the rest of the interval --> ask ..
-//!   `--- no answer: the last page stays, below since when and why ---^   Ctrl-C ends it at any time
+//! poll -> page --> draw --> wait for the rest of the interval --> poll ..
+//!   `--- no response: show the last page under an error banner ------^   Ctrl-C ends it at any time
 //! ```
 
 use crate::print::{Output, Page, Screen, Tone, now_ms, span, utc, width};
@@ -36,7 +36,7 @@ fn every(text: &str) -> Result<Duration, String> {
     let every = parse_ms(text).map_err(|error| error.to_string())?;
     let every = Duration::from_millis(every);
     if every < EVERY_MIN {
-        Err("1s at least: each refresh asks every node".to_owned())
+        Err("must be at least 1s: each refresh contacts every node".to_owned())
     } else {
         Ok(every)
     }
@@ -176,7 +176,7 @@ mod tests {
     #[test]
     fn nobody_is_asked_more_than_once_a_second() {
         assert_eq!(every("5s"), Ok(Duration::from_secs(5)));
-        assert!(every("900ms").unwrap_err().contains("1s at least"));
+        assert!(every("900ms").unwrap_err().contains("at least 1s"));
         assert!(every("often").is_err());
     }
 }

@@ -13,7 +13,7 @@ pub type Restore = fn(SnapshotRestore, Output) -> Result<()>;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The node continues from the backup as the only voter. Its revisions start above all earlier ones.
-The old contents of its data folder are moved aside, not deleted. Rolled-out GeoIP files are restored, too; \
+The old contents of its data directory are moved aside, not deleted. Rolled-out GeoIP files are restored, too; \
 if the backup lacks them, a warning lists the files to roll out again.
 
 Restore into a new cluster: create it (cluster init), restore on its first node before that starts, \
@@ -29,8 +29,8 @@ Restore a cluster that lost the majority of its voters for good:
   3. Restore. You are asked to type the cluster's name, because every change
      since the backup is lost.
   4. Start it. For each other node: stop it, empty its data and identity
-     folders, and create a new identity folder with gslbctl node add.
-The first audit record after the restore says who restored what, from where and why.
+     directories, and create a new identity directory with gslbctl node add.
+The first audit record after the restore shows who restored what, from where and why.
 
 Examples:
   gslbctl snapshot restore prod.gslb --config fra-1/node.toml \\

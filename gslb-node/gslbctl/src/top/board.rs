@@ -230,7 +230,7 @@ mod tests {
             ["iad", "drain", "30m", "INC-1"]
         );
         board.mode = Mode::Confirm(Vec::new());
-        assert!(matches!(typed(&mut board, "x"), Wish::Nothing), "only Enter makes it");
+        assert!(matches!(typed(&mut board, "x"), Wish::Nothing), "only Enter applies the change");
         assert!(matches!(typed(&mut board, "\n"), Wish::Make));
         assert!(
             matches!(typed(&mut board, "!"), Wish::Nothing) && matches!(board.mode, Mode::Look)

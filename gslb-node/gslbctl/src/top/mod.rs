@@ -3,7 +3,7 @@
 //! ```text
 //! cluster, every 2 s --> facts --> screen
 //!                                    ^
-//! keys --> board (what is selected and typed) --> a preview, a change, an explanation
+//! keys --> board (selection and text input) --> a preview, a change, an explanation
 //! ```
 
 mod board;

@@ -27,8 +27,8 @@ const A_MINUTE: u32 = 30;
 /// Show the cluster live, with keys to drain regions, set weights and explain answers.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Choose a region with the arrow keys, then press d, w or c: it asks for a reason and shows where \
-traffic would go before it changes anything. e explains what a client gets, q ends it.
+Choose a region with the arrow keys, then press d, w or c: top prompts for a reason and shows where \
+traffic would go before it changes anything. e explains what a client gets, q quits.
 
 Examples:
   gslbctl top

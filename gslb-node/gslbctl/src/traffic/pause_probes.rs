@@ -11,7 +11,7 @@ use gslb_model::RegionId;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 For work that breaks the checks but not the service, such as a new firewall or certificate on the \
-path of the probes. The nodes stop probing the region. What they agreed on last stays, so an endpoint \
+path of the probes. The nodes stop probing the region. The last committed health stays, so an endpoint \
 that fails meanwhile keeps its clients. Ends with --for or --clear.
 
 Examples:

@@ -8,7 +8,7 @@ use gslb_api::{ChangeRequest, RetransferRequest};
 /// Transfer a secondary zone again, regardless of its primary's serial.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-For a primary whose serial went back, or whose zone changed without a new one.
+For a primary whose serial went back, or whose zone changed without a new serial.
 
 Examples:
   gslbctl zone retransfer shop.example")]

@@ -28,6 +28,6 @@ pub(crate) fn note_database(draft: &mut Draft, origin: &Origin, file: &str) {
 }
 
 pub(crate) fn note_client_subnets(draft: &mut Draft, origin: &Origin) {
-    let what = "it ignores EDNS Client Subnet; the nodes use it if a query has it";
+    let what = "the source ignores EDNS Client Subnet; the nodes use it if a query has it";
     draft.guess(origin, what);
 }

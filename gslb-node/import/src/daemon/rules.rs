@@ -35,7 +35,7 @@ pub(crate) fn steer(steered: &mut Steered, rules: &Rules, draft: &mut Draft) {
                 && (filters.is_empty() || !matches!(clients, Clients::Place(_)))
         };
         if rules.iter().any(is_unfenced) {
-            let what = "while all regions of their rule are down, some clients get another region that is up";
+            let what = "when all regions of their rule are down, some clients are sent to another region that is up";
             draft.guess(&steered.origin, what);
         }
     }

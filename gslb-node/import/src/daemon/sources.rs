@@ -69,13 +69,13 @@ impl<'s> Sources<'s> {
             return Err(fault("this file includes itself".to_owned()));
         }
         if self.open.borrow().len() > INCLUDES_MAX {
-            return Err(fault(format!("files can include each other at most {INCLUDES_MAX} deep")));
+            return Err(fault(format!("includes can be nested at most {INCLUDES_MAX} deep")));
         }
         let bytes = self.input.files.read(path).map_err(fault)?;
         self.bytes.set(self.bytes.get() + bytes.len().max(FILE_BYTES_MIN));
         if self.bytes.get() > BYTES_MAX {
             return Err(fault(format!(
-                "all files together can have at most {} MiB",
+                "the total size of all files exceeds {} MiB",
                 BYTES_MAX >> 20
             )));
         }

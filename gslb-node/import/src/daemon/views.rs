@@ -41,7 +41,7 @@ pub(crate) fn steer_views(
     let count = views.len();
     views.retain(|_, answer| !answer.sets.is_empty());
     if !views.is_empty() && (views.len() < count || !views.contains_key(&Clients::ALL)) {
-        let what = "some clients got no address: they get that of a wider rule, or of any region";
+        let what = "some clients got no address: they now get the address of a wider rule, or of any region";
         draft.guess(&steered.origin, what);
     }
     match pick {
@@ -160,7 +160,7 @@ impl<'v> Regions<'v> {
         let mut tier = Vec::new();
         for ((label, location), set) in sites {
             if location.is_none() {
-                let what = "the GeoIP data has no location for some of its addresses: set that of their region";
+                let what = "the GeoIP database has no location for some of its addresses: set the location of their region";
                 draft.guess(&steered.origin, what);
             }
             let site = Site { location: location.or(nowhere), bias: 0 };
@@ -192,13 +192,13 @@ impl<'v> Regions<'v> {
             if self.from_nowhere.is_empty() && steered.weights.is_empty() {
                 draft.guess(
                     origin,
-                    "some clients had only A or only AAAA: they get the other from the next region",
+                    "some clients had only A or only AAAA records: they now get the other type from the next region",
                 );
             }
         } else if kinds.len() > 1 {
             draft.guess(
                 origin,
-                "beside addresses, a CNAME is answered with the addresses behind it",
+                "a CNAME that is mixed with addresses is answered with the addresses of its target",
             );
         }
         for (word, by_region) in std::mem::take(&mut steered.records) {

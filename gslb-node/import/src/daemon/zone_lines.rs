@@ -74,7 +74,7 @@ pub(crate) fn read_zone(
         return Err(crate::input::fault_in(
             path,
             None,
-            "it has no SOA record: name only complete zone files, not those that they include",
+            "it has no SOA record: specify only complete zone files, not the files that they include",
         ));
     }
     loop {
@@ -108,7 +108,7 @@ pub(crate) fn read_zone(
             };
             let at = records.get(index(first)).map_or(At::start_of(path), |(at, _)| at.clone());
             return Err(at.fault(format!(
-                "{}. Too many records fail to leave them out: correct the file",
+                "{}. There are too many invalid records to leave them out: correct the file",
                 first.message
             )));
         }
@@ -164,7 +164,7 @@ impl Reader<'_> {
         match word(0).to_ascii_uppercase().as_str() {
             "$ORIGIN" => context.origin = name(word(1))?,
             "$TTL" => {
-                context.ttl = seconds(word(1)).ok_or_else(|| at.fault("$TTL needs seconds"))?;
+                context.ttl = seconds(word(1)).ok_or_else(|| at.fault("$TTL requires a number of seconds"))?;
                 context.has_ttl_directive = true;
             }
             "$INCLUDE" => {

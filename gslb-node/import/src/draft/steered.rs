@@ -207,7 +207,7 @@ impl Steered {
     }
 }
 
-const UNALIKE: &str = "A and AAAA are steered differently: both follow the first of them";
+const UNALIKE: &str = "A and AAAA are steered differently: both now use the settings of the first";
 
 /// Suffixes of the regions that [`Steered::add_family`] splits off. Such a region has the location of the region
 /// without the suffix.

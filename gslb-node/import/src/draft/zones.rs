@@ -55,7 +55,7 @@ impl Draft {
     ) {
         let (word, data) = text.split_once(' ').unwrap_or((text, ""));
         let Some(rtype) = type_number(word) else {
-            return self.left_out(origin, format!("{word} is not a record type of the DNS"));
+            return self.left_out(origin, format!("{word} is not a DNS record type"));
         };
         match data_of(rtype, data) {
             Ok(_) if !owner.is_in(apex) => self.left_out(origin, format!("it is outside {apex}")),
@@ -120,7 +120,7 @@ impl Draft {
             let end = chain.take(ALIAS_CHAIN_MAX).last().map_or(&alias.target, |of| &of.target);
             let (name, origin, ttl) = (owner.clone(), alias.origin.clone(), alias.ttl);
             if aliases.contains_key(end) {
-                self.left_out(&origin, "its aliases lead in a circle");
+                self.left_out(&origin, "its aliases form a loop");
             } else if let Some(other) = self.names.get(end) {
                 self.name(Steered { name, origin, ttl, ..other.clone() });
             } else {
@@ -141,8 +141,8 @@ impl Draft {
         for apex in guessed {
             if self.zone_of(&apex).is_none() {
                 self.zone(&apex);
-                let why = "the source does not name the zone, and has none of its other records: \
-                           add them, or delegate only these names; --zone chooses another zone";
+                let why = "the source does not name the zone or contain its other records: add the records, or delegate \
+                     only these names; use --zone to choose another zone";
                 self.guess(&Origin::of(format!("zone {apex}")), why);
             }
         }
@@ -173,13 +173,13 @@ impl Draft {
                 old.clear();
             } else if old.is_empty() {
                 let why = format!(
-                    "its NS record is the placeholder {NO_SERVER}: name your nodes with --name-server"
+                    "its NS record is the placeholder {NO_SERVER}: specify your nodes with --name-server"
                 );
                 self.guess(&origin, why);
                 self.record(&origin, &apex, &apex, 3600, &format!("NS {NO_SERVER}"));
             } else {
-                let why = "its NS records are those of the source: if your nodes have other names or \
-                           addresses, give them with --name-server";
+                let why = "its NS records are copied from the source: if your nodes have other names or addresses, \
+                     specify them with --name-server";
                 self.guess(&origin, why);
             }
             old.into_iter().for_each(|record| self.add_record(&apex, record));

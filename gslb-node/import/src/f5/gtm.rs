@@ -80,28 +80,29 @@ impl<'g> Gtm<'g> {
             ["gtm", "region", _] => drop(self.regions.insert(name, declared(""))),
             ["gtm", "topology", ..] => self.records.push(declared("")),
             ["gtm", "global-settings", "load-balancing"] => self.defaults = Some(body),
-            ["gtm", "rule", ..] => left_out("iRules are programs, which do not run here"),
+            ["gtm", "rule", ..] => left_out("iRules are not supported"),
             ["gtm", "link", ..] => left_out("links are not checked, only endpoints"),
             ["gtm", "prober-pool", ..] => left_out("every node probes every endpoint"),
             ["gtm", "distributed-app", ..] => {
                 left_out(
-                    "names fail over each by itself; give their pools one monitor to tie them",
+                    "each name fails over independently; give their pools the same monitor to make them fail over \
+                     together",
                 );
             }
             ["ltm", "dns", "dnssec", "zone", ..] => {
                 left_out(
-                    "DNSSEC keys cannot be taken over: see docs/dnssec.md before you delegate",
+                    "DNSSEC keys cannot be imported: see docs/dnssec.md before you delegate",
                 );
             }
             ["ltm", "dns", "zone", ..] => {
-                left_out("a zone of DNS Express: declare it with `primaries` in the traffic file");
+                left_out("a DNS Express zone: declare it with `primaries` in the traffic file");
             }
             [
                 "gtm",
                 "global-settings" | "listener" | "listener-doh-proxy" | "listener-doh-server",
                 ..,
             ] => {}
-            ["gtm", ..] => left_out("objects of this kind are not known"),
+            ["gtm", ..] => left_out("objects of this kind are not supported"),
             _ => {}
         }
     }

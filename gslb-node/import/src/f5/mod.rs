@@ -28,8 +28,8 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     }
     let gtm = Gtm::new(&files, draft);
     if gtm.wide_ips.is_empty() {
-        let what = "no wide IP found: give /config/bigip_gtm.conf and that of each partition, \
-                    or the output of `tmsh list gtm`";
+        let what = "no wide IP found: specify /config/bigip_gtm.conf and the bigip_gtm.conf of each partition, or the \
+             output of `tmsh list gtm`";
         return Err(fault_in(input.paths.first().map_or("", String::as_str), None, what));
     }
     let topology = topology::Topology::new(&gtm, draft);

@@ -79,7 +79,7 @@ impl<'r> Reader<'r> {
             let own = if member.0.is_empty() { &pool.0 } else { &member.0 };
             for name in server.0.iter().filter(|name| !own.contains(name)) {
                 self.guess(format!(
-                    "monitor {} of its servers does not count, only that of the pool",
+                    "monitor {} of its servers is ignored: only the monitor of the pool is used",
                     short(name)
                 ));
             }
@@ -91,7 +91,7 @@ impl<'r> Reader<'r> {
         }
         rules.dedup();
         if rules.len() > 1 && rules.iter().any(|(_, need)| need.is_some()) {
-            self.left_out("the monitors of its virtual servers: those of the pool cannot be combined with them");
+            self.left_out("the monitors of its virtual servers: they cannot be combined with the monitors of the pool");
             rules.truncate(1);
         }
         let need = rules.first().and_then(|(_, need)| *need).unwrap_or("all");
@@ -101,7 +101,8 @@ impl<'r> Reader<'r> {
         names.dedup();
         let mut parts: Vec<_> = names.iter().filter_map(|name| self.monitor(name, at)).collect();
         if parts.iter().any(|(_, other)| Some(other) != parts.first().map(|(_, first)| first)) {
-            self.left_out("monitors with an alias address beside others: all probes of an endpoint go to one address");
+            self.left_out("monitors whose alias address differs from that of the other monitors: all probes of an endpoint \
+                 go to one address");
             let kept = parts.iter().map(|(_, address)| *address).min().flatten();
             parts.retain(|(_, address)| *address == kept);
         }
@@ -130,10 +131,10 @@ impl<'r> Reader<'r> {
         let settings = Settings { name: base(name), kind, chain };
         let alias = settings.text("destination").map(Destination::of).unwrap_or_default();
         if alias.has_unknown_port || alias.port.is_none() && member.has_unknown_port {
-            self.guess("a port has a name that is not known: check `port` of the monitor, or import bigip_gtm.conf");
+            self.guess("unknown port name: check `port` of the monitor, or import bigip_gtm.conf");
         }
         if alias.address.is_some() && settings.text("transparent") == Some("enabled") {
-            self.guess(format!("monitor {name} is transparent: here probes go straight to its alias address, not through the member"));
+            self.guess(format!("monitor {name} is transparent: probes now go directly to its alias address, not through the member"));
         }
         let port = alias.port.or(member.port).map(i64::from);
         let monitor = match (settings.kind.as_str(), port) {
@@ -158,7 +159,7 @@ impl<'r> Reader<'r> {
                 let why = if ["tcp", "tcp-half-open"].contains(&kind) {
                     "needs a port, and the virtual server has none"
                 } else if declared.is_some() || kind == "bigip" || OVER_UDP.contains(&kind) {
-                    "has no equal here"
+                    "has no equivalent"
                 } else {
                     "is not in these files"
                 };
@@ -189,7 +190,7 @@ impl<'r> Reader<'r> {
         let plain = plain.filter(|_| settings.text("reverse") != Some("enabled"));
         if plain != expected {
             self.left_out(format!(
-                "recv of monitor {}: `expect` is a plain text that must come",
+                "recv of monitor {}: `expect` supports only literal text that must be present",
                 settings.name
             ));
         }
@@ -243,10 +244,10 @@ impl<'r> Reader<'r> {
                     None,
                 );
             }
-            None => "it is not a regular expression that is understood here",
-            _ if is_reversed => "a text cannot be forbidden",
+            None => "the regular expression is not supported",
+            _ if is_reversed => "a reverse match on text is not supported",
             _ if recv.contains("HTTP/") || is_header(recv) => {
-                "only the status code and the body are looked at"
+                "only the status code and the body are checked"
             }
             _ => return (listed, Some(source)),
         };

@@ -82,7 +82,7 @@ impl<'r> Reader<'r> {
             endpoints = fallback_ips(body);
         }
         if endpoints.is_empty() {
-            self.left_out(format!("pool {name}: it answers with no member, in mode {preferred}"));
+            self.left_out(format!("pool {name}: it has no member to answer with in mode {preferred}"));
             return None;
         }
         self.report_limits(body, &format!("pool {name}"));
@@ -90,7 +90,7 @@ impl<'r> Reader<'r> {
         let (mode, second) = (usable.next().unwrap_or("round-robin"), usable.next());
         if mode != preferred && !LAST_MODES.contains(&preferred) && endpoints.len() > 1 {
             self.guess(format!(
-                "mode {preferred} goes by measurements of BIG-IP, so {mode} is used: see the `latency` filter and \
+                "mode {preferred} depends on BIG-IP measurements, so {mode} is used: see the `latency` filter and \
                  `limits` of regions"
             ));
         }
@@ -115,7 +115,7 @@ impl<'r> Reader<'r> {
                 *own += if has_no_score { rank(at) } else { 0 };
             }
             if is_fenced {
-                self.guess("members without a topology score for a client are its last choice; BIG-IP never gave them");
+                self.guess("members without a topology score for a client are now its last choice; BIG-IP never returned them");
             }
         }
         if matches!(plain, "ratio" | "static-persistence") {
@@ -172,7 +172,7 @@ impl<'r> Reader<'r> {
         let mut endpoint = Endpoint::new(datacenter.map_or(FIXED, base), Target::Address(address));
         self.check(&mut endpoint, destination, [settings, pool.body, found.body, found.server]);
         if endpoint.monitor.is_some() && translation(found.body).is_some() {
-            self.guess("probes go to the public address; if the nodes reach only the translation address, set `probe`");
+            self.guess("probes go to the public address; if the nodes can reach only the translation address, set `probe`");
         }
         (candidate.datacenter, candidate.address) = (datacenter, Some(address));
         Some((endpoint, candidate))
@@ -189,7 +189,7 @@ impl<'r> Reader<'r> {
         for key in body.keys() {
             let why = match key {
                 "depends-on" if !body.words(key).is_empty() => {
-                    "an endpoint has only its own health"
+                    "the health of an endpoint cannot depend on other endpoints"
                 }
                 "manual-resume" if body.is_on(key) => {
                     "set resume = \"manual\" in a `failover` filter"
@@ -197,9 +197,9 @@ impl<'r> Reader<'r> {
                 "min-members-up-mode" if body.word(key) != Some("off") => {
                     "set `min_healthy` of the pool"
                 }
-                "dynamic-ratio" if body.is_on(key) => "weights do not follow measurements",
+                "dynamic-ratio" if body.is_on(key) => "weights are not adjusted by measurements",
                 "verify-member-availability" if !body.is_on(key) && body.has("members") => {
-                    "members that fail their health check are not given out"
+                    "members that fail their health check are not included in answers"
                 }
                 _ if key.starts_with("limit-") && body.is_on(key) => "set `limits` of the region",
                 _ => continue,

@@ -90,7 +90,7 @@ fn global_availability_follows_the_member_order_also_within_a_data_centre() {
     );
     assert_eq!(imported.preference(WWW, "DE", 4), [FRA, IAD, FRA_2, "203.0.113.99"]);
     imported.assert_written(&["ttl = 45", "max_answers = 1", "probe = \"192.0.2.2:8443\""]);
-    imported.assert_guessed(&["SITE-part-2", "monitor bigip has no equal", "translation"]);
+    imported.assert_guessed(&["SITE-part-2", "monitor bigip has no equivalent", "translation"]);
 }
 
 #[test]
@@ -352,7 +352,7 @@ fn regions_in_a_circle_are_reported() {
          gtm region b { region-members { region a { } } }
          gtm topology ldns: region a server: pool fra { }",
     );
-    imported.assert_left_out(&["in a circle"]);
+    imported.assert_left_out(&["form a loop"]);
 }
 
 proptest! {

@@ -90,7 +90,7 @@ impl Reader<'_> {
     }
 
     fn unclosed(line: usize) -> SyntaxError {
-        SyntaxError { line, what: "this { is never closed: is the file cut off?" }
+        SyntaxError { line, what: "this { is never closed: is the file truncated?" }
     }
 
     fn skip_program(&mut self) -> Result<Block, SyntaxError> {
@@ -109,7 +109,7 @@ impl Reader<'_> {
     fn block(&mut self, depth: usize) -> Result<Block, SyntaxError> {
         let (opened, mut items) = (self.line, Vec::new());
         if depth > DEPTH_MAX {
-            return Err(SyntaxError { line: opened, what: "more than 32 braces are open here" });
+            return Err(SyntaxError { line: opened, what: "braces are nested more than 32 deep" });
         }
         while self.skip_space() {
             if self.rest.next_if_eq(&'}').is_some() {
@@ -130,7 +130,7 @@ impl Reader<'_> {
     fn word(&mut self) -> Result<String, SyntaxError> {
         let (line, mut word, mut is_quoted) = (self.line, String::new(), false);
         if self.rest.next_if_eq(&'}').is_some() {
-            return Err(SyntaxError { line, what: "this } closes nothing" });
+            return Err(SyntaxError { line, what: "this } has no matching {" });
         }
         while self
             .rest

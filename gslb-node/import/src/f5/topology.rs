@@ -203,7 +203,7 @@ impl<'g> Sets<'g, '_> {
     /// Parses one side of a topology record, or one region member, from words such as `not country DE`.
     fn of(&mut self, words: &[&'g str], depth: usize) -> Result<Rc<Set<'g>>, String> {
         let place = |place: Option<Selector>| {
-            let why = || format!("{} is not a place that is known here", words.join(" "));
+            let why = || format!("{} is not a known location", words.join(" "));
             place.map(|place| Term::Clients(Clients::Place(place))).ok_or_else(why)
         };
         let term = match words {
@@ -221,11 +221,11 @@ impl<'g> Sets<'g, '_> {
             ["state", name @ ..] => place(state(&name.join(" ")))?,
             ["isp" | "geoip-isp", ..] => {
                 return Err(
-                    "providers are not known by name: add an `asn` filter with their numbers"
+                    "matching ISPs by name is not supported: add an `asn` filter with their AS numbers"
                         .into(),
                 );
             }
-            _ => return Err(format!("`{}` is not understood", words.join(" "))),
+            _ => return Err(format!("`{}` is not supported", words.join(" "))),
         };
         Ok(Rc::new(Set { terms: HashSet::from([term]), ..Set::default() }))
     }
@@ -236,7 +236,7 @@ impl<'g> Sets<'g, '_> {
         }
         let region = self.gtm.regions.get(name).ok_or(format!("region {name} is not declared"))?;
         if depth >= NESTING_MAX {
-            return Err(format!("regions are nested more than {NESTING_MAX} deep, or in a circle"));
+            return Err(format!("regions are nested more than {NESTING_MAX} deep, or form a loop"));
         }
         let (origin, mut set) = (region.origin(format!("region {name}")), Set::default());
         let mut except = Set::default();
@@ -262,7 +262,7 @@ impl<'g> Sets<'g, '_> {
         if !except.terms.is_empty() || !except.is_plain() {
             set.except.push(Rc::new(except));
             self.draft
-                .guess(&origin, "its members with `not` are taken as exceptions from the others");
+                .guess(&origin, "its members with `not` are treated as exceptions to the other members");
         }
         Ok(Rc::clone(self.regions.entry(name).or_insert(Rc::new(set))))
     }

@@ -36,7 +36,7 @@ impl<'r> Reader<'r> {
             self.origin = wide_ip.origin(label.trim_end());
             let twin = |kind| by_type.get(&(kind, name));
             for rule in wide_ip.body.words("rules") {
-                self.left_out(format!("iRule {}: answers are those without it", short(rule)));
+                self.left_out(format!("iRule {}: the answers ignore it", short(rule)));
             }
             // A CNAME pool serves both address families, so only one of the A and AAAA wide IPs of a name imports it.
             let has_hosts =
@@ -44,7 +44,7 @@ impl<'r> Reader<'r> {
             let steered = match kind {
                 _ if wide_ip.body.has("disabled") => Err("it is disabled"),
                 "cname" if twin("a").or(twin("aaaa")).is_some() => {
-                    Err("the name has addresses too, and a CNAME cannot stand beside them")
+                    Err("the name also has addresses, and a CNAME cannot coexist with them")
                 }
                 "" | "a" | "aaaa" | "cname" => Ok(self.steered(wide_ip, has_hosts)),
                 _ => Err(
@@ -66,7 +66,7 @@ impl<'r> Reader<'r> {
     fn owner(&mut self, name: &str) -> Option<DnsName> {
         let owner = match name.strip_prefix("*.").unwrap_or(name).contains(['*', '?']) {
             true => {
-                Err("a wildcard of the DNS is a whole first label, as in *.example.com".to_owned())
+                Err("a DNS wildcard must be the entire first label, as in *.example.com".to_owned())
             }
             false => name.parse::<DnsName>().map_err(|error| error.to_string()),
         };
@@ -90,7 +90,8 @@ impl<'r> Reader<'r> {
             |pool: &Pool<'_>| pool.ranks.0.values().any(|row| row.iter().min() != row.iter().max());
         let has_ties = |row: &Vec<u64>| row.iter().collect::<BTreeSet<_>>().len() < row.len();
         if of_pools.0.values().any(has_ties) && choices.iter().any(|of| has_order(&of.pool)) {
-            self.guess("pools that share clients use their second choices only when the first ones of all of them are down");
+            self.guess("pools that share clients use their second choices only when the first choices of all these pools \
+                 are down");
         }
         let mut steered = Steered::new(DnsName::root(), self.origin.clone());
         for guess in ranks.steer(&mut steered, weighted(&choices, mode)) {
@@ -134,7 +135,7 @@ impl<'r> Reader<'r> {
     ) {
         if Topology::mixes_kinds(ranks) {
             self.guess(
-                "topology records for subnets go before those for places, whatever their scores",
+                "topology records for subnets take precedence over records for locations, regardless of their scores",
             );
         }
         let uses_subnets = self.gtm.enabling(wide_ip, "topology-prefer-edns0-client-subnet");
@@ -221,7 +222,7 @@ impl<'r> Reader<'r> {
             } else if !addresses.is_empty() {
                 return AllDown::Fallback(addresses);
             } else if modes(pool).contains(&"drop-packet") {
-                self.guess("while all is down the answer is SERVFAIL, where drop-packet gave none");
+                self.guess("when all endpoints are down the answer is SERVFAIL, whereas drop-packet sent no answer");
                 return AllDown::Servfail;
             }
         }
@@ -233,7 +234,7 @@ impl<'r> Reader<'r> {
             "servfail" => AllDown::Servfail,
             other => {
                 self.guess(format!(
-                    "while all is down the answer is SERVFAIL, not {}",
+                    "when all endpoints are down the answer is SERVFAIL, not {}",
                     other.to_uppercase()
                 ));
                 AllDown::Servfail

@@ -99,7 +99,7 @@ impl<'c> Addresses<'_, 'c> {
                 self.threshold(&family)?;
                 if family.is_set("ignore_health") && family.service.monitor.is_some() {
                     self.resolved.guess(
-                        "ignore_health: addresses that are down are still taken out of the answers",
+                        "ignore_health is not supported: addresses that are down are removed from the answers",
                     );
                 }
             }
@@ -179,7 +179,7 @@ impl<'c> Addresses<'_, 'c> {
             });
             if group.iter().any(|(_, weight)| weight * group.len() as u64 != total) {
                 self.resolved
-                    .guess("an answer has all addresses of its group, also the lighter ones");
+                    .guess("an answer contains all addresses of its group, including those with a lower weight");
             }
             group
                 .into_iter()

@@ -127,7 +127,7 @@ impl Reader<'_> {
                 continue;
             }
             let unknown =
-                "places are continents, countries, their first level of subdivisions, and cities";
+                "supported locations are continents, countries, first-level subdivisions and cities";
             self.rule(key, inner.map(Clients::Place).ok_or(unknown.to_owned()), node);
         }
     }
@@ -140,7 +140,7 @@ impl Reader<'_> {
         let is_taken = |clients| self.map.orders.get(clients).is_some_and(|of| *of != order);
         let why = match clients {
             _ if order == Order::Listed(Vec::new()) => {
-                "an empty list of data centres: these clients get the answer of the wider place"
+                "an empty list of data centres: these clients get the answer of the enclosing location"
                     .to_owned()
             }
             Ok(ref clients) if *clients != Clients::ALL && is_taken(clients) => {

@@ -41,7 +41,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let dialect = Dialect { dynamic_types: &["DYNA", "DYNC"], ttl, keeps_last_ttl: false };
     let usual = [beside(&main, "zones")];
     if zones.is_empty() && !usual.iter().all(|folder| sources.exists(folder)) {
-        let what = "there is no folder zones/ beside it: name the zone files after it";
+        let what = "there is no zones/ directory next to this file: add the zone files as further arguments";
         return Err(fault_in(&main, None, what));
     }
     let zones = if zones.is_empty() { usual.as_slice() } else { zones };

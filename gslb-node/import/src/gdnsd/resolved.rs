@@ -67,15 +67,16 @@ impl Resolved {
         }
         if self.sizes.len() > 1 {
             self.guess(
-                "its data centres or address families differ in the number of addresses per answer: all now give the fewest",
+                "its data centres or address families differ in the number of addresses per answer: all now use \
+                 the lowest number",
             );
         }
         if self.thresholds.len() > 1 {
-            self.guess("its data centres differ in up_thresh: all have the lowest");
+            self.guess("its data centres differ in up_thresh: all now use the lowest value");
         }
         let aliases = self.endpoints.iter().filter(|of| of.rtype() == rtype::CNAME).count();
         if (1..self.endpoints.len()).contains(&aliases) {
-            self.guess("beside addresses, a CNAME is answered with the addresses behind it");
+            self.guess("a CNAME that is mixed with addresses is answered with the addresses of its target");
         }
         steered.max_answers = self.sizes.iter().flatten().next().copied();
         steered.min_healthy = self.thresholds.first().map(|percent| format!("{percent}%"));
@@ -90,7 +91,7 @@ impl Resolved {
                 let known = self.locations.iter().find(|(of, _)| of == region).map(|of| of.1);
                 if known.is_none() {
                     let what = format!(
-                        "{region} has no coordinates and is put at 0, 0: no rule chooses it by distance"
+                        "{region} has no coordinates and is placed at 0, 0: no rule chooses it by distance"
                     );
                     self.guesses.insert(what);
                 }

@@ -181,7 +181,7 @@ impl<'c> Walk<'_, 'c> {
                 self.map.get_or_insert(name);
                 self.by_map(map, settings, None)
             }
-            _ => Err(format!("the plugin {plugin:?} is not known")),
+            _ => Err(format!("unknown plugin {plugin:?}")),
         }
     }
 
@@ -258,12 +258,12 @@ impl<'c> Walk<'_, 'c> {
             inner.insert(name, rules);
         }
         if map.orders.len() > 1 && inner.values().any(|rules| rules.len() > 1) {
-            self.resolved.guess("one map leads to another: where their rules overlap in part, the narrower one counts");
+            self.resolved.guess("one map refers to another: where their rules partly overlap, the narrower rule applies");
         }
         let skips = settings.get("skip_first").is_some_and(Node::is_true);
         if skips && has_auto {
             self.resolved
-                .guess("skip_first does not act on data centres that are chosen by distance");
+                .guess("skip_first does not apply to data centres that are chosen by distance");
         }
         let mut rules = Rules::new();
         for clients in map.orders.keys().chain(inner.values().flat_map(Rules::keys)) {
@@ -286,7 +286,7 @@ impl<'c> Walk<'_, 'c> {
             };
             if tiers.iter().all(Vec::is_empty) {
                 self.resolved
-                    .guess("some clients had no data centre: they get those of a wider place");
+                    .guess("some clients had no data centre: they now get the data centres of the enclosing location");
             } else {
                 rules.insert(clients.clone(), tiers);
             }

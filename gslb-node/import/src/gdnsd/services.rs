@@ -70,14 +70,14 @@ fn service(name: &str, node: &Node, draft: &mut Draft) -> Result<Service, String
             });
         }
         "extmon" => {
-            return Err("nodes run no programs. Use a kind of monitor that checks the same, or let the program report to \
-                        a `push` monitor".to_owned());
+            return Err("nodes do not run external commands. Use an equivalent kind of monitor, or have the command report \
+                 to a `push` monitor".to_owned());
         }
         "extfile" => {
-            return Err("nodes read no states from files. Let what writes the file call `gslbctl drain`, or report to a \
-                        `push` monitor".to_owned());
+            return Err("nodes do not read health states from files. Have the writer of the file call `gslbctl drain` or \
+                 report to a `push` monitor".to_owned());
         }
-        other => return Err(format!("the plugin {other:?} is not known")),
+        other => return Err(format!("unknown plugin {other:?}")),
     };
     let (interval, fall, rise) =
         (number("interval", 10)?, number("down_thresh", 10)?, number("up_thresh", 20)?);

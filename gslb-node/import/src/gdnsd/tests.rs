@@ -67,9 +67,9 @@ fn what_has_no_equivalent_is_reported_with_its_line() {
     let imported = import(CONFIG, ZONE, &[("etc/admin_state", "geoip/world/a => DOWN")]).unwrap();
     imported.assert_left_out(&[
         "options (etc/config:2): listen: server settings",
-        "service type script (etc/config:5): endpoints count as up without it: nodes run no programs",
+        "service type script (etc/config:5): endpoints count as up without it: nodes do not run external commands",
         "gslbctl geo rollout etc/geoip/City.mmdb",
-        "EU in map world (etc/config:14): places are",
+        "EU in map world (etc/config:14): supported locations are",
         "KEN in map world",
         "RU in map world (etc/config:14): an empty list",
         "at most 64 bits",
@@ -153,7 +153,7 @@ proptest! {
     #![proptest_config(seeded())]
 
     #[test]
-    fn damaged_files_make_no_panic(config in damaged(CONFIG), zone in damaged(ZONE), is_zone: bool) {
+    fn damaged_files_cause_no_panic(config in damaged(CONFIG), zone in damaged(ZONE), is_zone: bool) {
         let _ = if is_zone { import(CONFIG, &zone, &[]) } else { import(&config, ZONE, &[]) };
     }
 }

@@ -121,7 +121,7 @@ fn add<'o>(
     if names.is_empty() {
         draft.left_out(
             &object.origin(),
-            "it names no host: export it with its status, or with the object that it refers to",
+            "it has no host name: export it with its status, or with the object that it refers to",
         );
     }
     let [hostnames, annotated] = ["exposed-hostnames", "exposed-ip-addresses"].map(|name| {
@@ -154,7 +154,7 @@ fn add<'o>(
         if host.strategy != strategy(object) {
             draft.guess(
                 &host.origin,
-                "its objects have different strategies: the first one is taken",
+                "its objects have different strategies: the first one is used",
             );
         }
         host.clusters.entry(&object.cluster).or_default().extend(targets());
@@ -162,7 +162,8 @@ fn add<'o>(
         if object.is_cluster_guessed && !host.own_addresses.is_empty() {
             draft.guess(
                 &host.origin,
-                "a cluster is called after its file, as no Gslb there has status.geoTag: export each cluster into one file, GEOTAG.yaml",
+                "a cluster is named after its file, because no Gslb in the file has status.geoTag: export each \
+                 cluster into one file, GEOTAG.yaml",
             );
         }
         let records = object.node.get("status.healthyRecords").and_then(|all| all.entry(name));

@@ -22,8 +22,8 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let objects = objects::read(input)?;
     let hosts = hosts::find(&objects, draft);
     if hosts.is_empty() {
-        let what = "no host of k8gb found: give the output of \
-                    `kubectl get gslb,ingress,dnsendpoint -A -o yaml` of each cluster";
+        let what = "no k8gb host found: specify the output of `kubectl get gslb,ingress,dnsendpoint -A -o yaml` for each \
+             cluster";
         return Err(fault_in(input.paths.first().map_or("", String::as_str), None, what));
     }
     for (name, host) in hosts {
@@ -49,7 +49,7 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
             .filter(|tag| strategy.kind == "failover" && !clusters.contains_key(tag));
         draft.guess(
             origin,
-            "some addresses are of clusters that are in none of the files: export those too",
+            "some addresses belong to clusters that are not in the input files: export those clusters too",
         );
         clusters.insert(primary.unwrap_or(ELSEWHERE), others);
     }
@@ -98,7 +98,7 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
         }
         _ => return draft.left_out(origin, "its strategy is not roundRobin, failover or geoip"),
     }
-    draft.guess(origin, "k8gb goes by the readiness of pods, which nodes cannot see: check port and path of the monitor");
+    draft.guess(origin, "k8gb uses pod readiness, which the nodes cannot see: check the port and path of the monitor");
     steered.ttl = strategy.ttl.filter(|ttl| *ttl > 0).unwrap_or(TTL_DEFAULT);
     draft.name(steered);
 }

@@ -128,7 +128,7 @@ fn annotated_ingresses_as_json_take_their_cluster_from_the_file_name() {
     let (eu, us) = (ingress("eu.elb.example.net"), ingress("us.elb.example.net"));
     let imported = import("k8gb", &[("dump/eu.json", &eu), ("dump/us.json", &us)]);
     assert_eq!(imported.preference(APP, "DE", 2), ["us.elb.example.net", "eu.elb.example.net"]);
-    imported.assert_guessed(&["called after its file"]);
+    imported.assert_guessed(&["named after its file"]);
     let alike = import("k8gb", &[("eu/app.json", &eu), ("us/app.json", &us)]);
     assert_eq!(alike.config.endpoints().count(), 2);
 }

@@ -41,7 +41,7 @@ impl Module {
             other => {
                 return Err(item
                     .at
-                    .fault(format!("mode is subnet, geodb or weighted, not {other:?}")));
+                    .fault(format!("mode must be subnet, geodb or weighted, not {other:?}")));
             }
         };
         if let Some(file) = item.get("geodb-file") {
@@ -54,7 +54,7 @@ impl Module {
         if item.all("geodb-key").any(|key| key.starts_with("registered_country")) {
             draft.guess(
                 &item.at.origin("mod-geoip"),
-                "registered_country is taken for the country where the client is",
+                "registered_country is treated as the country where the client is located",
             );
         }
         let file = item
@@ -82,7 +82,7 @@ impl Module {
         let (mut continent, mut country, mut part, mut city, mut asn) =
             (None, None, None, None, None);
         for (key, value) in self.keys.iter().zip(values).filter(|of| !["*", ""].contains(&of.1)) {
-            let unknown = || format!("{value:?} is not known as {key}");
+            let unknown = || format!("{value:?} is not a known value of {key}");
             match key.as_str() {
                 "continent/code" => continent = Some(value.parse().map_err(|_| unknown())?),
                 "country/iso_code" | "country/names/en" | "registered_country/iso_code" => {
@@ -105,7 +105,7 @@ impl Module {
             (_, Some(country), _, Some(city), None) => Selector::City(country, city),
             _ => {
                 return Err(
-                    "a city or subdivision needs its country, and an AS number cannot be combined with a place".to_owned()
+                    "a city or subdivision needs its country, and an AS number cannot be combined with a location".to_owned()
                 );
             }
         }))
@@ -147,7 +147,7 @@ fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft)
         if module.mode == Mode::Weighted {
             draft.left_out(
                 &section.at.origin(name),
-                "these weights: an earlier module has the name too",
+                "these weights: an earlier module also defines the name",
             );
             continue;
         }
@@ -159,7 +159,7 @@ fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft)
         {
             draft.guess(
                 &steered.origin,
-                "several modules have this name: the most specific view wins, whatever their order",
+                "several modules define this name: the most specific view wins, regardless of module order",
             );
         }
         for (clients, answer) in answers(name, section, |view| module.clients(view), draft) {

@@ -15,11 +15,11 @@ use syntax::{Item, Section};
 const ELSEWHERE: [(&str, &str); 6] = [
     (
         "dnssec-signing",
-        "its signing: take the key over with `gslbctl dnssec enable --import` (docs/dnssec.md)",
+        "its signing: import the key with `gslbctl dnssec enable --import` (docs/dnssec.md)",
     ),
     (
         "master",
-        "its primaries: to go on transferring it, set `primaries` instead of `file` (docs/zone-transfers.md)",
+        "its primaries: to keep transferring the zone, set `primaries` instead of `file` (docs/zone-transfers.md)",
     ),
     ("notify", "its secondaries: add them with `gslbctl secondary add` (docs/zone-transfers.md)"),
     (
@@ -30,7 +30,7 @@ const ELSEWHERE: [(&str, &str); 6] = [
         "reverse-generate",
         "its generated PTR records: run `knotc zone-flush`, and check that its file has them",
     ),
-    ("acl", "who may transfer and update it (docs/zone-transfers.md, docs/records.md)"),
+    ("acl", "its ACLs for transfers and updates (docs/zone-transfers.md, docs/records.md)"),
 ];
 
 /// Imports Knot DNS configurations. Each path is a knot.conf or a directory that contains one.
@@ -43,7 +43,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
         let sources = Sources::new(input, &main);
         let sections = syntax::read(&main, None, &sources)?;
         if items(&sections, "zone").next().is_none() {
-            let what = "it has no zones: name knot.conf, or what `knotc conf-export` writes";
+            let what = "it has no zones: specify knot.conf, or the output of `knotc conf-export`";
             return Err(fault_in(&main, None, what));
         }
         read_zones(&sections, &sources, draft)?;
@@ -93,7 +93,7 @@ fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) ->
         if !sources.exists(&path) {
             draft.left_out(
                 &origin,
-                format!("the whole zone: {path} is missing. Run `knotc zone-flush`, or copy the file beside knot.conf"),
+                format!("the whole zone: {path} is missing. Run `knotc zone-flush`, or copy the file next to knot.conf"),
             );
             continue;
         }

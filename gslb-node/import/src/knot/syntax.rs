@@ -49,7 +49,7 @@ pub(super) fn read(
             let (key, values) = (key.trim(), values(rest).map_err(|why| at.fault(why))?);
             if after_dash.is_some() || content.len() < line.len() {
                 let section =
-                    sections.last_mut().ok_or_else(|| at.fault("this is in no section"))?;
+                    sections.last_mut().ok_or_else(|| at.fault("this line is outside any section"))?;
                 if after_dash.is_some() || section.items.is_empty() {
                     section.items.push(Item { at: at.clone(), values: Vec::new() });
                 }

@@ -69,14 +69,14 @@ fn a_copied_configuration_is_read_and_the_zone_answers_clients_without_a_view() 
         "its MX records: only some clients had any",
         "text.example.com. (k/geo.conf:10): it has no address",
         "cdn.example.com. (k/geo.conf:13): some clients got no address",
-        "it ignores EDNS Client Subnet",
+        "the source ignores EDNS Client Subnet",
     ]);
 }
 
 #[test]
 fn files_that_cannot_be_read_are_refused_with_the_cause() {
     for (config, fault) in [
-        (VIEWS, "it has no zones: name knot.conf"),
+        (VIEWS, "it has no zones: specify knot.conf"),
         ("zone:\n  - domain example.com", "k/knot.conf:2: expected KEY: VALUE"),
         ("include: knot.conf", "includes itself"),
         (&CONFIG.replace("geo.conf", "lost.conf"), "k/knot.conf:3: /etc/knot/lost.conf"),
@@ -113,7 +113,7 @@ proptest! {
     #![proptest_config(seeded())]
 
     #[test]
-    fn damaged_files_make_no_panic(config in damaged(CONFIG), views in damaged(VIEWS), is_views: bool) {
+    fn damaged_files_cause_no_panic(config in damaged(CONFIG), views in damaged(VIEWS), is_views: bool) {
         let _ = if is_views { import(CONFIG, &views) } else { import(&config, VIEWS) };
     }
 }

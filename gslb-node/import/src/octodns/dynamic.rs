@@ -147,7 +147,7 @@ fn place(code: &str) -> Result<Clients, String> {
     };
     place
         .map(Clients::Place)
-        .ok_or_else(|| format!("{code}: expected a place such as EU, NA-US or NA-US-CA"))
+        .ok_or_else(|| format!("{code}: expected a location such as EU, NA-US or NA-US-CA"))
 }
 
 /// Builds the monitor of a record with the octoDNS defaults. Like Route 53, the monitor accepts redirect status codes
@@ -163,7 +163,7 @@ fn monitor(record: &Record, draft: &mut Draft) -> Monitor {
         other => {
             draft.guess(
                 &record.origin,
-                format!("there is no health check over {other}: a ping is used"),
+                format!("health checks over {other} are not supported: a ping is used"),
             );
             return Monitor::new("icmp");
         }

@@ -47,7 +47,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
                 let key = (source.zone.clone(), record.owner.clone(), record.kind.clone());
                 let origin = record.origin.clone();
                 if records.insert(key, record).is_some() {
-                    draft.guess(&origin, "it is declared twice: the later one is taken");
+                    draft.guess(&origin, "it is declared twice: the later one is used");
                 }
             }
         }
@@ -66,7 +66,7 @@ fn record(source: &sources::Source, label: &str, data: &Node, draft: &mut Draft)
     let why = match (name.parse::<DnsName>(), ttl) {
         _ if kind.is_empty() => "it has no `type`".to_owned(),
         _ if data.is_true("octodns.ignored") => {
-            "octoDNS ignores it, so its value may be another".to_owned()
+            "octoDNS ignores it, so the live value may differ".to_owned()
         }
         (Ok(owner), Ok(ttl)) => {
             return Some(Record { origin, owner, kind, ttl, data: data.clone() });

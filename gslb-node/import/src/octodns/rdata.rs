@@ -39,7 +39,7 @@ const OLD_DS: &[&str] = &["flags", "protocol", "algorithm", "public_key"];
 
 /// Returns the record data in zone file syntax, or the reason why the record cannot be imported.
 pub(super) fn rdata(kind: &str, value: &Node) -> Result<String, String> {
-    let text = || value.as_text().ok_or("expected a text as its value");
+    let text = || value.as_text().ok_or("expected a string value");
     let fields = match kind {
         "A" | "AAAA" if text()?.trim().contains(char::is_whitespace) => {
             return Err(format!("{:?} is not one IP address", text()?));

@@ -34,7 +34,7 @@ fn load_at(
         let path = beside(path, named);
         if depth >= INCLUDES_MAX {
             return Err(format!(
-                "includes are nested more than {INCLUDES_MAX} deep, or in a circle"
+                "includes are nested more than {INCLUDES_MAX} deep, or form a loop"
             ));
         }
         if let Some(node) = loaded.get(&path) {
@@ -52,7 +52,7 @@ fn load_at(
     let mut documents = documents.into_iter().filter(|document| !document.is_null());
     match (documents.next(), documents.next()) {
         (_, Some(second)) => {
-            Err(file.fault(Some(second.line), "a second document: a file holds one zone"))
+            Err(file.fault(Some(second.line), "unexpected second YAML document: a file can contain only one zone"))
         }
         (first, None) => Ok(first.unwrap_or(Node::NULL)),
     }
@@ -75,7 +75,7 @@ pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, 
                     true => sources.extend(configured(input, path, &main, draft)),
                     false => draft.left_out(
                         &Origin::new(path, None, "the main configuration"),
-                        "`default_ttl`, shared files and zone aliases: name this file instead of its folder",
+                        "`default_ttl`, shared files and zone aliases: specify this file instead of its directory",
                     ),
                 }
                 continue;
@@ -87,7 +87,7 @@ pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, 
             .or_else(|| zone_named(folder_name).filter(|_| folder_name.ends_with('.')))
             .or_else(|| zone_named(stem))
             .or_else(|| given.first().filter(|_| is_named && given.len() == 1).cloned());
-        let why = "the name of the file is not that of a zone: call it ZONE.yaml, or give --zone";
+        let why = "the file name is not a zone name: rename the file to ZONE.yaml, or use --zone";
         match zone {
             Some(zone) => {
                 sources.push(Source { path: path.clone(), zone, default_ttl: DEFAULT_TTL })
@@ -95,13 +95,13 @@ pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, 
             None if is_named => return Err(file.fault(None, why)),
             None => draft.left_out(
                 &Origin::new(path, None, "file"),
-                "its name is not that of a zone; it counts only where it is included",
+                "its name is not a zone name; it is used only where another file includes it",
             ),
         }
     }
     // If there are notes, the import fails later and prints them, which is more informative than this error.
     if sources.is_empty() && draft.notes.is_empty() {
-        let what = "no zone found: expected files such as example.com.yaml, or folders such as example.com./";
+        let what = "no zone found: expected files such as example.com.yaml, or directories such as example.com./";
         return Err(fault_in(input.paths.first().map_or("", String::as_str), None, what));
     }
     Ok(sources)
@@ -131,7 +131,7 @@ fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> 
         if settings.get("processors").or(main.get("manager.processors")).is_some() {
             draft.left_out(
                 &origin,
-                "what its processors change: import the result of octodns-dump to have it",
+                "the changes made by its processors: import the output of octodns-dump to include them",
             );
         }
         let before = sources.len();
@@ -152,7 +152,7 @@ fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> 
             if name.starts_with('*') && settings.get("glob").or(settings.get("regex")).is_some() {
                 draft.guess(
                     &origin,
-                    "all zones of its sources are imported, whatever `glob` or `regex` say",
+                    "all zones of its sources are imported, regardless of `glob` or `regex`",
                 );
             }
             for own in &found {
@@ -169,7 +169,7 @@ fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> 
             }
         }
         if sources.len() == before {
-            draft.left_out(&origin, "no file of it was found");
+            draft.left_out(&origin, "no file was found for this zone");
         }
     }
     sources
@@ -189,7 +189,7 @@ impl<'p> Provider<'p> {
     /// directory, which is usually the directory of the configuration or its parent.
     fn of(input: &Input<'_>, main: &str, settings: &'p Node) -> Result<Self, &'static str> {
         let class = settings.text("class").filter(|class| class.ends_with("YamlProvider"));
-        let class = class.ok_or("it is not a folder of YAML files; use octodns-dump")?;
+        let class = class.ok_or("it is not a directory of YAML files; use octodns-dump")?;
         let named = settings.text("directory").ok_or("it has no `directory`")?;
         let named = named.trim_end_matches('/').trim_start_matches("./");
         let folders = [named.to_owned(), beside(main, named), beside(parts(main).0, named)];
@@ -203,7 +203,7 @@ impl<'p> Provider<'p> {
         // The path `.` exists relative to every base, so prefer the first directory that contains zones.
         let found = folders.into_iter().filter_map(at).min_by_key(|of| of.zones().is_empty());
         found.ok_or(
-            "its `directory` is not found: run the import in the folder that octoDNS runs in",
+            "its `directory` is not found: run the import in the working directory of octoDNS",
         )
     }
 

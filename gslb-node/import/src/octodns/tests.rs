@@ -220,7 +220,7 @@ fn a_broken_file_is_refused_with_its_line() {
     assert_has(&fault("a: 1\nb: [\n"), &["a.test.yaml:", "not YAML"]);
     assert_has(&fault("a: 1\nb: 2\na: 3\n"), &["a.test.yaml:3", "twice"]);
     assert_has(&fault("a: !include [b.yaml]"), &["one file"]);
-    assert_has(&fault("a: !include a.test.yaml"), &["in a circle"]);
+    assert_has(&fault("a: !include a.test.yaml"), &["form a loop"]);
     assert_has(&fault("a: 1\nb: !include gone.yaml"), &["a.test.yaml:2", "gone.yaml"]);
     assert_has(&fault(&format!("a: {}{}", "[".repeat(64), "]".repeat(64))), &["more than 64 deep"]);
     let doubling: String =

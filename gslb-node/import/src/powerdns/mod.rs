@@ -33,7 +33,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let sources = Sources::new(input, &main);
     let settings = Settings::read(input, &sources, draft)?;
     if settings.zones.is_empty() && settings.geoip_files.is_empty() {
-        let what = "no zones found. Export those in a database with `pdnsutil list-zone ZONE`, and name the files";
+        let what = "no zones found. Export zones from a database with `pdnsutil list-zone ZONE`, and specify the files";
         return Err(fault_in(first, None, what));
     }
     let names = Names::new(&settings, input.files);

@@ -98,7 +98,7 @@ impl<'n> Names<'n> {
         if selectors.any(|other| other != selector) {
             draft.guess(
                 &origin,
-                "it picks among addresses in several ways: the first is used for all",
+                "it selects addresses in several different ways: the first method is used for all clients",
             );
         }
         if let Some(off) = self.settings.ignores_subnets.as_ref().filter(|_| views.len() > 1) {
@@ -108,7 +108,7 @@ impl<'n> Names<'n> {
             Selector::All => Pick::All,
             Selector::Random(count) => Pick::Random(count),
             Selector::Hashed => {
-                draft.guess(&origin, "each client keeps one address, but not the one that it had");
+                draft.guess(&origin, "each client keeps one address, but it may differ from the address that PowerDNS returned");
                 Pick::Sticky
             }
             Selector::Closest => Pick::Closest(self.places(&steered, draft)),
@@ -128,7 +128,7 @@ impl<'n> Names<'n> {
         let mut answer = Answer::default();
         let has_twin = |rtype: &String| decision.iter().filter(|of| of.0 == *rtype).count() > 1;
         if decision.iter().any(|(rtype, picked)| !is_fixed(picked) && has_twin(rtype)) {
-            draft.guess(&steered.origin, "it has several records of one type: their addresses are merged, and picked from together");
+            draft.guess(&steered.origin, "it has several records of one type: their addresses are merged into one set");
         }
         for (rtype, picked) in decision {
             if !ADDRESS_TYPES.contains(&rtype.as_str()) {
@@ -227,8 +227,8 @@ impl<'n> Names<'n> {
             own.map_or_else(|| (PlaceTable::builtin(), false), |own| (own, true))
         });
         if !is_own {
-            let what = "its regions are placed by the countries of their addresses: name the .mmdb file of \
-                        PowerDNS among the files, or correct their `location`";
+            let what = "its regions are located by the countries of their addresses: add the .mmdb file of PowerDNS to \
+                 the input files, or correct their `location`";
             draft.guess(&steered.origin, what);
         }
         places
@@ -250,7 +250,8 @@ fn set_all_down(picked: &Picked, steered: &mut Steered, draft: &mut Draft) {
         }
         None if is_alike => return,
         None => {
-            "while all addresses are down, clients get their first set by `selector`; PowerDNS gave any one address at random"
+            "while all addresses are down, clients get their first set by `selector`; PowerDNS returned any one \
+             address at random"
         }
         Some(_) => {
             "backupSelector does not apply: while all addresses are down, clients get their first set"

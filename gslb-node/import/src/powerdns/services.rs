@@ -143,7 +143,7 @@ impl<'f> Service<'f> {
             }
             let part = values.get("re").and_then(|part| part.parse().ok());
             if code.is_none() && part.is_some() {
-                self.guesses.insert("%re without a country: it is taken for a state of the US");
+                self.guesses.insert("%re without a country: the region is assumed to be a US state");
                 country = Country::named("US");
             }
             self.clients

@@ -87,7 +87,7 @@ impl Settings {
                 for backend in
                     words.filter(|of| !of.starts_with("bind") && !of.starts_with("geoip"))
                 {
-                    let what = "its zones, unless you named their files too: export each with `pdnsutil list-zone ZONE`";
+                    let what = "its zones, unless you also specified their files: export each with `pdnsutil list-zone ZONE`";
                     draft.left_out(&at.origin(format!("backend {backend}")), what);
                 }
             } else if key == "lua-health-checks-interval" {
@@ -121,7 +121,7 @@ impl Settings {
                 let at = At { line, ..At::start_of(path) };
                 let Some(value) = value.strip_prefix('"') else {
                     if let (Some(zone), "type", "slave" | "secondary") = (&zone, key, value) {
-                        let what = "its primaries: to go on transferring it, set `primaries` instead of `file`";
+                        let what = "its primaries: to keep transferring the zone, set `primaries` instead of `file`";
                         draft.left_out(&at.origin(format!("zone {zone}")), what);
                     }
                     continue;
@@ -136,7 +136,7 @@ impl Settings {
                         self.zones.push(ZoneFile { path: file(), origin: origin.clone() });
                     }
                     ("include" | "file", _) => {
-                        draft.left_out(&at.origin(value), "the file is missing: copy it beside pdns.conf or named.conf");
+                        draft.left_out(&at.origin(value), "the file is missing: copy it next to pdns.conf or named.conf");
                     }
                     ("directory", _) => directory = format!("{}/", value.trim_end_matches('/')),
                     ("zone", _) => zone = Some(value.parse().map_err(|why| at.fault(format!("{value}: {why}")))?),

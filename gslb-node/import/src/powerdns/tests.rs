@@ -55,7 +55,7 @@ fn scripts_become_rules_and_monitors() {
     imported.assert_noted(&[
         "www.example.com. LUA (export.txt:4): its TXT script: latlon() has no equivalent",
         "the option source",
-        "taken for a state of the US",
+        "assumed to be a US state",
         "both.example.com. LUA (export.txt:7): it tests both network and location",
         "some clients got no address",
     ]);
@@ -65,7 +65,7 @@ fn scripts_become_rules_and_monitors() {
 fn a_script_that_cannot_be_followed_is_left_out_with_the_cause() {
     let doubling = |step: &str| format!(";a='192.0.2.1' {} return a", step.repeat(40));
     for (text, why) in [
-        (";for i=1,2 do end".to_owned(), "cannot follow Lua's `for`"),
+        (";for i=1,2 do end".to_owned(), "Lua token `for`"),
         ("createForward()".to_owned(), "createForward() has no equivalent"),
         ("bestwho:toString()".to_owned(), "the variable bestwho"),
         (
@@ -86,7 +86,7 @@ fn a_script_that_cannot_be_followed_is_left_out_with_the_cause() {
 #[test]
 fn the_closest_address_is_a_guess_without_the_data_of_powerdns() {
     script("pickclosest({'192.0.2.1', '198.51.100.1'})")
-        .assert_guessed(&["name the .mmdb file", "no location"]);
+        .assert_guessed(&["add the .mmdb file", "no location"]);
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn services_go_by_the_names_of_records() {
     imported.assert_noted(&[
         "(geo.yml:15): %hh has no equivalent",
         "cannot have placeholders",
-        "beside addresses, a CNAME",
+        "a CNAME that is mixed with addresses",
     ]);
 }
 
@@ -141,7 +141,7 @@ proptest! {
     #![proptest_config(seeded())]
 
     #[test]
-    fn damaged_files_make_no_panic(
+    fn damaged_files_cause_no_panic(
         zone in damaged(ZONE),
         geoip in damaged(GEOIP),
         named in damaged("options { directory \"/x\"; }; /* a */ zone \"example.com\" { type slave; file \"z\"; };"),

@@ -16,7 +16,7 @@ pub(super) fn read(text: &Text, draft: &mut Draft) -> Result<Vec<RecordSet>, Fau
     let apex = apex.ok_or_else(|| {
         text.fault(
             Some(1),
-            "this is not JSON, and as a zone file it has no $ORIGIN: name the zone with --zone",
+            "this is neither JSON nor a zone file with $ORIGIN: specify the zone with --zone",
         )
     })?;
     let (mut sets, mut plain): (Vec<RecordSet>, _) = (Vec::new(), String::new());
@@ -88,7 +88,7 @@ fn zone_of(
     file: Option<&str>,
     budget: &mut GenerateBudget,
 ) -> Result<ReadZone, Fault> {
-    let sources = &|_: &str| Err("cli53 writes no includes".to_owned());
+    let sources = &|_: &str| Err("includes are not supported in cli53 exports".to_owned());
     let read = read_all(apex, &ZoneText { bytes: text.as_bytes(), file, sources }, budget);
     read.map_err(|faults| faults.0.into_iter().next().unwrap_or(Fault::new("", "not a zone file")))
 }
@@ -146,7 +146,7 @@ fn routed(
         Some("GEOLOCATION") => Routing::geolocation(&value)?,
         Some(other) => {
             return Err(format!(
-                "routing {other} is only read from the JSON of the AWS command line"
+                "routing {other} can be imported only from the JSON output of the AWS CLI"
             ));
         }
     };

@@ -207,7 +207,8 @@ impl Flat<'_> {
                 "nested weights are multiplied: when a region fails, all others share its clients, not only those below the same alias"
             }
             None if way.depth > 0 && (1..branches.len()).contains(&zeros) => {
-                "a record of weight 0 below other routing answers only when all other regions of the name are down, not just those beside it"
+                "a record of weight 0 below other routing answers only when all other regions of the name are \
+                 down, not just its sibling records"
             }
             None => return,
         };
@@ -223,8 +224,8 @@ impl Flat<'_> {
         if site.is_none() && self.is_by_distance {
             label.push_str("-anywhere");
             site = Some(Site { location: Point::from_degrees(-90.0, 0.0), bias: 0 });
-            let why = "records beside latency or geoproximity routing became regions ending in -anywhere, \
-                       at the South Pole, so that distance does not choose among them";
+            let why = "records mixed with latency or geoproximity routing became regions ending in -anywhere, located at \
+                 the South Pole so that distance does not affect the choice among them";
             self.draft.guess(&self.steered.origin, why);
         }
         let (mut region, mut number) = (label.clone(), 1);

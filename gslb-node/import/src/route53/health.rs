@@ -52,8 +52,8 @@ impl HealthCheck {
                 return Ok(Self::Calculated { children, need: config.parsed("HealthThreshold")?, is_inverted });
             }
             "CLOUDWATCH_METRIC" => return Err("it follows a CloudWatch alarm: have the alarm run gslbctl force, or use a push monitor".to_owned()),
-            "RECOVERY_CONTROL" => return Err("it is a routing control of ARC: use gslbctl drain, and gslbctl rule for its safety rules".to_owned()),
-            other => return Err(format!("its type {other:?} is not known")),
+            "RECOVERY_CONTROL" => return Err("it is an ARC routing control: use gslbctl drain, and gslbctl rule for its safety rules".to_owned()),
+            other => return Err(format!("unknown type {other:?}")),
         };
         let (address, name) = (config.text("IPAddress"), config.text("FullyQualifiedDomainName"));
         if kind != "TCP" {
@@ -119,7 +119,7 @@ pub(super) fn probe(
             if same.len() < children.len() {
                 draft.guess(
                     origin,
-                    "a calculated health check counts only its direct checks of one host",
+                    "a calculated health check uses only its direct checks of one host",
                 );
             }
             // Child checks that were not imported count as up.

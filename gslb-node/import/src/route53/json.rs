@@ -79,7 +79,7 @@ pub(super) fn documents(text: &Text) -> Result<Option<Vec<Value>>, Fault> {
     }
     let all = serde_saphyr::from_multiple(&text.text);
     all.map(Some)
-        .map_err(|error| text.fault(None, format!("{error}; aws --output json is read as well")))
+        .map_err(|error| text.fault(None, format!("{error}; the output of aws --output json is also accepted")))
 }
 
 pub(super) fn read(
@@ -146,7 +146,7 @@ pub(super) fn read(
         .map(Object)
         .is_some_and(|last| last.flag("IsTruncated") || last.text("NextToken").is_some())
     {
-        let why = "what follows this page, unless another file has it: export without --max-items or --no-paginate";
+        let why = "the pages after this one, unless another file contains them: export without --max-items or --no-paginate";
         draft.left_out(&Origin::new(&text.path, None, "the rest of the list"), why);
     }
     Ok(())
@@ -165,7 +165,7 @@ fn record_set(object: Object<'_>, origin: &Origin) -> Result<RecordSet, String> 
         },
         None if object.get("TrafficPolicyInstanceId").is_some() && values.is_empty() => {
             return Err(
-                "it is made by a traffic policy (Traffic Flow), which the export does not show"
+                "it is created by a traffic policy (Traffic Flow), which the export does not include"
                     .to_owned(),
             );
         }
@@ -205,7 +205,7 @@ fn routing(object: Object<'_>) -> Result<Routing, String> {
     } else if object.flag("MultiValueAnswer") {
         Ok(Routing::Multivalue)
     } else if object.text("SetIdentifier").is_some() {
-        Err("it has a set identifier, but no routing policy that is known here".to_owned())
+        Err("it has a set identifier, but no supported routing policy".to_owned())
     } else {
         Ok(Routing::Simple)
     }

@@ -100,7 +100,7 @@ fn guess_zones(sets: &[RecordSet], draft: &mut Draft) {
         let apex = above.take_while(|name| name.depth() >= 2).last();
         if let Some(apex) = apex.filter(|_| draft.zone_of(&set.name).is_none()) {
             draft.zone(&apex);
-            let why = "the files have no SOA record for it: export the whole zone, or name it with --zone";
+            let why = "the files have no SOA record for it: export the whole zone, or specify it with --zone";
             draft.guess(&Origin::of(format!("zone {apex}")), why);
         }
     }
@@ -125,7 +125,7 @@ impl Account {
         if !is_cut && !below.is_some_and(|all| all.iter().any(|of| of.data == set.data)) {
             draft.left_out(
                 &set.origin,
-                "a zone below this one hides it: move it there if it is needed",
+                "a child zone hides it: move it there if it is needed",
             );
         } else if let (Some(apex), Routing::Simple) = (&set.zone, &set.routing) {
             add_values(set, set, apex, draft);
@@ -197,7 +197,7 @@ fn add_records(set: &RecordSet, source: &RecordSet, draft: &mut Draft) {
     };
     if set.name != source.name {
         draft
-            .guess(&set.origin, "an alias of plain records became a copy: change both from now on");
+            .guess(&set.origin, "an alias of plain records became a copy: update both from now on");
     }
     add_values(set, source, &apex, draft);
 }

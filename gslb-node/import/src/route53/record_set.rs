@@ -85,7 +85,7 @@ impl Routing {
         };
         places
             .map(Self::Geolocation)
-            .ok_or_else(|| format!("the location {:?} is not known", shown()))
+            .ok_or_else(|| format!("unknown location {:?}", shown()))
     }
 
     /// Returns a score that is highest for the record set that most clients get.

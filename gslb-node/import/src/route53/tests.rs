@@ -88,7 +88,7 @@ fn each_routing_policy_gives_the_answers_that_route_53_documents() {
         ["300 MX 10 mail.example.com.", "300 TXT \"a@b\" \"c\""]
     );
     assert_eq!(done.noted(NoteKind::LeftOut), "");
-    done.assert_guessed(&["lb.example.com. A (records): only AWS knows the health"]);
+    done.assert_guessed(&["lb.example.com. A (records): only AWS can determine the health"]);
     done.assert_written(&[
         "probe = \"192.0.2.1\"",
         "path = \"/up\"",
@@ -160,8 +160,8 @@ fn what_cannot_be_carried_over_is_named() {
     ]});
     let done = imported(&text.to_string());
     done.assert_left_out(&[
-        "a.example.com. A (records): its aliases lead in a circle",
-        "b.example.com. A (records): it is made by a traffic policy",
+        "a.example.com. A (records): its aliases form a loop",
+        "b.example.com. A (records): it is created by a traffic policy",
         "c.example.com. TXT (records): the record set \"x\"",
         "d.example.com. A (records): a health check: it follows a CloudWatch alarm",
         "e.example.com. A (records): a health check: it is not in the files",
@@ -193,7 +193,7 @@ fn a_zone_and_the_one_below_it_keep_their_own_records() {
     assert_has(&done.files[1].text, &["\ndev.example.com. 3600 IN NS ns1.example.net."]);
     assert!(!done.files[1].text.contains("old.example.org"));
     done.assert_left_out(&[
-        "stale.dev.example.com. (above): a zone below",
+        "stale.dev.example.com. (above): a child zone",
         "x.example.org. (above:8): this name is outside",
     ]);
 
@@ -277,7 +277,7 @@ fn a_cidr_location_of_several_collections_is_a_guess() {
 proptest::proptest! {
     #![proptest_config(seeded())]
     #[test]
-    fn a_damaged_export_is_imported_or_refused_with_its_file(text in proptest::prop_oneof![damaged(RECORDS), damaged(CLI53)]) {
+    fn damaged_export_imports_or_error_names_file(text in proptest::prop_oneof![damaged(RECORDS), damaged(CLI53)]) {
         if let Err(faults) = try_import("route53", &["export"], &[("export", &text)]) {
             assert!(faults.to_string().contains("export"), "{faults}");
         }

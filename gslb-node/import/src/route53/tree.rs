@@ -72,7 +72,7 @@ impl Builder<'_> {
     ) -> Result<Tree, String> {
         self.sets_left =
             self.sets_left.checked_sub(sets.len()).filter(|_| depth < DEPTH_MAX).ok_or(
-                "its aliases lead in a circle, or to more record sets than a name can have",
+                "its aliases form a loop, or expand to more record sets than a name can have",
             )?;
         let mut branches: Vec<Branch> = Vec::new();
         for set in sets {
@@ -138,7 +138,7 @@ impl Builder<'_> {
             .as_ref()
             .and_then(|id| probe(&self.account.checks, id, self.origin, self.draft));
         if own.as_ref().zip(above).is_some_and(|(own, above)| own != above) {
-            let why = "the health check of an alias: its target has checks of its own, and only these count";
+            let why = "the health check of an alias: its target has its own checks, and only those are used";
             self.draft.left_out(self.origin, why);
         }
         let mut check = own.or(above.cloned());
@@ -151,13 +151,15 @@ impl Builder<'_> {
                 if let Some(sets) = self.account.sets.get(&(target.clone(), set.rtype.clone())) {
                     let tree = self.choice(sets, check.as_ref(), depth + 1)?;
                     if is_routed && !evaluates_health && check.is_none() && tree.is_checked() {
-                        let why = "an alias does not evaluate the health of its target: here clients leave a target that is down";
+                        let why = "an alias does not evaluate the health of its target: clients are now steered away \
+                             from a target that is down";
                         self.draft.guess(self.origin, why);
                     }
                     return Ok(tree);
                 }
                 if *evaluates_health && check.is_none() && (is_routed || depth > 0) {
-                    let why = "only AWS knows the health of its alias targets: a TCP check of port 443 stands in for it";
+                    let why = "only AWS can determine the health of its alias targets: a TCP check of port 443 is used \
+                         instead";
                     self.draft.guess(self.origin, why);
                     check =
                         Some(Probe { monitor: Monitor::new("tcp").with("port", 443), host: None });

@@ -1,7 +1,7 @@
 //! Imports a table of names, regions, addresses and weights, as saved by a spreadsheet.
 //!
 //! ```text
-//! CSV --[columns: which heading means what]--> rows --[row]--> endpoints by name --> steered names
+//! CSV --[columns: meaning of each heading]--> rows --[row]--> endpoints by name --> steered names
 //! ```
 
 mod columns;
@@ -55,7 +55,7 @@ fn rows(text: &Text, draft: &mut Draft) -> Result<Vec<Row>, Fault> {
         };
         let origin = Origin::new(&text.path, Some(line), &above[0]);
         if let Some(cell) = columns.surplus(&cells) {
-            let why = format!("{cell:?} is in no column: put a cell that has commas in quotes");
+            let why = format!("{cell:?} is in no column: put quotes around cells that contain commas");
             draft.left_out(&origin, why);
         }
         match Row::read(&origin, &filled, draft) {

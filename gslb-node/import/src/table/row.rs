@@ -52,7 +52,7 @@ impl Row {
         if let (Some(lat), Some(lon)) = (given(Column::Latitude), given(Column::Longitude)) {
             let point =
                 number(lat).zip(number(lon)).and_then(|(lat, lon)| Point::from_degrees(lat, lon));
-            let point = point.ok_or_else(|| format!("{lat} and {lon} are not degrees"))?;
+            let point = point.ok_or_else(|| format!("{lat} and {lon} are not valid coordinates in degrees"))?;
             region = draft.region(&region, Site { location: Some(point), bias: 0 });
         }
         let targets = [Column::Address, Column::Ipv6].map(cell).join(" ");
@@ -95,7 +95,7 @@ fn name_of(text: &str, zone: &str, draft: &mut Draft) -> Result<DnsName, String>
         ("", [only]) if name.depth() == 1 => only.clone(),
         ("", _) if name.depth() == 1 => {
             return Err(
-                "the name is not a full one: add a column `zone`, or give --zone".to_owned()
+                "the name is not fully qualified: add a `zone` column, or use --zone".to_owned()
             );
         }
         ("", _) => return Ok(name),
@@ -124,7 +124,7 @@ fn weight_of(text: &str) -> Result<u64, String> {
             Err(format!("the weight {text} can be read in two ways: write it without a separator"))
         }
         Some(weight) => Ok(((weight * 100.0).round() as u64).max(u64::from(weight > 0.0))),
-        None => Err(format!("the weight {text:?} is not a number from 0 up")),
+        None => Err(format!("the weight {text:?} is not a non-negative number")),
     }
 }
 
@@ -147,7 +147,7 @@ fn ttl_of(text: &str) -> Result<u32, String> {
     let with_unit = || u32::try_from(parse_ms(text).ok()? / 1000).ok();
     seconds
         .or_else(with_unit)
-        .ok_or_else(|| format!("the TTL {text:?} is not a time such as 30 or 5m"))
+        .ok_or_else(|| format!("the TTL {text:?} is not a duration such as 30 or 5m"))
 }
 
 fn places_of(text: &str, origin: &Origin, draft: &mut Draft) -> Result<Selector, String> {
@@ -162,7 +162,7 @@ fn places_of(text: &str, origin: &Origin, draft: &mut Draft) -> Result<Selector,
         {
             draft.guess(
                 origin,
-                format!("{text} is taken for the continent: for the country, write {name}"),
+                format!("{text} is interpreted as the continent: for the country, write {name}"),
             );
         }
         return Ok(Selector::Continent(continent));

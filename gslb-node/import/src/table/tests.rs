@@ -55,7 +55,7 @@ fn a_bad_row_is_reported_with_its_line_and_the_others_are_kept() {
     done.assert_left_out(&[
         "column \"colour\" (t.tsv:1): not one of name, region",
         "(t.tsv:3): this row: \"192.0.2.300\" is not an IP address",
-        "(t.tsv:4): this row: the name is not a full one",
+        "(t.tsv:4): this row: the name is not fully qualified",
         "(t.tsv:5): this row: the weight 1,000 can be read in two ways",
     ]);
     assert_eq!(done.config.names.len(), 1);
@@ -108,7 +108,7 @@ fn nothing_in_a_table_is_lost_or_misread_without_a_note() {
 proptest::proptest! {
     #![proptest_config(seeded())]
     #[test]
-    fn a_damaged_table_is_imported_or_refused_with_its_file(text in damaged(CLEAN)) {
+    fn damaged_table_imports_or_error_names_file(text in damaged(CLEAN)) {
         if let Err(faults) = try_import("table", &["t.csv"], &[("t.csv", &text)]) {
             assert!(faults.to_string().contains("t.csv"), "{faults}");
         }

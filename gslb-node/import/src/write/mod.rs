@@ -3,7 +3,7 @@
 //! ```text
 //! draft -> aliases, zones, regions, one monitor for each pool -> text -> read as `apply` does
 //!                                        ^                                  |
-//!                                        +---- take out what it refuses ----+
+//!                                        +---- remove rejected objects -----+
 //! ```
 
 mod filters;
@@ -91,7 +91,7 @@ impl Draft {
             let ttl = steered.ttl.clamp(TTL_MIN, TTL_MAX);
             if ttl != steered.ttl {
                 let why =
-                    format!("its TTL is {ttl}: a steered name has {TTL_MIN} to {TTL_MAX} seconds");
+                    format!("its TTL is now {ttl}: the TTL of a steered name must be {TTL_MIN} to {TTL_MAX} seconds");
                 guesses.push((steered.origin.clone(), why));
             }
             let is_one_answer = steered.filters.contains(&Filter::All);
@@ -102,7 +102,7 @@ impl Draft {
             }
             let asked = steered.max_answers.unwrap_or(u32::MAX);
             if sizes.values().any(|size| asked.min(*size) > most) {
-                let why = format!("each answer has {most} of its addresses, which is the limit");
+                let why = format!("each answer is limited to {most} of its addresses");
                 guesses.push((steered.origin.clone(), why));
             }
             let is_sticky = steered.filters.contains(&Filter::Sticky);

@@ -42,7 +42,7 @@ fn common(endpoints: &mut [Endpoint]) -> Option<(Monitor, Option<&'static str>)>
     for endpoint in endpoints {
         let Some(own) = &endpoint.monitor else {
             guess =
-                guess.or(Some("some endpoints had no health check: they get that of the others"));
+                guess.or(Some("some endpoints had no health check: they now get the check of the other endpoints"));
             continue;
         };
         let rest = |of: &Monitor| {

@@ -41,7 +41,7 @@ fn take_from_name(draft: &mut Draft, name: &DnsName, field: &str, why: &str) {
         steered.records.clear();
         "its records other than addresses"
     } else if field.starts_with(".min_healthy") && steered.min_healthy.take().is_some() {
-        "its least number of healthy endpoints"
+        "its minimum number of healthy endpoints"
     } else {
         return draft.left_out(&steered.origin, format!("the whole name: {why}"));
     };

@@ -21,8 +21,9 @@ pub(super) fn settle(draft: &mut Draft) {
         spare = draft.names.values().map(|of| regions_of(of).len()).max().unwrap_or(0);
         regions.truncate(REGIONS_MAX.saturating_sub(spare));
         let why = format!(
-            "the source has {} sites or record sets, and a cluster at most {REGIONS_MAX} regions: the rarest are called \
-             group-1, group-2 and so on within each name. Answers are the same, but do not drain such a group",
+            "the source has {} sites or record sets, but a cluster can have at most {REGIONS_MAX} regions: the \
+             least used are named group-1, group-2 and so on within each name. Answers are the same, but do not \
+             drain such a group",
             uses.len()
         );
         draft.guess(&Origin::of("regions"), why);
@@ -34,7 +35,7 @@ pub(super) fn settle(draft: &mut Draft) {
         .map(|(name, site)| (name.as_str(), (ids.new_id(name, "region"), site)))
         .collect();
     for (name, (id, _)) in own.iter().filter(|(name, _)| slug(name).is_empty()) {
-        draft.guess(&Origin::of(format!("region {name}")), format!("it is called {id} here"));
+        draft.guess(&Origin::of(format!("region {name}")), format!("it is renamed to {id}"));
     }
     draft.sites = own.values().cloned().collect();
     for steered in draft.names.values_mut() {

@@ -11,10 +11,13 @@ use std::fmt::Write as _;
 
 /// The comment written above each section of the traffic file, in section order.
 const ABOUT: [&str; 5] = [
-    "Regions are what you drain, weigh and drill: gslbctl drain REGION --for 1h. `location` is for proximity and latency.",
-    "Monitors say how the nodes check endpoints. One is down after `fall` failures (3), up after `rise` successes (2).",
+    "Regions are the unit of drains, weights and drills: gslbctl drain REGION --for 1h. `location` is for \
+     proximity and latency.",
+    "Monitors define how the nodes check endpoints. An endpoint is down after `fall` failures (3), up after `rise` \
+     successes (2).",
     "A pool has the endpoints of a service. A region is up while one of its endpoints passes the pool's monitor.",
-    "A policy puts the regions in order for each client, filter by filter. The best that are up share the clients by weight.",
+    "A policy ranks the regions for each client, filter by filter. The best regions that are up share the clients \
+     by weight.",
     "Steered names are answered from a pool, by its policy or else by weight. Try: gslbctl explain NAME --client DE",
 ];
 

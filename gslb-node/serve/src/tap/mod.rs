@@ -1,7 +1,7 @@
 //! Passes copies of queries and their answers to query logs, without a lock, a system call or an allocation.
 //!
 //! ```text
-//! each thread that answers: one query in so many -> its ring --Tap::take--> the thread of the log
+//! each answering thread: one in `sample` queries -> its ring --Tap::take--> the thread of the log
 //!                                                     `-> full: dropped and counted
 //! ```
 
@@ -225,7 +225,7 @@ mod tests {
         })]
 
         #[test]
-        fn an_exchange_is_taken_as_it_was_noted(
+        fn exchange_round_trips(
             time_ms: u64,
             ip: IpAddr,
             port: u16,

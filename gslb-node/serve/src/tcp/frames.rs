@@ -72,7 +72,7 @@ mod tests {
         assert!(feed(&mut frames, &[0xff, 0xff, 1, 2, 3]).is_empty());
         assert!(frames.bytes.capacity() <= 2 * READ, "{}", frames.bytes.capacity());
         assert_eq!(feed(&mut frames, &vec![7; 65_532])[0].len(), 65_535);
-        assert!(frames.bytes.capacity() <= READ, "it is given back");
+        assert!(frames.bytes.capacity() <= READ, "the buffer shrinks again");
     }
 
     proptest! {
@@ -83,7 +83,7 @@ mod tests {
         })]
 
         #[test]
-        fn messages_are_the_same_however_the_stream_is_cut(
+        fn framing_is_independent_of_segment_size(
             messages in vec(vec(any::<u8>(), 0..300), 0..20),
             segment in 1..700_usize,
         ) {

@@ -154,13 +154,13 @@ mod tests {
         let third = at("192.0.2.3");
         assert!(
             has_ended(&second),
-            "a third of one /24 ends the one that was used before the others"
+            "a third connection from one /24 evicts the least recently used one"
         );
         assert!(!has_ended(&first) && !has_ended(&third));
         drop(second);
         let fourth = at("2001:db8::1");
         let fifth = at("198.51.100.1");
-        assert!(has_ended(&first), "a fourth in all");
+        assert!(has_ended(&first), "a fourth connection exceeds the total limit");
         first.touch();
         drop(first);
         assert!(!has_ended(&third) && !has_ended(&fourth) && !has_ended(&fifth));

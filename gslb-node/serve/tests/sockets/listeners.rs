@@ -18,7 +18,7 @@ fn a_source_has_so_many_connections_and_what_is_no_query_ends_one() {
         stream
     });
     let mut third = connect(to);
-    assert!(ended(&mut idle), "a third connection takes the place of the one that is idle longest");
+    assert!(ended(&mut idle), "a third connection evicts the longest-idle connection");
     assert_eq!(running.stream_counters().displaced.get(), 1);
     third.write_all(&[0, 3, 1, 2, 3]).unwrap();
     assert!(ended(&mut third));
@@ -44,8 +44,8 @@ fn a_handshake_has_a_time_limit_of_its_own() {
     let server = Secured::start(|config| config.tcp.handshake_timeout = Duration::from_millis(100));
     let mut plain = connect(server.running.addresses()[0]);
     assert!(ended(&mut connect(server.address())));
-    until("it to be counted", || server.running.stream_counters().timed_out.get() == 1);
-    assert_eq!(exchange(&mut plain, &text()).answers().len(), 1, "it may be idle for longer");
+    until("the timeout to be counted", || server.running.stream_counters().timed_out.get() == 1);
+    assert_eq!(exchange(&mut plain, &text()).answers().len(), 1, "the idle timeout is longer than the handshake timeout");
 }
 
 #[test]

@@ -156,7 +156,7 @@ fn the_rate_limit_counts_each_client_and_not_the_proxy() {
         proxy.send(&from(&format!("10.0.{network}.1:4000"), &text())).unwrap();
         assert!(!receive_udp(&proxy, &text()).truncated());
     }
-    crate::client::until("a network to be cut", || {
+    crate::client::until("a network to be rate-limited", || {
         (0..20).for_each(|_| drop(proxy.send(&from(WEST, &text()))));
         !running.cut_networks().is_empty()
     });

@@ -15,7 +15,7 @@ fn section_3_1_clear_text_gets_no_answer_at_the_port_of_tls() {
     let _ = stream.read_to_end(&mut said);
     // The server may send at most a TLS alert, which has 7 bytes.
     assert!(said.len() <= 7, "{said:?}");
-    until("it to be counted", || server.running.stream_counters().handshake_failed.get() == 1);
+    until("the failed handshake to be counted", || server.running.stream_counters().handshake_failed.get() == 1);
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn section_3_4_a_connection_is_used_again_and_closed_cleanly() {
     let mut stream = server.connect();
     (0..3).for_each(|_| assert_eq!(exchange(&mut stream, &text()).answers().len(), 1));
     stream.conn.send_close_notify();
-    assert_eq!(stream.read(&mut [0]).unwrap(), 0, "the node says that it closes, too");
+    assert_eq!(stream.read(&mut [0]).unwrap(), 0, "the node also sends close_notify");
     assert!(ended(&mut stream.sock));
 }
 

@@ -3,7 +3,7 @@
 //! ```text
 //! connect --> OPEN both ways --> KEEPALIVE both ways --> up: UPDATE at each change, KEEPALIVE in between
 //!    ^                                                              |
-//!    '------ a few seconds later <------ NOTIFICATION, silence or a closed connection
+//!    '------ a few seconds later <------ NOTIFICATION, hold timer expiry or a closed connection
 //! ```
 //!
 //! The speaker always initiates the connection and never listens. It supports IPv4 and IPv6 unicast (RFC 4760), 4-octet

@@ -310,7 +310,7 @@ mod tests {
             (message(UPDATE, &[0, 1, 24, 0, 0]), INVALID_NETWORK, &[]),
         ] {
             let (found, end) = read(&bytes, bytes.len());
-            let end = end.unwrap_or_else(|| panic!("{bytes:?} is taken for {found:?}"));
+            let end = end.unwrap_or_else(|| panic!("{bytes:?} was parsed as {found:?}"));
             assert_eq!(end.notification, Some(notification(code, data)), "{bytes:?}: {}", end.why);
         }
         // A received NOTIFICATION ends the session without a reply.

@@ -262,7 +262,7 @@ mod tests {
                 let mut world = start();
                 let days = world.run(48, late, clients);
                 assert!(days.turns <= 16, "{most:?} {late}: {} turns in two days", days.turns);
-                assert_eq!(world.run(3, late, |_| 400.0).kept, Kept::new(), "all comes back");
+                assert_eq!(world.run(3, late, |_| 400.0).kept, Kept::new(), "all traffic returns");
             }
         }
     }
@@ -285,11 +285,11 @@ mod tests {
             assert_eq!(next_step(&kept, &uses(of)).get(&id(0)).copied(), expected, "{of:?}");
         }
         let worst = uses([Use::Part(9.0), Use::Unknown]);
-        assert_eq!(next_step(&Kept::from([(id(0), 55)]), &worst)[&id(0)], 50, "never all");
+        assert_eq!(next_step(&Kept::from([(id(0), 55)]), &worst)[&id(0)], 50, "a region keeps the minimum share");
         let well = uses([Use::Part(0.89), Use::Unknown]);
-        assert_eq!(next_step(&Kept::from([(id(0), 50)]), &well)[&id(0)], 60, "always some");
+        assert_eq!(next_step(&Kept::from([(id(0), 50)]), &well)[&id(0)], 60, "the minimum increase applies");
         let away = BTreeMap::from([(id(1), Use::Unknown)]);
-        assert_eq!(next_step(&kept, &away), kept, "a region that is out for now");
+        assert_eq!(next_step(&kept, &away), kept, "a disabled region keeps its share");
         assert_eq!(next_step(&Kept::from([(id(0), 950)]), &uses([Use::Unknown; 2])), Kept::new());
     }
 

@@ -1,9 +1,9 @@
 //! Handles every change: builds its command, adds notes for the caller, and replies.
 //!
 //! ```text
-//! POST /v1/changes --+--> ChangeRequest --> proposal -> role, capacity --> Raft --> reply with what it did
-//! other routes ------+                         |
-//! POST /v1/plan --------------------------------+--> tried on a copy --> what it would do
+//! POST /v1/changes --+--> ChangeRequest --> proposal -> role, capacity --> Raft --> reply with the effect
+//! other routes ------+                          |
+//! POST /v1/plan --------------------------------+--> apply to a copy of the state --> preview
 //! ```
 
 use super::Changes;

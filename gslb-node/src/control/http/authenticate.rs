@@ -1,9 +1,9 @@
 //! Authenticates a caller by certificate or token, and applies its rate limit.
 //!
 //! ```text
-//!  connection: Peer, Line --+
-//!  authorization: Bearer ---+--> identify --> Who --> handlers
-//!                                   |  401 nobody   403 no role   429 too often
+//!  Peer, ConnectionInfo ----+
+//!  authorization: Bearer ---+--> identify --> Principal --> handlers
+//!                                   |  401 unauthenticated   403 no role   429 rate limit
 //! ```
 
 use super::limits::{Bucket, KNOWN, Throttle, UNKNOWN, cost};

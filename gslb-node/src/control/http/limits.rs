@@ -1,8 +1,8 @@
 //! Limits each caller's request rate with a token bucket.
 //!
 //! ```text
-//!  a request --> its caller's bucket: so many drops fit, so many come back a second
-//!                one is taken for a request, more for what a node works on for long; none left: 429
+//!  a request --> the caller's bucket: holds `burst` tokens, refills at `per_second`
+//!                a request costs one token, an expensive request more; too few tokens: 429
 //! ```
 
 use axum::http::Method;
@@ -108,7 +108,7 @@ mod tests {
         for _ in 0..3 {
             assert_eq!(take(60_000), Ok(()));
         }
-        assert!(take(60_000).is_err(), "it holds no more than its burst");
+        assert!(take(60_000).is_err(), "a bucket holds no more than its burst");
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! Computes the answers that clients currently get. Status, metrics and the console all use this result.
 //!
 //! ```text
-//! agreed state, without what this node leaves out by its own probes --+
-//! health checks: agreed; without a quorum those of this node ---------+--> shares of the queries, failing endpoints
-//! queries of the last minutes; without any, all countries alike ------+
+//! replicated state, minus endpoints that local probes exclude --------+
+//! health check results: committed, or local without a quorum ---------+--> shares of the queries, failing endpoints
+//! queries of the last minutes, or else equal demand per country ------+
 //! ```
 
 use crate::capacity::loads::PATIENCE;

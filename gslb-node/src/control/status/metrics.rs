@@ -48,17 +48,17 @@ impl Live {
                 ("nothing", of.unanswered / 100.0),
             ]
         });
-        let help = "Parts of the clients by what they get: endpoints that pass their health checks, fail them or \
-                    have none, the fallback, or no address";
+        let help = "Share of clients by the answer that they get: endpoints that pass their health checks, fail them or \
+             have none, the fallback, or no address";
         out.gauges("clients_ratio", help, by("get", parts))?;
         let away = clients.map(|of| of.away / 100.0);
-        out.gauge("clients_away_ratio", "Part of the clients away from their usual region", away)
+        out.gauge("clients_away_ratio", "Share of clients that are routed away from their usual region", away)
     }
 
     fn state(&self, out: &mut Exposition<'_>) -> fmt::Result {
         let state = self.features.context.cluster.state();
         let served = self.features.context.served();
-        let help = "Log index of the agreed state of this node";
+        let help = "Log index of the replicated state on this node";
         out.gauge("revision_applied", help, state.index as f64)?;
         out.gauge("revision_served", "Log index of the state that is served", served.index as f64)?;
         let help = "Number of restores of the cluster";
@@ -67,7 +67,8 @@ impl Live {
             "1 while this node has been cut off so long that its answers are marked as stale";
         let is_stale = self.features.serving.publication.staleness() != Staleness::Fresh;
         out.gauge("stale", help, f64::from(is_stale))?;
-        let help = "Endpoints that this node, without a quorum, removed from its answers by its own probes or those of the node it follows";
+        let help = "Endpoints that this node removed from its answers while it has no quorum, based on its own probes or \
+             those of its upstream node";
         out.gauge("endpoints_subtracted", help, self.features.serving.subtracted().len() as f64)?;
         traffic_metrics::write(&state, out)?;
         let kinds = [OverrideKind::ForceUp, OverrideKind::ForceDown, OverrideKind::Drain];
@@ -77,7 +78,7 @@ impl Live {
         drills::write_metrics(&state, out)?;
         let now_ms = clock::unix_ms().max(state.time_ms);
         let forgotten = state.overrides.values().filter(|of| of.is_forgotten(now_ms)).count();
-        let help = "Overrides without an end that are older than 72 h";
+        let help = "Overrides without an expiry time that are older than 72 h";
         out.gauge("overrides_forgotten", help, forgotten as f64)?;
         capacity::metrics::write_capacities(&state, out)?;
         capacity::metrics::write_balancers(&self.features.capacity, &state, out)?;

@@ -55,7 +55,7 @@ pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
             None => lines.add("[!]", "feed", "not connected; answering from the last known state"),
         },
         Some(id) => lines.add("[+]", "leader", &format!("ok, node {id}")),
-        None => lines.add("[!]", "leader", "none known; answering from the last agreed state"),
+        None => lines.add("[!]", "leader", "none known; answering from the last committed state"),
     }
     if served >= agreed {
         lines.add("[+]", "sync", "ok");

@@ -15,7 +15,7 @@ pub(crate) fn write(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
         let labels = vec![("pool", of.pool.to_string()), ("all_down", gets)];
         *down.entry(labels).or_default() += of.names.len() as f64;
     }
-    let help = "Names whose pool has no region up, by what clients get instead";
+    let help = "Names whose pool has no region up, by the answer that clients get instead";
     out.gauges("all_down_names", help, down)?;
     let left = state.awaiting_failback.keys().map(|(pool, region)| {
         let known = state.config.pools.get(pool);
@@ -32,7 +32,7 @@ pub(crate) fn write(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
         (labels, f64::from(tier.kept) / 1_000.0)
     });
     let help =
-        "Failover tiers with too few endpoints up, and the part of their traffic that they keep";
+        "Failover tiers with too few endpoints up, and the share of their traffic that they keep";
     out.gauges("tier_kept_ratio", help, tiers)
 }
 

@@ -212,7 +212,7 @@ async fn who_is_not_known_and_tries_too_often_is_told_when_to_come_back() {
     assert_eq!(
         lab.ask("GET", "/v1/status", "").await.0,
         200,
-        "who is known is served all the same"
+        "an authenticated caller is still served"
     );
 }
 

@@ -27,7 +27,7 @@ pub(crate) fn hold(method: &str, path: &str, status: StatusCode, reply: &Value) 
         && let Err(why) = fits(reply, schema)
     {
         panic!(
-            "{method} {path} answers {status}, and the OpenAPI document says otherwise: {why}\n{reply}"
+            "{method} {path} returned {status} with a body that does not match the OpenAPI document: {why}\n{reply}"
         );
     }
 }
@@ -55,12 +55,12 @@ fn fits(value: &Value, schema: &Value) -> Result<(), String> {
     let is_allowed = |of: &Value| of == kind || (of == "number" && kind == "integer");
     let allowed = &schema["type"];
     if !(is_allowed(allowed) || allowed.as_array().is_some_and(|all| all.iter().any(is_allowed))) {
-        return Err(format!("{value} is no {allowed}"));
+        return Err(format!("{value} is not of type {allowed}"));
     }
     if let (Some(all), false) = (schema["enum"].as_array(), value.is_null())
         && !all.contains(value)
     {
-        return Err(format!("{value} is none of {all:?}"));
+        return Err(format!("{value} is not one of {all:?}"));
     }
     for item in value.as_array().into_iter().flatten() {
         fits(item, &schema["items"])?;

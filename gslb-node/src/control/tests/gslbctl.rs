@@ -178,7 +178,7 @@ async fn a_busy_node_is_asked_again_with_the_same_number() {
     let refused = client.post::<serde_json::Value>("/v1/weights", &()).await.unwrap_err();
     assert!(matches!(refused, CtlError::Refused { status: 429, .. }), "{refused}");
     let asked = asked.lock().unwrap();
-    assert_eq!(asked.len(), 4, "who does not say when is not asked again: {asked:?}");
+    assert_eq!(asked.len(), 4, "a reply without Retry-After is not retried: {asked:?}");
     assert!(asked[0] == asked[1] && asked[1] == asked[2] && asked[2] != asked[3], "{asked:?}");
 }
 

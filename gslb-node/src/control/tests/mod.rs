@@ -305,7 +305,7 @@ async fn an_override_has_an_end_or_says_that_it_has_none() {
     let (_, overrides) = lab.ask("GET", "/v1/overrides", "").await;
     assert_eq!(overrides[0]["owner"], "ann");
     let (_, status) = lab.ask("GET", "/v1/status", "").await;
-    assert_eq!(status["regions"][0]["state"], "forced down", "it has no other endpoint");
+    assert_eq!(status["regions"][0]["state"], "forced down", "the region has no other endpoint");
     assert_eq!(lab.ask("DELETE", "/v1/overrides/web-fra-1?reason=done", "").await.0, 200);
     assert_eq!(lab.ask("DELETE", "/v1/overrides/web-fra-1", "").await.1["change"], "no changes");
 }
@@ -404,7 +404,7 @@ async fn what_load_balancers_and_prometheus_ask_needs_no_certificate() {
     let lab = TestNode::start().await;
     let ask = async |path: &'static str| lab.ask_as(None, &[], "GET", path, "").await;
     assert_eq!(ask("/livez").await, (200.try_into().unwrap(), json!("ok\n")));
-    assert_eq!(ask("/metrics").await.0, 401, "only the plain listener on loopback gives them away");
+    assert_eq!(ask("/metrics").await.0, 401, "only the plain listener on loopback serves metrics without authentication");
     assert!(text(&lab.ask("GET", "/metrics", "").await.1).ends_with("# EOF\n"));
     let (status, ready) = ask("/readyz").await;
     assert_eq!(status, 200);

@@ -104,7 +104,7 @@ async fn guess(lab: &TestNode, from: &str) -> (usize, Option<u64>) {
             unexpected => panic!("after {guesses} guesses: {unexpected:?}"),
         }
     }
-    panic!("nobody slows it down");
+    panic!("the guesses were never rate-limited");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -104,6 +104,6 @@ async fn a_file_that_takes_back_what_somebody_else_changed_says_so() {
     let ann = || Some(Peer::Admin("ann".to_owned()));
     let file = weights(100, 50);
     assert_eq!(taken_back(ann(), &file).await, ["regions[fra]", "bo", "CHG-7"]);
-    assert_eq!(taken_back(bo(), &file).await, ["", "", ""], "it is bo's own change");
-    assert_eq!(taken_back(ann(), &weights(40, 50)).await, ["", "", ""], "the file has it, too");
+    assert_eq!(taken_back(bo(), &file).await, ["", "", ""], "bo made the change");
+    assert_eq!(taken_back(ann(), &weights(40, 50)).await, ["", "", ""], "the file contains the same change");
 }

@@ -1,7 +1,7 @@
 //! The warnings of `status`. Each feature formats its own warnings, and [`ClusterView::warnings`] puts them in order.
 //!
 //! ```text
-//! state, node reports -> warnings of each feature, pools, overrides -> one list with codes, gravest first
+//! state, node reports -> warnings of each feature, pools, overrides -> one list with codes, most severe first
 //! ```
 
 mod overrides;

@@ -1,8 +1,8 @@
 //! Fetches signatures for an observer from its upstream node, because observers have no private keys.
 //!
 //! ```text
-//!  new state or keys --compile a copy--> what is missing --fetch--> SignatureStore --> compile, publish
-//!                                                           '--cannot be had--> SERVFAIL for that zone alone
+//!  new state or keys --compile a copy--> missing entries --fetch--> SignatureStore --> compile, publish
+//!                                                           '--unavailable--> SERVFAIL for that zone only
 //! ```
 
 use bytes::Bytes;
@@ -189,7 +189,7 @@ impl SignatureFeed {
                 self.heard_s.store(clock::unix_ms() / 1_000, Ordering::Relaxed);
             }
             Ok(_) => {}
-            Err(error) => tracing::debug!(error, "cannot ask which zones are signed"),
+            Err(error) => tracing::debug!(error, "cannot fetch the list of signed zones"),
         }
     }
 
@@ -257,7 +257,7 @@ impl SignatureFeed {
         let signers: BTreeMap<_, _> = state.dnssec.keys().map(of_zone).collect();
         let unknown = state.dnssec.keys().filter(|zone| !known.contains_key(*zone));
         let mut missing: BTreeMap<_, _> =
-            unknown.map(|zone| (zone.clone(), "not told of its keys yet".to_owned())).collect();
+            unknown.map(|zone| (zone.clone(), "its keys have not been received yet".to_owned())).collect();
         let none = FedSigner::strict(&self.store);
         let keys = keys(state, known, |zone| {
             Arc::clone(signers.get(zone).unwrap_or(&none)) as Arc<dyn Sign>
@@ -281,7 +281,7 @@ impl SignatureFeed {
             let count = needed.iter().filter(|one| self.store.get(one).is_none()).count();
             if count > 0 {
                 let why = fetched.clone().err();
-                missing.insert(zone, why.unwrap_or_else(|| format!("{count} are not there yet")));
+                missing.insert(zone, why.unwrap_or_else(|| format!("{count} signatures are not available yet")));
             }
         }
         missing
@@ -301,7 +301,7 @@ impl SignatureFeed {
             tracing::warn!(error, "cannot find out which signatures may be needed");
         }
         if let Err(error) = self.fetch(&signer.missing()).await {
-            tracing::debug!(error, "cannot fetch signatures ahead");
+            tracing::debug!(error, "cannot prefetch signatures");
         }
     }
 

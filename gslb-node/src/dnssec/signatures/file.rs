@@ -2,7 +2,7 @@
 //! before they reach an upstream node.
 //!
 //! ```text
-//! signatures    1, the length of what is known of the signed zones (4 bytes, big-endian), that, then the signatures
+//! signatures    format (1), length of the zone list (4 bytes, big-endian), zone list, signatures
 //! ```
 
 use bytes::Bytes;

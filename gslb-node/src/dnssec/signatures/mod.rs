@@ -1,7 +1,7 @@
 //! The signatures of signed zones, in memory and in the data directory.
 //!
 //! ```text
-//! member: keyring signs, for a period of validity --+
+//! member: keyring signs, for a validity period -----+
 //! observer: feed fetches from its upstream node ----+-> store -> serving -> expiry
 //!                                                         `<-> file
 //! ```
@@ -76,7 +76,7 @@ impl Signatures {
             None => aside(move || compiling.sign_ahead(keys, &state, &is_cancelled)).await,
         };
         if let Err(error) = signed {
-            tracing::warn!(error, "cannot sign answers ahead");
+            tracing::warn!(error, "cannot pre-sign failover answers");
         }
         self.signed.notify_one();
     }
@@ -89,7 +89,7 @@ impl Signatures {
             if let Err(error) =
                 aside(move || own.keep().map_err(|why| why.to_string())).await.flatten()
             {
-                tracing::warn!(error, "cannot keep the signatures");
+                tracing::warn!(error, "cannot save the signatures");
             }
             sleep(REST * u32::try_from(self.store.count()).unwrap_or(u32::MAX)).await;
         }

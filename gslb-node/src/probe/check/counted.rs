@@ -75,10 +75,10 @@ mod tests {
             looks.rates(begin + Duration::from_secs(at_s), counted, &mut load);
             (load.requests_per_second, load.errors_permille, load.response_ms)
         };
-        assert_eq!(rates(0, 1_000, 900), (None, None, None), "nothing is known of the time before");
+        assert_eq!(rates(0, 1_000, 900), (None, None, None), "the first sample has no baseline");
         assert_eq!(rates(10, 1_100, 902), (Some(10), Some(20), Some(7)));
         assert_eq!(rates(20, 1_110, 902), (Some(5), Some(18), Some(7)));
-        assert_eq!(rates(40, 1_110, 902), (Some(0), None, None), "that long ago counts no longer");
-        assert_eq!(rates(50, 30, 30), (None, None, None), "it was started anew");
+        assert_eq!(rates(40, 1_110, 902), (Some(0), None, None), "old samples have left the window");
+        assert_eq!(rates(50, 30, 30), (None, None, None), "a restart reset the counters");
     }
 }

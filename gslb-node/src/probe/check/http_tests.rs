@@ -261,7 +261,7 @@ async fn no_packet_goes_to_an_address_that_is_not_allowed() {
     let observation = prober.probe().await;
     let said = "127.0.0.1 is a metadata address, which probes may not use";
     assert_eq!((observation.ok, observation.reason.as_str()), (false, said));
-    assert!(listener.accept().now_or_never().is_none(), "nobody came");
+    assert!(listener.accept().now_or_never().is_none(), "the probe must not connect");
 }
 
 #[tokio::test]

@@ -1,11 +1,11 @@
 //! The health checks. Each probe runs one check of its monitor's kind against one target.
 //!
 //! ```text
-//! Prober --- Line (TCP, TLS) --- http   grpc   tcp   a handshake alone
+//! Prober --- Connector (TCP, TLS) --- http   grpc   tcp   tls (handshake only)
 //!        \-- dns (UDP or TCP)
 //!        \-- icmp (an unprivileged socket)
-//!        \-- balancer: http, and what the page of a load balancer says
-//!        \-- agent: one line
+//!        \-- balancer: http, then parses the statistics page of a load balancer
+//!        \-- agent: one status line
 //! ```
 //!
 //! Connections are not reused, so that each probe takes the same path as a new client. The data that a target sends is

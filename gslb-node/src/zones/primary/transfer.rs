@@ -138,7 +138,7 @@ impl Transfer<'_> {
         };
         let source = self.request.source;
         if !is_whole {
-            tracing::warn!(zone = %apex, %source, form, "a zone transfer broke off");
+            tracing::warn!(zone = %apex, %source, form, "a zone transfer was interrupted");
         } else if let Some(taker) = taker {
             tracing::info!(zone = %apex, %source, secondary = taker.secondary, form, serial, "zone transferred");
             self.zones.note_sent(taker, copy, before);

@@ -300,7 +300,7 @@ mod tests {
         assert_eq!([(); 4].map(|()| after(&none, None, 0, false)), [1, 2, 4, 8]);
         assert_eq!(after(&zone, Some(0), 0, false), 3_600);
         assert_eq!(after(&zone, None, 3_600, false), 600);
-        assert_eq!(after(&zone, None, 86_380, false), 20, "it is to expire in time");
+        assert_eq!(after(&zone, None, 86_380, false), 20, "the retry must not be later than the expiry");
         assert_eq!(after(&zone, Some(0), 0, true), 0, "RFC 1996 4.4");
     }
 }

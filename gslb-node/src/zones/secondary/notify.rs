@@ -53,7 +53,7 @@ fn zone_of(
     let is_known = primaries.addresses.iter().any(|at| at.ip() == source)
         || key.is_some_and(|key| primaries.key.as_ref() == Some(key));
     if !is_known || context.cluster.is_observer() {
-        tracing::debug!(zone = %question.name, %source, "NOTIFY refused: it is not of a primary, or this is an observer");
+        tracing::debug!(zone = %question.name, %source, "NOTIFY refused: it is not from a primary, or this node is an observer");
         return Err(rcode::REFUSED);
     }
     Ok(question.name)

@@ -13,7 +13,7 @@ use std::sync::Arc;
 const OF_SIGNATURES: [u16; 4] = [rtype::RRSIG, rtype::NSEC, rtype::NSEC3, rtype::NSEC3PARAM];
 
 /// ```text
-/// Start -SOA-> Second -other record-> Whole -SOA-> Done
+/// Start -SOA-> Second -other record-> Full -SOA-> Done
 ///                `-old SOA-> Removing -SOA-> Adding -SOA again-> Removing, or Done after the newest
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

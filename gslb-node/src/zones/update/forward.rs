@@ -26,7 +26,7 @@ pub(crate) async fn to_member(context: &Context, message: &[u8], source: IpAddr)
     let told = context.cluster.post_upstream(PEER_PATH, body.unwrap_or_default()).await;
     let read = |body: Bytes| serde_json::from_slice(&body).map_err(|error| error.to_string());
     told.and_then(read).unwrap_or_else(|why| {
-        tracing::info!(%source, why, "cannot pass a DNS update on");
+        tracing::info!(%source, why, "cannot forward a DNS update");
         Answered { answer: reply(message, rcode::SERVFAIL), revision: None }
     })
 }

@@ -91,7 +91,7 @@ fn an_imported_powerdns_answers_as_powerdns_does() {
     let mut pair = Pair::new(&["fra", "fra2", "iad"]);
     for (name, place) in [("paris", 3), ("chicago", 13), ("tokyo", 30)] {
         // The test GeoIP database locates these addresses by their second octet.
-        let IpAddr::V4(own) = loopback::fresh() else { unreachable!("it is of 127.0.0.0/8") };
+        let IpAddr::V4(own) = loopback::fresh() else { unreachable!("loopback addresses are in 127.0.0.0/8") };
         pair.add_endpoint(name, [127, place, own.octets()[2], own.octets()[3]].into());
     }
     let files = [

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! bin/ lib/ share/   as in /usr/local; deploy/debian/rules moves them to /usr
-//! README.md          how to install them by hand
+//! README.md          instructions for manual installation
 //! ```
 
 use crate::{copyright, fault, remove, run};

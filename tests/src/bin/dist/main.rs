@@ -1,12 +1,12 @@
 //! `cargo dist`: builds the binaries, and packages them as a Debian package and as a tarball for `/usr/local`.
 //!
 //! ```text
-//! layout     the folder of the tarball: programs, man pages, completions, unit, manual
-//! copyright  licences of the program and of the libraries inside it
-//! debian     the same folder as a Debian package, by debhelper and deploy/debian
+//! layout     the contents of the tarball: binaries, man pages, completions, systemd units, manual
+//! copyright  licences of the binary and of the libraries linked into it
+//! debian     the same contents as a Debian package, built with debhelper and deploy/debian
 //! ```
 
-#![allow(clippy::disallowed_methods, reason = "a program for the terminal of a developer")]
+#![allow(clippy::disallowed_methods, reason = "a command-line tool for developers")]
 
 mod copyright;
 mod debian;
@@ -64,14 +64,14 @@ fn pack(arguments: &Arguments) -> Result<(), String> {
     let date = date()?;
     let name = format!("gslb-{version}-{}-linux", std::env::consts::ARCH);
     let folder = out.join(&name);
-    println!("packing {}", program.display());
+    println!("packaging {}", program.display());
     layout::lay_out(&folder, &program)?;
     let mut made = Vec::new();
     if !arguments.no_deb {
-        println!("making the Debian package (a minute or two)");
+        println!("building the Debian package (takes a minute or two)");
         made = debian::make(&folder, &version, arguments.revision, &date)?;
     }
-    println!("making the tarball");
+    println!("building the tarball");
     run(Command::new("strip").arg(folder.join("bin/gslb-node")))?;
     let tarball = folder.with_file_name(format!("{name}.tar.gz"));
     let mut tar = Command::new("tar");
@@ -84,15 +84,15 @@ fn pack(arguments: &Arguments) -> Result<(), String> {
         let bytes = file.metadata().map_err(|e| fault(file, &e))?.len();
         println!("{:>6.1} MB  {}", bytes as f64 / 1e6, file.display());
     }
-    println!("\ndocs/install.md tells how to install them.");
+    println!("\nSee docs/install.md for installation instructions.");
     Ok(())
 }
 
 /// Returns the target directory in which cargo built this binary.
 fn target() -> Result<PathBuf, String> {
-    let this = std::env::current_exe().map_err(|e| format!("no path of this program: {e}"))?;
+    let this = std::env::current_exe().map_err(|e| format!("cannot determine the path of this binary: {e}"))?;
     // This binary is at `TARGET/PROFILE/dist`.
-    let target = this.ancestors().nth(2).ok_or("this program lies in no target folder")?;
+    let target = this.ancestors().nth(2).ok_or("this binary is not in a target directory")?;
     Ok(target.to_owned())
 }
 
@@ -115,7 +115,7 @@ fn build(target: &Path) -> Result<PathBuf, String> {
 fn version(program: &Path) -> Result<String, String> {
     let told = run(Command::new(program).arg("--version"))?;
     let version = told.trim().strip_prefix("gslb-node ");
-    Ok(version.ok_or_else(|| format!("{} is no gslb-node", program.display()))?.to_owned())
+    Ok(version.ok_or_else(|| format!("{} is not a gslb-node binary", program.display()))?.to_owned())
 }
 
 /// Returns the date of the last commit. It is used for the changelog and for file times, so that packages are

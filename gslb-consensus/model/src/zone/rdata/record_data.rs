@@ -53,7 +53,7 @@ fn read_generic(rtype: u16, input: &Input<'_, '_>, out: &mut Vec<u8>) -> Result<
     let octets = HEXUPPER_PERMISSIVE.decode(&digits);
     let octets = octets.map_err(|_| "expected hexadecimal digits after the length")?;
     if octets.len() != length {
-        return Err(format!("\\# says {length} bytes, but {} follow", octets.len()));
+        return Err(format!("the length after \\# is {length} bytes, but {} follow", octets.len()));
     }
     let mut text = String::new();
     match write_fields(rtype, &octets, &mut text) {

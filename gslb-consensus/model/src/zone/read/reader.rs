@@ -76,7 +76,7 @@ fn other_format(bytes: &[u8], text: &[u8]) -> Option<&'static str> {
         [b'{' | b'[', ..] if serde_json::from_slice::<serde::de::IgnoredAny>(text).is_ok() => {
             Some("this is JSON, but a zone file is needed: export the zone in BIND format")
         }
-        _ if text.contains(&0) => Some("this is no text, but a zone file is needed"),
+        _ if text.contains(&0) => Some("this is a binary file, but a zone file in text format is needed"),
         _ => None,
     }
 }

@@ -31,7 +31,7 @@ fn assert_data(text: &str, expected: &[&str]) {
     let zone =
         zone(&format!("$TTL 60\n{text}")).unwrap_or_else(|faults| panic!("{faults}\n{text}"));
     let again = zone_of(&write::write(&zone));
-    assert_eq!(again, zone, "what is written is read again as the same");
+    assert_eq!(again, zone, "the written zone reads back unchanged");
     let short = |line: &String| line.replacen(".example.org. 60 ", " ", 1);
     let mut found: Vec<String> = lines(&zone).iter().map(short).collect();
     let mut expected = expected.to_vec();

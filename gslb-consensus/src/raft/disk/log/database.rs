@@ -88,7 +88,7 @@ impl Database {
         match data_uuid {
             Some(uuid) if folder.is_used() && uuid != folder.data_uuid() => {
                 let why =
-                    format!("the log belongs to data folder {uuid}, not {}", folder.data_uuid());
+                    format!("the log belongs to data directory {uuid}, not {}", folder.data_uuid());
                 return Err(OpenError::Foreign { folder: path, why });
             }
             None if folder.is_used() => return Err(OpenError::Missing { path }),

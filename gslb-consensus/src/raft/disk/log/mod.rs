@@ -2,11 +2,11 @@
 //!
 //! ```text
 //!   openraft core ----- append, vote, truncate, purge -----> Writer (one thread, one order)
-//!        |                                                      | one commit for all that waits
+//!        |                                                      | one commit for all queued changes
 //!        | reads                                                v
 //!        +------> Cache (all entries not yet purged)        Database (redb, two-phase commit)
 //!                                                               | then, and only then,
-//!        <--------- the callback: "it is on disk" --------------+
+//!        <--------- callback: the change is durable ------------+
 //! ```
 //!
 //! `DataDir` guards the data directory: only one process may use it, and only with the log that belongs to it. A log

@@ -21,18 +21,18 @@ pub enum OpenError {
 }
 
 /// Instructions for the operator of a node whose log cannot be trusted.
-const QUARANTINE: &str = "the node could contradict its earlier votes, so it does not start. Remove it \
-                          (gslbctl node remove), empty its folders and add it again";
+const QUARANTINE: &str = "the node could contradict its earlier votes, so it does not start. Remove it (gslbctl node remove), empty its \
+     directories and add it again";
 
 impl fmt::Display for OpenError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Locked { folder } => {
-                write!(f, "{}: another process uses this data folder", folder.display())
+                write!(f, "{}: another process uses this data directory", folder.display())
             }
             Self::File { path, source } => write!(f, "{}: {source}", path.display()),
             Self::Foreign { folder, why } => {
-                write!(f, "{}: this data folder is not this node's: {why}", folder.display())
+                write!(f, "{}: this data directory is not this node's: {why}", folder.display())
             }
             Self::Missing { path } => {
                 let path = path.display();

@@ -1,10 +1,10 @@
 //! Verifies a data directory without modifying it, and reports the first corruption in each file.
 //!
 //! ```text
-//!  LOCK ------ held by a node? then its log moves: not looked at
-//!  data.toml - its checksum; whose the folder is
+//!  LOCK ------ if a running node holds it, the log is not checked
+//!  data.toml - checksum; owner of the directory
 //!  log.redb -- a copy in memory: every page, every value; not older than data.toml; no hole
-//!  snapshots - each whole; the newest holds what was purged from the log
+//!  snapshots - each intact; the newest covers the purged log entries
 //! ```
 
 use std::collections::BTreeSet;

@@ -2,12 +2,12 @@
 //!
 //! ```text
 //!  StartRollover --> the new key is published beside the old one, which signs; both sign the keys
-//!      | caches have forgotten the keys without it: StepRollover
+//!      | the old DNSKEY RRset has expired from caches: StepRollover
 //!      v
-//!  the new key signs, and the parent is to have its DS record instead of the old one
+//!  the new key signs, and the parent must replace the old DS record
 //!      | the parent has it: ConfirmDs
 //!      v
-//!  the old key stays published until caches have forgotten the old DS record and what it signed: StepRollover
+//!  the old key stays published until its DS record and signatures have expired from caches: StepRollover
 //! ```
 //!
 //! Cached records from any two adjacent stages validate together. `AbandonRollover` can revert the rollover until the

@@ -48,7 +48,7 @@ impl SiteRouteRequest {
             RouteWord::Withdraw => Some(SiteOverrideKind::Withdraw),
             RouteWord::Announce => None,
             RouteWord::Drill => {
-                let needed = || RequestError::bad("`for`: a drill needs a time, such as 30m");
+                let needed = || RequestError::bad("`for`: a drill needs a duration, such as 30m");
                 let for_ms = for_ms.ok_or_else(needed)?;
                 let drill = Command::StartSiteDrill(StartSiteDrill { site, for_ms, reason });
                 return Ok(Proposal { override_safety, ..drill.into() });

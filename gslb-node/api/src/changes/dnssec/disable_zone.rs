@@ -33,8 +33,8 @@ impl DisableZoneRequest {
             return Ok(Command::UnsignZone(UnsignZone { zone, reason }));
         }
         if on.state.generation < Generation::FOURTEENTH {
-            let what = "not every node knows yet how to end signatures without harm: finish the upgrade first \
-                        (gslbctl status). --force ends them at once, and validating resolvers reject the zone for a while";
+            let what = "some nodes cannot disable DNSSEC safely yet: finish the upgrade first (gslbctl status). --force \
+                 stops signing immediately, and validating resolvers then reject the zone for a while";
             return Err(RequestError::new(409, RefusalCode::UpgradeUnfinished.into(), what));
         }
         let step = if self.ds_removed {

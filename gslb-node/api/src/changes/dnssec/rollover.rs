@@ -64,14 +64,14 @@ impl RolloverRequest {
                 }
             }
             RolloverStep::ParentHasDs => {
-                let needed = || RequestError::bad("`ds_ttl_s`: the TTL of the DS record is needed");
+                let needed = || RequestError::bad("`ds_ttl_s`: the TTL of the DS record is required");
                 let ds_ttl_ms = u64::from(self.ds_ttl_s.ok_or_else(needed)?) * 1_000;
                 Command::ConfirmDs(ConfirmDs { zone, ds_ttl_ms, reason })
             }
             RolloverStep::Abandon => Command::AbandonRollover(AbandonRollover { zone, reason }),
             RolloverStep::Plan => {
                 let needed =
-                    || RequestError::bad("`every`: how often the key is replaced is needed");
+                    || RequestError::bad("`every`: the rollover interval is required");
                 let every_ms = duration("every", self.every.as_deref().ok_or_else(needed)?)?;
                 let every_ms = Some(every_ms).filter(|every| *every > 0);
                 Command::PlanRollovers(PlanRollovers { zone, every_ms, reason })

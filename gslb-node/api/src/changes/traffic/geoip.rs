@@ -27,7 +27,7 @@ pub struct PlaceDataRequest {
 impl PlaceDataRequest {
     pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
         if self.files.len() > FILES_MAX {
-            return Err(RequestError::bad(format!("`files`: at most {FILES_MAX} are possible")));
+            return Err(RequestError::bad(format!("`files`: at most {FILES_MAX} files are allowed")));
         }
         let file = |PlaceFileLine { name, sha256: hash, bytes }| {
             Ok(PlaceFile { sha256: sha256(&hash)?, bytes, name })

@@ -30,7 +30,7 @@ impl HoldLatencyRequest {
             return Ok(Command::ForceLatency(ForceLatency { reason }));
         }
         if is_held && reason.trim().is_empty() {
-            return Err(RequestError::bad("`reason` is missing: why are round trips rolled back?"));
+            return Err(RequestError::bad("`reason` is missing: rolling back the latency table requires a reason"));
         }
         Ok(Command::HoldLatency(HoldLatency { is_held, reason }))
     }

@@ -84,7 +84,7 @@ impl RemoveRecordRequest {
 }
 
 fn number(word: &str) -> Result<u16> {
-    let what = || format!("`type`: {word:?} is no type of records, such as A or TXT");
+    let what = || format!("`type`: {word:?} is not a record type, such as A or TXT");
     type_number(word.trim()).ok_or_else(|| RequestError::bad(what()))
 }
 

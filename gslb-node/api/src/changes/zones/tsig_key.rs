@@ -69,9 +69,9 @@ impl KeyRequest {
         let name: DnsName = parsed("name", &self.name)?;
         let algorithm = parsed("algorithm", &self.algorithm)?;
         let secret = BASE64.decode(self.secret.trim().as_bytes());
-        let secret = secret.map_err(|why| bad(format!("`secret`: it is no base 64: {why}")))?;
+        let secret = secret.map_err(|why| bad(format!("`secret` is not valid Base64: {why}")))?;
         if secret.len() < SECRET_MIN {
-            return Err(bad(format!("`secret`: it has fewer than {SECRET_MIN} bytes")));
+            return Err(bad(format!("`secret` must be at least {SECRET_MIN} bytes long")));
         }
         let mut may = KeyScope { reads: self.transfer, ..KeyScope::default() };
         for zone in &self.zones {

@@ -75,7 +75,7 @@ impl fmt::Display for ZoneFault {
             Self::TooLarge(owner) => {
                 write!(f, "an answer for {owner} does not fit into a DNS message")
             }
-            Self::Unsigned(apex) => write!(f, "the key of the zone {apex} makes no signatures"),
+            Self::Unsigned(apex) => write!(f, "cannot sign the zone {apex}: its key is not usable"),
             Self::Full => f.write_str("the zones need more memory than the tables can address"),
         }
     }

@@ -335,7 +335,7 @@ mod tests {
             let tree = Tree::new(&zone, &[&inner, &child]).unwrap();
             assert_eq!(shown(&tree), expected, "order {turn}");
             let twice = tree.rrset(tree.node(&owners[0]).unwrap(), rtype::A).unwrap();
-            assert_eq!(twice.rdatas().len(), 1, "equal records are one");
+            assert_eq!(twice.rdatas().len(), 1, "duplicate records are merged");
             assert!(
                 matches!(tree.lookup(&name("q.w.z")), Lookup::Node(node) if node.owner == owners[6])
             );

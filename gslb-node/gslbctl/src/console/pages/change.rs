@@ -125,7 +125,7 @@ fn basis(plan: Option<&PlanReply>) -> String {
         plan.revision
     );
     if !plan.missing.is_empty() {
-        basis.push_str(&format!(" Without those of {}.", plan.missing.join(", ")));
+        basis.push_str(&format!(" Queries to {} are not included.", plan.missing.join(", ")));
     }
     basis
 }
@@ -137,7 +137,7 @@ pub(in crate::console) async fn make(
 ) -> Page {
     let bad = |what: String| Failure::new(StatusCode::BAD_REQUEST, what);
     if form.reason.trim().is_empty() {
-        return Err(bad("a reason is missing: whoever is paged next reads it".to_owned()));
+        return Err(bad("a reason is missing: the next on-call engineer needs it".to_owned()));
     }
     let request = form.request().map_err(bad)?;
     let applied: Applied = console.client.change(&request).await?;

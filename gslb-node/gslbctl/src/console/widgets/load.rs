@@ -247,7 +247,7 @@ mod tests {
     #[test]
     fn a_region_that_was_out_a_day_ago_tells_nothing_of_the_next_hours() {
         assert_eq!(scaled(&[Some(0.0); DAY], 10.0), []);
-        assert_eq!(scaled(&[Some(10.0); 20], 10.0), [], "too little is known");
+        assert_eq!(scaled(&[Some(10.0); 20], 10.0), [], "too few data points");
         assert_eq!(scaled(&[Some(10.0); DAY], 5.0), [Some(5.0); DAY]);
     }
 

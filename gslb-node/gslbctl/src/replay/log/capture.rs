@@ -98,13 +98,13 @@ fn resolution(order: Order, mut options: &[u8]) -> u64 {
 
 fn take(sink: &mut Sink<'_>, number: u64, link: u32, frame: &[u8], time_s: Option<u64>) {
     let Some(datagram) = datagram(link, frame) else {
-        return sink.skip(number, &format!("no whole UDP or TCP packet, on link type {link}"));
+        return sink.skip(number, &format!("not a complete UDP or TCP packet, on link type {link}"));
     };
     for message in datagram.messages() {
         let client = if is_response(message) { datagram.destination } else { datagram.source };
         match of_message(message, client, time_s) {
             Some(logged) => sink.take(logged, is_response(message)),
-            None => sink.skip(number, "no DNS query"),
+            None => sink.skip(number, "not a DNS query"),
         }
     }
 }

@@ -27,7 +27,7 @@ pub(super) fn read(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Result<
         read_entry(source, length, &mut frame)?;
         match of_frame(&frame) {
             Some((logged, is_response)) => sink.take(logged, is_response),
-            None => sink.skip(number, "no query of a client, or without its address"),
+            None => sink.skip(number, "not a client query, or the client address is missing"),
         }
     }
     Ok(())

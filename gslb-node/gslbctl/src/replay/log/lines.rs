@@ -48,7 +48,7 @@ pub(super) fn read(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Result<
         if !line.starts_with('{') {
             entry.read_text(line);
         } else if let Err(error) = json::read(line, &mut entry) {
-            sink.skip(number, &format!("no JSON object on one line ({:?})", error.classify()));
+            sink.skip(number, &format!("not a JSON object on one line ({:?})", error.classify()));
             continue;
         }
         let (is_response, dropped) = (entry.is_response, entry.dropped);

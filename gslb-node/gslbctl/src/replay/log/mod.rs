@@ -62,9 +62,9 @@ impl Skipped {
         let entries = count(self.entries);
         let first = self.first.filter(|_| self.entries > 0);
         let first =
-            first.map(|first| format!("entries that are no query: {entries}, such as {first}"));
+            first.map(|first| format!("entries that are not queries: {entries}, such as {first}"));
         let dropped =
-            format!("the log says that it lacks {} queries", count(self.dropped as usize));
+            format!("the log reports {} dropped queries", count(self.dropped as usize));
         first.into_iter().chain((self.dropped > 0).then_some(dropped)).chain(self.broken_files)
     }
 }

@@ -104,8 +104,8 @@ fn what_is_missing_from_a_log_is_told() {
     let text =
         format!("{{\"dropped\":312}}\n{{\"name\":\"a\",\"type\":1}}\n{long}\n{}", LINES[0].0);
     let (lines, warnings) = found(text.as_bytes()).unwrap();
-    let entries = "entries that are no query: 2, such as log:2: no address of a client";
-    assert_eq!(warnings, [entries, "the log says that it lacks 312 queries"]);
+    let entries = "entries that are not queries: 2, such as log:2: no address of a client";
+    assert_eq!(warnings, [entries, "the log reports 312 dropped queries"]);
     assert_eq!(lines.len(), 1);
     let (lines, warnings) =
         found(&[&pcap(101, &[ip(17, &message())])[..], &[1, 2]].concat()).unwrap();

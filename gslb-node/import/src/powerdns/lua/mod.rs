@@ -21,8 +21,8 @@ const SCRIPT_MAX: usize = 65_535;
 /// inside a word.
 const STRING_MAX: usize = 255;
 
-const JOINED: &str = "its strings are joined with a space, as before PowerDNS 5.0, and without one the script \
-                      means something else: if your server adds none, write it as one string";
+const JOINED: &str = "its strings are joined with a space, as before PowerDNS 5.0, and the script has a different meaning without \
+     the space: if your server adds no space, write the script as one string";
 
 /// The answer of a name for one client group, by record type.
 pub(super) type Decision = Vec<(String, Picked)>;
@@ -95,7 +95,7 @@ impl Scripts {
                 Ok(all) if all.values().any(|has| *has) => {
                     draft.guess(
                         origin,
-                        "region() without country(): it is taken for a state of the US",
+                        "region() without country(): the region is assumed to be a US state",
                     );
                 }
                 Ok(_) => {}

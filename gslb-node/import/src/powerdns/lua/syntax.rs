@@ -116,8 +116,8 @@ impl<'t> Parser<'t> {
 
     fn unexpected(&self) -> String {
         match self.tokens.last() {
-            Some(Token::Word(word)) => format!("the import cannot follow Lua's `{word}` here"),
-            Some(Token::Text(text)) => format!("the import cannot follow the script at {text:?}"),
+            Some(Token::Word(word)) => format!("unsupported or unexpected Lua token `{word}`"),
+            Some(Token::Text(text)) => format!("unsupported or unexpected Lua syntax at {text:?}"),
             None => "the script ends too early".to_owned(),
         }
     }

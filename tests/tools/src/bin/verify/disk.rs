@@ -16,7 +16,7 @@ pub(crate) fn tell_room() {
     let Some(free) = free_gib(&gslb_tools::tree::root()) else { return };
     println!("{free:.1} GiB of disk are free");
     if free < BUILD_GIB {
-        println!("  a build from nothing takes about {BUILD_GIB} GiB: it may run out");
+        println!("  a clean build needs about {BUILD_GIB} GiB, so the disk may fill up");
     }
 }
 

@@ -1,7 +1,7 @@
 //! `cargo verify` runs all checks in order. `cargo fixup` formats the code, applies lint fixes, and regenerates the
 //! reference pages.
 
-#![allow(clippy::disallowed_methods, reason = "a program for the terminal of a developer")]
+#![allow(clippy::disallowed_methods, reason = "a command-line tool for developers")]
 
 mod calibration;
 mod disk;
@@ -102,7 +102,7 @@ fn main() -> ExitCode {
 /// Installs both binaries into a temporary directory, and checks that each prints its version.
 fn install() -> bool {
     let Ok(folder) = tempfile::tempdir() else {
-        println!("no temporary folder can be made");
+        println!("cannot create a temporary directory");
         return false;
     };
     let source = format!("file://{}", gslb_tools::tree::root().display());

@@ -29,7 +29,7 @@ pub(crate) fn set_up(releases: Releases, packed: Option<&Path>) -> bool {
             Some(packed) => unpack(&packed.join(commit).join("gslb-node.xz"), &folder),
             None if folder.join("gslb-node").is_file() => Ok(()),
             None if !is_known(commit) => {
-                println!("{commit} is not in this clone's history: nothing is upgraded from it");
+                println!("{commit} is not in this clone's history, so the upgrade from it is skipped");
                 Ok(())
             }
             None => build(commit, &folder),
