@@ -14,23 +14,23 @@ use std::time::Instant;
 mod made_up;
 
 /// Runs `work` and prints the elapsed time.
-fn timed<T>(what: &str, work: impl FnOnce() -> T) -> T {
+fn timed<T>(label: &str, work: impl FnOnce() -> T) -> T {
     let begin = Instant::now();
     let result = work();
-    println!("{what:<44} {:>10.1} ms", begin.elapsed().as_secs_f64() * 1e3);
+    println!("{label:<44} {:>10.1} ms", begin.elapsed().as_secs_f64() * 1e3);
     result
 }
 
 /// Prints the mean time of a lookup over pseudo-random addresses.
-fn look_up(what: &str, address: impl Fn(u64) -> IpAddr, ask: impl Fn(IpAddr) -> u16) {
+fn time_lookups(label: &str, address: impl Fn(u64) -> IpAddr, lookup: impl Fn(IpAddr) -> u16) {
     const LOOKUPS: u32 = 4_000_000;
     let mut seed = 1u64;
     let begin = Instant::now();
     for _ in 0..LOOKUPS {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        black_box(ask(address(seed)));
+        black_box(lookup(address(seed)));
     }
-    println!("{what:<44} {:>10.1} ns", begin.elapsed().as_secs_f64() * 1e9 / f64::from(LOOKUPS));
+    println!("{label:<44} {:>10.1} ns", begin.elapsed().as_secs_f64() * 1e9 / f64::from(LOOKUPS));
 }
 
 /// Builds a class table from the GeoIP table, and prints memory use and lookup times.
@@ -45,14 +45,14 @@ fn measure(places: &PlaceTable) {
     let v4 = |seed: u64| IpAddr::V4(Ipv4Addr::from_bits((seed >> 32) as u32));
     let v6 =
         |seed: u64| IpAddr::V6(Ipv6Addr::from_bits(u128::from(0x2400 << 48 | seed >> 22) << 64));
-    look_up("  class of an IPv4 source", v4, |address| table.class_of_source(address));
-    look_up("  class of an IPv6 source", v6, |address| table.class_of_source(address));
-    look_up("  class and scope of an IPv4 subnet", v4, |a| table.class_of_subnet(a, 24).0);
-    look_up("  class and scope of an IPv6 subnet", v6, |a| table.class_of_subnet(a, 56).0);
+    time_lookups("  class of an IPv4 source", v4, |address| table.class_of_source(address));
+    time_lookups("  class of an IPv6 source", v6, |address| table.class_of_source(address));
+    time_lookups("  class and scope of an IPv4 subnet", v4, |a| table.class_of_subnet(a, 24).0);
+    time_lookups("  class and scope of an IPv6 subnet", v6, |a| table.class_of_subnet(a, 56).0);
 }
 
 fn main() {
-    let files: Vec<_> = std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
+    let files: Vec<_> = std::env::args().skip(1).filter(|arg| !arg.starts_with("--")).collect();
     let builtin = timed("built-in table unpacked", || {
         let table = PlaceTable::builtin();
         black_box(table.ranges());

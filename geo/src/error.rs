@@ -51,9 +51,9 @@ impl fmt::Display for LoadFault {
             Self::Record { address, reason } => {
                 write!(f, "is corrupt: cannot decode the record of {address}: {reason}")
             }
-            Self::NoPlaces(what) => write!(
+            Self::NoPlaces(description) => write!(
                 f,
-                "has no known field for continent, country, location or ASN (its type is {what}). \
+                "has no known field for continent, country, location or ASN (its type is {description}). \
                  Known fields are country_code, region_code, city, latitude, longitude, asn and those \
                  of MaxMind"
             ),

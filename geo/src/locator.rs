@@ -40,7 +40,7 @@ pub struct Located<'l> {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Entry {
     /// Whether the address is private and has neither a location nor a network.
-    is_nowhere: bool,
+    is_unlocated_private: bool,
     networks: [u32; 2],
     place: u32,
 }
@@ -58,7 +58,8 @@ impl Locator {
     pub fn new(places: Arc<PlaceTable>, networks: [Arc<NetworkTable>; 2]) -> Self {
         // The built-in table is unpacked on first use. Trigger that now, so that no query pays for the unpacking.
         let _ = places.ranges();
-        let (private_v4, private_v6) = (Runs::of_blocks(&PRIVATE_V4), Runs::of_blocks(&PRIVATE_V6));
+        let (private_v4, private_v6) =
+            (Runs::from_blocks(&PRIVATE_V4), Runs::from_blocks(&PRIVATE_V6));
         Self { places, networks, private_v4, private_v6 }
     }
 
@@ -66,10 +67,10 @@ impl Locator {
     #[must_use]
     pub fn source(&self, address: IpAddr) -> Located<'_> {
         let (entry, _) = match address {
-            IpAddr::V4(v4) => self.v4().at(v4.to_bits()),
+            IpAddr::V4(v4) => self.v4().lookup(v4.to_bits()),
             IpAddr::V6(v6) => match embedded(v6) {
-                Some(inner) => self.v4().at(inner.host.to_bits()),
-                None => self.v6().at(v6_key(v6)),
+                Some(inner) => self.v4().lookup(inner.host.to_bits()),
+                None => self.v6().lookup(v6_key(v6)),
             },
         };
         self.located(entry)
@@ -88,7 +89,8 @@ impl Locator {
         source: IpAddr,
         classify: impl Fn(Located<'_>) -> u64,
     ) -> (Located<'_>, u8) {
-        let class = |entry: Entry| (!entry.is_nowhere).then(|| classify(self.located(entry)));
+        let class =
+            |entry: Entry| (!entry.is_unlocated_private).then(|| classify(self.located(entry)));
         let length = subnet.length();
         let (entry, scope) = match subnet.address() {
             IpAddr::V4(v4) => self.v4().subnet(v4.to_bits(), length, class),
@@ -104,7 +106,7 @@ impl Locator {
                 }
             },
         };
-        (if entry.is_nowhere { self.source(source) } else { self.located(entry) }, scope)
+        (if entry.is_unlocated_private { self.source(source) } else { self.located(entry) }, scope)
     }
 
     fn located(&self, entry: Entry) -> Located<'_> {
@@ -130,22 +132,22 @@ impl Locator {
 impl<K: Key> Family<'_, K> {
     /// Returns the entry for a key, and the prefix length of an aligned block around the key whose keys all have that
     /// entry.
-    fn at(&self, key: K) -> (Entry, u8) {
+    fn lookup(&self, key: K) -> (Entry, u8) {
         let (place, length) = value_and_length(self.places, key);
         let [(first, first_length), (second, second_length)] =
             self.networks.map(|runs| value_and_length(runs, key));
-        let entry = Entry { is_nowhere: false, networks: [first, second], place };
+        let entry = Entry { is_unlocated_private: false, networks: [first, second], place };
         let length = length.max(first_length).max(second_length);
         if entry != Entry::default() {
             return (entry, length);
         }
         let (is_nowhere, private_length) = value_and_length(self.private, key);
-        (Entry { is_nowhere, ..entry }, length.max(private_length))
+        (Entry { is_unlocated_private: is_nowhere, ..entry }, length.max(private_length))
     }
 
     /// Returns the entry and the ECS scope for the subnet that starts at `first`.
     fn subnet(&self, first: K, length: u8, class: impl Fn(Entry) -> Option<u64>) -> (Entry, u8) {
-        let (entry, scope) = self.at(first);
+        let (entry, scope) = self.lookup(first);
         let length = length.clamp(K::BITS - SUBNET_HOST_BITS, K::BITS);
         (if scope <= length { entry } else { self.majority(first, length, class) }, scope)
     }
@@ -155,7 +157,7 @@ impl<K: Key> Family<'_, K> {
         let mut entries = [(Entry::default(), 0_u64); 1 << SUBNET_HOST_BITS];
         let (last, mut next) = (last_of_block(first, length), Some(first));
         while let Some(key) = next.filter(|key| *key <= last) {
-            let (entry, length) = self.at(key);
+            let (entry, length) = self.lookup(key);
             let end = last_of_block(key, length).min(last);
             if let Some(slot) =
                 entries.iter_mut().find(|(known, size)| *size == 0 || *known == entry)
@@ -195,7 +197,7 @@ mod tests {
     use crate::{ClassTable, PlacePatch};
 
     #[test]
-    fn clients_have_the_class_of_a_class_table_and_no_wider_scope() {
+    fn locator_matches_class_table_with_no_wider_scope() {
         let patch = |(prefix, country, city): (&str, &str, &str)| {
             let (country, city) = (country.parse().ok(), Some(city.into()));
             (prefix.parse().unwrap(), PlacePatch { country, city, ..PlacePatch::default() })

@@ -2,7 +2,7 @@
 
 use crate::address::prefix::Prefix;
 use crate::address::runs::{Key, Runs, last_of_block};
-use crate::address::special::SPACES;
+use crate::address::special::EMBEDDING_RANGES;
 use crate::database::edition::Edition;
 use crate::database::merge::Interner;
 use crate::location::place::{Continent, Country, Place, Subdivision};
@@ -74,7 +74,7 @@ impl OverlayError {
             let shared = (first ^ address.to_bits()).leading_zeros();
             prefix.length() >= *length && shared >= u32::from(*length)
         };
-        if SPACES.iter().any(inside) {
+        if EMBEDDING_RANGES.iter().any(inside) {
             return Some(Self::EmbedsIpv4(prefix));
         }
         (prefix.length() > 64).then_some(Self::TooLong(prefix))
@@ -134,10 +134,10 @@ impl<'a> Chains<'a> {
     /// Applies the patches of chain `number` to a location, starting with the patch of the widest prefix.
     fn apply(&self, number: u32, place: &Place) -> Place {
         let mut patches = Vec::new();
-        let mut at = number;
-        while let Some(Some((outer, patch))) = self.links.get(at as usize) {
+        let mut current = number;
+        while let Some(Some((outer, patch))) = self.links.get(current as usize) {
             patches.push(*patch);
-            at = *outer;
+            current = *outer;
         }
         patches.iter().rev().fold(place.clone(), |place, patch| patch.apply(&place))
     }
@@ -173,24 +173,25 @@ impl PlaceTable {
             }
         }
         let mut chain = |outer, patch| chains.extend(outer, patch);
-        let (v4, v6) = (stack(&v4, &mut chain), stack(&v6, &mut chain));
+        let (v4, v6) = (flatten_prefixes(&v4, &mut chain), flatten_prefixes(&v6, &mut chain));
         let mut interner = Interner::new();
         let mut joined: HashMap<(u32, u32), u32> = HashMap::new();
         let mut join = |number: u32, chain: u32| {
             *joined.entry((number, chain)).or_insert_with(|| {
                 let below = self.places().get(number as usize).cloned().unwrap_or_default();
-                interner.number(chains.apply(chain, &below))
+                interner.intern(chains.apply(chain, &below))
             })
         };
         let (v4, v6) = (self.v4().zip(&v4, &mut join), self.v6().zip(&v6, &mut join));
-        let mut table = Self::assemble(edition_over(self.edition(), overlay), &interner, &v4, &v6);
+        let mut table =
+            Self::assemble(edition_with_overlay(self.edition(), overlay), &interner, &v4, &v6);
         table.base = self.base;
         Ok(table)
     }
 }
 
 /// Returns the edition of the GeoIP data with an overlay applied. The order of the overlay entries is irrelevant.
-fn edition_over(edition: &Edition, overlay: &[(Prefix, PlacePatch)]) -> Edition {
+fn edition_with_overlay(edition: &Edition, overlay: &[(Prefix, PlacePatch)]) -> Edition {
     if overlay.is_empty() {
         return edition.clone();
     }
@@ -201,7 +202,7 @@ fn edition_over(edition: &Edition, overlay: &[(Prefix, PlacePatch)]) -> Edition 
         build_epoch_s: edition.build_epoch_s,
         label: match overlay.len() {
             1 => format!("{}, with 1 operator prefix", edition.label),
-            many => format!("{}, with {many} operator prefixes", edition.label),
+            count => format!("{}, with {count} operator prefixes", edition.label),
         },
     }
 }
@@ -214,17 +215,17 @@ pub(crate) fn v6_key(address: Ipv6Addr) -> u64 {
 /// Flattens nested prefixes, sorted by start and then by length, into numbered ranges. Addresses outside all prefixes
 /// get 0. The `number` callback computes a prefix's number from the number of the enclosing prefix and the prefix's
 /// value.
-pub(crate) fn stack<K: Key, T: Copy>(
+pub(crate) fn flatten_prefixes<K: Key, T: Copy>(
     prefixes: &[(K, u8, T)],
     mut number: impl FnMut(u32, T) -> u32,
 ) -> Runs<K, u32> {
     let mut runs = Runs::whole(0);
     // The last key and the number of each prefix that contains the current start address, widest first.
     let mut open: Vec<(K, u32)> = Vec::new();
-    for (start, length, of) in prefixes {
+    for (start, length, value) in prefixes {
         close(&mut open, &mut runs, |last| last < *start);
         let outer = open.last().map_or(0, |(_, number)| *number);
-        let number = number(outer, *of);
+        let number = number(outer, *value);
         runs.push(*start, number);
         open.push((last_of_block(*start, *length), number));
     }
@@ -234,8 +235,8 @@ pub(crate) fn stack<K: Key, T: Copy>(
 
 /// Pops the innermost open prefixes for which `has_ended` is true. The enclosing prefix resumes after each popped
 /// prefix.
-fn close<K: Key>(open: &mut Vec<(K, u32)>, runs: &mut Runs<K, u32>, over: impl Fn(K) -> bool) {
-    while let Some((last, _)) = open.pop_if(|(last, _)| over(*last)) {
+fn close<K: Key>(open: &mut Vec<(K, u32)>, runs: &mut Runs<K, u32>, has_ended: impl Fn(K) -> bool) {
+    while let Some((last, _)) = open.pop_if(|(last, _)| has_ended(*last)) {
         let outer = open.last().map_or(0, |(_, number)| *number);
         if let Some(next) = last.after() {
             runs.push(next, outer);

@@ -17,11 +17,11 @@ pub struct PlaceTable {
     edition: Edition,
     /// ID of the edition before any overlay was applied.
     pub(crate) base: EditionId,
-    land: Land,
+    storage: Storage,
 }
 
 #[derive(Clone, Debug)]
-enum Land {
+enum Storage {
     Own(Places),
     /// The built-in table. It is unpacked on first use, because most nodes either have their own GeoIP files or serve
     /// no location-dependent names.
@@ -48,7 +48,7 @@ impl Places {
                 return *number;
             }
             let place = interner.get(raw).map(country::complete).unwrap_or_default();
-            let number = complete.number(place);
+            let number = complete.intern(place);
             numbers.resize(numbers.len().max(index + 1), None);
             if let Some(slot) = numbers.get_mut(index) {
                 *slot = Some(number);
@@ -75,7 +75,7 @@ impl PlaceTable {
     #[must_use]
     pub fn builtin() -> Self {
         let edition = builtin::edition();
-        Self { base: edition.id, edition, land: Land::Builtin }
+        Self { base: edition.id, edition, storage: Storage::Builtin }
     }
 
     pub(crate) fn assemble(
@@ -84,13 +84,17 @@ impl PlaceTable {
         v4: &Runs<u32, u32>,
         v6: &Runs<u64, u32>,
     ) -> Self {
-        Self { base: edition.id, edition, land: Land::Own(Places::assemble(interner, v4, v6)) }
+        Self {
+            base: edition.id,
+            edition,
+            storage: Storage::Own(Places::assemble(interner, v4, v6)),
+        }
     }
 
-    fn land(&self) -> &Places {
-        match &self.land {
-            Land::Own(places) => places,
-            Land::Builtin => &builtin::PLACES,
+    fn data(&self) -> &Places {
+        match &self.storage {
+            Storage::Own(places) => places,
+            Storage::Builtin => &builtin::PLACES,
         }
     }
 
@@ -109,13 +113,13 @@ impl PlaceTable {
     /// Returns the distinct locations. Index 0 is the unknown location.
     #[must_use]
     pub fn places(&self) -> &[Place] {
-        &self.land().places
+        &self.data().places
     }
 
     /// Returns the number of IPv4 ranges and of IPv6 ranges, including ranges with an unknown location.
     #[must_use]
     pub fn ranges(&self) -> (usize, usize) {
-        (self.land().v4.len(), self.land().v6.len())
+        (self.data().v4.len(), self.data().v6.len())
     }
 
     /// Returns the location of `address`, and the widest enclosing prefix whose addresses all have that location. An
@@ -123,23 +127,23 @@ impl PlaceTable {
     #[must_use]
     pub fn place_of(&self, address: IpAddr) -> (&Place, Prefix) {
         let (number, length) = match address {
-            IpAddr::V4(v4) => self.of_v4(v4.to_bits()),
+            IpAddr::V4(v4) => self.lookup_v4(v4.to_bits()),
             IpAddr::V6(v6) => match embedded(v6) {
                 Some(inner) => {
-                    let (number, length) = self.of_v4(inner.host.to_bits());
+                    let (number, length) = self.lookup_v4(inner.host.to_bits());
                     (number, inner.length(length))
                 }
-                None => self.of_v6(v6),
+                None => self.lookup_v6(v6),
             },
         };
-        let place = self.land().places.get(number as usize).unwrap_or(&UNKNOWN);
+        let place = self.data().places.get(number as usize).unwrap_or(&UNKNOWN);
         let prefix = Prefix::containing(address, length).unwrap_or(Prefix::host(address));
         (place, prefix)
     }
 
     /// Returns the location number of an IPv4 address, and the length of the widest enclosing prefix with that
     /// location.
-    fn of_v4(&self, key: u32) -> (u32, u8) {
+    fn lookup_v4(&self, key: u32) -> (u32, u8) {
         let v4 = self.v4();
         let run = v4.find(key);
         (v4.value(run).unwrap_or(0), v4.block_length(run, key))
@@ -147,7 +151,7 @@ impl PlaceTable {
 
     /// Returns the location number of an IPv6 address, and the length of the widest enclosing prefix with that
     /// location. The address must not embed an IPv4 address.
-    fn of_v6(&self, address: Ipv6Addr) -> (u32, u8) {
+    fn lookup_v6(&self, address: Ipv6Addr) -> (u32, u8) {
         let key = (address.to_bits() >> 64) as u64;
         let v6 = self.v6();
         let run = v6.find(key);
@@ -159,27 +163,27 @@ impl PlaceTable {
     /// range if it has no IPv4 range.
     #[must_use]
     pub fn example_in(&self, country: Country) -> Option<IpAddr> {
-        let is_there = |number: u32| {
+        let is_in_country = |number: u32| {
             self.places().get(number as usize).is_some_and(|place| place.country == Some(country))
         };
-        let v4 = self.v4().widest(is_there).map(|first| Ipv4Addr::from_bits(first).into());
-        let v6 = || self.v6().widest(is_there);
+        let v4 = self.v4().widest(is_in_country).map(|first| Ipv4Addr::from_bits(first).into());
+        let v6 = || self.v6().widest(is_in_country);
         v4.or_else(|| v6().map(|first| Ipv6Addr::from_bits(u128::from(first) << 64).into()))
     }
 
     /// Returns the table's heap usage in bytes, excluding city names.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
-        let Places { places, v4, v6 } = self.land();
+        let Places { places, v4, v6 } = self.data();
         v4.memory_bytes() + v6.memory_bytes() + places.capacity() * size_of::<Place>()
     }
 
     pub(crate) fn v4(&self) -> &Runs<u32, u32> {
-        &self.land().v4
+        &self.data().v4
     }
 
     pub(crate) fn v6(&self) -> &Runs<u64, u32> {
-        &self.land().v6
+        &self.data().v6
     }
 }
 

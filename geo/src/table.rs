@@ -18,7 +18,7 @@ pub(crate) const SUBNET_HOST_BITS: u8 = 8;
 const MAX_ROOT_BITS: u8 = 20;
 
 /// Sentinel class for private addresses to which the operator has assigned no location.
-const NOWHERE: u16 = u16::MAX;
+const UNLOCATED_PRIVATE: u16 = u16::MAX;
 
 /// An immutable table that maps every address to a class, for one classification of locations. Lookups never allocate.
 #[derive(Clone, Debug)]
@@ -34,7 +34,7 @@ pub struct ClassTable {
 /// The position in the table at which a lookup starts. See [`ClassTable::home`].
 #[derive(Clone, Copy, Debug)]
 pub struct Home {
-    at: u32,
+    run: u32,
     v4: bool,
 }
 
@@ -43,7 +43,7 @@ impl ClassTable {
     /// unknown location, and must return a number below 65,535.
     #[must_use]
     pub fn build(places: &PlaceTable, classify: impl FnMut(&Place) -> u16) -> Self {
-        Self::of(places.v4(), places.v6(), places.places().iter().map(classify).collect())
+        Self::from_runs(places.v4(), places.v6(), places.places().iter().map(classify).collect())
     }
 
     /// Like `build`, but the class may also depend on the client's network. `classify` also receives the longest of
@@ -59,7 +59,8 @@ impl ClassTable {
     ) -> Self {
         let networks = NetworkTable::new(prefixes.iter().copied());
         // Addresses outside all prefixes use their location number as the index into `classes`.
-        let mut classes: Vec<u16> = places.places().iter().map(|of| classify(of, None)).collect();
+        let mut classes: Vec<u16> =
+            places.places().iter().map(|place| classify(place, None)).collect();
         let mut numbers = HashMap::new();
         let mut join = |place: u32, prefix: u32| {
             let Some(network) = networks.prefix(prefix) else { return place };
@@ -71,20 +72,24 @@ impl ClassTable {
         };
         let v4 = places.v4().zip(&networks.v4, &mut join);
         let v6 = places.v6().zip(&networks.v6, &mut join);
-        Self::of(&v4, &v6, classes)
+        Self::from_runs(&v4, &v6, classes)
     }
 
     /// Builds the table from ranges whose values are indexes into `classes`. Index 0 is the unknown location.
-    fn of(v4: &Runs<u32, u32>, v6: &Runs<u64, u32>, classes: Vec<u16>) -> Self {
+    fn from_runs(v4: &Runs<u32, u32>, v6: &Runs<u64, u32>, classes: Vec<u16>) -> Self {
         let class = |place: u32| classes.get(place as usize).copied().unwrap_or(0);
         // With a single class the client's address is irrelevant. Private ranges then need no special case, which keeps
         // ECS scopes as wide as possible.
-        let are_told_apart = classes.iter().any(|class| Some(class) != classes.first());
+        let has_several_classes = classes.iter().any(|class| Some(class) != classes.first());
         let class_of = |place, is_private| {
-            if are_told_apart && is_private && place == 0 { NOWHERE } else { class(place) }
+            if has_several_classes && is_private && place == 0 {
+                UNLOCATED_PRIVATE
+            } else {
+                class(place)
+            }
         };
-        let v4 = v4.zip(&Runs::of_blocks(&PRIVATE_V4), class_of);
-        let v6 = v6.zip(&Runs::of_blocks(&PRIVATE_V6), class_of);
+        let v4 = v4.zip(&Runs::from_blocks(&PRIVATE_V4), class_of);
+        let v6 = v6.zip(&Runs::from_blocks(&PRIVATE_V6), class_of);
         Self {
             unknown: class(0),
             subnet_v4: SplitSubnets::new(&v4),
@@ -106,7 +111,7 @@ impl ClassTable {
                 None => self.source_v6.class((v6.to_bits() >> 64) as u64),
             },
         };
-        if class == NOWHERE { self.unknown } else { class }
+        if class == UNLOCATED_PRIVATE { self.unknown } else { class }
     }
 
     /// Returns the class and the ECS scope for a query from `source` that carries a client subnet. A private subnet
@@ -116,7 +121,7 @@ impl ClassTable {
     #[inline]
     pub fn class_of_client(&self, address: IpAddr, source_length: u8, source: IpAddr) -> (u16, u8) {
         match self.find_subnet(address, source_length) {
-            (NOWHERE, scope) => (self.class_of_source(source), scope),
+            (UNLOCATED_PRIVATE, scope) => (self.class_of_source(source), scope),
             found => found,
         }
     }
@@ -137,7 +142,7 @@ impl ClassTable {
     #[inline]
     pub fn class_of_subnet(&self, address: IpAddr, source_length: u8) -> (u16, u8) {
         match self.find_subnet(address, source_length) {
-            (NOWHERE, scope) => (self.unknown, scope),
+            (UNLOCATED_PRIVATE, scope) => (self.unknown, scope),
             found => found,
         }
     }
@@ -165,8 +170,11 @@ impl ClassTable {
                     let key = inner.host.to_bits();
                     let (class, length) = self.source_v4.class_and_length(key);
                     let length = inner.length(length);
-                    let is_one = length <= source_length;
-                    return (if is_one { class } else { self.subnet_v4.class(key, class) }, length);
+                    let has_single_class = length <= source_length;
+                    return (
+                        if has_single_class { class } else { self.subnet_v4.class(key, class) },
+                        length,
+                    );
                 }
                 let key = (v6.to_bits() >> 64) as u64;
                 let (class, length) = self.source_v6.class_and_length(key);
@@ -187,18 +195,18 @@ impl ClassTable {
     pub fn home(&self, address: IpAddr, subnet: bool) -> Home {
         // Source addresses and client subnets are looked up in the same ranges.
         let _ = subnet;
-        let at = match address {
+        let run = match address {
             IpAddr::V4(v4) => self.source_v4.home(v4.to_bits()),
             IpAddr::V6(v6) => self.source_v6.home((v6.to_bits() >> 64) as u64),
         };
-        Home { at, v4: address.is_ipv4() }
+        Home { run, v4: address.is_ipv4() }
     }
 
     /// Loads the memory that a lookup starting at `home` will read into the CPU cache. The return value has no meaning.
     #[must_use]
     #[inline]
     pub fn warm(&self, home: Home) -> u64 {
-        if home.v4 { self.source_v4.warm(home.at) } else { self.source_v6.warm(home.at) }
+        if home.v4 { self.source_v4.warm(home.run) } else { self.source_v6.warm(home.run) }
     }
 
     /// Returns the number of single-class ranges: for IPv4 and IPv6 source addresses, then for IPv4 and IPv6 client
@@ -236,7 +244,8 @@ struct SplitSubnets<K> {
 impl<K: Key> SplitSubnets<K> {
     fn new(runs: &Runs<K, u16>) -> Self {
         let subnets = collapse(runs);
-        let mut majority = runs.zip(&subnets, |own, most| (own != most).then_some(most));
+        let mut majority = runs
+            .zip(&subnets, |own, majority_class| (own != majority_class).then_some(majority_class));
         majority.shrink();
         Self { majority, ranges: subnets.len() }
     }
@@ -256,24 +265,24 @@ fn collapse<K: Key>(runs: &Runs<K, u16>) -> Runs<K, u16> {
     for (first, last, class) in runs.iter() {
         let mut from = first;
         let subnet_end = last_of_block(first, length);
-        let subnet_start = K::of(first.number() >> SUBNET_HOST_BITS << SUBNET_HOST_BITS);
+        let subnet_start = K::from_number(first.number() >> SUBNET_HOST_BITS << SUBNET_HOST_BITS);
         if first != subnet_start {
             let end = last.min(subnet_end);
-            share(&mut shares, class, end.number() - first.number() + 1);
+            add_share(&mut shares, class, end.number() - first.number() + 1);
             if last < subnet_end {
                 continue;
             }
-            out.push(subnet_start, largest(&mut shares));
+            out.push(subnet_start, take_largest(&mut shares));
             let Some(next) = subnet_end.after().filter(|next| *next <= last) else { continue };
             from = next;
         }
-        let tail_start = K::of(last.number() >> SUBNET_HOST_BITS << SUBNET_HOST_BITS);
+        let tail_start = K::from_number(last.number() >> SUBNET_HOST_BITS << SUBNET_HOST_BITS);
         let whole_to_the_end = last == last_of_block(last, length);
         if from < tail_start || whole_to_the_end {
             out.push(from, class);
         }
         if !whole_to_the_end {
-            share(&mut shares, class, last.number() - tail_start.number() + 1);
+            add_share(&mut shares, class, last.number() - tail_start.number() + 1);
         }
     }
     out.shrink();
@@ -281,7 +290,7 @@ fn collapse<K: Key>(runs: &Runs<K, u16>) -> Runs<K, u16> {
 }
 
 /// Adds `keys` to the share of the current subnet that belongs to `class`.
-fn share(shares: &mut Vec<(u16, u64)>, class: u16, keys: u64) {
+fn add_share(shares: &mut Vec<(u16, u64)>, class: u16, keys: u64) {
     match shares.iter_mut().find(|(known, _)| *known == class) {
         Some((_, sum)) => *sum += keys,
         None => shares.push((class, keys)),
@@ -289,7 +298,7 @@ fn share(shares: &mut Vec<(u16, u64)>, class: u16, keys: u64) {
 }
 
 /// Returns the class with the largest share, and clears `shares`. The lowest class wins a tie.
-fn largest(shares: &mut Vec<(u16, u64)>) -> u16 {
+fn take_largest(shares: &mut Vec<(u16, u64)>) -> u16 {
     let best = shares.drain(..).max_by_key(|(class, keys)| (*keys, std::cmp::Reverse(*class)));
     best.map_or(0, |(class, _)| class)
 }
@@ -333,14 +342,14 @@ impl<K: Rooted> Index<K> {
         let region = K::TOP.checked_shl(u32::from(K::BITS - K::SKIPPED)).unwrap_or(0);
         let starts = runs.starts();
         let mut roots = Vec::with_capacity((1 << root_bits) + 1);
-        let mut at = 0;
+        let mut run = 0;
         for root in 0..=1u64 << root_bits {
             // Use u128, because the end of the IPv4 space does not fit in a u32.
             let first = u128::from(region) + (u128::from(root) << shift);
-            while starts.get(at).is_some_and(|start| u128::from(start.number()) < first) {
-                at += 1;
+            while starts.get(run).is_some_and(|start| u128::from(start.number()) < first) {
+                run += 1;
             }
-            roots.push(at as u32);
+            roots.push(run as u32);
         }
         Self { runs, roots, shift }
     }
@@ -374,12 +383,12 @@ impl<K: Rooted> Index<K> {
             return self.runs.find(key);
         };
         let (low, high) = (*low as usize, *high as usize);
-        let behind = match self.runs.starts().get(low..high) {
+        let offset = match self.runs.starts().get(low..high) {
             Some(starts) => starts.partition_point(|start| *start <= key),
             None => 0,
         };
         // Run 0 starts at key 0, so at least one run starts at or before any key.
-        (low + behind).saturating_sub(1)
+        (low + offset).saturating_sub(1)
     }
 
     #[inline]

@@ -15,7 +15,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
 /// The IPv6 ranges whose addresses embed an IPv4 address.
-const SPACES: [&str; 4] = ["::ffff:0:0/96", "64:ff9b::/96", "2001::/32", "2002::/16"];
+const EMBEDDING_RANGES: [&str; 4] = ["::ffff:0:0/96", "64:ff9b::/96", "2001::/32", "2002::/16"];
 
 /// Private ranges, whose addresses do not reveal a location.
 const PRIVATE: [&str; 8] = [
@@ -30,11 +30,11 @@ const PRIVATE: [&str; 8] = [
 ];
 
 fn lab() -> PlaceTable {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/data/place/lab");
-    PlaceTable::load(&[folder.join("lab-city.mmdb")]).unwrap()
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/data/place/lab");
+    PlaceTable::load(&[dir.join("lab-city.mmdb")]).unwrap()
 }
 
-fn at(address: &str) -> IpAddr {
+fn ip(address: &str) -> IpAddr {
     address.parse().unwrap()
 }
 
@@ -51,7 +51,7 @@ fn overlay(entries: &[(&str, u32)]) -> Vec<(Prefix, PlacePatch)> {
 /// Builds a GeoIP table in which each prefix has its class as AS number.
 fn places(prefixes: &BTreeMap<Prefix, u16>) -> PlaceTable {
     let patch = |class: &u16| PlacePatch { asn: Some((*class).into()), ..PlacePatch::default() };
-    let entries: Vec<_> = prefixes.iter().map(|(prefix, of)| (*prefix, patch(of))).collect();
+    let entries: Vec<_> = prefixes.iter().map(|(prefix, class)| (*prefix, patch(class))).collect();
     PlaceTable::empty().with_overlay(&entries).unwrap()
 }
 
@@ -60,20 +60,21 @@ fn classes(entries: &[(&str, u32)]) -> ClassTable {
 }
 
 #[test]
-fn networks_are_told_apart_as_places_laid_over_them_are() {
+fn classes_by_network_match_equivalent_overlay() {
     let entries = [("10.0.0.0/8", 1), ("10.9.0.0/16", 2), ("10.9.8.0/22", 3), ("2001:db8::/32", 4)];
     let prefixes: Vec<Prefix> = entries.iter().map(|(prefix, _)| prefix.parse().unwrap()).collect();
-    let number = |prefix: Prefix| entries[prefixes.iter().position(|of| *of == prefix).unwrap()].1;
-    let told_apart = |places: &PlaceTable| {
+    let number =
+        |prefix: Prefix| entries[prefixes.iter().position(|listed| *listed == prefix).unwrap()].1;
+    let build_table = |places: &PlaceTable| {
         ClassTable::build_by_network(places, &prefixes, |place, network| {
             by_asn(place) * 10 + network.map_or(0, number) as u16
         })
     };
-    let (by_network, by_place) = (told_apart(&PlaceTable::empty()), classes(&entries));
+    let (by_network, by_place) = (build_table(&PlaceTable::empty()), classes(&entries));
     for address in
         ["10.1.1.1", "10.9.1.1", "10.9.9.1", "10.9.12.1", "11.0.0.1", "2001:db8::1", "::1"]
     {
-        let address = at(address);
+        let address = ip(address);
         assert_eq!(by_network.class_of_source(address), by_place.class_of_source(address));
         let length = if address.is_ipv4() { 24 } else { 56 };
         let subnet = |table: &ClassTable| table.class_of_subnet(address, length);
@@ -81,27 +82,27 @@ fn networks_are_told_apart_as_places_laid_over_them_are() {
     }
     // Where a location and a network overlap, both contribute to the class.
     let places = PlaceTable::empty().with_overlay(&overlay(&[("10.9.0.0/20", 7)])).unwrap();
-    let class = |address: &str| told_apart(&places).class_of_source(at(address));
+    let class = |address: &str| build_table(&places).class_of_source(ip(address));
     assert_eq!(["10.9.0.1", "10.9.8.1", "10.9.16.1", "10.8.0.1"].map(class), [72, 73, 2, 1]);
 }
 
 #[test]
-fn classify_is_asked_once_for_each_distinct_place_and_the_unknown_one_first() {
+fn classify_runs_once_per_location_unknown_first() {
     let table = lab();
-    let mut asked = Vec::new();
+    let mut classified = Vec::new();
     let _ = ClassTable::build(&table, |place| {
-        asked.push(place.clone());
+        classified.push(place.clone());
         0
     });
-    assert_eq!(asked[0], Place::default());
-    assert_eq!(asked, table.places());
-    asked.sort();
-    asked.dedup();
-    assert_eq!(asked.len(), table.places().len());
+    assert_eq!(classified[0], Place::default());
+    assert_eq!(classified, table.places());
+    classified.sort();
+    classified.dedup();
+    assert_eq!(classified.len(), table.places().len());
 }
 
 #[test]
-fn a_subnet_of_several_classes_has_the_one_of_the_largest_share_and_tells_what_would_be_exact() {
+fn split_subnet_gets_majority_class_and_exact_scope() {
     let table = classes(&[
         ("192.0.2.0/25", 1),
         ("192.0.2.128/26", 2),
@@ -112,23 +113,23 @@ fn a_subnet_of_several_classes_has_the_one_of_the_largest_share_and_tells_what_w
         ("2001:db8:0:0::/57", 2),
         ("2001:db8:0:80::/57", 1),
     ]);
-    assert_eq!(table.class_of_source(at("192.0.2.130")), 2);
-    assert_eq!(table.class_of_subnet(at("192.0.2.130"), 32), (2, 26));
-    assert_eq!(table.class_of_subnet(at("192.0.2.130"), 26), (2, 26));
-    assert_eq!(table.class_of_subnet(at("192.0.2.130"), 24), (1, 25));
-    assert_eq!(table.class_of_subnet(at("198.51.100.0"), 24), (3, 25), "ties go to the lowest");
-    assert_eq!(table.class_of_subnet(at("203.0.113.7"), 32), (9, 32));
-    assert_eq!(table.class_of_source(at("203.0.113.7")), 9);
-    assert_eq!(table.class_of_subnet(at("203.0.113.0"), 24).0, 0);
-    assert_eq!(table.class_of_source(at("2001:db8:0:80::1")), 1);
-    assert_eq!(table.class_of_subnet(at("2001:db8::"), 56), (1, 57));
-    assert_eq!(table.class_of_subnet(at("2001:db8:0:1::"), 64), (2, 57));
+    assert_eq!(table.class_of_source(ip("192.0.2.130")), 2);
+    assert_eq!(table.class_of_subnet(ip("192.0.2.130"), 32), (2, 26));
+    assert_eq!(table.class_of_subnet(ip("192.0.2.130"), 26), (2, 26));
+    assert_eq!(table.class_of_subnet(ip("192.0.2.130"), 24), (1, 25));
+    assert_eq!(table.class_of_subnet(ip("198.51.100.0"), 24), (3, 25), "ties go to the lowest");
+    assert_eq!(table.class_of_subnet(ip("203.0.113.7"), 32), (9, 32));
+    assert_eq!(table.class_of_source(ip("203.0.113.7")), 9);
+    assert_eq!(table.class_of_subnet(ip("203.0.113.0"), 24).0, 0);
+    assert_eq!(table.class_of_source(ip("2001:db8:0:80::1")), 1);
+    assert_eq!(table.class_of_subnet(ip("2001:db8::"), 56), (1, 57));
+    assert_eq!(table.class_of_subnet(ip("2001:db8:0:1::"), 64), (2, 57));
 }
 
 #[test]
-fn a_client_in_private_address_space_has_the_place_of_its_resolver_unless_an_operator_says_more() {
+fn private_subnet_uses_resolver_location_unless_overlaid() {
     let table = classes(&[("192.0.2.0/24", 1), ("10.1.0.0/16", 2), ("fd00:1::/32", 3)]);
-    let resolver = at("192.0.2.53");
+    let resolver = ip("192.0.2.53");
     for (client, length, found) in [
         ("10.2.0.0", 24, (1, 15)),
         ("10.1.7.0", 24, (2, 16)),
@@ -142,50 +143,50 @@ fn a_client_in_private_address_space_has_the_place_of_its_resolver_unless_an_ope
         ("198.51.100.0", 24, (0, 6)),
         ("192.0.2.0", 24, (1, 24)),
     ] {
-        assert_eq!(table.class_of_client(at(client), length, resolver), found, "{client}");
+        assert_eq!(table.class_of_client(ip(client), length, resolver), found, "{client}");
     }
-    assert_eq!(table.class_of_subnet(at("172.16.0.0"), 24).0, 0);
-    assert_eq!(table.class_of_source(at("172.16.0.1")), 0);
+    assert_eq!(table.class_of_subnet(ip("172.16.0.0"), 24).0, 0);
+    assert_eq!(table.class_of_source(ip("172.16.0.1")), 0);
 }
 
 #[test]
-fn one_class_everywhere_has_scope_0_except_next_to_spaces_of_ipv4_hosts() {
+fn single_class_has_scope_0_outside_embedding_ranges() {
     let table = ClassTable::build(&PlaceTable::empty(), |_| 7);
-    assert_eq!(table.class_of_subnet(at("192.0.2.0"), 24), (7, 0));
-    assert_eq!(table.class_of_subnet(at("8000::"), 56), (7, 1));
-    assert_eq!(table.class_of_subnet(at("2003::"), 56), (7, 16));
-    assert_eq!(table.class_of_subnet(at("::ffff:192.0.2.0"), 120), (7, 96));
-    assert_eq!(table.class_of_subnet(at("2002:c000:200::"), 48), (7, 16));
+    assert_eq!(table.class_of_subnet(ip("192.0.2.0"), 24), (7, 0));
+    assert_eq!(table.class_of_subnet(ip("8000::"), 56), (7, 1));
+    assert_eq!(table.class_of_subnet(ip("2003::"), 56), (7, 16));
+    assert_eq!(table.class_of_subnet(ip("::ffff:192.0.2.0"), 120), (7, 96));
+    assert_eq!(table.class_of_subnet(ip("2002:c000:200::"), 48), (7, 16));
 }
 
 #[test]
-fn the_scope_of_an_address_that_stands_for_an_ipv4_host_is_moved_behind_its_offset() {
+fn embedded_ipv4_scope_includes_bit_offset() {
     let table = classes(&[("192.0.2.0/24", 5), ("192.0.0.0/16", 6)]);
-    assert_eq!(table.class_of_subnet(at("192.0.2.0"), 24), (5, 24));
-    assert_eq!(table.class_of_subnet(at("::ffff:192.0.2.0"), 120), (5, 120));
-    assert_eq!(table.class_of_subnet(at("64:ff9b::192.0.2.0"), 120), (5, 120));
-    assert_eq!(table.class_of_subnet(at("2002:c000:0200::"), 56), (5, 40));
-    assert_eq!(table.class_of_subnet(at("2001:0:1:2::3fff:fdff"), 128), (5, 120));
-    assert_eq!(table.class_of_source(at("2001:0:1:2::3fff:fdff")), 5);
+    assert_eq!(table.class_of_subnet(ip("192.0.2.0"), 24), (5, 24));
+    assert_eq!(table.class_of_subnet(ip("::ffff:192.0.2.0"), 120), (5, 120));
+    assert_eq!(table.class_of_subnet(ip("64:ff9b::192.0.2.0"), 120), (5, 120));
+    assert_eq!(table.class_of_subnet(ip("2002:c000:0200::"), 56), (5, 40));
+    assert_eq!(table.class_of_subnet(ip("2001:0:1:2::3fff:fdff"), 128), (5, 120));
+    assert_eq!(table.class_of_source(ip("2001:0:1:2::3fff:fdff")), 5);
     // A source length that cuts off the embedded IPv4 address carries no information about it. The lookup uses 0.0.0.0,
     // and the scope shows how narrow that match is.
-    assert_eq!(table.class_of_subnet(at("::ffff:192.0.2.0"), 56).0, 0);
+    assert_eq!(table.class_of_subnet(ip("::ffff:192.0.2.0"), 56).0, 0);
 }
 
 #[test]
-fn bits_past_the_source_length_do_not_count() {
+fn bits_past_source_length_are_ignored() {
     let table = classes(&[("192.0.2.0/24", 5), ("2001:db8:1::/48", 6)]);
     assert_eq!(
-        table.class_of_subnet(at("192.0.2.9"), 16),
-        table.class_of_subnet(at("192.0.0.0"), 24)
+        table.class_of_subnet(ip("192.0.2.9"), 16),
+        table.class_of_subnet(ip("192.0.0.0"), 24)
     );
-    assert_eq!(table.class_of_subnet(at("2001:db8:1::9"), 32).0, 0);
-    assert_eq!(table.class_of_subnet(at("2001:db8:1::9"), 200).0, 6);
-    assert_eq!(table.class_of_subnet(at("192.0.2.9"), 200).0, 5);
+    assert_eq!(table.class_of_subnet(ip("2001:db8:1::9"), 32).0, 0);
+    assert_eq!(table.class_of_subnet(ip("2001:db8:1::9"), 200).0, 6);
+    assert_eq!(table.class_of_subnet(ip("192.0.2.9"), 200).0, 5);
 }
 
 #[test]
-fn the_longest_prefix_wins_and_takes_what_it_does_not_give_from_below() {
+fn longest_overlay_prefix_wins_and_inherits_fields() {
     let country = |code: &str| PlacePatch { country: code.parse().ok(), ..PlacePatch::default() };
     let entries = [
         ("10.1.0.0/16".parse().unwrap(), country("JP")),
@@ -196,7 +197,7 @@ fn the_longest_prefix_wins_and_takes_what_it_does_not_give_from_below() {
     let below = lab();
     let table = below.with_overlay(&entries).unwrap();
     let text = |address: &str| {
-        let (place, prefix) = table.place_of(at(address));
+        let (place, prefix) = table.place_of(ip(address));
         let city = place.city.as_deref().unwrap_or("-");
         let continent = place.continent.map_or("-", |c| c.as_str());
         format!("{continent} {} {city} {} {prefix}", place.country.unwrap(), place.asn.unwrap_or(0))
@@ -208,19 +209,19 @@ fn the_longest_prefix_wins_and_takes_what_it_does_not_give_from_below() {
     assert_eq!(text("10.4.0.1"), "EU NL Amsterdam 0 10.4.0.0/16");
     assert_eq!(text("2001:db8:1::1"), "SA BO - 0 2001:db8::/32");
     assert_ne!(table.edition().id, below.edition().id);
-    let turned: Vec<_> = entries.iter().rev().cloned().collect();
-    let other = below.with_overlay(&turned).unwrap();
+    let reversed: Vec<_> = entries.iter().rev().cloned().collect();
+    let other = below.with_overlay(&reversed).unwrap();
     assert_eq!(other.edition(), table.edition());
-    assert_eq!(other.place_of(at("10.1.2.3")), table.place_of(at("10.1.2.3")));
+    assert_eq!(other.place_of(ip("10.1.2.3")), table.place_of(ip("10.1.2.3")));
     assert_eq!(below.with_overlay(&[]).unwrap().edition(), below.edition());
 }
 
 #[test]
-fn prefixes_that_cannot_be_held_are_refused_by_name() {
+fn overlay_error_names_unsupported_prefix() {
     let refused =
         |entries: &[(&str, u32)]| PlaceTable::empty().with_overlay(&overlay(entries)).unwrap_err();
     let prefix = |text: &str| text.parse::<Prefix>().unwrap();
-    for text in SPACES.into_iter().chain(["::ffff:10.0.0.0/104"]) {
+    for text in EMBEDDING_RANGES.into_iter().chain(["::ffff:10.0.0.0/104"]) {
         assert_eq!(refused(&[(text, 1)]), OverlayError::EmbedsIpv4(prefix(text)));
     }
     assert_eq!(refused(&[("2001:db8::/65", 1)]), OverlayError::TooLong(prefix("2001:db8::/65")));
@@ -245,10 +246,10 @@ fn prefixes() -> impl Strategy<Value = BTreeMap<Prefix, u16>> {
             let address = Ipv6Addr::from(u128::from(base + low) << 64);
             Prefix::containing(address.into(), length)
         });
-    let held = |prefix: &Prefix| {
+    let is_supported = |prefix: &Prefix| {
         PlaceTable::empty().with_overlay(&[(*prefix, PlacePatch::default())]).is_ok()
     };
-    let any = prop_oneof![v4, v6].prop_map(Option::unwrap).prop_filter("is held", held);
+    let any = prop_oneof![v4, v6].prop_map(Option::unwrap).prop_filter("is held", is_supported);
     prop::collection::btree_map(any, 0u16..4, 0..24)
 }
 
@@ -333,7 +334,7 @@ fn last_of(prefix: Prefix) -> IpAddr {
     }
 }
 
-fn full(address: IpAddr) -> u8 {
+fn full_length(address: IpAddr) -> u8 {
     if address.is_ipv4() { 32 } else { 128 }
 }
 
@@ -341,7 +342,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(96) })]
 
     #[test]
-    fn the_compiled_table_equals_a_naive_scan(
+    fn class_table_matches_naive_scan(
         prefixes in prefixes(),
         seeds in prop::collection::vec(any::<u128>(), 8),
     ) {
@@ -352,7 +353,7 @@ proptest! {
             let class = naive_class(&prefixes, host);
             prop_assert_eq!(table.class_of_source(address), class, "source {}", address);
             prop_assert_eq!(by_asn(places.place_of(address).0), class, "place {}", address);
-            let exact = table.class_of_subnet(address, full(address)).0;
+            let exact = table.class_of_subnet(address, full_length(address)).0;
             prop_assert_eq!(exact, class, "subnet {}", address);
             if host == address {
                 let usual = if address.is_ipv4() { 24 } else { 56 };
@@ -363,24 +364,24 @@ proptest! {
     }
 
     #[test]
-    fn a_scope_never_lies_is_never_narrower_than_needed_and_all_are_disjoint(
+    fn scopes_are_correct_maximal_and_disjoint(
         prefixes in prefixes(),
         seeds in prop::collection::vec(any::<u128>(), 8),
     ) {
         let table = ClassTable::build(&places(&prefixes), by_asn);
         let probes = probes(&prefixes, &seeds);
-        let ask = |address: IpAddr| table.class_of_subnet(address, full(address));
-        let scope = |address: IpAddr| Prefix::containing(address, ask(address).1).unwrap();
+        let lookup = |address: IpAddr| table.class_of_subnet(address, full_length(address));
+        let scope = |address: IpAddr| Prefix::containing(address, lookup(address).1).unwrap();
         // The class changes only at the boundary of a prefix, an IPv4-embedding range or a private range.
         let mut edges_of_classes = probes.clone();
-        edges_of_classes.extend(SPACES.iter().chain(&PRIVATE).map(|s| s.parse::<Prefix>().unwrap().address()));
+        edges_of_classes.extend(EMBEDDING_RANGES.iter().chain(&PRIVATE).map(|s| s.parse::<Prefix>().unwrap().address()));
         for address in &probes {
-            let (class, length) = ask(*address);
+            let (class, length) = lookup(*address);
             let around = scope(*address);
             let inside = |other: &&IpAddr| around.contains(**other);
             let ends = [around.address(), last_of(around)];
             for other in edges_of_classes.iter().filter(inside).chain(&ends) {
-                prop_assert_eq!(ask(*other), (class, length), "{} in the scope of {}", other, address);
+                prop_assert_eq!(lookup(*other), (class, length), "{} in the scope of {}", other, address);
             }
             let widest = match (address.is_ipv4(), host(*address) != *address) {
                 (true, _) => 32,
@@ -393,7 +394,7 @@ proptest! {
                 // differently.
                 let sibling = [shorter.address(), last_of(shorter)];
                 let sibling = sibling.into_iter().find(|end| !around.contains(*end)).unwrap();
-                let other = ask(sibling);
+                let other = lookup(sibling);
                 let is_private = |a| PRIVATE.iter().any(|p| p.parse::<Prefix>().unwrap().contains(host(a)));
                 let kind = |a: IpAddr| (host(a) != a, is_private(a));
                 prop_assert!(other != (class, length) || kind(sibling) != kind(*address), "{}", address);
@@ -410,12 +411,12 @@ fn the_compiled_table_equals_the_place_table_on_generated_files() {
         let number =
             |place: &Place| places.places().iter().position(|p| p == place).unwrap() as u16;
         let table = ClassTable::build(&places, number);
-        let mut addresses = vec![at("0.0.0.0"), at("::")];
-        let mut at_next = 0;
+        let mut addresses = vec![ip("0.0.0.0"), ip("::")];
+        let mut next_index = 0;
         // Step from range to range, and check the first and last address of each.
-        while let Some(address) = addresses.get(at_next).copied() {
+        while let Some(address) = addresses.get(next_index).copied() {
             let (place, prefix) = places.place_of(address);
-            let space = SPACES.iter().map(|space| space.parse::<Prefix>().unwrap());
+            let space = EMBEDDING_RANGES.iter().map(|space| space.parse::<Prefix>().unwrap());
             // Visit each IPv4-embedding range only once, because some contain 2^64 copies of the IPv4 tree.
             let last = last_of(space.into_iter().find(|s| s.contains(address)).unwrap_or(prefix));
             for end in [address, last_of(prefix)] {
@@ -430,9 +431,9 @@ fn the_compiled_table_equals_the_place_table_on_generated_files() {
                 }
                 _ => {}
             }
-            at_next += 1;
-            assert!(at_next < 100_000);
+            next_index += 1;
+            assert!(next_index < 100_000);
         }
-        assert!(at_next > 100, "{name}: {at_next}");
+        assert!(next_index > 100, "{name}: {next_index}");
     }
 }

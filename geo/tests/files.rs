@@ -22,7 +22,7 @@ fn load(paths: &[&str]) -> PlaceTable {
     PlaceTable::load(&paths).unwrap()
 }
 
-fn at(address: &str) -> IpAddr {
+fn ip(address: &str) -> IpAddr {
     address.parse().unwrap()
 }
 
@@ -62,7 +62,7 @@ fn lookups_return_the_written_records_in_every_nested_schema() {
                 compared += 1;
             }
         }
-        for address in ["0.0.0.0", "10.1.2.3", "127.0.0.1", "::1", "2001:db8::1", "2a01::"].map(at)
+        for address in ["0.0.0.0", "10.1.2.3", "127.0.0.1", "::1", "2001:db8::1", "2a01::"].map(ip)
         {
             let (place, prefix) = table.place_of(address);
             assert_eq!(*place, Place::default(), "{database:?} {address}");
@@ -73,10 +73,10 @@ fn lookups_return_the_written_records_in_every_nested_schema() {
 }
 
 #[test]
-fn a_record_without_a_location_is_placed_by_its_country() {
+fn record_without_coordinates_uses_country_centre() {
     let table = load(&["lab/lab-city.mmdb", "lab/lab-asn.mmdb"]);
     let text = |address: &str| {
-        let (place, prefix) = table.place_of(at(address));
+        let (place, prefix) = table.place_of(ip(address));
         let code = |code: Option<&str>| code.unwrap_or("-").to_owned();
         let continent = code(place.continent.map(|c| c.as_str()));
         let country = code(place.country.as_ref().map(|c| c.as_str()));
@@ -97,7 +97,7 @@ fn a_record_without_a_location_is_placed_by_its_country() {
 }
 
 #[test]
-fn an_address_that_stands_for_an_ipv4_host_has_the_hosts_place() {
+fn embedded_ipv4_address_determines_location() {
     let table = load(&["lab/lab-city.mmdb"]);
     let table_of_prefixes = [
         ("::ffff:10.1.2.3", "::ffff:10.1.0.0/112"),
@@ -106,16 +106,16 @@ fn an_address_that_stands_for_an_ipv4_host_has_the_hosts_place() {
         ("2001:0:1:2:3:4:f5fe:fdfc", "2001:0:1:2:3:4:f5fe:0/112"),
     ];
     for (address, prefix) in table_of_prefixes {
-        let (place, found) = table.place_of(at(address));
+        let (place, found) = table.place_of(ip(address));
         assert_eq!(place.city.as_deref(), Some("Frankfurt"), "{address}");
         assert_eq!(found.to_string(), prefix);
     }
 }
 
 #[test]
-fn broken_files_end_in_an_error_that_names_the_file() {
+fn corrupt_file_error_names_the_file() {
     let valid = PlaceTable::from_bytes(&[("minimal", &minimal_file())]).unwrap();
-    assert_eq!(valid.place_of(at("1.2.3.4")).0.country.unwrap().as_str(), "NL");
+    assert_eq!(valid.place_of(ip("1.2.3.4")).0.country.unwrap().as_str(), "NL");
     let files = corrupt_files();
     assert_eq!(files.len(), 26);
     for (name, bytes) in files {
@@ -129,7 +129,7 @@ fn broken_files_end_in_an_error_that_names_the_file() {
 }
 
 #[test]
-fn a_sound_file_that_says_nothing_of_places_is_refused() {
+fn valid_file_without_locations_is_rejected() {
     let unknown_fields = Value::map([("connection_type", "Cellular")]);
     for (record, is_map) in [(unknown_fields, true), (Value::from("a string"), false)] {
         let bytes = file(IpVersion::V6, &[("192.0.2.0/24", record)]);
@@ -143,23 +143,23 @@ fn a_sound_file_that_says_nothing_of_places_is_refused() {
 }
 
 #[test]
-fn a_file_cut_short_anywhere_or_with_any_byte_torn_never_panics() {
+fn truncated_or_corrupted_file_never_panics() {
     let whole = std::fs::read(data("lab/lab-city.mmdb")).unwrap();
     for end in (0..whole.len()).step_by(97) {
         let error = PlaceTable::from_bytes(&[("cut.mmdb", &whole[..end])]).unwrap_err();
         assert!(error.to_string().starts_with("cut.mmdb: "), "{error}");
     }
     let mut refused = 0;
-    for torn in (0..whole.len()).step_by(53) {
+    for corrupted in (0..whole.len()).step_by(53) {
         let mut bytes = whole.clone();
-        bytes[torn] ^= 0xFF;
+        bytes[corrupted] ^= 0xFF;
         refused += u32::from(PlaceTable::from_bytes(&[("torn.mmdb", &bytes)]).is_err());
     }
     assert!(refused > 0);
 }
 
 #[test]
-fn a_tree_whose_nodes_lead_back_or_to_the_same_node_is_refused_in_good_time() {
+fn cyclic_or_exponential_tree_is_rejected_quickly() {
     let mut bytes = std::fs::read(data("lab/lab-city.mmdb")).unwrap();
     // Make both records of the root node (24 bits each) point to the root.
     bytes[..6].fill(0);
@@ -186,12 +186,12 @@ fn flat() -> Value {
 }
 
 #[test]
-fn the_flat_schema_is_read_in_files_of_each_ip_version() {
+fn flat_schema_loads_for_both_ip_versions() {
     let v4 = file(IpVersion::V4, &[("192.0.2.0/24", flat())]);
     let v6 = file(IpVersion::V6, &[("2001:db8::/33", flat())]);
     let table = PlaceTable::from_bytes(&[("v4", &v4), ("v6", &v6)]).unwrap();
     for (address, prefix) in [("192.0.2.7", "192.0.2.0/24"), ("2001:db8:7fff::", "2001:db8::/33")] {
-        let (place, found) = table.place_of(at(address));
+        let (place, found) = table.place_of(ip(address));
         assert_eq!(place.country.unwrap().as_str(), "NL");
         assert_eq!(place.continent.unwrap().as_str(), "EU");
         assert_eq!(place.city.as_deref(), Some("Amsterdam"));
@@ -199,12 +199,12 @@ fn the_flat_schema_is_read_in_files_of_each_ip_version() {
         assert_eq!((place.asn, place.subdivision), (Some(64500), None));
         assert_eq!(found.to_string(), prefix);
     }
-    assert_eq!(table.place_of(at("2001:db8:8000::")).0, &Place::default());
-    assert_eq!(table.place_of(at("192.0.3.0")).0, &Place::default());
+    assert_eq!(table.place_of(ip("2001:db8:8000::")).0, &Place::default());
+    assert_eq!(table.place_of(ip("192.0.3.0")).0, &Place::default());
 }
 
 #[test]
-fn the_schemas_of_other_makers_say_the_same() {
+fn other_vendor_schemas_are_decoded() {
     let text = |pairs: &[(&'static str, &'static str)]| {
         Value::map(pairs.iter().map(|(key, value)| (*key, Value::from(*value))).collect::<Vec<_>>())
     };
@@ -256,7 +256,7 @@ fn the_schemas_of_other_makers_say_the_same() {
     );
     let table = PlaceTable::from_bytes(&[("other", &bytes)]).unwrap();
     let text = |address: &str| {
-        let place = table.place_of(at(address)).0;
+        let place = table.place_of(ip(address)).0;
         let subdivision = place.subdivision.map_or("-".to_owned(), |s| s.to_string());
         let city = place.city.as_deref().unwrap_or("-");
         let point = place.location.map(|p| format!("{:.0} {:.0}", p.lat(), p.lon()));
@@ -264,10 +264,10 @@ fn the_schemas_of_other_makers_say_the_same() {
         format!("{country} {subdivision} {city} {} {}", point.unwrap_or_default(), place.radius_km)
     };
     assert_eq!(text("192.0.2.1"), "US WA Seattle 48 -122 0");
-    assert_eq!(table.place_of(at("198.51.100.1")).0.asn, Some(64500));
+    assert_eq!(table.place_of(ip("198.51.100.1")).0.asn, Some(64500));
     assert_eq!(text("203.0.113.1"), "US - Seattle 48 -122 0");
     assert_eq!(text("203.0.113.129"), "US WA - 48 -122 0");
-    assert_eq!(table.place_of(at("192.88.99.1")).0, &Place::default());
+    assert_eq!(table.place_of(ip("192.88.99.1")).0, &Place::default());
     assert_eq!(text("192.88.98.1"), "US - - 48 -122 0");
     assert!(text("192.88.97.1").starts_with("US - Seattle"), "{}", text("192.88.97.1"));
     let error = PlaceTable::from_bytes(&[("city.tar.gz", &[0x1f, 0x8b, 8])]).unwrap_err();
@@ -275,23 +275,23 @@ fn the_schemas_of_other_makers_say_the_same() {
 }
 
 #[test]
-fn ways_from_ipv6_into_the_ipv4_tree_are_not_walked_a_second_time() {
+fn ipv6_aliases_of_ipv4_tree_add_no_ranges() {
     let bytes = file(IpVersion::V6, &[("192.0.2.0/24", flat())]);
     let reader = maxminddb::Reader::from_source(&bytes).unwrap();
-    assert!(reader.lookup(at("2002:c000:200::")).unwrap().has_data(), "the file has aliases");
+    assert!(reader.lookup(ip("2002:c000:200::")).unwrap().has_data(), "the file has aliases");
     let table = PlaceTable::from_bytes(&[("aliases", &bytes)]).unwrap();
     assert_eq!(table.ranges(), (3, 1));
 }
 
 #[test]
-fn a_later_file_fills_in_only_where_the_first_is_silent() {
+fn later_file_fills_only_missing_fields() {
     let country = |code: &str| Value::map([("country_code", Value::from(code))]);
     let first =
         file(IpVersion::V4, &[("192.0.0.0/16", country("NL")), ("198.51.0.0/16", country("JP"))]);
     let second = file(IpVersion::V4, &[("0.0.0.0/0", flat())]);
     let table = PlaceTable::from_bytes(&[("first", &first), ("second", &second)]).unwrap();
     let text = |address: &str| {
-        let place = table.place_of(at(address)).0;
+        let place = table.place_of(ip(address)).0;
         let city = place.city.as_deref().unwrap_or("-");
         format!("{} {city} {}", place.country.unwrap(), place.asn.unwrap())
     };
@@ -301,7 +301,7 @@ fn a_later_file_fills_in_only_where_the_first_is_silent() {
 }
 
 #[test]
-fn an_edition_tells_content_age_and_name() {
+fn edition_has_content_hash_build_time_and_label() {
     let city = load(&["lab/lab-city.mmdb"]);
     let both = load(&["lab/lab-city.mmdb", "lab/lab-asn.mmdb"]);
     assert_eq!(city.edition(), load(&["lab/lab-city.mmdb"]).edition());
@@ -314,7 +314,7 @@ fn an_edition_tells_content_age_and_name() {
 fn the_built_in_table_covers_the_internet() {
     let table = PlaceTable::builtin();
     assert_eq!(table.edition().label, geo::builtin::LABEL);
-    let country = |address: &str| table.place_of(at(address)).0.country.map(String::from);
+    let country = |address: &str| table.place_of(ip(address)).0.country.map(String::from);
     assert_eq!(country("1.0.0.1").as_deref(), Some("AU"));
     assert_eq!(country("8.8.8.8").as_deref(), Some("US"));
     assert_eq!(country("193.0.6.139").as_deref(), Some("NL"));
@@ -322,7 +322,7 @@ fn the_built_in_table_covers_the_internet() {
     assert_eq!(country("2001:200::1").as_deref(), Some("JP"));
     assert_eq!(country("10.0.0.1"), None);
     assert_eq!(country("2001:db8::1"), None);
-    assert!(table.place_of(at("8.8.8.8")).0.location.is_some());
+    assert!(table.place_of(ip("8.8.8.8")).0.location.is_some());
     // The data's README lists 238 countries, and the table adds the unknown location.
     assert_eq!(table.places().len(), 239);
     let (v4, v6) = table.ranges();
@@ -330,7 +330,7 @@ fn the_built_in_table_covers_the_internet() {
 }
 
 #[test]
-fn every_country_of_the_built_in_data_has_an_example_address() {
+fn builtin_countries_have_example_addresses() {
     let table = PlaceTable::builtin();
     let countries: Vec<_> = table.places().iter().filter_map(|place| place.country).collect();
     assert!(countries.len() > 200);

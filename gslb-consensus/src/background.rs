@@ -11,20 +11,24 @@ use tokio::task::{block_in_place, spawn_blocking};
 
 /// Runs blocking file I/O on the current thread, after moving the thread's other tasks to another worker.
 pub(crate) fn in_place<T>(work: impl FnOnce() -> T) -> T {
-    if is_alone() { work() } else { block_in_place(work) }
+    if is_current_thread_runtime() { work() } else { block_in_place(work) }
 }
 
 pub(crate) async fn in_background<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    if is_alone() { work() } else { spawn_blocking(work).await.map_err(io::Error::other)? }
+    if is_current_thread_runtime() {
+        work()
+    } else {
+        spawn_blocking(work).await.map_err(io::Error::other)?
+    }
 }
 
 /// Runs CPU-heavy work that failover must not wait for. Fails as [`on_thread`] does.
 pub(crate) async fn in_low_priority<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
-    if is_alone() { Ok(work()) } else { on_thread(Priority::Low, work).await }
+    if is_current_thread_runtime() { Ok(work()) } else { on_thread(Priority::Low, work).await }
 }
 
 /// The scheduling priority of a thread.
@@ -63,6 +67,7 @@ pub fn lower_priority() {
     let _ = rustix::process::setpriority_process(None, 10);
 }
 
-fn is_alone() -> bool {
-    Handle::try_current().is_ok_and(|one| one.runtime_flavor() == RuntimeFlavor::CurrentThread)
+fn is_current_thread_runtime() -> bool {
+    Handle::try_current()
+        .is_ok_and(|handle| handle.runtime_flavor() == RuntimeFlavor::CurrentThread)
 }

@@ -22,17 +22,17 @@ pub(crate) struct LocalInputs<'a> {
 
 /// A handle to the node's compiler. Clones share the compiler.
 #[derive(Clone)]
-pub(crate) struct Compiling {
+pub(crate) struct SharedCompiler {
     /// The compiler of the active serving set.
     compiler: Arc<Mutex<Compiler>>,
     /// The compiler of the last trial, whose results the next build reuses.
-    tried: Arc<Mutex<Option<Compiler>>>,
+    last_trial: Arc<Mutex<Option<Compiler>>>,
 }
 
-impl Compiling {
+impl SharedCompiler {
     /// Creates an empty compiler. `seed` randomizes the hash table of names against collision attacks.
     pub(crate) fn new(seed: u64) -> Self {
-        Self { compiler: Arc::new(Mutex::new(Compiler::new(seed))), tried: Arc::default() }
+        Self { compiler: Arc::new(Mutex::new(Compiler::new(seed))), last_trial: Arc::default() }
     }
 
     /// Runs `work` on the compiler of the active serving set. Only the fast lane may call it, and only briefly.
@@ -43,8 +43,8 @@ impl Compiling {
     /// Returns a copy of the compiler, with the results of the last trial.
     pub(crate) fn for_next_build(&self) -> Compiler {
         let mut copy = self.copy();
-        let tried = self.tried.lock().ignore_poison().take();
-        tried.into_iter().for_each(|tried| copy.take_over(tried));
+        let tried = self.last_trial.lock().ignore_poison().take();
+        tried.into_iter().for_each(|tried| copy.adopt_trial(tried));
         copy
     }
 
@@ -54,11 +54,11 @@ impl Compiling {
         // The leader reuses its trial when it builds a pending table. A trial itself must not reuse results, because it
         // has to measure the whole cost.
         if !gslb_budget::is_measuring() {
-            let tried = self.tried.lock().ignore_poison().clone();
-            tried.into_iter().for_each(|tried| copy.take_over(tried));
+            let tried = self.last_trial.lock().ignore_poison().clone();
+            tried.into_iter().for_each(|tried| copy.adopt_trial(tried));
         }
         compile(&mut copy, state, table)?;
-        let _previous = self.tried.lock().ignore_poison().replace(copy);
+        let _previous = self.last_trial.lock().ignore_poison().replace(copy);
         Ok(())
     }
 
@@ -70,14 +70,14 @@ impl Compiling {
     /// Recompiles all names on a copy while other builds continue. Returns the copy, whose names a build can reuse.
     pub(crate) fn compile_all_names(&self) -> Result<Compiler, String> {
         let mut copy = self.copy();
-        copy.compile_all_names().map_err(|fault| fault.to_string())?;
+        copy.compile_all_names().map_err(|error| error.to_string())?;
         let later = self.copy();
         copy.catch_up(&later);
         Ok(copy)
     }
 
     /// Compiles a serving set for `state` with the given zone keys, without changing the node's compiler.
-    pub(crate) fn aside(
+    pub(crate) fn compile_detached(
         &self,
         state: &State,
         table: &Arc<PlaceTable>,
@@ -122,7 +122,7 @@ fn compile(
     table: &Arc<PlaceTable>,
 ) -> Result<Published, String> {
     build_maps(compiler, state, table)?;
-    compiler.compile(state, table).map_err(|fault| fault.to_string())
+    compiler.compile(state, table).map_err(|error| error.to_string())
 }
 
 /// Builds the maps that the compiler lacks for `state`.
@@ -132,22 +132,22 @@ pub(crate) fn build_maps(
     table: &Arc<PlaceTable>,
 ) -> Result<(), String> {
     loop {
-        let missing = compiler.missing_maps(state, table).map_err(|fault| fault.to_string())?;
+        let missing = compiler.missing_maps(state, table).map_err(|error| error.to_string())?;
         if missing.is_empty() {
             return Ok(());
         }
-        compiler.add_maps(side_by_side(missing));
+        compiler.add_maps(build_in_parallel(missing));
     }
 }
 
 /// Builds maps on all cores. With many regions, the maps take most of the time until a node's first answer.
-fn side_by_side(missing: Vec<MissingMap>) -> Vec<Map> {
+fn build_in_parallel(missing: Vec<MissingMap>) -> Vec<Map> {
     let cores = thread::available_parallelism().map_or(1, NonZero::get).min(missing.len());
     // A trial measures only its own thread.
     let cores = if gslb_budget::is_measuring() { 1 } else { cores };
-    let (due, built) = (Mutex::new(missing.into_iter()), Mutex::new(Vec::new()));
+    let (queue, built) = (Mutex::new(missing.into_iter()), Mutex::new(Vec::new()));
     let work = || {
-        let next = || due.lock().ignore_poison().next();
+        let next = || queue.lock().ignore_poison().next();
         while let Some(missing) = next() {
             let map = missing.build();
             built.lock().ignore_poison().push(map);
@@ -162,7 +162,7 @@ fn side_by_side(missing: Vec<MissingMap>) -> Vec<Map> {
 }
 
 /// Runs `work` on a separate low-priority thread.
-pub(crate) async fn aside<T: Send + 'static>(
+pub(crate) async fn run_low_priority<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, String> {
     on_thread(Priority::Low, work).await.map_err(|error| error.to_string())
@@ -171,9 +171,9 @@ pub(crate) async fn aside<T: Send + 'static>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::probe::declared;
+    use crate::probe::parse_config;
     use gslb_budget::Limits;
-    use gslb_model::latency::{ByClients, Clients, Extra, Measured, Row};
+    use gslb_model::latency::{ByClients, Clients, ExtraRtt, Measured, Row};
 
     const TRAFFIC: &str = r#"
         regions = [
@@ -197,7 +197,7 @@ mod tests {
         let row = Row {
             clients: Clients::Prefix("198.51.100.0/24".parse().unwrap()),
             region: 0,
-            value: Extra { tenths: 200, connections: 100, hour: 1 },
+            value: ExtraRtt { tenths: 200, connections: 100, hour: 1 },
         };
         let extra = ByClients::new(vec!["fra".parse().unwrap()], vec![row]);
         Measured { extra, ..Measured::default() }
@@ -205,15 +205,15 @@ mod tests {
 
     #[test]
     fn builds_reuse_the_trial_of_a_latency_table_but_another_trial_does_not() {
-        let compiling = Compiling::new(0, Keyring::default());
+        let compiling = SharedCompiler::new(0);
         let places = Arc::new(PlaceTable::empty());
-        let mut state = State { config: declared(TRAFFIC), ..State::default() };
+        let mut state = State { config: parse_config(TRAFFIC), ..State::default() };
         let active = compiling.with_active(|active| compile(active, &state, &places)).unwrap();
         let map_of = |mut compiler: Compiler, state: &State| {
             Arc::clone(&compile(&mut compiler, state, &places).unwrap().maps[0])
         };
         let tried_map = |state: &State| {
-            let tried = compiling.tried.lock().unwrap().clone();
+            let tried = compiling.last_trial.lock().unwrap().clone();
             map_of(tried.unwrap(), state)
         };
         let run_trial = |state: &State| {

@@ -6,34 +6,34 @@ use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
 /// File metadata that changes with the contents: device, inode, size and timestamps. `None` if the file is missing.
-type Mark = Option<([u64; 3], [i64; 4])>;
+type Fingerprint = Option<([u64; 3], [i64; 4])>;
 
 pub(crate) struct WatchedFiles {
     pub(crate) paths: Vec<PathBuf>,
     /// The fingerprints of the files when they were last read.
-    read: Vec<Mark>,
+    read: Vec<Fingerprint>,
     /// The fingerprints of the files at the last poll.
-    seen: Vec<Mark>,
+    seen: Vec<Fingerprint>,
 }
 
 impl WatchedFiles {
     /// Starts watching files that the caller is about to read.
     pub(crate) fn new(paths: Vec<PathBuf>) -> Self {
-        let marks = marks(&paths);
-        Self { paths, read: marks.clone(), seen: marks }
+        let current = fingerprints(&paths);
+        Self { paths, read: current.clone(), seen: current }
     }
 
     /// Returns whether the files have been replaced. They must be unchanged across two polls, because a file may still
     /// be being written and several files are replaced one at a time.
-    pub(crate) fn are_new(&mut self) -> bool {
-        let before = replace(&mut self.seen, marks(&self.paths));
+    pub(crate) fn poll_replaced(&mut self) -> bool {
+        let before = replace(&mut self.seen, fingerprints(&self.paths));
         self.seen == before && self.seen != self.read
     }
 
     /// Records that the files were read. Returns false if they changed during the read, in which case the next poll
     /// detects the change.
     pub(crate) fn note_read(&mut self) -> bool {
-        let are_same = marks(&self.paths) == self.seen;
+        let are_same = fingerprints(&self.paths) == self.seen;
         if are_same {
             self.read.clone_from(&self.seen);
         }
@@ -41,12 +41,13 @@ impl WatchedFiles {
     }
 }
 
-fn marks(paths: &[PathBuf]) -> Vec<Mark> {
-    let mark = |path: &PathBuf| {
-        let of = fs::metadata(path).ok()?;
+fn fingerprints(paths: &[PathBuf]) -> Vec<Fingerprint> {
+    let fingerprint = |path: &PathBuf| {
+        let metadata = fs::metadata(path).ok()?;
         // The ctime also changes with the owner and mode, which may have made an unreadable file readable.
-        let times = [of.mtime(), of.mtime_nsec(), of.ctime(), of.ctime_nsec()];
-        Some(([of.dev(), of.ino(), of.len()], times))
+        let times =
+            [metadata.mtime(), metadata.mtime_nsec(), metadata.ctime(), metadata.ctime_nsec()];
+        Some(([metadata.dev(), metadata.ino(), metadata.len()], times))
     };
-    paths.iter().map(mark).collect()
+    paths.iter().map(fingerprint).collect()
 }

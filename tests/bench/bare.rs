@@ -1,7 +1,7 @@
 //! The bare responder: a minimal UDP server that only receives and sends packets. It is the baseline for the
 //! benchmarks.
 
-use crate::batch::{BATCH, ROOM, inbox, is_passing, slices};
+use crate::batch::{BATCH, DATAGRAM_BYTES_MAX, inbox, is_transient, slices};
 use gslb_tests::load::reply::reply;
 use nix::sys::socket::{ControlMessage, MsgFlags, MultiHeaders, SockaddrIn, recvmmsg, sendmmsg};
 use nix::sys::socket::{setsockopt, sockopt};
@@ -36,17 +36,17 @@ pub(crate) fn serve(listen: SocketAddr) -> ExitCode {
     let mut lengths = [0; BATCH];
     loop {
         let count = receive(&udp, &mut incoming, &mut buffers, &mut sources, &mut lengths);
-        let mut kept = 0;
+        let mut replies = 0;
         for n in 0..count {
             let Some(length) = reply(&mut buffers[n], lengths[n]) else { continue };
             // Move the replies to the front, so that the buffers to send are contiguous.
-            if kept < n {
-                buffers.swap(kept, n);
+            if replies < n {
+                buffers.swap(replies, n);
             }
-            (sources[kept], lengths[kept]) = (sources[n], length);
-            kept += 1;
+            (sources[replies], lengths[replies]) = (sources[n], length);
+            replies += 1;
         }
-        send(&udp, &mut outgoing, &buffers, &sources[..kept], &lengths);
+        send(&udp, &mut outgoing, &buffers, &sources[..replies], &lengths);
     }
 }
 
@@ -54,7 +54,7 @@ pub(crate) fn serve(listen: SocketAddr) -> ExitCode {
 fn receive(
     udp: &UdpSocket,
     headers: &mut MultiHeaders<SockaddrIn>,
-    buffers: &mut Box<[[u8; ROOM]; BATCH]>,
+    buffers: &mut Box<[[u8; DATAGRAM_BYTES_MAX]; BATCH]>,
     sources: &mut [Option<SockaddrIn>; BATCH],
     lengths: &mut [usize; BATCH],
 ) -> usize {
@@ -67,7 +67,7 @@ fn receive(
             })
             .count()
         }
-        Err(error) if is_passing(error) => 0,
+        Err(error) if is_transient(error) => 0,
         Err(error) => panic!("recvmmsg: {error}"),
     }
 }
@@ -77,7 +77,7 @@ fn receive(
 fn send(
     udp: &UdpSocket,
     headers: &mut MultiHeaders<SockaddrIn>,
-    buffers: &[[u8; ROOM]; BATCH],
+    buffers: &[[u8; DATAGRAM_BYTES_MAX]; BATCH],
     sources: &[Option<SockaddrIn>],
     lengths: &[usize; BATCH],
 ) {
@@ -86,10 +86,17 @@ fn send(
     }
     let vectors: [[IoSlice<'_>; 1]; BATCH] =
         std::array::from_fn(|n| [IoSlice::new(&buffers[n][..lengths[n]])]);
-    let none: [ControlMessage<'_>; 0] = [];
+    let no_control_messages: [ControlMessage<'_>; 0] = [];
     let vectors = &vectors[..sources.len()];
-    let sent = sendmmsg(udp.as_raw_fd(), headers, vectors, sources, none, MsgFlags::empty());
+    let sent = sendmmsg(
+        udp.as_raw_fd(),
+        headers,
+        vectors,
+        sources,
+        no_control_messages,
+        MsgFlags::empty(),
+    );
     if let Err(error) = sent {
-        assert!(is_passing(error), "sendmmsg: {error}");
+        assert!(is_transient(error), "sendmmsg: {error}");
     }
 }

@@ -4,12 +4,12 @@ use nix::errno::Errno;
 use std::io::IoSliceMut;
 
 pub(crate) const BATCH: usize = 32;
-pub(crate) const ROOM: usize = 2048;
+pub(crate) const DATAGRAM_BYTES_MAX: usize = 2048;
 
-pub(crate) type Inbox = Box<[[u8; ROOM]; BATCH]>;
+pub(crate) type Inbox = Box<[[u8; DATAGRAM_BYTES_MAX]; BATCH]>;
 
 pub(crate) fn inbox() -> Inbox {
-    Box::new([[0; ROOM]; BATCH])
+    Box::new([[0; DATAGRAM_BYTES_MAX]; BATCH])
 }
 
 /// Returns the buffers as the I/O vectors that `recvmmsg` expects.
@@ -19,6 +19,6 @@ pub(crate) fn slices(inbox: &mut Inbox) -> [[IoSliceMut<'_>; 1]; BATCH] {
 
 /// Returns whether a socket error is transient: the call would block, was interrupted, ran out of buffers, or reported
 /// an ICMP error.
-pub(crate) fn is_passing(error: Errno) -> bool {
+pub(crate) fn is_transient(error: Errno) -> bool {
     matches!(error, Errno::EAGAIN | Errno::EINTR | Errno::ECONNREFUSED | Errno::ENOBUFS)
 }

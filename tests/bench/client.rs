@@ -3,7 +3,7 @@
 use crate::batch::BATCH;
 use crate::socket::Socket;
 use crate::tally::Tally;
-use gslb_tests::load::flight::Flight;
+use gslb_tests::load::flight::InFlight;
 use gslb_tests::load::pacer::Pacer;
 use gslb_tests::load::question;
 use gslb_tests::load::random::Random;
@@ -13,7 +13,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
 /// Time after which an unanswered query counts as lost.
-const GIVEN_UP: Duration = Duration::from_millis(500);
+const QUERY_TIMEOUT: Duration = Duration::from_millis(500);
 /// A longer gap between two polls of the sockets means that the client itself was paused, so the delay is not
 /// attributed to the server.
 const PAUSE_NS: u64 = 1_000_000;
@@ -39,15 +39,15 @@ pub(crate) struct Client {
 
 struct Lane {
     socket: Socket,
-    flight: Flight,
+    flight: InFlight,
 }
 
 struct Run {
     tally: Tally,
-    looked_ns: u64,
+    last_poll_ns: u64,
     /// Latency is not recorded for queries that were sent before this time.
     timed_from_ns: u64,
-    sweep_ns: u64,
+    next_sweep_ns: u64,
 }
 
 impl Client {
@@ -61,21 +61,23 @@ impl Client {
         seed: u64,
     ) -> Self {
         let sources = sources.iter().cycle().take(sockets as usize);
-        let connect =
-            |s: &Ipv4Addr| Lane { socket: Socket::connect(*s, server), flight: Flight::default() };
+        let connect = |s: &Ipv4Addr| Lane {
+            socket: Socket::connect(*s, server),
+            flight: InFlight::default(),
+        };
         let lanes = sources.map(connect).collect();
         Self { lanes, templates, expected, random: Random::new(seed), start: Instant::now() }
     }
 
     /// Sends queries for `duration`, then waits until every query is answered or has timed out.
-    pub(crate) fn run(&mut self, pace: Pace, length: Duration) -> Tally {
+    pub(crate) fn run(&mut self, pace: Pace, duration: Duration) -> Tally {
         let begin = self.now();
-        let end = begin + length.as_nanos() as u64;
+        let end = begin + duration.as_nanos() as u64;
         let mut run = Run {
-            tally: Tally { lasted: length, ..Tally::default() },
-            looked_ns: begin,
+            tally: Tally { duration, ..Tally::default() },
+            last_poll_ns: begin,
             timed_from_ns: begin,
-            sweep_ns: begin + SWEEP_NS,
+            next_sweep_ns: begin + SWEEP_NS,
         };
         let mut pacer = match pace {
             Pace::Fixed { rate } => Some(Pacer::new(rate, begin)),
@@ -84,14 +86,14 @@ impl Client {
         let mut turn = 0;
         loop {
             let now = self.now();
-            run.look(now, pacer.as_mut());
+            run.record_poll(now, pacer.as_mut());
             if now < end {
                 match (&mut pacer, pace) {
                     (Some(pacer), _) => self.send_due(pacer, &mut turn, &mut run),
                     (None, Pace::Closed { in_flight }) => self.fill(in_flight, &mut run),
                     (None, Pace::Fixed { .. }) => unreachable!("a fixed rate has a pacer"),
                 }
-            } else if self.lanes.iter().all(|lane| lane.flight.open() == 0) {
+            } else if self.lanes.iter().all(|lane| lane.flight.outstanding() == 0) {
                 return run.tally;
             }
             let received: usize =
@@ -101,9 +103,9 @@ impl Client {
                 // single-core machine the server also needs the core.
                 std::thread::yield_now();
             }
-            if now > run.sweep_ns {
-                run.sweep_ns = now + SWEEP_NS;
-                let before = now.saturating_sub(GIVEN_UP.as_nanos() as u64);
+            if now > run.next_sweep_ns {
+                run.next_sweep_ns = now + SWEEP_NS;
+                let before = now.saturating_sub(QUERY_TIMEOUT.as_nanos() as u64);
                 let lost = self.lanes.iter_mut().map(|lane| lane.flight.expire(before));
                 run.tally.unanswered += lost.sum::<u64>();
             }
@@ -129,7 +131,7 @@ impl Client {
     fn fill(&mut self, in_flight: usize, run: &mut Run) {
         let share = in_flight.div_ceil(self.lanes.len());
         for number in 0..self.lanes.len() {
-            let room = share.saturating_sub(self.lanes[number].flight.open());
+            let room = share.saturating_sub(self.lanes[number].flight.outstanding());
             self.send(number, room.min(BATCH), run);
         }
     }
@@ -144,12 +146,12 @@ impl Client {
             let template = &self.templates[self.random.below(self.templates.len())];
             let (id, random) = (lane.flight.next_id(), &mut self.random);
             let query = lane.socket.put(n, |buffer| template.write(id, random, buffer));
-            let mark = question::mark(query).expect("a template has a question");
+            let mark = question::fingerprint(query).expect("a template has a question");
             run.tally.unanswered += lane.flight.send(now, mark);
         }
-        let taken = lane.socket.send(count);
-        lane.flight.take_back(count - taken);
-        run.tally.sent += taken as u64;
+        let accepted = lane.socket.send(count);
+        lane.flight.take_back(count - accepted);
+        run.tally.sent += accepted as u64;
     }
 
     /// Processes the responses that are queued on one socket, and returns their number.
@@ -163,14 +165,15 @@ impl Client {
         for n in 0..count {
             let message = lane.socket.received(n);
             let id = message.first_chunk::<2>().map(|id| u16::from_be_bytes(*id));
-            let sent = id.zip(question::mark(message)).and_then(|(i, m)| lane.flight.answer(i, m));
+            let sent =
+                id.zip(question::fingerprint(message)).and_then(|(i, m)| lane.flight.answer(i, m));
             let Some(sent) = sent else {
                 run.tally.stray += 1;
                 continue;
             };
             run.tally.answered += 1;
-            run.tally.wrong += u64::from(!self.expected.fits(message));
-            if sent < run.timed_from_ns || now - run.looked_ns > PAUSE_NS {
+            run.tally.wrong += u64::from(!self.expected.matches(message));
+            if sent < run.timed_from_ns || now - run.last_poll_ns > PAUSE_NS {
                 run.tally.untimed += 1;
             } else {
                 run.tally.latency.record(now - sent);
@@ -183,17 +186,17 @@ impl Client {
 impl Run {
     /// Records the time of a loop iteration. A long gap since the previous iteration means that the client was paused,
     /// so queries that span the gap are not timed.
-    fn look(&mut self, now: u64, pacer: Option<&mut Pacer>) {
-        let gap = now - self.looked_ns;
+    fn record_poll(&mut self, now: u64, pacer: Option<&mut Pacer>) {
+        let gap = now - self.last_poll_ns;
         if gap > PAUSE_NS {
             self.tally.pauses += 1;
             self.timed_from_ns = now;
             // The server may have been paused too, so postpone the next timeout check.
-            self.sweep_ns = now + GIVEN_UP.as_nanos() as u64;
+            self.next_sweep_ns = now + QUERY_TIMEOUT.as_nanos() as u64;
             if let Some(pacer) = pacer {
                 pacer.pause(gap);
             }
         }
-        self.looked_ns = now;
+        self.last_poll_ns = now;
     }
 }

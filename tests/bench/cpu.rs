@@ -26,7 +26,7 @@ pub(crate) fn time_of_children() -> u64 {
 }
 
 /// Returns the CPU time of a process including its exited threads, in ns. The resolution is 10 ms.
-pub(crate) fn whole_time_of(process: u32) -> u64 {
+pub(crate) fn process_time(process: u32) -> u64 {
     let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).expect("a running process");
     // The process name may contain spaces. User and system time are the 12th and 13th field after the name, in ticks of
     // 10 ms.
@@ -39,7 +39,7 @@ pub(crate) fn whole_time_of(process: u32) -> u64 {
 ///
 /// Reads `schedstat`, which counts nanoseconds, whereas `stat` counts ticks of 10 ms. The value lags for a running
 /// thread, so call this function while the process is idle.
-pub(crate) fn time_of(process: u32) -> u64 {
+pub(crate) fn live_threads_time(process: u32) -> u64 {
     let tasks = std::fs::read_dir(format!("/proc/{process}/task")).expect("a running process");
     let times: Vec<u64> = tasks
         .flatten()

@@ -11,32 +11,33 @@ use std::time::Duration;
 /// Number of endpoints in the small and in the large configuration, which differ by a factor of ten.
 const COUNTS: [usize; 2] = [2_000, 20_000];
 /// Number of endpoints per region in each pool. This is the largest number allowed.
-const TOGETHER: usize = 250;
+const ENDPOINTS_PER_REGION: usize = 250;
 /// Highest accepted ratio of CPU time for ten times the endpoints: linear growth gives 10, quadratic growth 100. The
 /// margin is needed because CPU time is counted in steps of 10 ms, which makes the small measurement imprecise.
-const LINEAR: f64 = 30.0;
+const RATIO_MAX: f64 = 30.0;
 /// Number of runs of each command. Unoptimised binaries are slow enough to be measured with fewer runs.
-const TIMES: u64 = if cfg!(debug_assertions) { 3 } else { 20 };
-const LOOKS: [&str; 3] = ["health", "health --wide", "status"];
+const RUNS: u64 = if cfg!(debug_assertions) { 3 } else { 20 };
+const COMMANDS: [&str; 3] = ["health", "health --wide", "status"];
 
 /// Returns the ratios of CPU time between the large and the small configuration, each with its limit.
 pub(crate) fn figures() -> Vec<Figure> {
-    let mut cluster = Cluster::form(&Setup { nodes: 1, places: Vec::new(), ..Setup::default() });
+    let mut cluster =
+        Cluster::form(&Setup { nodes: 1, geoip_files: Vec::new(), ..Setup::default() });
     let [few, many] = COUNTS.map(|count| {
         cluster.apply_within(&traffic(count), Duration::from_secs(120));
         cluster.operator.until("every endpoint to be probed", "status", |status| {
             list(&status["down"]).len() == count
         });
-        LOOKS.map(|look| cost(&mut cluster, look, count))
+        COMMANDS.map(|command| cost(&mut cluster, command, count))
     });
-    let told = LOOKS.iter().zip(few.iter().zip(&many)).flat_map(|(look, (few, many))| {
-        let ratio = |who: &str, of: fn(&Cost) -> f64| {
-            let what = format!("{look}: CPU of {who}, 20,000 endpoints relative to 2,000");
-            Figure::new(what, of(many) / of(few), Some(LINEAR))
+    let figures = COMMANDS.iter().zip(few.iter().zip(&many)).flat_map(|(command, (few, many))| {
+        let ratio = |program: &str, cpu_time: fn(&Cost) -> f64| {
+            let label = format!("{command}: CPU of {program}, 20,000 endpoints relative to 2,000");
+            Figure::new(label, cpu_time(many) / cpu_time(few), Some(RATIO_MAX))
         };
         [ratio("gslbctl", |cost| cost.client), ratio("the node", |cost| cost.node)]
     });
-    told.collect()
+    figures.collect()
 }
 
 struct Cost {
@@ -44,16 +45,20 @@ struct Cost {
     node: f64,
 }
 
-fn cost(cluster: &mut Cluster, look: &str, count: usize) -> Cost {
+fn cost(cluster: &mut Cluster, command: &str, count: usize) -> Cost {
     let process = cluster.nodes[0].process().id();
-    let before = (cpu::time_of_children(), cpu::whole_time_of(process));
-    for _ in 0..TIMES {
-        let said = cluster.operator.run(look, &[]);
-        assert!(said.out.lines().count() > count, "an endpoint is missing: {look}");
+    let before = (cpu::time_of_children(), cpu::process_time(process));
+    for _ in 0..RUNS {
+        let output = cluster.operator.run(command, &[]);
+        assert!(output.out.lines().count() > count, "an endpoint is missing: {command}");
     }
-    let client = (cpu::time_of_children() - before.0) / TIMES;
-    let node = (cpu::whole_time_of(process) - before.1) / TIMES;
-    eprintln!("{look}, {count} endpoints: gslbctl {} us, node {} us", client / 1_000, node / 1_000);
+    let client = (cpu::time_of_children() - before.0) / RUNS;
+    let node = (cpu::process_time(process) - before.1) / RUNS;
+    eprintln!(
+        "{command}, {count} endpoints: gslbctl {} us, node {} us",
+        client / 1_000,
+        node / 1_000
+    );
     Cost { client: client as f64, node: node as f64 }
 }
 
@@ -64,10 +69,10 @@ fn traffic(count: usize) -> String {
     file.monitor("tcp", "tcp").value("port", 1).interval("1h").fall(1);
     file.region("fra");
     file.region("iad");
-    for pool in 0..count / TOGETHER / 2 {
+    for pool in 0..count / ENDPOINTS_PER_REGION / 2 {
         file.pool(format!("pool-{pool}")).monitor("tcp");
         for (net, region) in ["fra", "iad"].into_iter().enumerate() {
-            for host in 0..TOGETHER {
+            for host in 0..ENDPOINTS_PER_REGION {
                 let address = format!("127.{}.{pool}.{host}", 10 + net);
                 file.endpoint(format!("{region}-{pool}-{host}"), region).address(address);
             }

@@ -60,11 +60,11 @@ fn main() -> ExitCode {
         println!("run with: cargo bench -p gslb-tests --bench load -- --help");
         return ExitCode::SUCCESS;
     }
-    if let Err(why) = options.settle() {
-        eprintln!("load: {why}");
+    if let Err(reason) = options.finalize() {
+        eprintln!("load: {reason}");
         return ExitCode::from(2);
     }
-    let (table, json, sound) = match (options.storm, options.size, options.endpoints) {
+    let (table, json, passed) = match (options.storm, options.size, options.endpoints) {
         _ if options.limits => limits::run(&options),
         (true, ..) => storm::run(&options),
         (_, true, _) => size::run(&options),
@@ -75,5 +75,5 @@ fn main() -> ExitCode {
     print!("{table}");
     report::write(&options.json_file(), &json);
     // Speed is only reported, except for the limits that `--size` enforces. A wrong or missing answer fails the run.
-    if sound { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

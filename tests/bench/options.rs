@@ -120,7 +120,7 @@ pub(crate) enum Role {
 
 impl Options {
     /// Chooses the default cores and validates the options. Must be called before the process is pinned to a core.
-    pub(crate) fn settle(&mut self) -> Result<(), String> {
+    pub(crate) fn finalize(&mut self) -> Result<(), String> {
         if self.storm && self.rate == 0 {
             return Err("--storm measures at a fixed rate and needs --rate 1 or more".to_owned());
         }

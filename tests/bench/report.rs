@@ -50,12 +50,12 @@ pub(crate) fn table(rows: &[Row], options: &Options) -> String {
             ratio(&row.over_static),
             row.node.rate(),
             row.bare.rate(),
-            faults(&row.node),
+            error_summary(&row.node),
         );
     }
     if options.rate > 0 {
         let _ = writeln!(text, "\nfixed rate, {} queries per second", options.rate);
-        text.push_str(&latency_head());
+        text.push_str(&latency_header());
         for row in rows {
             let Some((node, bare)) = &row.paced else { continue };
             text.push_str(&latency(&format!("{} node", row.scenario.name()), node));
@@ -65,7 +65,7 @@ pub(crate) fn table(rows: &[Row], options: &Options) -> String {
     text
 }
 
-pub(crate) fn latency_head() -> String {
+pub(crate) fn latency_header() -> String {
     format!(
         "{:<16} {:>9} {:>8} {:>8} {:>8} {:>9} {:>8} {:>7}\n",
         "us", "answers", "p50", "p99", "p99.9", "max", "untimed", "pauses"
@@ -76,13 +76,13 @@ pub(crate) fn latency(name: &str, tally: &Tally) -> String {
     format!(
         "{name:<16} {:>9} {:>8.1} {:>8.1} {:>8.1} {:>9.1} {:>8} {:>7}{}\n",
         tally.answered,
-        tally.us(0.5),
-        tally.us(0.99),
-        tally.us(0.999),
+        tally.latency_us(0.5),
+        tally.latency_us(0.99),
+        tally.latency_us(0.999),
         tally.latency.max() as f64 / 1000.0,
         tally.untimed,
         tally.pauses,
-        faults(tally),
+        error_summary(tally),
     )
 }
 
@@ -90,16 +90,16 @@ fn ratio(q: &Quartiles) -> String {
     format!("{:.2} [{:.2} {:.2}]", q.median, q.low, q.high)
 }
 
-fn faults(tally: &Tally) -> String {
-    if tally.is_sound() {
+fn error_summary(tally: &Tally) -> String {
+    if tally.is_all_correct() {
         return String::new();
     }
     format!("  {} unanswered, {} wrong", tally.unanswered, tally.wrong)
 }
 
 pub(crate) fn write(file: &Path, json: &Value) {
-    if let Some(folder) = file.parent() {
-        std::fs::create_dir_all(folder).expect("the output directory can be created");
+    if let Some(directory) = file.parent() {
+        std::fs::create_dir_all(directory).expect("the output directory can be created");
     }
     std::fs::write(file, format!("{json:#}\n")).expect("the JSON can be written");
     eprintln!("JSON: {}", file.display());

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 /// Warm-up time for both servers before each scenario.
-const WARM: Duration = Duration::from_millis(100);
+const WARM_UP: Duration = Duration::from_millis(100);
 
 pub(crate) struct Row {
     pub(crate) scenario: Scenario,
@@ -34,13 +34,13 @@ pub(crate) struct Row {
 
 /// Runs the selected scenarios. Returns the table, the JSON, and whether every query was answered correctly.
 pub(crate) fn run(options: &Options) -> (String, Value, bool) {
-    let setup = Setup { nodes: 1, places: Vec::new(), ..Setup::default() };
+    let setup = Setup { nodes: 1, geoip_files: Vec::new(), ..Setup::default() };
     let mut servers = Servers::start(&setup, options.server_core());
     servers.cluster.apply(&world::traffic(options.names, &[]));
     let (node, bare) = (servers.node(0), servers.bare);
     // The current thread is pinned to the servers' core, so the client runs on a new thread that is pinned to the
     // client's core.
-    let in_turn = |wanted: &[Scenario]| {
+    let run_scenarios = |wanted: &[Scenario]| {
         std::thread::scope(|scope| {
             let client = scope.spawn(|| {
                 cpu::pin(options.client_core());
@@ -51,30 +51,30 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     };
     let (signed, plain): (Vec<_>, Vec<_>) =
         options.scenarios().into_iter().partition(|scenario| scenario.is_signed());
-    let mut rows = in_turn(&plain);
+    let mut rows = run_scenarios(&plain);
     if !signed.is_empty() {
         let line = format!("dnssec enable {} --wait --reason bench", world::ZONE);
         servers.cluster.operator.run(&line, &[]);
-        rows.extend(in_turn(&signed));
+        rows.extend(run_scenarios(&signed));
     }
-    let sound = rows.iter().all(|row| {
+    let passed = rows.iter().all(|row| {
         let paced = row.paced.as_ref();
-        row.node.is_sound() && paced.is_none_or(|(node, _)| node.is_sound())
+        row.node.is_all_correct() && paced.is_none_or(|(node, _)| node.is_all_correct())
     });
     let json = json!({
         "kind": "scenarios",
         "settings": report::settings(options),
         "scenarios": rows.iter().map(Row::json).collect::<Vec<_>>(),
     });
-    (report::table(&rows, options), json, sound)
+    (report::table(&rows, options), json, passed)
 }
 
 fn measure(options: &Options, wanted: &[Scenario], node: Server, bare: Server) -> Vec<Row> {
     let start = Instant::now();
     let mut rows = Vec::new();
     for (number, scenario) in wanted.iter().enumerate() {
-        let passed = start.elapsed().as_secs_f64();
-        eprintln!("{passed:5.1} s  {} ({} of {})", scenario.name(), number + 1, wanted.len());
+        let elapsed_s = start.elapsed().as_secs_f64();
+        eprintln!("{elapsed_s:5.1} s  {} ({} of {})", scenario.name(), number + 1, wanted.len());
         rows.push(Bench::new(options, *scenario, node, bare).run(options));
     }
     rows
@@ -103,7 +103,7 @@ impl Bench {
     fn run(mut self, options: &Options) -> Row {
         let pace = Pace::Closed { in_flight: options.in_flight as usize };
         for side in [&mut self.bare, &mut self.node] {
-            side.client.run(pace, WARM);
+            side.client.run(pace, WARM_UP);
         }
         let turns = 2 + u64::from(self.plain.is_some());
         let rounds = (options.seconds * 1000 / options.slice_ms / turns).max(1);
@@ -118,17 +118,19 @@ impl Bench {
         }
         let paced = (options.rate > 0).then(|| self.paced(options));
         let over = |other: &[f64]| {
-            let pairs = self.node.ns.iter().zip(other);
-            Quartiles::of(pairs.map(|(node, other)| node / other).collect())
+            let pairs = self.node.ns_per_answer.iter().zip(other);
+            Quartiles::from_values(pairs.map(|(node, other)| node / other).collect())
         };
         Row {
             scenario: self.scenario,
-            over_bare: over(&self.bare.ns),
-            over_static: over(self.plain.as_ref().map_or(&self.node.ns, |plain| &plain.ns)),
-            node_ns: Quartiles::of(self.node.ns.clone()),
-            bare_ns: Quartiles::of(self.bare.ns),
-            node: self.node.all,
-            bare: self.bare.all,
+            over_bare: over(&self.bare.ns_per_answer),
+            over_static: over(
+                self.plain.as_ref().map_or(&self.node.ns_per_answer, |plain| &plain.ns_per_answer),
+            ),
+            node_ns: Quartiles::from_values(self.node.ns_per_answer.clone()),
+            bare_ns: Quartiles::from_values(self.bare.ns_per_answer),
+            node: self.node.total,
+            bare: self.bare.total,
             paced,
         }
     }

@@ -63,7 +63,7 @@ impl Scenario {
             Self::Weighted => steered("fair").map(Template::edns).collect(),
             Self::Failover => steered("first").map(Template::edns).collect(),
             Self::Options => fixed().map(with_many_options).collect(),
-            Self::Cookie => fixed().map(|of| of.option(COOKIE, b"a client")).collect(),
+            Self::Cookie => fixed().map(|template| template.option(COOKIE, b"a client")).collect(),
             Self::Signed => fixed().map(Template::dnssec).collect(),
             Self::SignedWeighted => steered("fair").map(Template::dnssec).collect(),
         }

@@ -22,7 +22,7 @@ pub(crate) struct Servers {
 }
 
 impl Server {
-    pub(crate) fn of(node: &mut Node) -> Self {
+    pub(crate) fn from_node(node: &mut Node) -> Self {
         Self { address: node.dns(), process: node.process().id() }
     }
 }
@@ -31,26 +31,27 @@ impl Servers {
     /// Builds any missing binaries, pins the current thread to `core`, and starts all servers on that core.
     pub(crate) fn start(setup: &Setup, core: usize) -> Self {
         let start = Instant::now();
-        let tell = |what: &str| eprintln!("{:5.1} s  {what}", start.elapsed().as_secs_f64());
-        tell("building the binaries if necessary");
+        let log_progress =
+            |message: &str| eprintln!("{:5.1} s  {message}", start.elapsed().as_secs_f64());
+        log_progress("building the binaries if necessary");
         // Build before pinning this thread, because the compiler would inherit the affinity.
         let _ = programs::gslb_node();
         crate::cpu::pin(core);
-        tell(&format!("forming a cluster of {}", setup.nodes));
+        log_progress(&format!("forming a cluster of {}", setup.nodes));
         let cluster = Cluster::form(setup);
         let address = SocketAddr::new(loopback::fresh(), DNS_PORT);
         let this = std::env::current_exe().expect("the path of the benchmark binary is known");
         let mut command = Command::new(this);
         command.arg("bare").arg(address.to_string());
-        let log = cluster.folder().join("bare.txt");
+        let log = cluster.directory().join("bare.txt");
         let mut process = Process::start("the bare responder", &mut command, &log);
         process.wait_for("ready on");
-        tell("the servers are ready");
+        log_progress("the servers are ready");
         let bare = Server { address, process: process.id() };
         Self { cluster, bare, _bare: process }
     }
 
     pub(crate) fn node(&mut self, index: usize) -> Server {
-        Server::of(&mut self.cluster.nodes[index])
+        Server::from_node(&mut self.cluster.nodes[index])
     }
 }

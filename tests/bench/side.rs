@@ -11,15 +11,15 @@ use std::time::Duration;
 
 /// Time for the server to go to sleep after its last answer. The kernel updates the CPU time of a thread when it
 /// sleeps.
-const SETTLE: Duration = Duration::from_millis(2);
+const SETTLE_TIME: Duration = Duration::from_millis(2);
 
 /// A client for one server, and the results of its time slices.
 pub(crate) struct Side {
     pub(crate) client: Client,
     process: u32,
     /// CPU time per answer in each slice, in ns.
-    pub(crate) ns: Vec<f64>,
-    pub(crate) all: Tally,
+    pub(crate) ns_per_answer: Vec<f64>,
+    pub(crate) total: Tally,
 }
 
 impl Side {
@@ -35,16 +35,16 @@ impl Side {
         let sources = scenario.sources();
         let (address, sockets, seed) = (server.address, options.sockets, options.seed);
         let client = Client::new(address, sockets, &sources, templates, expected, seed);
-        Self { client, process: server.process, ns: Vec::new(), all: Tally::default() }
+        Self { client, process: server.process, ns_per_answer: Vec::new(), total: Tally::default() }
     }
 
-    pub(crate) fn slice(&mut self, pace: Pace, length: Duration) {
-        std::thread::park_timeout(SETTLE);
-        let before = cpu::time_of(self.process);
-        let tally = self.client.run(pace, length);
-        std::thread::park_timeout(SETTLE);
-        let spent = cpu::time_of(self.process).saturating_sub(before);
-        self.ns.push(spent as f64 / tally.answered as f64);
-        self.all.merge(&tally);
+    pub(crate) fn slice(&mut self, pace: Pace, duration: Duration) {
+        std::thread::park_timeout(SETTLE_TIME);
+        let before = cpu::live_threads_time(self.process);
+        let tally = self.client.run(pace, duration);
+        std::thread::park_timeout(SETTLE_TIME);
+        let spent = cpu::live_threads_time(self.process).saturating_sub(before);
+        self.ns_per_answer.push(spent as f64 / tally.answered as f64);
+        self.total.merge(&tally);
     }
 }

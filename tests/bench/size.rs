@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 /// Number of static names on the small node, and on the node that measures steered names.
-const FEW: u64 = 1000;
+const FEW_NAMES: u64 = 1000;
 /// Number of steered names that are added to the static names.
 const STEERED: usize = 10_000;
 
@@ -28,62 +28,71 @@ const STEERED_MIB: f64 = 100.0;
 /// Limit for the large node's time from start to first answer on an idle machine, in seconds. The next constant is the
 /// limit on a busy machine.
 const START_S: f64 = if cfg!(debug_assertions) { 15.0 } else { 5.0 };
-const START_SLOW_S: f64 = if cfg!(debug_assertions) { HUNG.as_secs_f64() } else { 4.0 * START_S };
+const START_SLOW_S: f64 =
+    if cfg!(debug_assertions) { START_TIMEOUT.as_secs_f64() } else { 4.0 * START_S };
 /// Time after which a start counts as hung. An unoptimised node that competes with other tests can take ten times as
 /// long as usual.
-const HUNG: Duration = Duration::from_secs(300);
+const START_TIMEOUT: Duration = Duration::from_secs(300);
 /// Limit for the startup time with 10,000 steered names and cached signatures, in seconds.
 const SIGNED_START_S: f64 = if cfg!(debug_assertions) { 15.0 } else { 2.0 };
 /// Highest accepted ratio of CPU time per query between the large and the small node.
-const FLAT: f64 = 1.5;
+const CPU_RATIO_MAX: f64 = 1.5;
 
-const WARM: Duration = Duration::from_millis(500);
+const WARM_UP: Duration = Duration::from_millis(500);
 /// Memory usage counts as settled when it has not dropped by more than 1 MiB for this long.
-const SETTLED: Duration = Duration::from_secs(2);
+const SETTLE_TIME: Duration = Duration::from_secs(2);
 
 /// Runs all size measurements. Returns the table, the JSON, and whether every result is within its limit.
 pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     let start = Instant::now();
-    let tell = |what: &str| eprintln!("{:5.1} s  {what}", start.elapsed().as_secs_f64());
-    tell("building the binaries if necessary");
+    let log_progress =
+        |message: &str| eprintln!("{:5.1} s  {message}", start.elapsed().as_secs_f64());
+    log_progress("building the binaries if necessary");
     let _ = programs::gslb_node();
     cpu::pin(options.server_core());
-    tell("1,000 names");
-    let mut few = Kept::form(&world::traffic(FEW, &[]));
-    tell("1,000 names and 10,000 steered");
-    let mut steered = Kept::form(&(world::traffic(FEW, &[]) + &world::many_steered(STEERED)));
+    log_progress("1,000 names");
+    let mut few = SingleNode::form(&world::traffic(FEW_NAMES, &[]));
+    log_progress("1,000 names and 10,000 steered");
+    let mut steered =
+        SingleNode::form(&(world::traffic(FEW_NAMES, &[]) + &world::many_steered(STEERED)));
     let large = format!("{},000 names and 10,000 steered", options.many / 1000);
-    tell(&large);
-    let mut many = Kept::form(&(world::traffic(options.many, &[]) + &world::many_steered(STEERED)));
-    tell("restarting each node");
-    let [few_s, steered_s, many_s] = [&mut few, &mut steered, &mut many].map(Kept::restart);
-    tell("waiting until memory is settled");
+    log_progress(&large);
+    let mut many =
+        SingleNode::form(&(world::traffic(options.many, &[]) + &world::many_steered(STEERED)));
+    log_progress("restarting each node");
+    let [few_s, steered_s, many_s] = [&mut few, &mut steered, &mut many].map(SingleNode::restart);
+    log_progress("waiting until memory is settled");
     let [few_mib, steered_mib, many_mib] =
-        [&mut few, &mut steered, &mut many].map(|kept| settled_mib(kept.server().process));
-    tell("querying the smallest and the largest node alternately");
+        [&mut few, &mut steered, &mut many].map(|node| settled_mib(node.server().process));
+    log_progress("querying the smallest and the largest node alternately");
     let (few, many) = (few.server(), many.server());
-    let (over_few, sound) = std::thread::scope(|scope| {
+    let (over_few, all_correct) = std::thread::scope(|scope| {
         let client = scope.spawn(|| {
             cpu::pin(options.client_core());
             compare(options, few, many)
         });
         client.join().expect("the client thread does not panic")
     });
-    tell("signing 10,000 steered names, and restarting");
+    log_progress("signing 10,000 steered names, and restarting");
     let signed_s = steered.sign().restart();
     let many_limit_mib = LARGE_MIB + MILLION_MIB * options.many as f64 / 1e6;
     let figures = [
         Figure::new("1,000 names, MiB", few_mib, None),
         Figure::new("1,000 names, start to first answer, s", few_s, None),
-        Figure::new("10,000 additional steered names, MiB", steered_mib - few_mib, Some(STEERED_MIB)),
-        Figure::new("10,000 steered names, start, s", steered_s, Some(START_S)).or(START_SLOW_S),
+        Figure::new(
+            "10,000 additional steered names, MiB",
+            steered_mib - few_mib,
+            Some(STEERED_MIB),
+        ),
+        Figure::new("10,000 steered names, start, s", steered_s, Some(START_S))
+            .tolerating(START_SLOW_S),
         Figure::new("10,000 steered names, signed, start, s", signed_s, Some(SIGNED_START_S))
-            .or(START_SLOW_S),
+            .tolerating(START_SLOW_S),
         Figure::new(format!("{large}, MiB"), many_mib, Some(many_limit_mib)),
-        Figure::new(format!("{large}, start, s"), many_s, Some(START_S)).or(START_SLOW_S),
-        Figure::new("CPU per query, relative to 1,000 names", over_few.median, Some(FLAT)),
+        Figure::new(format!("{large}, start, s"), many_s, Some(START_S)).tolerating(START_SLOW_S),
+        Figure::new("CPU per query, relative to 1,000 names", over_few.median, Some(CPU_RATIO_MAX)),
     ];
-    tell("listing 2,000 and 20,000 endpoints");
+    log_progress("listing 2,000 and 20,000 endpoints");
     let figures: Vec<Figure> = figures.into_iter().chain(endpoints::figures()).collect();
     let json = json!({
         "kind": "size",
@@ -92,10 +101,14 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     });
     let table: String = figures.iter().map(Figure::line).collect();
     let within = figures.iter().all(Figure::is_within);
-    if !sound {
+    if !all_correct {
         eprintln!("answers were wrong or missing");
     }
-    (format!("\nmemory is PSS; start is the time until the first answer\n{table}"), json, sound && within)
+    (
+        format!("\nmemory is PSS; start is the time until the first answer\n{table}"),
+        json,
+        all_correct && within,
+    )
 }
 
 /// Returns the ratio of CPU time per query between adjacent slices of the two nodes, and whether every answer was
@@ -103,10 +116,10 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
 fn compare(options: &Options, few: Server, many: Server) -> (Quartiles, bool) {
     let side =
         |server, names| Side::new(options, Scenario::Static, server, names, Expected::Records);
-    let (mut few, mut many) = (side(few, FEW), side(many, options.many));
+    let (mut few, mut many) = (side(few, FEW_NAMES), side(many, options.many));
     let pace = Pace::Closed { in_flight: options.in_flight as usize };
-    few.client.run(pace, WARM);
-    many.client.run(pace, WARM);
+    few.client.run(pace, WARM_UP);
+    many.client.run(pace, WARM_UP);
     for round in 0..(options.seconds * 1000 / options.slice_ms / 2).max(1) {
         let mut sides = [&mut few, &mut many];
         // Reverse the order in every other round, so that a steady drift in machine speed favours no side.
@@ -115,15 +128,17 @@ fn compare(options: &Options, few: Server, many: Server) -> (Quartiles, bool) {
         }
         sides.into_iter().for_each(|side| side.slice(pace, options.slice()));
     }
-    let ratios = many.ns.iter().zip(&few.ns).map(|(many, few)| many / few).collect();
-    (Quartiles::of(ratios), few.all.is_sound() && many.all.is_sound())
+    let ratios =
+        many.ns_per_answer.iter().zip(&few.ns_per_answer).map(|(many, few)| many / few).collect();
+    (Quartiles::from_values(ratios), few.total.is_all_correct() && many.total.is_all_correct())
 }
 
-pub(crate) struct Kept(Cluster);
+pub(crate) struct SingleNode(Cluster);
 
-impl Kept {
+impl SingleNode {
     pub(crate) fn form(traffic: &str) -> Self {
-        let cluster = Cluster::form(&Setup { nodes: 1, places: Vec::new(), ..Setup::default() });
+        let cluster =
+            Cluster::form(&Setup { nodes: 1, geoip_files: Vec::new(), ..Setup::default() });
         cluster.apply_within(traffic, Duration::from_secs(180));
         Self(cluster)
     }
@@ -137,7 +152,11 @@ impl Kept {
         let query = Query::new(&format!("s1.{}", world::ZONE), "A").dnssec();
         let query = query.within(Duration::from_millis(100));
         while query.send(node.dns()).map_or(true, |answer| answer.rcode != "NOERROR") {
-            assert!(start.elapsed() < scaled(HUNG), "no answer {:?} after the start", scaled(HUNG));
+            assert!(
+                start.elapsed() < scaled(START_TIMEOUT),
+                "no answer {:?} after the start",
+                scaled(START_TIMEOUT)
+            );
             std::thread::park_timeout(Duration::from_millis(1));
         }
         start.elapsed().as_secs_f64()
@@ -146,21 +165,21 @@ impl Kept {
     /// Signs the zone, including the answers for a region failure, and waits until the signature cache is written.
     fn sign(&mut self) -> &mut Self {
         let line = format!("dnssec enable {} --wait --reason bench --timeout", world::ZONE);
-        self.0.operator.run(&line, &[&format!("{}s", HUNG.as_secs())]);
-        let kept = self.0.nodes[0].config().with_file_name("data").join("signatures");
-        wait::until_within(HUNG, "the signature cache to be written", || kept.metadata());
+        self.0.operator.run(&line, &[&format!("{}s", START_TIMEOUT.as_secs())]);
+        let cache = self.0.nodes[0].config().with_file_name("data").join("signatures");
+        wait::until_within(START_TIMEOUT, "the signature cache to be written", || cache.metadata());
         self
     }
 
     pub(crate) fn server(&mut self) -> Server {
-        Server::of(&mut self.0.nodes[0])
+        Server::from_node(&mut self.0.nodes[0])
     }
 }
 
 /// Waits until the PSS of a process stops dropping, and returns it in MiB.
 pub(crate) fn settled_mib(process: u32) -> f64 {
     let (mut lowest, mut since) = (pss_mib(process), Instant::now());
-    while since.elapsed() < SETTLED {
+    while since.elapsed() < SETTLE_TIME {
         std::thread::park_timeout(Duration::from_millis(100));
         let now = pss_mib(process);
         if now < lowest - 1.0 {
@@ -192,37 +211,37 @@ pub(crate) fn run_endpoints(options: &Options) -> (String, Value, bool) {
 }
 
 pub(crate) struct Figure {
-    what: String,
-    seen: f64,
+    label: String,
+    value: f64,
     limit: Option<f64>,
     /// A higher limit that still passes, for results that depend on the machine. 0 if there is no such limit.
-    let_pass: f64,
+    tolerated: f64,
 }
 
 impl Figure {
-    pub(crate) fn new(what: impl Into<String>, seen: f64, limit: Option<f64>) -> Self {
-        Self { what: what.into(), seen, limit, let_pass: 0.0 }
+    pub(crate) fn new(label: impl Into<String>, value: f64, limit: Option<f64>) -> Self {
+        Self { label: label.into(), value, limit, tolerated: 0.0 }
     }
 
-    fn or(self, let_pass: f64) -> Self {
-        Self { let_pass, ..self }
+    fn tolerating(self, tolerated: f64) -> Self {
+        Self { tolerated, ..self }
     }
 
     pub(crate) fn is_within(&self) -> bool {
-        self.limit.is_none_or(|limit| self.seen <= limit.max(self.let_pass))
+        self.limit.is_none_or(|limit| self.value <= limit.max(self.tolerated))
     }
 
     pub(crate) fn line(&self) -> String {
         let limit = self.limit.map_or(String::new(), |limit| format!("at most {limit}"));
-        let over = match self.limit.is_some_and(|limit| self.seen > limit) {
+        let over = match self.limit.is_some_and(|limit| self.value > limit) {
             true if self.is_within() => "  over: is the machine busy?",
             true => "  OVER",
             false => "",
         };
-        format!("{:<76} {:>8.3}  {limit}{over}\n", self.what, self.seen)
+        format!("{:<76} {:>8.3}  {limit}{over}\n", self.label, self.value)
     }
 
     pub(crate) fn json(&self) -> Value {
-        json!({ "what": self.what, "seen": self.seen, "limit": self.limit })
+        json!({ "what": self.label, "seen": self.value, "limit": self.limit })
     }
 }

@@ -1,7 +1,7 @@
 //! A connected UDP socket of the benchmark client.
 
-use crate::batch::{BATCH, Inbox, inbox, is_passing, slices};
-use gslb_tests::load::template::LONGEST;
+use crate::batch::{BATCH, Inbox, inbox, is_transient, slices};
+use gslb_tests::load::template::QUERY_BYTES_MAX;
 use nix::sys::socket::{ControlMessage, MsgFlags, MultiHeaders, recvmmsg, sendmmsg};
 use nix::sys::socket::{setsockopt, sockopt};
 use std::io::IoSlice;
@@ -15,7 +15,7 @@ const RECEIVE_BUFFER: usize = 4 << 20;
 pub(crate) struct Socket {
     udp: UdpSocket,
     outgoing: MultiHeaders<()>,
-    outbox: Box<[[u8; LONGEST]; BATCH]>,
+    outbox: Box<[[u8; QUERY_BYTES_MAX]; BATCH]>,
     out_lengths: [usize; BATCH],
     incoming: MultiHeaders<()>,
     inbox: Inbox,
@@ -32,7 +32,7 @@ impl Socket {
         Self {
             udp,
             outgoing: MultiHeaders::preallocate(BATCH, None),
-            outbox: Box::new([[0; LONGEST]; BATCH]),
+            outbox: Box::new([[0; QUERY_BYTES_MAX]; BATCH]),
             out_lengths: [0; BATCH],
             incoming: MultiHeaders::preallocate(BATCH, None),
             inbox: inbox(),
@@ -53,14 +53,20 @@ impl Socket {
             let length = if n < count { self.out_lengths[n] } else { 0 };
             [IoSlice::new(&self.outbox[n][..length])]
         });
-        let none: [ControlMessage<'_>; 0] = [];
-        let (descriptor, wait) = (self.udp.as_raw_fd(), MsgFlags::MSG_DONTWAIT);
-        let all = [None; BATCH];
-        let sent =
-            sendmmsg(descriptor, &mut self.outgoing, &vectors[..count], &all[..count], none, wait);
+        let no_control_messages: [ControlMessage<'_>; 0] = [];
+        let (descriptor, flags) = (self.udp.as_raw_fd(), MsgFlags::MSG_DONTWAIT);
+        let addresses = [None; BATCH];
+        let sent = sendmmsg(
+            descriptor,
+            &mut self.outgoing,
+            &vectors[..count],
+            &addresses[..count],
+            no_control_messages,
+            flags,
+        );
         match sent {
             Ok(sent) => sent.count(),
-            Err(error) if is_passing(error) => 0,
+            Err(error) if is_transient(error) => 0,
             Err(error) => panic!("sendmmsg: {error}"),
         }
     }
@@ -75,7 +81,7 @@ impl Socket {
                 let lengths = self.in_lengths.iter_mut().zip(received);
                 lengths.map(|(length, message)| *length = message.bytes).count()
             }
-            Err(error) if is_passing(error) => 0,
+            Err(error) if is_transient(error) => 0,
             Err(error) => panic!("recvmmsg: {error}"),
         }
     }

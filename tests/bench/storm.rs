@@ -5,7 +5,7 @@ use crate::options::Options;
 use crate::scenario::Scenario;
 use crate::servers::{Server, Servers};
 use crate::tally::Tally;
-use crate::weather::{ENDPOINTS, Weather};
+use crate::weather::{Disruptions, ENDPOINTS};
 use crate::{cpu, report, world};
 use gslb_tests::cluster::Setup;
 use gslb_tests::endpoint::Endpoint;
@@ -20,15 +20,16 @@ use std::time::{Duration, Instant};
 /// server.
 const SLICE: Duration = Duration::from_millis(230);
 /// The undisturbed baseline before the storm lasts for the storm's duration divided by this number.
-const CALM_PART: u32 = 4;
-const WARM: Duration = Duration::from_millis(300);
+const CALM_DIVISOR: u32 = 4;
+const WARM_UP: Duration = Duration::from_millis(300);
 
 /// Runs the storm benchmark. Returns the table, the JSON, and whether every query was answered correctly.
 pub(crate) fn run(options: &Options) -> (String, Value, bool) {
-    let folder = tempfile::tempdir().expect("a temporary directory can be created");
-    let places = folder.path().join("places.mmdb");
-    std::fs::copy(tree::data("place/lab/lab-city.mmdb"), &places).expect("the GeoIP database is copied");
-    let setup = Setup { places: vec![places.clone()], ..Setup::default() };
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
+    let geoip_file = directory.path().join("places.mmdb");
+    std::fs::copy(tree::data("place/lab/lab-city.mmdb"), &geoip_file)
+        .expect("the GeoIP database is copied");
+    let setup = Setup { geoip_files: vec![geoip_file.clone()], ..Setup::default() };
     let mut servers = Servers::start(&setup, options.server_core());
     // Start the endpoints after this thread is pinned, so that their threads stay off the client's core.
     let endpoints = [(); ENDPOINTS].map(|()| Endpoint::start(loopback::fresh()));
@@ -36,28 +37,28 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     servers.cluster.apply(&traffic);
     // Query a follower, because the leader is killed during the storm.
     let leader = servers.cluster.leader();
-    let asked = usize::from(leader == 0);
-    let (node, bare) = (servers.node(asked), servers.bare);
-    let length = Duration::from_secs(options.storm_seconds);
-    let mut weather =
-        Weather::new(&mut servers.cluster, asked, endpoints, places, &traffic, length);
+    let queried = usize::from(leader == 0);
+    let (node, bare) = (servers.node(queried), servers.bare);
+    let duration = Duration::from_secs(options.storm_seconds);
+    let mut disruptions =
+        Disruptions::new(&mut servers.cluster, queried, endpoints, geoip_file, &traffic, duration);
     let mut calm = None;
     let storm = std::thread::scope(|scope| {
-        let (begin, begun) = std::sync::mpsc::channel();
+        let (calm_sender, calm_receiver) = std::sync::mpsc::channel();
         let client = scope.spawn(move || {
             cpu::pin(options.client_core());
             let mut pair = Pair::new(options, node, bare);
-            let calm = pair.measure(length / CALM_PART);
-            begin.send(calm).expect("the main thread waits for the baseline");
-            pair.measure(length)
+            let calm = pair.measure(duration / CALM_DIVISOR);
+            calm_sender.send(calm).expect("the main thread waits for the baseline");
+            pair.measure(duration)
         });
-        eprintln!("{:5.1} s  of calm before the storm", (length / CALM_PART).as_secs_f64());
-        calm = begun.recv().ok();
-        weather.rage(|| client.is_finished());
+        eprintln!("{:5.1} s  of calm before the storm", (duration / CALM_DIVISOR).as_secs_f64());
+        calm = calm_receiver.recv().ok();
+        disruptions.run_until(|| client.is_finished());
         client.join().expect("the client thread does not panic")
     });
     let calm = calm.expect("the calm was measured");
-    let events = weather.events();
+    let events = disruptions.events();
     let json = json!({
         "kind": "storm",
         "settings": report::settings(options),
@@ -67,8 +68,8 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
         "p999_over_bare": storm.ratio(),
         "events": events.json(),
     });
-    let sound = calm.node.is_sound() && storm.node.is_sound();
-    (table(options, &calm, &storm) + &events.to_string(), json, sound)
+    let passed = calm.node.is_all_correct() && storm.node.is_all_correct();
+    (table(options, &calm, &storm) + &events.to_string(), json, passed)
 }
 
 fn table(options: &Options, calm: &Tallies, storm: &Tallies) -> String {
@@ -85,7 +86,7 @@ fn table(options: &Options, calm: &Tallies, storm: &Tallies) -> String {
          queries to the node in the storm: unanswered {}, wrong {}\n",
         options.rate,
         SLICE.as_millis(),
-        report::latency_head(),
+        report::latency_header(),
         storm.ratio(),
         storm.node.unanswered,
         storm.node.wrong,
@@ -99,7 +100,7 @@ struct Tallies {
 
 impl Tallies {
     fn ratio(&self) -> f64 {
-        self.node.us(0.999) / self.bare.us(0.999)
+        self.node.latency_us(0.999) / self.bare.latency_us(0.999)
     }
 
     fn json(&self) -> Value {
@@ -133,7 +134,7 @@ impl Pair {
             let (all, expected) = (templates(options.names), Expected::Records);
             let (address, sockets) = (server.address, options.sockets);
             let mut client = Client::new(address, sockets, &sources, all, expected, options.seed);
-            client.run(pace, WARM);
+            client.run(pace, WARM_UP);
             client
         };
         let random = Random::new(options.seed);
@@ -141,10 +142,10 @@ impl Pair {
     }
 
     /// Queries both servers alternately, in a random order within each pair of slices.
-    fn measure(&mut self, length: Duration) -> Tallies {
+    fn measure(&mut self, duration: Duration) -> Tallies {
         let mut tallies = Tallies { node: Tally::default(), bare: Tally::default() };
         let start = Instant::now();
-        while start.elapsed() < length {
+        while start.elapsed() < duration {
             let node_first = self.random.below(2) == 0;
             for is_node in [node_first, !node_first] {
                 let (client, tally) = if is_node {

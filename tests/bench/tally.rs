@@ -18,7 +18,7 @@ pub(crate) struct Tally {
     /// Number of answers whose latency was not recorded, because the client was paused while it waited for them.
     pub(crate) untimed: u64,
     pub(crate) latency: Histogram,
-    pub(crate) lasted: Duration,
+    pub(crate) duration: Duration,
 }
 
 impl Tally {
@@ -31,18 +31,18 @@ impl Tally {
         self.pauses += other.pauses;
         self.untimed += other.untimed;
         self.latency.merge(&other.latency);
-        self.lasted += other.lasted;
+        self.duration += other.duration;
     }
 
     pub(crate) fn rate(&self) -> f64 {
-        self.answered as f64 / self.lasted.as_secs_f64().max(1e-9)
+        self.answered as f64 / self.duration.as_secs_f64().max(1e-9)
     }
 
-    pub(crate) fn us(&self, share: f64) -> f64 {
-        self.latency.quantile(share) as f64 / 1000.0
+    pub(crate) fn latency_us(&self, quantile: f64) -> f64 {
+        self.latency.quantile(quantile) as f64 / 1000.0
     }
 
-    pub(crate) fn is_sound(&self) -> bool {
+    pub(crate) fn is_all_correct(&self) -> bool {
         self.wrong == 0 && self.unanswered == 0 && self.answered > 0
     }
 
@@ -56,9 +56,9 @@ impl Tally {
             "pauses": self.pauses,
             "untimed": self.untimed,
             "answers_per_s": self.rate(),
-            "p50_us": self.us(0.5),
-            "p99_us": self.us(0.99),
-            "p999_us": self.us(0.999),
+            "p50_us": self.latency_us(0.5),
+            "p99_us": self.latency_us(0.99),
+            "p999_us": self.latency_us(0.999),
             "max_us": self.latency.max() as f64 / 1000.0,
         })
     }

@@ -8,7 +8,7 @@ pub(crate) const ZONE: &str = "load.example.";
 /// Number of steered names of each kind: `near-N`, `fair-N`, `first-N`, and `flip-N` if there are probed endpoints.
 pub(crate) const STEERED: usize = 100;
 /// Number of records in the large zone that is applied during the storm benchmark.
-pub(crate) const MANY: usize = 100_000;
+pub(crate) const LARGE_ZONE_RECORDS: usize = 100_000;
 
 /// The ID, latitude, longitude and weight of each region.
 const REGIONS: [(&str, f64, f64, u16); 4] = [
@@ -109,9 +109,9 @@ pub(crate) fn many_steered(names: usize) -> String {
     let mut file = TrafficFile::default();
     for pool in 0..names.div_ceil(10) {
         file.pool(format!("p{pool}"));
-        for end in 0..8 {
-            let address = format!("10.{}.{}.{}", 200 + end, pool / 250, pool % 250);
-            file.endpoint(format!("p{pool}-{end}"), REGIONS[end % 4].0).address(address);
+        for index in 0..8 {
+            let address = format!("10.{}.{}.{}", 200 + index, pool / 250, pool % 250);
+            file.endpoint(format!("p{pool}-{index}"), REGIONS[index % 4].0).address(address);
         }
     }
     for n in 0..names {
@@ -134,11 +134,11 @@ pub(crate) fn region_sets(pools: usize, filter: &str) -> String {
     for pool in 0..pools {
         let id = format!("own-{pool}");
         file.pool(&id);
-        for end in 0..8 {
+        for index in 0..8 {
             // Each octal digit of the pool's number selects one of the eight regions in a column of the grid.
-            let region = end * 8 + (pool >> (end * 3)) % 8;
-            let address = format!("10.{end}.{}.{}", pool / 250, pool % 250);
-            file.endpoint(format!("{id}-{end}"), format!("r{region}")).address(address);
+            let region = index * 8 + (pool >> (index * 3)) % 8;
+            let address = format!("10.{index}.{}.{}", pool / 250, pool % 250);
+            file.endpoint(format!("{id}-{index}"), format!("r{region}")).address(address);
         }
         file.name(format!("{id}.{ZONE}"), &id).policy("own");
     }
@@ -146,10 +146,10 @@ pub(crate) fn region_sets(pools: usize, filter: &str) -> String {
 }
 
 /// Returns the zone file of the large zone. Every generated record differs between versions.
-pub(crate) fn large_records(edition: u8) -> String {
-    let mut text = head(u32::from(edition));
-    for n in 0..MANY {
-        let _ = writeln!(text, "r{n} 300 A 10.{edition}.{}.{}", n / 250 % 250, n % 250);
+pub(crate) fn large_records(version: u8) -> String {
+    let mut text = head(u32::from(version));
+    for n in 0..LARGE_ZONE_RECORDS {
+        let _ = writeln!(text, "r{n} 300 A 10.{version}.{}.{}", n / 250 % 250, n % 250);
     }
     text
 }

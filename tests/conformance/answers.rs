@@ -5,7 +5,7 @@ use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::tree;
 
 #[test]
-fn a_node_answers_as_the_dialogues_say() {
+fn node_answers_match_dialogues() {
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let traffic = tree::root().join("tests/dialogues/traffic.toml").display().to_string();
     cluster.operator.run("apply --wait --timeout 30s -f", &[&traffic]);
@@ -15,7 +15,9 @@ fn a_node_answers_as_the_dialogues_say() {
     for file in tree::files("tests/dialogues", ".txt") {
         for case in dialogue::read(&std::fs::read_to_string(&file).unwrap()) {
             count += 1;
-            wrong.extend(case.run(server).err().map(|e| format!("{}: {e}", tree::shown(&file))));
+            wrong.extend(
+                case.run(server).err().map(|e| format!("{}: {e}", tree::relative_path(&file))),
+            );
         }
     }
     assert!(count > 50, "only {count} cases were read");

@@ -114,7 +114,7 @@ impl Case {
             "authority",
             "additional",
         ])) {
-            wrong.extend(expected.differs(got).map(|what| format!("{word}: {what}")));
+            wrong.extend(expected.differs(got).map(|difference| format!("{word}: {difference}")));
         }
         wrong.extend(self.subnet_differs(&response));
         if self.extended.is_some() && response.extended_error != self.extended {
@@ -156,7 +156,7 @@ impl Section {
         let counted = self.count.is_some_and(|count| count == got.len());
         let missing = self.lines.iter().any(|line| !got.contains(line));
         let more = !self.open && self.count.is_none() && got.len() > self.lines.len();
-        let off = missing || more || (self.count.is_some() && !counted);
-        off.then(|| format!("{got:?}"))
+        let differs = missing || more || (self.count.is_some() && !counted);
+        differs.then(|| format!("{got:?}"))
     }
 }

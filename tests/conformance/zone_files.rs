@@ -15,18 +15,18 @@ type Row = (Vec<u8>, u16, u32, Vec<u8>);
 
 const APEX: &str = "example.com.";
 
-fn assert_alike(ours: &BTreeSet<Row>, theirs: &BTreeSet<Row>, whose: &str) {
-    let shown = |(owner, rtype, ttl, data): &Row| {
+fn assert_same_records(ours: &BTreeSet<Row>, theirs: &BTreeSet<Row>, server: &str) {
+    let format_row = |(owner, rtype, ttl, data): &Row| {
         let record = RecordRef { owner, rtype: *rtype, ttl: *ttl, rdata: data };
         let mut text = String::new();
         zone::write::line(record, &mut text);
         format!("{text}  {data:?}")
     };
-    let only_ours: Vec<String> = ours.difference(theirs).map(shown).collect();
-    let only_theirs: Vec<String> = theirs.difference(ours).map(shown).collect();
+    let only_ours: Vec<String> = ours.difference(theirs).map(format_row).collect();
+    let only_theirs: Vec<String> = theirs.difference(ours).map(format_row).collect();
     assert!(
         only_ours.is_empty() && only_theirs.is_empty(),
-        "only ours:\n{}\nonly {whose}'s:\n{}",
+        "only ours:\n{}\nonly {server}'s:\n{}",
         only_ours.join("\n"),
         only_theirs.join("\n")
     );
@@ -34,7 +34,7 @@ fn assert_alike(ours: &BTreeSet<Row>, theirs: &BTreeSet<Row>, whose: &str) {
 
 fn read(text: &str) -> BTreeSet<Row> {
     let apex: DnsName = APEX.parse().unwrap();
-    let zone = zone::read::read(&apex, text).unwrap_or_else(|faults| panic!("{faults}\n{text}"));
+    let zone = zone::read::read(&apex, text).unwrap_or_else(|errors| panic!("{errors}\n{text}"));
     let rows = zone.records.iter();
     rows.map(|r| (r.owner.to_vec(), r.rtype, r.ttl, r.rdata.to_ascii_lowercase())).collect()
 }
@@ -49,8 +49,8 @@ fn run(program: &str, arguments: &[&str]) -> Result<String, String> {
 /// Returns the records that BIND parses from a zone file, using BIND's raw zone format.
 fn read_by_bind(file: &str) -> BTreeSet<Row> {
     let checks = ["-i", "none", "-k", "ignore", "-m", "ignore", "-r", "ignore"];
-    let folder = tempfile::tempdir().unwrap();
-    let raw = folder.path().join("raw");
+    let directory = tempfile::tempdir().unwrap();
+    let raw = directory.path().join("raw");
     let out = ["-F", "raw", "-o", raw.to_str().unwrap(), APEX, file];
     run("named-compilezone", &[&checks[..], &out].concat()).unwrap();
     let bytes = fs::read(raw).unwrap();
@@ -59,26 +59,31 @@ fn read_by_bind(file: &str) -> BTreeSet<Row> {
     let mut rows = BTreeSet::new();
     while !rest.is_empty() {
         // Each RRset starts with length, class, type, covered type, TTL, record count and the length-prefixed owner.
-        let _ = number(&mut rest, 6);
-        let rtype = number(&mut rest, 2) as u16;
-        let _ = number(&mut rest, 2);
-        let (ttl, count) = (number(&mut rest, 4), number(&mut rest, 4));
-        let owner = piece(&mut rest).to_ascii_lowercase();
+        let _ = take_number(&mut rest, 6);
+        let rtype = take_number(&mut rest, 2) as u16;
+        let _ = take_number(&mut rest, 2);
+        let (ttl, count) = (take_number(&mut rest, 4), take_number(&mut rest, 4));
+        let owner = take_length_prefixed(&mut rest).to_ascii_lowercase();
         for _ in 0..count {
-            rows.insert((owner.clone(), rtype, ttl, piece(&mut rest).to_ascii_lowercase()));
+            rows.insert((
+                owner.clone(),
+                rtype,
+                ttl,
+                take_length_prefixed(&mut rest).to_ascii_lowercase(),
+            ));
         }
     }
     rows
 }
 
-fn number(rest: &mut &[u8], length: usize) -> u32 {
+fn take_number(rest: &mut &[u8], length: usize) -> u32 {
     let (bytes, after) = rest.split_at(length);
     *rest = after;
     bytes.iter().fold(0, |number, byte| number << 8 | u32::from(*byte))
 }
 
-fn piece<'b>(rest: &mut &'b [u8]) -> &'b [u8] {
-    let length = number(rest, 2) as usize;
+fn take_length_prefixed<'b>(rest: &mut &'b [u8]) -> &'b [u8] {
+    let length = take_number(rest, 2) as usize;
     let (bytes, after) = rest.split_at(length);
     *rest = after;
     bytes
@@ -86,18 +91,18 @@ fn piece<'b>(rest: &mut &'b [u8]) -> &'b [u8] {
 
 /// Returns the records that Knot parses from a zone file, using a zone transfer.
 fn read_by_knot(file: &str) -> BTreeSet<Row> {
-    let folder = tempfile::tempdir().unwrap();
-    let (dir, address) = (folder.path().display(), loopback::fresh());
+    let directory = tempfile::tempdir().unwrap();
+    let (dir, address) = (directory.path().display(), loopback::fresh());
     let config = format!(
         "server:\n  listen: {address}@5300\n  rundir: \"{dir}\"\ndatabase:\n  storage: \"{dir}\"\nacl:\n\
          \x20 - id: all\n    address: 127.0.0.0/8\n    action: transfer\nzone:\n  - domain: {APEX}\n\
          \x20   file: \"{file}\"\n    acl: all\n    zonefile-sync: -1\n    semantic-checks: off\n"
     );
-    let path = folder.path().join("knot.conf");
+    let path = directory.path().join("knot.conf");
     fs::write(&path, config).unwrap();
     let mut command = Command::new(programs::find("knotd").unwrap());
     let _knot =
-        Process::start("knotd", command.arg("-c").arg(&path), &folder.path().join("knot.log"));
+        Process::start("knotd", command.arg("-c").arg(&path), &directory.path().join("knot.log"));
     let server = format!("@{address}");
     let text = wait::until("Knot to transfer the zone", || {
         let text = run("dig", &[&server, "-p", "5300", APEX, "AXFR"])?;
@@ -111,20 +116,20 @@ fn file(name: &str) -> String {
 }
 
 #[test]
-fn each_type_is_read_as_bind_nsd_and_knot_read_it() {
+fn record_types_match_bind_nsd_and_knot() {
     let needed = ["named-compilezone", "nsd-checkzone", "knotd", "dig"];
     let Some(()) = programs::need(&needed) else { return };
     let types = file("types.zone");
     let ours = read(&fs::read_to_string(&types).unwrap());
-    assert_alike(&ours, &read_by_bind(&types), "BIND");
+    assert_same_records(&ours, &read_by_bind(&types), "BIND");
     let nsd = run("nsd-checkzone", &["-p", APEX, &types]).unwrap();
-    assert_alike(&ours, &read(nsd.trim_start_matches("OK\n")), "NSD");
-    assert_alike(&ours, &read_by_knot(&types), "Knot");
+    assert_same_records(&ours, &read(nsd.trim_start_matches("OK\n")), "NSD");
+    assert_same_records(&ours, &read_by_knot(&types), "Knot");
 }
 
 #[test]
-fn what_else_bind_reads_is_read_alike() {
+fn bind_specific_syntax_matches_bind() {
     let Some(()) = programs::need(&["named-compilezone"]) else { return };
     let more = file("bind.zone");
-    assert_alike(&read(&fs::read_to_string(&more).unwrap()), &read_by_bind(&more), "BIND");
+    assert_same_records(&read(&fs::read_to_string(&more).unwrap()), &read_by_bind(&more), "BIND");
 }

@@ -17,12 +17,12 @@ pub(crate) fn full(scene: &mut Scene<'_>) {
     while file.write_all(&block).is_ok() {}
     // Close the file, because removing an open file does not free its space.
     drop(file);
-    scene.changes_go_on();
-    let told = format!(
+    scene.wait_for_changes();
+    let warning = format!(
         "node {name}: the disk is full: Raft is stopped on this node; it still answers DNS queries"
     );
-    scene.says(other, &[&told, "Free up "]);
-    scene.says(leader, &[&told]);
+    scene.expect_warning(other, &[&warning, "Free up "]);
+    scene.expect_warning(leader, &[&warning]);
     remove_file(ballast).expect("a file can be removed");
 }
 
@@ -31,8 +31,8 @@ pub(crate) fn slow(scene: &mut Scene<'_>) {
     let name = scene.name(leader);
     let injection =
         inject(scene, leader, |process, log| Injection::slow_disk(process, SLOW_MS, log));
-    scene.says(other, &[&format!("node {name}: its disk is slow"), "iostat"]);
-    scene.changes_go_on();
+    scene.expect_warning(other, &[&format!("node {name}: its disk is slow"), "iostat"]);
+    scene.wait_for_changes();
     drop(injection);
 }
 
@@ -41,10 +41,10 @@ pub(crate) fn failing(scene: &mut Scene<'_>) {
     let (leader, (other, _)) = scene.roles();
     let name = scene.name(leader);
     let injection = inject(scene, leader, Injection::failing_disk);
-    let told = format!("node {name} gets no updates, but still answers DNS queries");
-    scene.says(other, &[&told, "Input/output error", "dmesg"]);
-    scene.says(leader, &[&told]);
-    scene.changes_go_on();
+    let warning = format!("node {name} gets no updates, but still answers DNS queries");
+    scene.expect_warning(other, &[&warning, "Input/output error", "dmesg"]);
+    scene.expect_warning(leader, &[&warning]);
+    scene.wait_for_changes();
     drop(injection);
 }
 
@@ -53,7 +53,7 @@ fn inject(
     node: usize,
     make: impl FnOnce(u32, &std::path::Path) -> Injection,
 ) -> Injection {
-    let log = scene.cluster.folder().join("strace.txt");
+    let log = scene.cluster.directory().join("strace.txt");
     let _ = remove_file(&log);
     make(scene.cluster.nodes[node].process().id(), &log)
 }

@@ -8,7 +8,7 @@ use gslb_tests::programs;
 #[derive(Debug)]
 pub(crate) struct Fault {
     pub(crate) name: &'static str,
-    pub(crate) make: fn(&mut Scene<'_>),
+    pub(crate) run: fn(&mut Scene<'_>),
     needs: Needs,
 }
 
@@ -26,14 +26,14 @@ impl Fault {
         match self.needs {
             Needs::Nothing => None,
             Needs::Strace => programs::missing(&["strace"]),
-            Needs::WrongClock if programs::wrong_clock().is_some() => None,
+            Needs::WrongClock if programs::libfaketime().is_some() => None,
             Needs::WrongClock => Some("not installed: faketime".to_owned()),
         }
     }
 }
 
-const fn fault(name: &'static str, make: fn(&mut Scene<'_>)) -> Fault {
-    Fault { name, make, needs: Needs::Nothing }
+const fn fault(name: &'static str, run: fn(&mut Scene<'_>)) -> Fault {
+    Fault { name, run, needs: Needs::Nothing }
 }
 
 /// All faults, in the order in which they are injected.
@@ -46,9 +46,9 @@ pub(crate) static ALL: [Fault; 15] = [
     fault("cut-one-way", network::cut_one_way),
     fault("slow-link", network::slow_link),
     fault("disk-full", disk::full),
-    Fault { name: "disk-slow", make: disk::slow, needs: Needs::Strace },
-    Fault { name: "disk-failing", make: disk::failing, needs: Needs::Strace },
-    Fault { name: "clock-wrong", make: clock::wrong, needs: Needs::WrongClock },
+    Fault { name: "disk-slow", run: disk::slow, needs: Needs::Strace },
+    Fault { name: "disk-failing", run: disk::failing, needs: Needs::Strace },
+    Fault { name: "clock-wrong", run: clock::wrong, needs: Needs::WrongClock },
     fault("data-gone", nodes::data_gone),
     fault("data-foreign", nodes::data_foreign),
     fault("node-drained", nodes::node_drained),

@@ -55,6 +55,6 @@ fn main() -> ExitCode {
     standalone::run("faults", || {
         let report = scene::play(&options, &faults);
         print!("{report}");
-        report.is_sound()
+        report.passed()
     })
 }

@@ -1,7 +1,7 @@
 //! Network faults between nodes: partition, one-way partition and slow link.
 
 use crate::scene::Scene;
-use gslb_tests::delay::Delay;
+use gslb_tests::delay::DelayProxy;
 use gslb_tests::node::RAFT_PORT;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -20,14 +20,17 @@ pub(crate) fn leader_cut_off(scene: &mut Scene<'_>) {
 fn cut_off(scene: &mut Scene<'_>, node: usize, other: usize) {
     let name = scene.name(node);
     scene.hosts.cut(node);
-    scene.changes_go_on();
+    scene.wait_for_changes();
     let alone = format!("{name} is cut off: check its network");
-    scene.says(
+    scene.expect_warning(
         node,
         &["changes are refused", "answers continue from the last agreed state", &alone],
     );
-    scene.says(other, &[&format!("node {name} has been unreachable"), "the network is broken"]);
-    scene.hosts.mend();
+    scene.expect_warning(
+        other,
+        &[&format!("node {name} has been unreachable"), "the network is broken"],
+    );
+    scene.hosts.repair();
 }
 
 /// Blocks traffic from the leader to one follower, while that follower can still reach the leader.
@@ -36,9 +39,9 @@ pub(crate) fn cut_one_way(scene: &mut Scene<'_>) {
     scene.hosts.cut_one_way(leader, deaf);
     let (from, to) = (scene.name(leader), scene.name(deaf));
     let cut = format!("node {from} cannot reach {to}");
-    scene.says(other, &[&cut, "although other nodes can", "firewalls"]);
-    scene.changes_go_on();
-    scene.hosts.mend();
+    scene.expect_warning(other, &[&cut, "although other nodes can", "firewalls"]);
+    scene.wait_for_changes();
+    scene.hosts.repair();
 }
 
 /// Suddenly adds a high latency between one node and the other two.
@@ -54,16 +57,16 @@ pub(crate) fn slow_link(scene: &mut Scene<'_>) {
     for other in [near, leader] {
         for (from, to) in [(far, other), (other, far)] {
             let target = SocketAddr::new(scene.hosts.address(to), RAFT_PORT);
-            let proxy = Delay::start(scene.hosts.own_address(), target, delay);
-            scene.hosts.detour(from, to, proxy.address());
+            let proxy = DelayProxy::start(scene.hosts.own_address(), target, delay);
+            scene.hosts.redirect(from, to, proxy.address());
             proxies.push(proxy);
         }
     }
     let names = [scene.name(far), scene.name(near)];
     let mut words = vec!["high round-trip time between", "Check the network, or "];
     words.extend(names.iter().map(String::as_str));
-    scene.says(near, &words);
-    scene.changes_go_on();
-    scene.hosts.mend();
+    scene.expect_warning(near, &words);
+    scene.wait_for_changes();
+    scene.hosts.repair();
     drop(proxies);
 }

@@ -5,15 +5,15 @@ use gslb_tests::wait;
 use std::path::{Path, PathBuf};
 
 /// Exit code of a node that refuses to start because its data cannot be trusted.
-const STORAGE: i32 = 3;
+const EXIT_STORAGE: i32 = 3;
 
 pub(crate) fn leader_killed(scene: &mut Scene<'_>) {
     let (leader, (other, _)) = scene.roles();
     let name = scene.name(leader);
     scene.kill(leader);
-    scene.changes_go_on();
-    scene.says(other, &["of 3 voters", &format!("stopped: {name}"), "Start it again"]);
-    scene.says(
+    scene.wait_for_changes();
+    scene.expect_warning(other, &["of 3 voters", &format!("stopped: {name}"), "Start it again"]);
+    scene.expect_warning(
         other,
         &[&format!("node {name} has been unreachable"), "refuses connections", "Start it"],
     );
@@ -22,14 +22,14 @@ pub(crate) fn leader_killed(scene: &mut Scene<'_>) {
 
 /// Kills two of the three nodes. The remaining node must keep answering queries.
 pub(crate) fn quorum_lost(scene: &mut Scene<'_>) {
-    let (leader, (left, other)) = scene.roles();
+    let (leader, (survivor, other)) = scene.roles();
     scene.kill(leader);
     scene.kill(other);
-    let needed = format!("2 of 3 voters; {} reaches 1", scene.name(left));
-    scene.says(left, &["changes are refused", &needed, "gslbctl snapshot restore"]);
+    let needed = format!("2 of 3 voters; {} reaches 1", scene.name(survivor));
+    scene.expect_warning(survivor, &["changes are refused", &needed, "gslbctl snapshot restore"]);
     scene.start(other);
-    scene.majority();
-    scene.changes_go_on();
+    scene.mark_majority();
+    scene.wait_for_changes();
     scene.start(leader);
 }
 
@@ -39,8 +39,8 @@ pub(crate) fn leader_frozen(scene: &mut Scene<'_>) {
     let name = scene.name(leader);
     scene.set_live(leader, false);
     scene.cluster.nodes[leader].process().signal("STOP");
-    scene.changes_go_on();
-    scene.says(
+    scene.wait_for_changes();
+    scene.expect_warning(
         other,
         &[&format!("node {name} has been unreachable"), "down or hangs", "Check the machine"],
     );
@@ -54,7 +54,7 @@ pub(crate) fn node_drained(scene: &mut Scene<'_>) {
     let drain = format!("node drain {name} --reason kernel");
     scene.operator(other).run(&drain, &[]);
     wait::until_true("another node to become leader", || scene.leader() != leader);
-    scene.says(leader, &[&format!("node {name} is drained"), "--clear"]);
+    scene.expect_warning(leader, &[&format!("node {name} is drained"), "--clear"]);
     scene.operator(other).run(&format!("node drain {name} --clear"), &[]);
 }
 
@@ -62,7 +62,7 @@ pub(crate) fn rolling_restart(scene: &mut Scene<'_>) {
     for node in 0..NODES {
         scene.stop(node);
         scene.start(node);
-        scene.changes_go_on();
+        scene.wait_for_changes();
     }
 }
 
@@ -76,14 +76,14 @@ pub(crate) fn data_gone(scene: &mut Scene<'_>) {
         others => others,
     };
     let name = scene.name(node);
-    let aside = Aside::take(scene, node);
+    let saved = SavedData::take(scene, node);
     scene.cluster.nodes[node].start();
-    scene.says(
+    scene.expect_warning(
         other,
         &[&format!("node {name} has the wrong data folder"), "Put the old folder back"],
     );
-    scene.says(other, &["of 3 voters", &format!("stopped: {name}")]);
-    aside.put_back(scene, node);
+    scene.expect_warning(other, &["of 3 voters", &format!("stopped: {name}")]);
+    saved.restore(scene, node);
 }
 
 /// Restarts a node with a copy of another node's data.
@@ -99,47 +99,49 @@ pub(crate) fn data_foreign(scene: &mut Scene<'_>) {
         }
     };
     let name = scene.name(node);
-    let aside = Aside::take(scene, node);
+    let saved = SavedData::take(scene, node);
     copy(&data(scene, node));
     scene.cluster.nodes[node].start();
     let code = scene.cluster.nodes[node].process().wait().code();
     let log = scene.cluster.nodes[node].log();
-    assert!(code == Some(STORAGE) && log.contains("not this node's"), "{code:?}\n{log}");
-    scene
-        .says(other, &[&format!("node {name} has been unreachable"), "exit code 3", "data verify"]);
-    aside.put_back(scene, node);
+    assert!(code == Some(EXIT_STORAGE) && log.contains("not this node's"), "{code:?}\n{log}");
+    scene.expect_warning(
+        other,
+        &[&format!("node {name} has been unreachable"), "exit code 3", "data verify"],
+    );
+    saved.restore(scene, node);
 }
 
 /// A temporary directory that holds a node's data during a fault. The data directory is a mount point, so its files are
 /// moved individually.
-struct Aside(PathBuf);
+struct SavedData(PathBuf);
 
-impl Aside {
+impl SavedData {
     fn take(scene: &mut Scene<'_>, node: usize) -> Self {
-        let aside = scene.cluster.nodes[node].folder.join("aside");
+        let saved = scene.cluster.nodes[node].directory.join("aside");
         scene.kill(node);
-        std::fs::create_dir(&aside).expect("the directory can be created");
-        carry(&data(scene, node), &aside);
-        Self(aside)
+        std::fs::create_dir(&saved).expect("the directory can be created");
+        move_contents(&data(scene, node), &saved);
+        Self(saved)
     }
 
     /// Kills the node again, restores its original data, and starts it.
-    fn put_back(self, scene: &mut Scene<'_>, node: usize) {
+    fn restore(self, scene: &mut Scene<'_>, node: usize) {
         let data = data(scene, node);
         scene.kill(node);
         files(&data).iter().for_each(|file| remove(file));
-        carry(&self.0, &data);
+        move_contents(&self.0, &data);
         std::fs::remove_dir(&self.0).expect("the directory is empty");
         scene.start(node);
     }
 }
 
 fn data(scene: &Scene<'_>, node: usize) -> PathBuf {
-    scene.cluster.nodes[node].folder.join("data")
+    scene.cluster.nodes[node].directory.join("data")
 }
 
-fn files(folder: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(folder).expect("the directory can be read");
+fn files(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).expect("the directory can be read");
     entries.map(|entry| entry.expect("the directory entry can be read").path()).collect()
 }
 
@@ -150,7 +152,7 @@ fn remove(path: &Path) {
 }
 
 /// Moves the contents of a directory to another directory, which may be on a different file system.
-fn carry(from: &Path, to: &Path) {
+fn move_contents(from: &Path, to: &Path) {
     for file in files(from) {
         let status = std::process::Command::new("mv").arg(&file).arg(to).status();
         assert!(status.is_ok_and(|status| status.success()), "mv {}", file.display());

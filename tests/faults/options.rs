@@ -2,7 +2,7 @@
 
 use crate::fault::{ALL, Fault};
 use clap::Parser;
-use gslb_tests::standalone::Passed;
+use gslb_tests::standalone::HarnessOptions;
 use std::time::Duration;
 
 /// Injects real faults into a cluster under continuous queries and changes, and checks the cluster's guarantees.
@@ -32,7 +32,7 @@ pub(crate) struct Options {
     #[arg(long, default_value = "continent", value_parser = ["region", "continent", "global"])]
     timers: String,
     #[command(flatten)]
-    pub(crate) passed: Passed,
+    pub(crate) passed: HarnessOptions,
 }
 
 impl Options {
@@ -44,7 +44,7 @@ impl Options {
     }
 
     /// Returns the time for which the list of faults is repeated.
-    pub(crate) fn length(&self) -> Duration {
+    pub(crate) fn duration(&self) -> Duration {
         Duration::from_secs(self.minutes.unwrap_or(0) * 60)
     }
 
@@ -57,7 +57,7 @@ impl Options {
     }
 
     /// Returns the time within which changes must be accepted again once there is a majority.
-    pub(crate) fn resume(&self) -> Duration {
+    pub(crate) fn recovery_limit(&self) -> Duration {
         Duration::from_secs(match self.timers() {
             "region" => 3,
             "global" => 12,

@@ -21,7 +21,7 @@ pub(crate) const LANES: usize = 3;
 /// afterwards.
 const TOKENS: u64 = 900;
 /// Interval between two changes on one connection.
-const STEP: Duration = Duration::from_millis(500);
+const CHANGE_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(crate) struct Overlap {
     _runtime: Runtime,
@@ -37,8 +37,9 @@ impl Overlap {
             .enable_all()
             .build()
             .expect("a runtime");
-        let folder = cluster.operator.context().parent().expect("the context file has a parent directory");
-        let api = |node| Api::new(runtime.handle(), folder, node);
+        let directory =
+            cluster.operator.context().parent().expect("the context file has a parent directory");
+        let api = |node| Api::new(runtime.handle(), directory, node);
         let apis = cluster.nodes.iter().map(api).collect();
         Self { _runtime: runtime, apis, next: AtomicU64::new(1), confirmed: Mutex::default() }
     }
@@ -46,14 +47,14 @@ impl Overlap {
     /// Sends changes on one connection until the test ends.
     pub(crate) fn run(&self, lane: usize, has_ended: impl Fn() -> bool) {
         while !has_ended() {
-            let next = Instant::now() + STEP;
+            let next = Instant::now() + CHANGE_INTERVAL;
             // All connections share one sequence counter, but each delays its request differently, so higher numbers
             // overtake lower ones.
             let seq = self.next.fetch_add(1, Ordering::Relaxed);
             if seq > TOKENS {
                 return;
             }
-            std::thread::park_timeout(STEP / 10 * lane as u32);
+            std::thread::park_timeout(CHANGE_INTERVAL / 10 * lane as u32);
             self.change(lane, seq, &has_ended);
             std::thread::park_timeout(next.saturating_duration_since(Instant::now()));
         }
@@ -66,7 +67,7 @@ impl Overlap {
             json!({ "name": name, "sha256": format!("{seq:064x}"), "grant": { "role": "viewer" } });
         let headers = [("gslb-client", "77".to_owned()), ("gslb-seq", seq.to_string())];
         for api in self.apis.iter().cycle().skip(lane) {
-            match api.ask(Method::POST, "/v1/tokens", &headers, Some(&body)) {
+            match api.request(Method::POST, "/v1/tokens", &headers, Some(&body)) {
                 Ok((StatusCode::OK, _)) => {
                     self.confirmed.lock().ignore_poison().insert(name);
                     return;
@@ -75,15 +76,15 @@ impl Overlap {
                     panic!("{name} was refused: {status} {reply}")
                 }
                 _ if has_ended() => return,
-                _ => std::thread::park_timeout(STEP / 5),
+                _ => std::thread::park_timeout(CHANGE_INTERVAL / 5),
             }
         }
     }
 
     /// Checks that every confirmed change was applied, and returns the number of confirmed changes.
     pub(crate) fn check(&self) -> Result<usize, String> {
-        let known = self.apis[0].get("/v1/tokens?consistency=linearizable")?;
-        let listed = known["tokens"].as_array().into_iter().flatten();
+        let reply = self.apis[0].get("/v1/tokens?consistency=linearizable")?;
+        let listed = reply["tokens"].as_array().into_iter().flatten();
         let listed: BTreeSet<&str> = listed.filter_map(|token| token["name"].as_str()).collect();
         let confirmed = self.confirmed.lock().ignore_poison();
         let missing: Vec<&String> =

@@ -13,23 +13,23 @@ pub(crate) struct Row {
     /// Whether `gap` far exceeds the guaranteed recovery time.
     pub(crate) too_late: bool,
     pub(crate) took: Duration,
-    pub(crate) said: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Row {
-    fn is_sound(&self) -> bool {
-        let Tally { asked, unanswered, wrong, .. } = self.queries;
+    fn passed(&self) -> bool {
+        let Tally { sent: asked, unanswered, wrong, .. } = self.queries;
         asked > 0 && unanswered == 0 && wrong == 0 && !self.too_late
     }
 
     pub(crate) fn line(&self) -> String {
-        let Tally { asked, again, unanswered, wrong, .. } = self.queries;
+        let Tally { sent: asked, retried: again, unanswered, wrong, .. } = self.queries;
         format!(
             "{:<16} {asked:>8} {again:>6} {unanswered:>10} {wrong:>6} {:>7.2} s {:>6.1} s{}",
             self.fault,
             self.gap.as_secs_f64(),
             self.took.as_secs_f64(),
-            if self.is_sound() { "" } else { "  BROKEN" }
+            if self.passed() { "" } else { "  BROKEN" }
         )
     }
 }
@@ -38,8 +38,8 @@ impl Row {
 pub(crate) struct Report {
     pub(crate) rows: Vec<Row>,
     /// The guaranteed time within which changes are accepted again once there is a majority.
-    pub(crate) resume: Duration,
-    pub(crate) told: Result<(), String>,
+    pub(crate) recovery_limit: Duration,
+    pub(crate) linearizability: Result<(), String>,
     pub(crate) writes: usize,
     /// Number of changes confirmed to the clients that share one ID, or an error that lists confirmed changes that were
     /// not applied.
@@ -47,8 +47,10 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    pub(crate) fn is_sound(&self) -> bool {
-        self.told.is_ok() && self.overlapping.is_ok() && self.rows.iter().all(Row::is_sound)
+    pub(crate) fn passed(&self) -> bool {
+        self.linearizability.is_ok()
+            && self.overlapping.is_ok()
+            && self.rows.iter().all(Row::passed)
     }
 }
 
@@ -61,7 +63,7 @@ impl fmt::Display for Report {
         )?;
         for row in &self.rows {
             writeln!(out, "{}", row.line())?;
-            let shown = if row.is_sound() { 0 } else { row.queries.examples.len() };
+            let shown = if row.passed() { 0 } else { row.queries.examples.len() };
             for example in row.queries.examples.iter().take(shown) {
                 writeln!(out, "    {example}")?;
             }
@@ -69,15 +71,17 @@ impl fmt::Display for Report {
         writeln!(
             out,
             "gap: longest time without an accepted change while there was a majority; promised: {} s",
-            self.resume.as_secs()
+            self.recovery_limit.as_secs()
         )?;
-        match &self.told {
+        match &self.linearizability {
             Ok(()) => writeln!(out, "{} changes, linearizable", self.writes)?,
-            Err(why) => writeln!(out, "{} changes, NOT LINEARIZABLE: {why}", self.writes)?,
+            Err(reason) => writeln!(out, "{} changes, NOT LINEARIZABLE: {reason}", self.writes)?,
         }
         match &self.overlapping {
-            Ok(made) => writeln!(out, "{made} changes by clients that share one ID, all applied")?,
-            Err(why) => writeln!(out, "CONFIRMED BUT NOT APPLIED: {why}")?,
+            Ok(count) => {
+                writeln!(out, "{count} changes by clients that share one ID, all applied")?
+            }
+            Err(reason) => writeln!(out, "CONFIRMED BUT NOT APPLIED: {reason}")?,
         }
         writeln!(out, "\nwarnings reported by gslbctl status:")?;
         let mut seen: Vec<&str> = Vec::new();
@@ -86,7 +90,7 @@ impl fmt::Display for Report {
             seen.push(row.fault);
             new
         }) {
-            for line in &row.said {
+            for line in &row.warnings {
                 writeln!(out, "  {}: {line}", row.fault)?;
             }
         }

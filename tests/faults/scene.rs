@@ -23,11 +23,11 @@ const DISK_MIB: u32 = 40;
 /// Number of clients that change and read weights. Each node is the first choice of two clients.
 const CLIENTS: usize = 2 * NODES;
 /// Interval between two operations of one client. At this rate, the unique weight values last for a ten-minute run.
-const STEP: Duration = Duration::from_millis(400);
+const STEP_INTERVAL: Duration = Duration::from_millis(400);
 /// Factor by which recovery may exceed its guaranteed time before the test fails. It allows for a busy machine.
-const LENIENCE: u32 = 3;
+const TOLERANCE_FACTOR: u32 = 3;
 /// A warning that is ignored when waiting for recovery, because it remains for a minute after the fault has ended.
-const LINGERS: &str = "its disk is slow";
+const LINGERING_WARNING: &str = "its disk is slow";
 
 /// The weights that the clients change. All are declared in the traffic file, and no written value disables a region.
 const REGISTERS: [Register; 6] = [
@@ -47,8 +47,8 @@ pub(crate) struct Scene<'a> {
     registers: &'a Registers,
     operators: Vec<Operator>,
     /// Time since which the cluster has had a majority, on the clock of `Registers`.
-    majority: u64,
-    said: Vec<String>,
+    majority_since: u64,
+    seen_warnings: Vec<String>,
 }
 
 /// A guard that stops the client threads, even if a fault scenario panics.
@@ -92,8 +92,8 @@ pub(crate) fn play(options: &Options, faults: &[&'static Fault]) -> Report {
         load,
         registers: &registers,
         operators,
-        majority: 0,
-        said: Vec::new(),
+        majority_since: 0,
+        seen_warnings: Vec::new(),
     };
     let rows = std::thread::scope(|scope| {
         let _stop = StopOnDrop(&ended);
@@ -101,7 +101,7 @@ pub(crate) fn play(options: &Options, faults: &[&'static Fault]) -> Report {
             let ended = &ended;
             scope.spawn(move || {
                 while !ended.load(Ordering::Relaxed) {
-                    let next = Instant::now() + STEP;
+                    let next = Instant::now() + STEP_INTERVAL;
                     client.step();
                     std::thread::park_timeout(next.saturating_duration_since(Instant::now()));
                 }
@@ -111,13 +111,13 @@ pub(crate) fn play(options: &Options, faults: &[&'static Fault]) -> Report {
             let (overlap, ended) = (&overlap, &ended);
             scope.spawn(move || overlap.run(lane, || ended.load(Ordering::Relaxed)));
         }
-        scene.settle();
-        scene.all(options, faults)
+        scene.wait_for_recovery();
+        scene.run_all(options, faults)
     });
     Report {
         rows,
-        resume: options.resume(),
-        told: registers.check(),
+        recovery_limit: options.recovery_limit(),
+        linearizability: registers.check(),
         writes: registers.writes(),
         overlapping: overlap.check(),
     }
@@ -125,21 +125,21 @@ pub(crate) fn play(options: &Options, faults: &[&'static Fault]) -> Report {
 
 impl Scene<'_> {
     /// Injects every fault at least once, and repeats the list until the time is up.
-    fn all(&mut self, options: &Options, faults: &[&'static Fault]) -> Vec<Row> {
+    fn run_all(&mut self, options: &Options, faults: &[&'static Fault]) -> Vec<Row> {
         let begin = Instant::now();
         let mut rows = Vec::new();
         for round in 0.. {
             for fault in faults {
-                if round > 0 && begin.elapsed() >= options.length() {
+                if round > 0 && begin.elapsed() >= options.duration() {
                     return rows;
                 }
                 match fault.missing() {
-                    Some(why) if round == 0 => programs::skip(fault.name, &why),
+                    Some(reason) if round == 0 => programs::skip(fault.name, &reason),
                     Some(_) => {}
-                    None => rows.push(self.one(fault, options.resume())),
+                    None => rows.push(self.run_fault(fault, options.recovery_limit())),
                 }
             }
-            if rows.is_empty() || begin.elapsed() >= options.length() {
+            if rows.is_empty() || begin.elapsed() >= options.duration() {
                 break;
             }
         }
@@ -147,21 +147,21 @@ impl Scene<'_> {
     }
 
     /// Injects one fault, waits for full recovery, and returns the statistics for that period.
-    fn one(&mut self, fault: &Fault, resume: Duration) -> Row {
+    fn run_fault(&mut self, fault: &Fault, recovery_limit: Duration) -> Row {
         let (before, begin) = (self.load.tally(), Instant::now());
-        self.said.clear();
-        self.majority();
-        (fault.make)(self);
-        self.settle();
-        let gap = self.registers.longest_gap(self.majority, self.registers.now());
+        self.seen_warnings.clear();
+        self.mark_majority();
+        (fault.run)(self);
+        self.wait_for_recovery();
+        let gap = self.registers.longest_gap(self.majority_since, self.registers.now());
         let queries = self.load.tally().since(&before);
         let row = Row {
             fault: fault.name,
             queries,
             gap,
-            too_late: gap > scaled(resume * LENIENCE),
+            too_late: gap > scaled(recovery_limit * TOLERANCE_FACTOR),
             took: begin.elapsed(),
-            said: std::mem::take(&mut self.said),
+            warnings: std::mem::take(&mut self.seen_warnings),
         };
         eprintln!("{}", row.line());
         row
@@ -211,11 +211,11 @@ impl Scene<'_> {
     }
 
     /// Records that the cluster has a majority from now on, so changes must be accepted again soon.
-    pub(crate) fn majority(&mut self) {
-        self.majority = self.registers.now();
+    pub(crate) fn mark_majority(&mut self) {
+        self.majority_since = self.registers.now();
     }
 
-    pub(crate) fn changes_go_on(&self) {
+    pub(crate) fn wait_for_changes(&self) {
         let before = self.registers.writes();
         // Wait for two changes, because the first may have been committed before this call.
         wait::until_true("changes to be accepted", || self.registers.writes() > before + 1);
@@ -227,36 +227,36 @@ impl Scene<'_> {
 
     /// Waits until `gslbctl status` on a node prints a warning that contains all `words`, and saves that warning for
     /// the report.
-    pub(crate) fn says(&mut self, asked: usize, words: &[&str]) {
-        let line = wait::until(&format!("status of node {asked} to warn about {words:?}"), || {
-            let lines = self.warnings(asked)?;
-            let fits = |line: &&String| words.iter().all(|word| line.contains(word));
-            lines.iter().find(fits).cloned().ok_or(lines)
+    pub(crate) fn expect_warning(&mut self, node: usize, words: &[&str]) {
+        let line = wait::until(&format!("status of node {node} to warn about {words:?}"), || {
+            let lines = self.warnings(node)?;
+            let is_match = |line: &&String| words.iter().all(|word| line.contains(word));
+            lines.iter().find(is_match).cloned().ok_or(lines)
         });
-        if !self.said.contains(&line) {
-            self.said.push(line);
+        if !self.seen_warnings.contains(&line) {
+            self.seen_warnings.push(line);
         }
     }
 
     /// Returns the warnings that `gslbctl status` prints for a node, or its stderr if the command fails.
-    fn warnings(&self, asked: usize) -> Result<Vec<String>, Vec<String>> {
-        let said = self.operators[asked].attempt("status", &[]);
-        if said.code != 0 {
-            return Err(vec![said.err]);
+    fn warnings(&self, node: usize) -> Result<Vec<String>, Vec<String>> {
+        let output = self.operators[node].attempt("status", &[]);
+        if output.code != 0 {
+            return Err(vec![output.err]);
         }
-        let lines = said.out.lines().filter_map(|line| line.strip_prefix("! "));
+        let lines = output.out.lines().filter_map(|line| line.strip_prefix("! "));
         Ok(lines.map(str::to_owned).collect())
     }
 
     /// Waits until no node reports a warning and changes are accepted.
-    fn settle(&mut self) {
+    fn wait_for_recovery(&mut self) {
         for node in 0..NODES {
             wait::until("status to have no warnings", || {
                 let mut lines = self.warnings(node)?;
-                lines.retain(|line| !line.contains(LINGERS));
+                lines.retain(|line| !line.contains(LINGERING_WARNING));
                 if lines.is_empty() { Ok(()) } else { Err(lines) }
             });
         }
-        self.changes_go_on();
+        self.wait_for_changes();
     }
 }

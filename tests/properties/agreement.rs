@@ -96,7 +96,7 @@ pub(crate) fn name(tape: &mut Tape) -> String {
 }
 
 fn grant(tape: &mut Tape) -> Grant {
-    let mut grant = Grant::of(*tape.pick(&[Role::Admin, Role::Operator, Role::Viewer]));
+    let mut grant = Grant::new(*tape.pick(&[Role::Admin, Role::Operator, Role::Viewer]));
     if tape.one_in(3) {
         grant.regions.insert(tape.pick(&["r-0", "r-1"]).parse().unwrap());
     }
@@ -129,21 +129,34 @@ fn invariants(before: &State, after: &State) -> Result<(), TestCaseError> {
     prop_assert!(after.is_up_to_date(), "the derived state is out of date");
     prop_assert!(after.revision() > before.revision());
     prop_assert!(check::check(&after.config).0.is_empty());
-    for (target, one) in after.overrides.iter() {
-        prop_assert!(one.expires_ms.is_none_or(|at| at > after.time_ms), "the override of {} has expired", target);
+    for (target, entry) in after.overrides.iter() {
+        prop_assert!(
+            entry.expires_ms.is_none_or(|at| at > after.time_ms),
+            "the override of {} has expired",
+            target
+        );
     }
     for weight in after.weights.regions.values().chain(after.weights.pools.values()) {
         prop_assert!(weight.weight <= 1000);
     }
     for (id, votes) in &after.health.votes {
-        prop_assert!(after.config.endpoint(id).is_some(), "votes remain for the removed endpoint {id}");
+        prop_assert!(
+            after.config.endpoint(id).is_some(),
+            "votes remain for the removed endpoint {id}"
+        );
         prop_assert!(votes.keys().all(|node| after.nodes.contains_key(node)));
     }
     prop_assert!(after.nodes.keys().all(|id| *id <= after.last_node_id));
     prop_assert_eq!(after.audit.verify(), Ok(()));
-    prop_assert!(after.audit.count >= before.audit.count, "the audit record count must not decrease");
+    prop_assert!(
+        after.audit.count >= before.audit.count,
+        "the audit record count must not decrease"
+    );
     for token in after.access.tokens.values() {
-        prop_assert!(token.expires_ms.is_none_or(|at| at > after.time_ms), "an expired token remains");
+        prop_assert!(
+            token.expires_ms.is_none_or(|at| at > after.time_ms),
+            "an expired token remains"
+        );
     }
     for zone in after.config.zones.keys() {
         prop_assert!(after.serials.contains_key(zone));
@@ -155,7 +168,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 150, failure_persistence: None, ..Default::default() })]
 
     #[test]
-    fn two_nodes_that_apply_the_same_log_hold_the_same_bytes(mut tape in tape(1500)) {
+    fn same_log_gives_identical_state_bytes(mut tape in tape(1500)) {
         let mut configs: Vec<Arc<Config>> = vec![Arc::default()];
         configs.extend((0..3).map(|_| Arc::new(configs::config(&mut tape))));
         let generations = [Generation::FIRST, Generation::THIRTEENTH, Generation::NEWEST];
@@ -189,7 +202,7 @@ proptest! {
     }
 
     #[test]
-    fn bytes_of_any_kind_are_read_or_refused_and_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn decoding_arbitrary_bytes_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let _ = Envelope::decode(&bytes);
         for format in 1..=2 {
             let mut framed = vec![format];

@@ -7,7 +7,7 @@ use geo::{ClassTable, PlaceTable, Prefix};
 use gslb_data_path::compile::explain::{Asker, Lookup, explain};
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_data_path::compile::{Compiler, Published};
-use gslb_model::latency::{Extra, Measured};
+use gslb_model::latency::{ExtraRtt, Measured};
 use gslb_model::{DnsName, RegionId};
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, Generation, State};
@@ -21,15 +21,15 @@ use std::sync::Arc;
 fn states(tape: &mut Tape) -> [State; 2] {
     let config = Arc::new(configs::config(tape));
     let first = State { generation: Generation::NEWEST, ..State::default() };
-    let first = first.tried(Command::PutConfig(PutConfig::new(Arc::clone(&config)))).unwrap();
+    let first = first.dry_run(Command::PutConfig(PutConfig::new(Arc::clone(&config)))).unwrap();
     let mut state = first.clone();
     for _ in 0..tape.count(0, 6) {
-        if let Ok(next) = state.tried(command(tape, &[Arc::clone(&config)])) {
+        if let Ok(next) = state.dry_run(command(tape, &[Arc::clone(&config)])) {
             state = next;
         }
     }
     let regions: Vec<RegionId> = config.regions.keys().cloned().collect();
-    let extra = |tape: &mut Tape| Extra {
+    let extra = |tape: &mut Tape| ExtraRtt {
         tenths: tape.number(2_000) as i16 - 1_000,
         connections: 100,
         hour: 1,
@@ -43,7 +43,7 @@ fn states(tape: &mut Tape) -> [State; 2] {
 
 /// Returns each region's share of the answers to a client, in units of 1/10,000, and the class and ECS scope of the
 /// client's subnet.
-fn given(
+fn served_shares(
     published: &Published,
     number: usize,
     client: IpAddr,
@@ -60,7 +60,7 @@ fn given(
 
 /// Returns each region's share according to `explain`, averaged over IPv4 and IPv6, in units of 1/10,000. Returns
 /// `None` if all regions are down for the client.
-fn explained(
+fn explained_shares(
     state: &State,
     places: &Arc<PlaceTable>,
     name: &DnsName,
@@ -69,11 +69,11 @@ fn explained(
     let asker = Asker::Subnet { client, resolver: client };
     let mut shares: BTreeMap<String, f64> = BTreeMap::new();
     for kind in [Kind::V4, Kind::V6] {
-        let why = explain(state, places, name, asker, kind, Lookup::OwnTable).unwrap();
-        if why.all_down.is_some() {
+        let explanation = explain(state, places, name, asker, kind, Lookup::OwnTable).unwrap();
+        if explanation.all_down.is_some() {
             return None;
         }
-        for region in why.regions {
+        for region in explanation.regions {
             *shares.entry(region.id).or_default() += region.share / 2.0;
         }
     }
@@ -81,10 +81,15 @@ fn explained(
     Some(shares.filter(|(_, share)| *share > 0).collect())
 }
 
-fn is_alike(map: &ClassTable, (class, scope): (u16, u8), client: IpAddr, offset: u32) -> bool {
-    let Some(around) = Prefix::containing(client, scope.min(24)) else { return true };
-    let IpAddr::V4(first) = around.address() else { return true };
-    let size = 1_u64 << (32 - around.length());
+fn has_same_class_within_scope(
+    map: &ClassTable,
+    (class, scope): (u16, u8),
+    client: IpAddr,
+    offset: u32,
+) -> bool {
+    let Some(scope_prefix) = Prefix::containing(client, scope.min(24)) else { return true };
+    let IpAddr::V4(first) = scope_prefix.address() else { return true };
+    let size = 1_u64 << (32 - scope_prefix.length());
     let other = Ipv4Addr::from_bits(first.to_bits() + (u64::from(offset) % size) as u32);
     map.class_of_subnet(other.into(), 24).0 == class
 }
@@ -92,28 +97,28 @@ fn is_alike(map: &ClassTable, (class, scope): (u16, u8), client: IpAddr, offset:
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
     #[test]
-    fn all_nodes_answer_alike_as_explained_and_scopes_hold_for_all_within(mut tape in tape(900)) {
+    fn answers_match_across_nodes_and_explain(mut tape in tape(900)) {
         let [first, state] = states(&mut tape);
         let places = Arc::new(PlaceTable::empty());
         // One compiler starts from scratch, while the other has already compiled the earlier state.
         let (mut new, mut old) = (Compiler::new(1), Compiler::new(2));
         old.compile(&first, &places).unwrap();
         let (one, other) = (new.compile(&state, &places).unwrap(), old.compile(&state, &places).unwrap());
-        let laid = new.places(&state, &places).unwrap();
+        let merged_places = new.patched_geoip(&state, &places).unwrap();
         for (number, name) in state.config.names.keys().enumerate() {
             for _ in 0..3 {
                 let client = Ipv4Addr::new(10, tape.count(0, 10) as u8, tape.byte(), 0).into();
-                let (shares, class) = given(&one, number, client);
-                prop_assert_eq!(&shares, &given(&other, number, client).0);
-                if let Some(told) = explained(&state, &laid, name, client) {
+                let (shares, class) = served_shares(&one, number, client);
+                prop_assert_eq!(&shares, &served_shares(&other, number, client).0);
+                if let Some(explained) = explained_shares(&state, &merged_places, name, client) {
                     let differ = |(id, share): (&String, &i64)| {
                         (share - shares.get(id).copied().unwrap_or(0)).abs() > 2
                     };
-                    prop_assert!(!told.iter().any(differ), "{} {}: {:?} {:?}", name, client, shares, told);
+                    prop_assert!(!explained.iter().any(differ), "{} {}: {:?} {:?}", name, client, shares, explained);
                 }
                 if let Some(map) = one.steered[number].map {
                     let map = &one.maps[usize::from(map)];
-                    prop_assert!(is_alike(map, class, client, tape.number(u32::MAX.into()) as u32));
+                    prop_assert!(has_same_class_within_scope(map, class, client, tape.number(u32::MAX.into()) as u32));
                 }
             }
         }

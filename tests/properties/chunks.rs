@@ -19,7 +19,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..Default::default() })]
 
     #[test]
-    fn what_comes_in_chunks_gives_the_same_state_and_export(
+    fn chunked_config_gives_same_state_and_export(
         mut tape in tape(1_500),
         lost in any::<prop::sample::Index>(),
     ) {
@@ -27,7 +27,7 @@ proptest! {
         let (mut cut, mut once) = (all.clone(), all);
         for _ in 0..3 {
             let put = PutConfig::new(Arc::new(config(&mut tape)));
-            let pieces = cut.cut(&put);
+            let pieces = cut.chunk_config(&put);
             for bytes in &pieces.chunks {
                 let stage = Command::StageChunk(StageChunk { bytes: bytes.clone() });
                 let staged = apply(&mut cut, stage);

@@ -6,15 +6,15 @@ use gslb_model::all_down::families_of;
 use gslb_model::endpoint::{ProbeAddress, ProbeHost};
 use gslb_model::latency::{ByClients, Clients, Row};
 use gslb_model::monitor::{
-    AgentCheck, Allowed, BalancerCheck, BodyMatch, Calculated, DnsCheck, GrpcCheck, HttpCheck,
-    HttpMethod, HttpVersion, Need, Program, Quorum, QuorumRule, StartTls, StatusRange, TcpCheck,
+    AgentCheck, Allowed, BalancerCheck, BalancerKind, BodyMatch, Calculated, DnsCheck, GrpcCheck,
+    HttpCheck, HttpMethod, HttpVersion, Need, Quorum, QuorumRule, StartTls, StatusRange, TcpCheck,
     TcpStep, TlsCheck, TlsOptions,
 };
 use gslb_model::region_records::{RecordData, RegionRecords};
 use gslb_model::{
     AllDown, Check, Config, DnsName, Endpoint, Failover, Fallback, Fence, FenceRule, Filter, Geo,
-    GeoRule, Latency, LoadLimits, Monitor, PlacePatch, Policy, Pool, Region, RegionId, Return,
-    Spill, SteeredName, Subnet, Target, zone,
+    GeoRule, Latency, LoadLimits, LocationOverride, Monitor, Policy, Pool, Region, RegionId,
+    Return, Spill, SteeredName, Subnet, Target, zone,
 };
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
@@ -124,7 +124,8 @@ fn check(tape: &mut Tape, number: usize) -> Check {
         }
         4 => Check::Icmp,
         7 => {
-            let program = *tape.pick(&[Program::Haproxy, Program::Nginx, Program::Envoy]);
+            let program =
+                *tape.pick(&[BalancerKind::Haproxy, BalancerKind::Nginx, BalancerKind::Envoy]);
             let http = HttpCheck { tls: None, ..http(tape, port, host) };
             Check::Balancer(BalancerCheck { program, http, backend: text(tape) })
         }
@@ -212,7 +213,8 @@ fn pool(tape: &mut Tape, number: usize, regions: &[RegionId], monitors: usize) -
     }
     if tape.one_in(3) {
         let regions = &regions[..used];
-        pool.weights = regions.iter().map(|of| (of.clone(), tape.count(0, 1000) as u16)).collect();
+        pool.weights =
+            regions.iter().map(|region| (region.clone(), tape.count(0, 1000) as u16)).collect();
     }
     pool.partial_weight = tape.one_in(2);
     pool.slow_start_ms = if tape.one_in(2) { 1_000 * tape.number(60) } else { 0 };
@@ -266,7 +268,7 @@ fn policy(tape: &mut Tape, number: usize, regions: &[RegionId]) -> Policy {
         Filter::Fence(_) => !std::mem::replace(&mut has_fence, true),
         _ => true,
     });
-    sharing(tape, &mut filters);
+    randomize_tiers(tape, &mut filters);
     let (max_answers, all_down) = (tape.count(1, 8) as u8, all_down(tape));
     let max_answers = if is_sticky { 1 } else { max_answers };
     let mut policy = Policy { id: id("c", number), filters, max_answers, all_down };
@@ -295,15 +297,15 @@ pub(crate) fn by_clients<V: Copy>(
 
 /// Randomises how the tiers of a failover filter share traffic. Applies only if the policy has exactly one failover
 /// filter, and no filter that distributes traffic precedes it.
-fn sharing(tape: &mut Tape, filters: &mut [Filter]) {
+fn randomize_tiers(tape: &mut Tape, filters: &mut [Filter]) {
     let is_failover = |filter: &&Filter| matches!(filter, Filter::Failover(_));
     if filters.iter().filter(is_failover).count() != 1 {
         return;
     }
-    let draws = |filter: &Filter| {
+    let distributes = |filter: &Filter| {
         matches!(filter, Filter::Weighted | Filter::Weights(_) | Filter::Sticky | Filter::All)
     };
-    let before_weighted = filters.iter_mut().take_while(|filter| !draws(filter));
+    let before_weighted = filters.iter_mut().take_while(|filter| !distributes(filter));
     for filter in before_weighted {
         let Filter::Failover(failover) = filter else { continue };
         if let Some(tier) = failover.tiers.first_mut().filter(|_| tape.one_in(2)) {
@@ -339,7 +341,7 @@ fn all_down(tape: &mut Tape) -> AllDown {
 }
 
 /// Returns whether the policy's all-down fallback provides the same record types as `pool`.
-fn fits(config: &Config, policy: &Policy, pool: &Pool) -> bool {
+fn fallback_fits(config: &Config, policy: &Policy, pool: &Pool) -> bool {
     let families = match &policy.all_down {
         AllDown::Fallback(Fallback::Addresses(addresses)) => families_of(addresses),
         AllDown::Fallback(Fallback::Pool(id)) => {
@@ -409,7 +411,7 @@ fn names(tape: &mut Tape, config: &mut Config) {
             (false, false) => format!("s{number}.{apex}").parse().unwrap(),
         };
         let policy = (!policies.is_empty() && tape.one_in(2)).then(|| tape.pick(&policies).clone());
-        let policy = policy.filter(|policy| fits(config, &config.policies[policy], pool));
+        let policy = policy.filter(|policy| fallback_fits(config, &config.policies[policy], pool));
         let ttl = 1 + tape.number(86_399) as u32;
         let ttl_min = tape.one_in(3).then(|| 1 + tape.number(u64::from(ttl) - 1) as u32);
         let records = match tape.one_in(4) {
@@ -431,8 +433,8 @@ fn sip_servers(tape: &mut Tape, pool: &Pool) -> RecordData {
 }
 
 fn places(tape: &mut Tape, config: &mut Config) {
-    let mut places: Vec<PlacePatch> = (0..tape.count(0, 3))
-        .map(|number| PlacePatch {
+    let mut places: Vec<LocationOverride> = (0..tape.count(0, 3))
+        .map(|number| LocationOverride {
             prefix: Prefix::containing(IpAddr::V4(Ipv4Addr::new(10, number as u8, 0, 0)), 16)
                 .unwrap(),
             continent: tape.one_in(2).then(|| *tape.pick(&Continent::ALL)),

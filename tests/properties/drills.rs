@@ -32,7 +32,7 @@ fn drill_command(tape: &mut Tape, configs: &[Arc<Config>]) -> Command {
         }
         4 => {
             let (id, taken) = (1 + tape.number(6), tape.number(4) as u32);
-            Command::AbortDrill(AbortDrill { id, taken, why: "why".to_owned() })
+            Command::AbortDrill(AbortDrill { id, taken, reason: "why".to_owned() })
         }
         5 => {
             let (id, step) = (1 + tape.number(6), tape.number(4) as u32);
@@ -63,13 +63,19 @@ fn invariants(state: &State) -> Result<(), TestCaseError> {
     for drill in &state.drills.ended {
         prop_assert_eq!(drill.keep, 1_000);
         let ended = drill.ended.as_ref().unwrap();
-        let back = drill.taken.last().is_none_or(|step| step.keep == 1_000);
-        prop_assert!(back && ended.at_ms >= drill.started_ms, "an ended drill has restored the region's traffic");
+        let is_restored = drill.taken.last().is_none_or(|step| step.keep == 1_000);
+        prop_assert!(
+            is_restored && ended.at_ms >= drill.started_ms,
+            "an ended drill has restored the region's traffic"
+        );
         if ended.how == End::Completed {
-            prop_assert!(ended.at_ms >= drill.started_ms + drill.for_ms, "a drill must not complete early");
+            prop_assert!(
+                ended.at_ms >= drill.started_ms + drill.for_ms,
+                "a drill must not complete early"
+            );
         }
         let sealed = state.audit.entries.iter().find(|entry| entry.number == drill.record);
-        prop_assert!(sealed.is_some_and(|entry| entry.after == drill.seal()));
+        prop_assert!(sealed.is_some_and(|entry| entry.after == drill.report_hash()));
     }
     prop_assert_eq!(state.audit.verify(), Ok(()));
     Ok(())
@@ -79,14 +85,14 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 150, failure_persistence: None, ..Default::default() })]
 
     #[test]
-    fn drills_are_the_same_on_two_nodes_never_overdue_and_sealed(mut tape in tape(1500)) {
+    fn drills_are_deterministic_timely_and_sealed(mut tape in tape(1500)) {
         let mut configs: Vec<Arc<Config>> = Vec::new();
         configs.extend((0..3).map(|_| Arc::new(configs::config(&mut tape))));
         let mut one = State { generation: Generation::NEWEST, ..State::default() };
         let mut clock = 1_000_000;
         let first = [
             Command::SetGeneration(SetGeneration { to: Generation::NEWEST }),
-            command_of(&configs),
+            put_first_config(&configs),
         ];
         for (index, command) in (1..).zip(first) {
             one.apply(index, &admin(index, clock, command));
@@ -125,7 +131,7 @@ proptest! {
     }
 }
 
-fn command_of(configs: &[Arc<Config>]) -> Command {
+fn put_first_config(configs: &[Arc<Config>]) -> Command {
     let config = Arc::clone(configs.first().unwrap());
     Command::PutConfig(gslb_state::command::PutConfig::new(config))
 }

@@ -12,14 +12,14 @@ fn no_sources(path: &str) -> Result<Vec<u8>, String> {
 
 fn read(text: &str) -> Result<Config, TestCaseError> {
     document::read(text, None, &no_sources)
-        .map_err(|faults| TestCaseError::fail(format!("{faults}\n{text}")))
+        .map_err(|errors| TestCaseError::fail(format!("{errors}\n{text}")))
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..Default::default() })]
 
     #[test]
-    fn the_export_is_read_as_the_same_configuration_and_written_as_the_same_bytes(mut tape in tape(400)) {
+    fn export_round_trips(mut tape in tape(400)) {
         let config = config(&mut tape);
         prop_assume!(check::check(&config).0.is_empty());
         let text = document::write(&config);
@@ -29,24 +29,24 @@ proptest! {
     }
 
     #[test]
-    fn a_text_cut_anywhere_is_refused_or_read_and_never_panics(mut tape in tape(200), cut in any::<prop::sample::Index>()) {
+    fn truncated_export_never_panics(mut tape in tape(200), cut in any::<prop::sample::Index>()) {
         let text = document::write(&config(&mut tape));
         let mut end = cut.index(text.len() + 1);
         while !text.is_char_boundary(end) {
             end -= 1;
         }
-        if let Err(faults) = document::read(&text[..end], None, &no_sources) {
-            prop_assert!(!faults.0.is_empty());
+        if let Err(errors) = document::read(&text[..end], None, &no_sources) {
+            prop_assert!(!errors.0.is_empty());
         }
     }
 }
 
 #[test]
-fn most_of_the_drawn_configurations_are_valid() {
+fn most_generated_configs_are_valid() {
     let mut runner = proptest::test_runner::TestRunner::deterministic();
-    let drawn = (0..200).map(|_| tape(400).new_tree(&mut runner).unwrap().current());
-    let faults: Vec<String> =
-        drawn.map(|mut tape| check::check(&config(&mut tape)).to_string()).collect();
-    let valid = faults.iter().filter(|f| f.is_empty()).count();
-    assert!(valid > 150, "{valid} of 200; {:?}", faults.iter().find(|f| !f.is_empty()));
+    let tapes = (0..200).map(|_| tape(400).new_tree(&mut runner).unwrap().current());
+    let errors: Vec<String> =
+        tapes.map(|mut tape| check::check(&config(&mut tape)).to_string()).collect();
+    let valid = errors.iter().filter(|f| f.is_empty()).count();
+    assert!(valid > 150, "{valid} of 200; {:?}", errors.iter().find(|f| !f.is_empty()));
 }

@@ -5,7 +5,7 @@ use crate::agreement::{caller, command, name};
 use crate::configs;
 use crate::tape::{Tape, tape};
 use gslb_model::Config;
-use gslb_state::feed::{Assembly, Difference, Frame, Frames, Got, Serving, Sum};
+use gslb_state::feed::{Assembly, Difference, FeedEvent, Frame, FrameDecoder, Serving, Sum};
 use gslb_state::{Command, Envelope, Generation, ObserverRecord, State};
 use proptest::prelude::*;
 use std::sync::Arc;
@@ -18,12 +18,12 @@ fn observer(tape: &mut Tape) -> Command {
 
 /// Encodes frames, decodes them again in pieces of 1,000 bytes, and returns the last state that they produce.
 fn send(assembly: &mut Assembly, frames: &[Frame]) -> Option<Arc<State>> {
-    let mut cutter = Frames::default();
+    let mut cutter = FrameDecoder::default();
     let mut last = None;
     for piece in Frame::encode_all(frames).chunks(1_000) {
         cutter.feed(piece);
-        while let Some(frame) = cutter.cut().unwrap() {
-            if let Got::State(state) = assembly.take(frame).unwrap() {
+        while let Some(frame) = cutter.next_frame().unwrap() {
+            if let FeedEvent::State(state) = assembly.take(frame).unwrap() {
                 last = Some(state);
             }
         }
@@ -40,12 +40,12 @@ fn same_answers(voter: &State, observer: &State) -> Result<(), TestCaseError> {
     prop_assert_eq!(&shown, &*observer.config);
     prop_assert_eq!(&voter.serials, &observer.serials);
     for (pool, endpoint) in voter.config.endpoints() {
-        let (of_voter, of_observer) =
+        let (on_voter, on_observer) =
             (voter.endpoint_state(pool, endpoint), observer.endpoint_state(pool, endpoint));
-        prop_assert_eq!(of_voter, of_observer);
+        prop_assert_eq!(on_voter, on_observer);
         let region = &endpoint.region;
         prop_assert_eq!(voter.weight(&pool.id, region), observer.weight(&pool.id, region));
-        prop_assert_eq!(voter.kept(&pool.id, region), observer.kept(&pool.id, region));
+        prop_assert_eq!(voter.kept_share(&pool.id, region), observer.kept_share(&pool.id, region));
         prop_assert_eq!(voter.unsettled(pool), observer.unsettled(pool));
     }
     prop_assert!(voter.observers.keys().eq(observer.observers.keys()));
@@ -56,7 +56,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..Default::default() })]
 
     #[test]
-    fn deltas_one_by_one_are_a_full_of_the_end_and_what_the_voter_answers_by(mut tape in tape(1500)) {
+    fn deltas_match_full_transfer_and_voter(mut tape in tape(1500)) {
         let mut configs: Vec<Arc<Config>> = vec![Arc::default()];
         configs.extend((0..3).map(|_| Arc::new(configs::config(&mut tape))));
         let mut voter = State { generation: Generation::NEWEST, ..State::default() };
@@ -64,7 +64,7 @@ proptest! {
         let mut sum = Sum::default();
         let mut assembly = Assembly::default();
         // A stream starts with a full transfer, here of the empty state.
-        send(&mut assembly, &Difference::default().frames(Frame::Begin { from: None }, Serving::of(&voter).mark()));
+        send(&mut assembly, &Difference::default().frames(Frame::Begin { from: None }, Serving::from_state(&voter).mark()));
         let mut clock = 1_000_000;
         for index in 1..=40 {
             clock += tape.number(900);
@@ -82,21 +82,21 @@ proptest! {
                 continue;
             }
             let change = Difference::between(&sent, &voter, &mut sum);
-            let mark = Serving::of(&voter).mark();
+            let mark = Serving::from_state(&voter).mark();
             prop_assert_eq!(mark.sum, sum);
             let begin = Frame::Begin { from: Some(sent.revision()) };
             let state = send(&mut assembly, &change.frames(begin, mark)).unwrap();
             sent = voter.clone();
             same_answers(&voter, &state)?;
             // The observer's state must equal the voter's serving state, and give the same checksum.
-            let serving = Serving::of(&voter);
+            let serving = Serving::from_state(&voter);
             prop_assert_eq!(&*state, serving.state());
-            prop_assert_eq!(Serving::of(&state).mark(), mark);
+            prop_assert_eq!(Serving::from_state(&state).mark(), mark);
         }
-        let mut anew = Assembly::default();
+        let mut fresh = Assembly::default();
         let all = Difference::between(&State::default(), &sent, &mut Sum::default());
-        let full = all.frames(Frame::Begin { from: None }, Serving::of(&sent).mark());
-        let state = send(&mut anew, &full).unwrap();
+        let full = all.frames(Frame::Begin { from: None }, Serving::from_state(&sent).mark());
+        let state = send(&mut fresh, &full).unwrap();
         prop_assert_eq!(Some(&*state), assembly.serving().map(Serving::state));
     }
 }

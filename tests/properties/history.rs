@@ -4,12 +4,12 @@ use crate::configs::config;
 use crate::tape::tape;
 use gslb_model::Config;
 use gslb_state::command::PutConfig;
-use gslb_state::history::{Past, Revert};
+use gslb_state::history::{Revert, RevertTarget};
 use gslb_state::{Caller, Command, Envelope, Generation, Reply, Revision, State};
 use proptest::prelude::*;
 use std::sync::Arc;
 
-fn done(state: &mut State, command: Command) -> Revision {
+fn apply_ok(state: &mut State, command: Command) -> Revision {
     let index = state.index + 1;
     let (client, actor) = (u128::from(index), "ann".to_owned());
     let (seq, stamp_ms, caller) = (1, 1_000 + index, Some(Caller::default()));
@@ -21,7 +21,7 @@ fn done(state: &mut State, command: Command) -> Revision {
     }
 }
 
-fn revert(to: Past) -> Command {
+fn revert(to: RevertTarget) -> Command {
     // Bypass the safety rules, which are not under test here.
     let (expect, reason, overrules) = (None, "x".to_owned(), true);
     Command::Revert(Revert { to, expect, reason, overrules })
@@ -31,7 +31,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..Default::default() })]
 
     #[test]
-    fn whatever_was_applied_is_taken_back_and_restored_as_it_was(mut tape in tape(2_000)) {
+    fn undo_and_restore_give_previous_config(mut tape in tape(2_000)) {
         let mut state = State { generation: Generation::NEWEST, ..State::default() };
         let mut all: Vec<(Revision, Arc<Config>)> = vec![(state.revision(), Arc::default())];
         for _ in 0..4 {
@@ -41,21 +41,21 @@ proptest! {
                 ..PutConfig::new(Arc::new(config(&mut tape)))
             };
             let before = Arc::clone(&state.config);
-            let applied = done(&mut state, Command::PutConfig(put));
+            let applied = apply_ok(&mut state, Command::PutConfig(put));
             if state.config != before {
                 let mut undone = state.clone();
-                done(&mut undone, revert(Past::Undo(applied)));
+                apply_ok(&mut undone, revert(RevertTarget::Undo(applied)));
                 prop_assert_eq!(&undone.config, &before);
                 undone = State::decode(&undone.encode()).unwrap();
                 let undo = undone.revision();
-                done(&mut undone, revert(Past::Undo(undo)));
+                apply_ok(&mut undone, revert(RevertTarget::Undo(undo)));
                 prop_assert_eq!(&undone.config, &state.config);
             }
             all.push((applied, Arc::clone(&state.config)));
         }
         for (revision, config) in all.iter().filter(|(revision, _)| *revision >= state.applied.since()) {
             let mut restored = state.clone();
-            done(&mut restored, revert(Past::At(*revision)));
+            apply_ok(&mut restored, revert(RevertTarget::At(*revision)));
             prop_assert_eq!(&restored.config, config, "{}", revision);
         }
     }

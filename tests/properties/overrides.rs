@@ -1,8 +1,10 @@
 //! Checks the validation and precedence of overrides, and that they expire by cluster time only.
 
-use crate::states::{TRAFFIC, Trial};
+use crate::states::{Fixture, TRAFFIC};
 use gslb_state::command::{ClearOverride, PassTime, SetOverride};
-use gslb_state::{Command, EndpointState, Generation, OverrideKind, OverrideTarget, Reply, Why};
+use gslb_state::{
+    Command, EndpointState, Generation, OverrideKind, OverrideTarget, Reply, StateSource,
+};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -18,48 +20,53 @@ fn east_1() -> OverrideTarget {
     OverrideTarget::Endpoint("east-1".parse().unwrap())
 }
 
-fn state_of_east_1(trial: &Trial) -> (EndpointState, Why) {
-    let (pool, endpoint) = trial.state.config.endpoint(&"east-1".parse().unwrap()).unwrap();
-    trial.state.endpoint_state(pool, endpoint)
+fn state_of_east_1(fixture: &Fixture) -> (EndpointState, StateSource) {
+    let (pool, endpoint) = fixture.state.config.endpoint(&"east-1".parse().unwrap()).unwrap();
+    fixture.state.endpoint_state(pool, endpoint)
 }
 
 #[test]
-fn an_override_ends_with_the_first_entry_at_or_past_its_end_and_not_before() {
-    let mut trial = Trial::new(0);
-    trial.done(set(east(), OverrideKind::Drain, Some(HOUR_MS)));
-    let start = trial.now_ms;
-    for (now_ms, stands) in
+fn override_expires_at_its_end_time() {
+    let mut fixture = Fixture::new(0);
+    fixture.apply_ok(set(east(), OverrideKind::Drain, Some(HOUR_MS)));
+    let start = fixture.now_ms;
+    for (now_ms, is_active) in
         [(start + HOUR_MS - 1, true), (start, true), (start + HOUR_MS, false), (start, false)]
     {
-        trial.now_ms = now_ms;
-        trial.done(Command::PassTime(PassTime {}));
-        assert_eq!(trial.state.overrides.contains_key(&east()), stands, "at {}", now_ms - start);
+        fixture.now_ms = now_ms;
+        fixture.apply_ok(Command::PassTime(PassTime {}));
+        assert_eq!(
+            fixture.state.overrides.contains_key(&east()),
+            is_active,
+            "at {}",
+            now_ms - start
+        );
     }
-    assert_eq!(trial.state.time_ms, start + HOUR_MS, "cluster time never goes back");
+    assert_eq!(fixture.state.time_ms, start + HOUR_MS, "cluster time never goes back");
 }
 
 #[test]
-fn what_takes_more_out_goes_before_what_forces_up_and_both_before_probes() {
-    let mut trial = Trial::new(0);
-    trial.state.generation = Generation::NEWEST;
-    assert_eq!(state_of_east_1(&trial), (EndpointState::Up, Why::NoVerdictYet));
-    trial.done(set(east(), OverrideKind::ForceDown, None));
-    assert_eq!(state_of_east_1(&trial), (EndpointState::ForcedDown, Why::RegionOverride));
-    trial.done(set(east_1(), OverrideKind::ForceUp, None));
-    assert_eq!(state_of_east_1(&trial), (EndpointState::ForcedDown, Why::RegionOverride));
+fn force_down_beats_force_up_beats_probes() {
+    let mut fixture = Fixture::new(0);
+    fixture.state.generation = Generation::NEWEST;
+    assert_eq!(state_of_east_1(&fixture), (EndpointState::Up, StateSource::NoVerdictYet));
+    fixture.apply_ok(set(east(), OverrideKind::ForceDown, None));
+    assert_eq!(state_of_east_1(&fixture), (EndpointState::ForcedDown, StateSource::RegionOverride));
+    fixture.apply_ok(set(east_1(), OverrideKind::ForceUp, None));
+    assert_eq!(state_of_east_1(&fixture), (EndpointState::ForcedDown, StateSource::RegionOverride));
     let clear_east = ClearOverride { target: east(), reason: String::new() };
-    trial.done(Command::ClearOverride(clear_east));
-    assert_eq!(state_of_east_1(&trial), (EndpointState::Up, Why::OwnOverride));
+    fixture.apply_ok(Command::ClearOverride(clear_east));
+    assert_eq!(state_of_east_1(&fixture), (EndpointState::Up, StateSource::OwnOverride));
     let clear = ClearOverride { target: east_1(), reason: String::new() };
-    trial.done(Command::ClearOverride(clear.clone()));
-    assert_eq!(state_of_east_1(&trial), (EndpointState::Up, Why::NoVerdictYet));
-    assert!(matches!(trial.apply(Command::ClearOverride(clear)), Reply::Refused { .. }));
+    fixture.apply_ok(Command::ClearOverride(clear.clone()));
+    assert_eq!(state_of_east_1(&fixture), (EndpointState::Up, StateSource::NoVerdictYet));
+    assert!(matches!(fixture.apply(Command::ClearOverride(clear)), Reply::Refused { .. }));
 }
 
 #[test]
-fn an_override_needs_a_reason_a_target_and_an_end_within_72_hours() {
-    let mut trial = Trial::new(0);
-    trial.done(set(east(), OverrideKind::Drain, Some(72 * HOUR_MS)));
+fn invalid_overrides_are_refused() {
+    let mut fixture = Fixture::new(0);
+    fixture.apply_ok(set(east(), OverrideKind::Drain, Some(72 * HOUR_MS)));
     let no_reason = SetOverride {
         target: east(),
         kind: OverrideKind::Drain,
@@ -72,15 +79,15 @@ fn an_override_needs_a_reason_a_target_and_an_end_within_72_hours() {
         set(OverrideTarget::Region("north".parse().unwrap()), OverrideKind::Drain, None),
         Command::SetOverride(no_reason),
     ] {
-        assert!(matches!(trial.apply(refused), Reply::Refused { .. }));
+        assert!(matches!(fixture.apply(refused), Reply::Refused { .. }));
     }
-    assert_eq!(trial.state.overrides.len(), 1);
+    assert_eq!(fixture.state.overrides.len(), 1);
 }
 
 #[test]
-fn an_override_goes_with_what_it_was_about() {
-    let mut trial = Trial::new(0);
-    trial.done(set(east_1(), OverrideKind::Drain, None));
-    trial.put(&TRAFFIC.replace("east-1", "east-2"));
-    assert!(trial.state.overrides.is_empty());
+fn removing_an_endpoint_clears_its_override() {
+    let mut fixture = Fixture::new(0);
+    fixture.apply_ok(set(east_1(), OverrideKind::Drain, None));
+    fixture.put_config(&TRAFFIC.replace("east-1", "east-2"));
+    assert!(fixture.state.overrides.is_empty());
 }

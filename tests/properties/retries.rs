@@ -1,6 +1,6 @@
 //! Checks that a retried command is not applied twice.
 
-use crate::states::Trial;
+use crate::states::Fixture;
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, Envelope, NodeRecord};
 
@@ -27,26 +27,26 @@ fn weight(weight: u16) -> Command {
 }
 
 #[test]
-fn a_retry_gets_the_first_reply_and_changes_nothing() {
-    let mut trial = Trial::new(0);
+fn retry_returns_first_reply_without_changes() {
+    let mut fixture = Fixture::new(0);
     let record =
         NodeRecord { name: "n1".into(), raft: "192.0.2.1:1".into(), api: "192.0.2.1:2".into() };
     let add = envelope(77, 1, Command::AddNode(record));
-    let first = trial.send(&add);
-    let nodes = trial.state.nodes.clone();
-    assert_eq!(trial.send(&add), first, "the same id, at the same revision");
-    assert_eq!(trial.state.nodes, nodes);
-    assert_eq!(trial.state.audit.entries.len(), 2, "the retry adds no audit record");
+    let first = fixture.send(&add);
+    let nodes = fixture.state.nodes.clone();
+    assert_eq!(fixture.send(&add), first, "the same id, at the same revision");
+    assert_eq!(fixture.state.nodes, nodes);
+    assert_eq!(fixture.state.audit.entries.len(), 2, "the retry adds no audit record");
 }
 
 #[test]
-fn a_late_retry_of_an_older_command_does_not_undo_a_newer_one() {
-    let mut trial = Trial::new(0);
+fn late_retry_does_not_undo_newer_command() {
+    let mut fixture = Fixture::new(0);
     let region = "east".parse().unwrap();
-    trial.send(&envelope(77, 1, weight(1)));
-    trial.send(&envelope(77, 2, weight(2)));
-    trial.send(&envelope(77, 1, weight(1)));
-    assert_eq!(trial.state.region_weight(&region), 2);
-    trial.send(&envelope(78, 1, weight(3)));
-    assert_eq!(trial.state.region_weight(&region), 3, "each client has its own sequence numbers");
+    fixture.send(&envelope(77, 1, weight(1)));
+    fixture.send(&envelope(77, 2, weight(2)));
+    fixture.send(&envelope(77, 1, weight(1)));
+    assert_eq!(fixture.state.region_weight(&region), 2);
+    fixture.send(&envelope(78, 1, weight(3)));
+    assert_eq!(fixture.state.region_weight(&region), 3, "each client has its own sequence numbers");
 }

@@ -1,9 +1,9 @@
 //! Checks that an SOA serial changes only when its zone changes, and only increases (RFC 1982).
 
-use crate::states::{TRAFFIC, Trial};
+use crate::states::{Fixture, TRAFFIC};
 
-fn serial(trial: &Trial) -> u32 {
-    *trial.state.serials.get::<gslb_model::DnsName>(&"example.org.".parse().unwrap()).unwrap()
+fn serial(fixture: &Fixture) -> u32 {
+    *fixture.state.serials.get::<gslb_model::DnsName>(&"example.org.".parse().unwrap()).unwrap()
 }
 
 fn with_serial(serial: u32, address: &str) -> String {
@@ -11,7 +11,7 @@ fn with_serial(serial: u32, address: &str) -> String {
 }
 
 #[test]
-fn a_serial_is_the_files_or_one_more_whichever_is_later() {
+fn serial_is_file_serial_or_incremented() {
     let half = 1_u32 << 31;
     for (old, file, expected) in [
         (10, 11, 11),
@@ -23,26 +23,26 @@ fn a_serial_is_the_files_or_one_more_whichever_is_later() {
         (10, 10_u32.wrapping_add(half), 10_u32.wrapping_add(half)),
         (10, 12_u32.wrapping_add(half), 11),
     ] {
-        let mut trial = Trial::new(0);
-        trial.put(&with_serial(old, "192.0.2.1"));
-        let first = serial(&trial);
+        let mut fixture = Fixture::new(0);
+        fixture.put_config(&with_serial(old, "192.0.2.1"));
+        let first = serial(&fixture);
         // Set the serial directly: the initial file has serial 10, and `old` may be earlier than that in serial
         // arithmetic.
-        trial.state.serials =
+        fixture.state.serials =
             std::sync::Arc::new([("example.org.".parse().unwrap(), old)].into_iter().collect());
         assert!(first == old || first == 11);
-        trial.put(&with_serial(file, "192.0.2.2"));
-        assert_eq!(serial(&trial), expected, "{old} then a file with {file}");
+        fixture.put_config(&with_serial(file, "192.0.2.2"));
+        assert_eq!(serial(&fixture), expected, "{old} then a file with {file}");
     }
 }
 
 #[test]
-fn a_serial_stays_while_its_zone_does() {
-    let mut trial = Trial::new(0);
-    trial.put(TRAFFIC);
-    assert_eq!(serial(&trial), 10);
-    trial.put(&TRAFFIC.replace("weight = 50", "weight = 51"));
-    assert_eq!(serial(&trial), 10, "a weight change does not change the zone");
-    trial.put(&TRAFFIC.replace("www.example.org.", "web.example.org."));
-    assert_eq!(serial(&trial), 11, "renaming a steered name changes the zone");
+fn serial_changes_only_with_the_zone() {
+    let mut fixture = Fixture::new(0);
+    fixture.put_config(TRAFFIC);
+    assert_eq!(serial(&fixture), 10);
+    fixture.put_config(&TRAFFIC.replace("weight = 50", "weight = 51"));
+    assert_eq!(serial(&fixture), 10, "a weight change does not change the zone");
+    fixture.put_config(&TRAFFIC.replace("www.example.org.", "web.example.org."));
+    assert_eq!(serial(&fixture), 11, "renaming a steered name changes the zone");
 }

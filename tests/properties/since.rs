@@ -26,14 +26,18 @@ const KNOWN: [&str; 10] = [
 ];
 
 /// Returns the first field or kind in `value` that generation 13 does not support.
-fn unknown(table: &str, value: &toml::Value) -> Option<String> {
+fn first_unknown(table: &str, value: &toml::Value) -> Option<String> {
     let known = KNOWN.iter().find_map(|line| line.strip_prefix(table)?.strip_prefix(' '))?;
     let is_known = |word: &str| known.split(' ').any(|known| known == word);
     match value {
-        toml::Value::Array(all) => all.iter().find_map(|one| unknown(table, one)),
+        toml::Value::Array(items) => items.iter().find_map(|item| first_unknown(table, item)),
         toml::Value::String(word) => (!is_known(word)).then(|| word.clone()),
         toml::Value::Table(fields) => fields.iter().find_map(|(field, value)| {
-            if is_known(field) { unknown(field, value) } else { Some(format!("{table}.{field}")) }
+            if is_known(field) {
+                first_unknown(field, value)
+            } else {
+                Some(format!("{table}.{field}"))
+            }
         }),
         _ => None,
     }
@@ -43,18 +47,18 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..Default::default() })]
 
     #[test]
-    fn no_member_is_sent_a_word_that_it_does_not_know(mut tape in tape(400)) {
+    fn old_members_get_no_unknown_fields(mut tape in tape(400)) {
         let config = config(&mut tape);
         let put = Proposal::from(Command::PutConfig(PutConfig::new(Arc::new(config.clone()))));
         for generation in ["1", "2", "13"] {
             let generation: Generation = generation.parse().unwrap();
-            let is_known = check::unknown_to(generation.number(), &config).0.is_empty();
+            let is_known = check::unsupported_by(generation.number(), &config).0.is_empty();
             prop_assert!(is_known || !put.is_known_in(generation), "{generation}");
         }
         if put.is_known_in(Generation::THIRTEENTH) {
             let text: toml::Table = document::write(&config).parse().unwrap();
             for (table, value) in &text {
-                prop_assert_eq!(unknown(table, value), None);
+                prop_assert_eq!(first_unknown(table, value), None);
             }
         }
     }

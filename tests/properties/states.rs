@@ -51,26 +51,26 @@ pub(crate) fn config(text: &str) -> Config {
     document::read(text, None, &|path| Err(path.to_owned())).unwrap_or_else(|f| panic!("{f}"))
 }
 
-pub(crate) struct Trial {
+pub(crate) struct Fixture {
     pub state: State,
     pub now_ms: u64,
     index: u64,
 }
 
-impl Trial {
+impl Fixture {
     /// Creates a state with `TRAFFIC` applied and `nodes` nodes added.
     pub(crate) fn new(nodes: u64) -> Self {
-        let mut trial = Self { state: State::default(), now_ms: 1_000_000, index: 0 };
-        trial.put(TRAFFIC);
+        let mut fixture = Self { state: State::default(), now_ms: 1_000_000, index: 0 };
+        fixture.put_config(TRAFFIC);
         for node in 1..=nodes {
             let record = NodeRecord {
                 name: format!("n{node}"),
                 raft: format!("192.0.2.{node}:7946"),
                 api: format!("192.0.2.{node}:8053"),
             };
-            trial.done(Command::AddNode(record));
+            fixture.apply_ok(Command::AddNode(record));
         }
-        trial
+        fixture
     }
 
     /// Applies a command with a new client ID, so that it is never treated as a retry.
@@ -92,13 +92,13 @@ impl Trial {
         self.state.apply(self.index, envelope)
     }
 
-    pub(crate) fn done(&mut self, command: Command) {
+    pub(crate) fn apply_ok(&mut self, command: Command) {
         let reply = self.apply(command);
         assert!(matches!(reply, Reply::Done { .. }), "{reply:?}");
     }
 
-    pub(crate) fn put(&mut self, text: &str) {
+    pub(crate) fn put_config(&mut self, text: &str) {
         let config = Arc::new(config(text));
-        self.done(Command::PutConfig(PutConfig::new(config)));
+        self.apply_ok(Command::PutConfig(PutConfig::new(config)));
     }
 }

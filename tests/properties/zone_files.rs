@@ -23,12 +23,12 @@ static SEEDS: LazyLock<Vec<Record>> = LazyLock::new(|| {
 
 fn read(text: &str) -> Result<Zone, String> {
     let apex: DnsName = "example.com.".parse().unwrap();
-    zone::read::read(&apex, text).map_err(|faults| faults.to_string())
+    zone::read::read(&apex, text).map_err(|errors| errors.to_string())
 }
 
 /// Generates a zone file line for a sample record with some RDATA octets changed, inserted or removed, in the generic
 /// format of RFC 3597.
-fn line(tape: &mut Tape) -> String {
+fn mutated_record(tape: &mut Tape) -> String {
     let seed = &SEEDS[tape.number(SEEDS.len() as u64 - 1) as usize];
     let mut rdata = seed.rdata.clone();
     for _ in 0..tape.count(0, 3) {
@@ -46,7 +46,7 @@ fn line(tape: &mut Tape) -> String {
 }
 
 /// Generates text from zone file tokens in a random and usually invalid order.
-fn scrap(tape: &mut Tape) -> String {
+fn random_tokens(tape: &mut Tape) -> String {
     const PIECES: [&str; 40] = [
         "a",
         "@",
@@ -101,8 +101,8 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 3_000, failure_persistence: None, ..Default::default() })]
 
     #[test]
-    fn a_record_that_is_taken_is_written_as_text_that_means_it(mut tape in tape(40)) {
-        let line = line(&mut tape);
+    fn accepted_record_round_trips(mut tape in tape(40)) {
+        let line = mutated_record(&mut tape);
         if let Ok(zone) = read(&line) {
             let text = zone::write::write(&zone);
             prop_assert_eq!(read(&text), Ok(zone.clone()), "{}\n{}", line, text);
@@ -113,8 +113,8 @@ proptest! {
     }
 
     #[test]
-    fn any_text_is_refused_or_read_and_written(mut tape in tape(130)) {
-        let text = scrap(&mut tape);
+    fn arbitrary_text_is_refused_or_round_trips(mut tape in tape(130)) {
+        let text = random_tokens(&mut tape);
         if let Ok(zone) = read(&text) {
             let written = zone::write::write(&zone);
             prop_assert_eq!(read(&written), Ok(zone), "{:?}\n{}", text, written);
@@ -123,9 +123,9 @@ proptest! {
 }
 
 #[test]
-fn most_changed_records_are_taken() {
+fn most_mutated_records_are_accepted() {
     let mut runner = proptest::test_runner::TestRunner::deterministic();
-    let drawn = (0..1_000).map(|_| tape(40).new_tree(&mut runner).unwrap().current());
-    let taken = drawn.filter(|tape| read(&line(&mut tape.clone())).is_ok()).count();
-    assert!((400..1_000).contains(&taken), "{taken} of 1,000");
+    let tapes = (0..1_000).map(|_| tape(40).new_tree(&mut runner).unwrap().current());
+    let accepted = tapes.filter(|tape| read(&mutated_record(&mut tape.clone())).is_ok()).count();
+    assert!((400..1_000).contains(&accepted), "{accepted} of 1,000");
 }

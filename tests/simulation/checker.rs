@@ -1,32 +1,32 @@
 //! Samples all nodes periodically, and checks every invariant against each sample.
 
-use crate::clock::pass;
+use crate::clock::sleep;
 use crate::invariants::{self, Invariant};
 use crate::lab::Lab;
 use crate::node::Node;
 use crate::plant::Plant;
-use gslb_consensus::raft::simulation::{Sight, look};
+use gslb_consensus::raft::simulation::{RaftObservation, observe_raft};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-const ROUND: Duration = Duration::from_millis(50);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Number of samples between two reads of the complete Raft logs. The other samples read only entries that are not yet
 /// known to be committed.
-const WHOLE: u64 = 40;
+const FULL_LOG_EVERY: u64 = 40;
 
-pub(crate) struct Seen {
+pub(crate) struct NodeSample {
     pub(crate) start: u64,
     /// The node's Raft state, or `None` if Raft is not running on the node.
-    pub(crate) sight: Option<Sight>,
+    pub(crate) raft: Option<RaftObservation>,
 }
 
-pub(crate) struct Moment<'a> {
+pub(crate) struct ClusterSample<'a> {
     pub(crate) at_ms: u64,
-    pub(crate) nodes: &'a BTreeMap<u64, Seen>,
+    pub(crate) nodes: &'a BTreeMap<u64, NodeSample>,
 }
 
 pub(crate) struct Published<'a> {
@@ -40,64 +40,64 @@ pub(crate) struct Published<'a> {
 
 pub(crate) struct Checker {
     lab: Arc<Lab>,
-    judges: Mutex<Vec<Box<dyn Invariant>>>,
-    past: Mutex<Past>,
+    invariants: Mutex<Vec<Box<dyn Invariant>>>,
+    previous: Mutex<Previous>,
 }
 
 #[derive(Default)]
-struct Past {
+struct Previous {
     /// For each node: its start number, its commit index, and whether Raft was running.
     nodes: BTreeMap<u64, (u64, u64, bool)>,
     /// The Raft vote (term and node) of the most recent leader.
-    led: Option<(u64, u64)>,
+    leader_vote: Option<(u64, u64)>,
     /// The set of voters, according to the most recent leader.
     voters: BTreeSet<u64>,
     purged: u64,
     /// Whether any node has reported that a member lost acknowledged log entries.
-    noticed: bool,
+    has_lost_entries: bool,
     /// The observer's most recent upstream node.
-    followed: Option<String>,
+    upstream: Option<String>,
     resyncs: u64,
 }
 
 impl Checker {
     pub(crate) fn new(lab: &Arc<Lab>) -> Arc<Self> {
-        let judges = Mutex::new(invariants::all(&lab.plan));
-        Arc::new(Self { lab: Arc::clone(lab), judges, past: Mutex::default() })
+        let invariants = Mutex::new(invariants::all(&lab.plan));
+        Arc::new(Self { lab: Arc::clone(lab), invariants, previous: Mutex::default() })
     }
 
     /// Spawns the checker's tasks, which run until `tasks` is dropped.
     pub(crate) fn start(self: &Arc<Self>, tasks: &mut JoinSet<()>) {
         for node in self.lab.all() {
-            tasks.spawn(Arc::clone(self).follow(Arc::clone(node)));
+            tasks.spawn(Arc::clone(self).check_published_states(Arc::clone(node)));
         }
         let checker = Arc::clone(self);
         tasks.spawn(async move {
             let mut round = 0;
             loop {
                 round += 1;
-                checker.look(round % WHOLE == 0);
-                pass(ROUND).await;
+                checker.sample(round % FULL_LOG_EVERY == 0);
+                sleep(SAMPLE_INTERVAL).await;
             }
         });
     }
 
-    pub(crate) fn look(&self, whole: bool) {
+    pub(crate) fn sample(&self, full_log: bool) {
         let mut nodes = BTreeMap::new();
-        let mut past = self.past.lock().unwrap();
+        let mut previous = self.previous.lock().unwrap();
         for (id, node) in &self.lab.nodes {
             let Some((start, cluster)) = node.running() else { continue };
-            let before = past.nodes.get(id).filter(|(known, ..)| *known == start).copied();
+            let before = previous.nodes.get(id).filter(|(known, ..)| *known == start).copied();
             // Continue from the previous sample's commit index, so that every committed entry is seen.
             let from = before.map_or(0, |(_, committed, _)| committed.saturating_sub(1));
-            let mut sight = look(&cluster, if whole { 0 } else { from });
+            let mut sight = observe_raft(&cluster, if full_log { 0 } else { from });
             let runs = sight.is_some();
             if runs && before.is_some_and(|(_, _, ran)| !ran) {
                 self.lab.tally.note("raft started again");
             }
             let committed = sight.as_ref().and_then(|sight| sight.committed);
             let committed = committed.map_or(0, |line| line.index);
-            past.nodes.insert(*id, (start, committed, runs));
+            previous.nodes.insert(*id, (start, committed, runs));
             if let (Some(sight), Some(Plant::CommitBack), 2) =
                 (&mut sight, self.lab.plan.plant, *id)
                 && committed.is_multiple_of(16)
@@ -106,69 +106,70 @@ impl Checker {
                 line.index = line.index.saturating_sub(3);
                 sight.applied = sight.committed;
             }
-            nodes.insert(*id, Seen { start, sight });
+            nodes.insert(*id, NodeSample { start, raft: sight });
         }
-        self.count(&nodes, &mut past);
-        drop(past);
-        let moment = Moment { at_ms: self.lab.journal.ms(), nodes: &nodes };
-        self.judge(|judge| judge.look(&moment));
+        self.count_events(&nodes, &mut previous);
+        drop(previous);
+        let moment = ClusterSample { at_ms: self.lab.journal.ms(), nodes: &nodes };
+        self.check_invariants(|invariant| invariant.check_sample(&moment));
     }
 
     /// Counts the cluster events that are visible in a sample, such as new leaders and voter changes.
-    fn count(&self, nodes: &BTreeMap<u64, Seen>, past: &mut Past) {
+    fn count_events(&self, nodes: &BTreeMap<u64, NodeSample>, previous: &mut Previous) {
         let tally = &self.lab.tally;
-        let sights = || nodes.values().filter_map(|seen| seen.sight.as_ref());
+        let sights = || nodes.values().filter_map(|seen| seen.raft.as_ref());
         if let Some(leader) = sights().filter(|sight| sight.leads).max_by_key(|sight| sight.vote) {
-            if past.led.replace(leader.vote) != Some(leader.vote) {
+            if previous.leader_vote.replace(leader.vote) != Some(leader.vote) {
                 let (term, node) = leader.vote;
-                self.lab.journal.tell(format_args!("node {node} is leader in term {term}"));
+                self.lab.journal.log(format_args!("node {node} is leader in term {term}"));
                 tally.note("new leader");
             }
             // Skip joint configurations, because the outcome of a membership change is not known yet.
             if let [voters] = leader.voters.as_slice()
-                && *voters != past.voters
+                && *voters != previous.voters
             {
-                let before = std::mem::replace(&mut past.voters, voters.clone());
-                self.lab.journal.tell(format_args!("the voters are {voters:?}, were {before:?}"));
+                let before = std::mem::replace(&mut previous.voters, voters.clone());
+                self.lab.journal.log(format_args!("the voters are {voters:?}, were {before:?}"));
                 tally.note("voters changed");
                 tally.add("vote given", voters.difference(&before).count() as u64);
                 tally.add("vote taken", before.difference(voters).count() as u64);
             }
         }
         let purged = sights().filter_map(|sight| sight.purged).map(|line| line.index).max();
-        if purged.is_some_and(|purged| purged > past.purged) {
-            past.purged = purged.unwrap_or(0);
+        if purged.is_some_and(|purged| purged > previous.purged) {
+            previous.purged = purged.unwrap_or(0);
             tally.note("log purged");
         }
         let noticed = self.lab.clusters().any(|(_, node)| !node.status().lost_entries.is_empty());
-        if noticed && !std::mem::replace(&mut past.noticed, true) {
-            self.lab.journal.tell(format_args!("a node is known to have lost entries"));
+        if noticed && !std::mem::replace(&mut previous.has_lost_entries, true) {
+            self.lab.journal.log(format_args!("a node is known to have lost entries"));
             tally.note("lost entries noticed");
             if self.lab.plan.liar.is_none() {
-                let why = "a node is reported to have lost entries, but no disk dropped synced writes";
-                self.lab.journal.break_with("true losses", why);
+                let reason =
+                    "a node is reported to have lost entries, but no disk dropped synced writes";
+                self.lab.journal.report_violation("true losses", reason);
             }
         }
         let feed = self.lab.observer.running().and_then(|(_, cluster)| cluster.feed_status());
         let Some(feed) = feed else { return };
-        if feed.upstream != past.followed {
-            match (&past.followed, &feed.upstream) {
+        if feed.upstream != previous.upstream {
+            match (&previous.upstream, &feed.upstream) {
                 (_, None) => {}
                 (None, Some(_)) => tally.note("feed followed"),
                 (Some(_), Some(_)) => tally.note("feed changed its node"),
             }
             let (now, failed) = (&feed.upstream, feed.failed.unwrap_or_default());
-            self.lab.journal.tell(format_args!("the observer follows {now:?}: {failed}"));
-            past.followed = feed.upstream;
+            self.lab.journal.log(format_args!("the observer follows {now:?}: {failed}"));
+            previous.upstream = feed.upstream;
         }
-        if feed.resyncs != past.resyncs {
-            tally.add("feed resynchronised", u64::from(feed.resyncs > past.resyncs));
-            past.resyncs = feed.resyncs;
+        if feed.resyncs != previous.resyncs {
+            tally.add("feed resynchronised", u64::from(feed.resyncs > previous.resyncs));
+            previous.resyncs = feed.resyncs;
         }
     }
 
     /// Checks the invariants against every state that a node publishes, across all its restarts.
-    async fn follow(self: Arc<Self>, node: Arc<Node>) {
+    async fn check_published_states(self: Arc<Self>, node: Arc<Node>) {
         let mut watch = node.watch();
         loop {
             let running = watch.borrow_and_update().clone();
@@ -186,7 +187,7 @@ impl Checker {
                 let at_ms = self.lab.journal.ms();
                 let published =
                     Published { at_ms, node: node.id, start, is_observer, state: &state };
-                self.judge(|judge| judge.published(&published));
+                self.check_invariants(|invariant| invariant.check_published(&published));
                 tokio::select! {
                     biased;
                     _ = watch.changed() => break,
@@ -198,18 +199,18 @@ impl Checker {
 
     /// Runs the final check of every invariant, after the nodes have converged.
     pub(crate) fn finish(&self) {
-        self.look(true);
+        self.sample(true);
         let lab = Arc::clone(&self.lab);
-        self.judge(|judge| judge.finish(&lab));
+        self.check_invariants(|invariant| invariant.finish(&lab));
     }
 
-    fn judge(&self, mut ask: impl FnMut(&mut dyn Invariant) -> Result<(), String>) {
-        if self.lab.journal.broken().is_some() {
+    fn check_invariants(&self, mut check: impl FnMut(&mut dyn Invariant) -> Result<(), String>) {
+        if self.lab.journal.violation().is_some() {
             return;
         }
-        for judge in self.judges.lock().unwrap().iter_mut() {
-            if let Err(why) = ask(judge.as_mut()) {
-                self.lab.journal.break_with(judge.name(), &why);
+        for invariant in self.invariants.lock().unwrap().iter_mut() {
+            if let Err(reason) = check(invariant.as_mut()) {
+                self.lab.journal.report_violation(invariant.name(), &reason);
             }
         }
     }

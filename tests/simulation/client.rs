@@ -1,30 +1,30 @@
 //! A simulated client. It reads, writes and compare-and-swaps registers on random nodes, and retries writes whose
 //! outcome is unknown.
 
-use crate::clock::pass_ms;
-use crate::lab::{Lab, REGIONS, held};
-use crate::ledger::Fate;
+use crate::clock::sleep_ms;
+use crate::lab::{Lab, REGIONS, register_value};
+use crate::ledger::Outcome;
 use crate::node::Node;
 use crate::plant::Plant;
 use gslb_consensus::raft::{Cluster, Origin, ProposeError};
 use gslb_state::command::{SetOverride, SetWeight};
 use gslb_state::{Command, OverrideKind, OverrideTarget, Proposal, RefusalCode, Reply, Revision};
-use gslb_tests::history::{Ask, Held, Operation};
+use gslb_tests::history::{Operation, RegisterOp, RegisterValue};
 use gslb_tests::load::random::Random;
 use std::sync::Arc;
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(3);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Maximum number of attempts for a write whose outcome is unknown.
-const TRIES: usize = 6;
+const ATTEMPTS_MAX: usize = 6;
 
 pub(crate) struct Client {
     number: usize,
     lab: Arc<Lab>,
     random: Random,
     seq: u64,
-    seen: [(Held, Option<Revision>); REGIONS.len()],
+    seen: [(RegisterValue, Option<Revision>); REGIONS.len()],
 }
 
 /// The result of one attempt on a node, or `None` if the node stopped during the attempt.
@@ -37,8 +37,8 @@ impl Client {
     }
 
     pub(crate) async fn run(mut self) {
-        while !*self.lab.over.borrow() {
-            pass_ms(100 + self.random.below(900) as u64).await;
+        while !*self.lab.clients_stop.borrow() {
+            sleep_ms(100 + self.random.below(900) as u64).await;
             match self.random.below(10) {
                 0..=3 => self.read().await,
                 4..=6 => self.write().await,
@@ -57,7 +57,7 @@ impl Client {
         let register = self.random.below(REGIONS.len());
         let node = self.node();
         let Some((start, cluster)) = node.running() else { return };
-        let from = self.lab.ledger.moment();
+        let from = self.lab.ledger.timestamp();
         let network = Arc::clone(&self.lab.network);
         let (id, stale) = (node.id, self.lab.plan.plant == Some(Plant::StaleReads));
         let read = async move {
@@ -69,36 +69,41 @@ impl Client {
         let Some(Ok(state)) = while_it_runs(&node, start, read).await else {
             return;
         };
-        let found = held(&state, REGIONS[register]);
+        let found = register_value(&state, REGIONS[register]);
         self.seen[register] = (found.map(|(value, _)| value), found.map(|(_, at)| at));
-        self.record(register, from, true, Ask::Read(self.seen[register].0));
+        self.record(register, from, true, RegisterOp::Read(self.seen[register].0));
     }
 
     async fn write(&mut self) {
         let register = self.random.below(REGIONS.len());
-        let value = self.lab.ledger.fresh(register);
-        let from = self.lab.ledger.moment();
-        let (fate, _) = self.propose(set(register, value)).await;
-        match fate {
-            Fate::Nothing => {}
-            _ => self.record(register, from, fate != Fate::Unknown, Ask::Write(Some(value))),
+        let value = self.lab.ledger.next_value(register);
+        let from = self.lab.ledger.timestamp();
+        let (outcome, _) = self.propose(set(register, value)).await;
+        match outcome {
+            Outcome::NotApplied => {}
+            _ => self.record(
+                register,
+                from,
+                outcome != Outcome::Unknown,
+                RegisterOp::Write(Some(value)),
+            ),
         }
     }
 
     /// Writes a register only if it is unchanged since this client last read it (compare-and-swap).
     async fn swap(&mut self) {
         let register = self.random.below(REGIONS.len());
-        let value = self.lab.ledger.fresh(register);
+        let value = self.lab.ledger.next_value(register);
         let (held, seen) = self.seen[register];
-        let from = self.lab.ledger.moment();
+        let from = self.lab.ledger.timestamp();
         let swap = Proposal { expect: Some(seen.into()), ..set(register, value).into() };
-        let (fate, refused) = self.propose(swap).await;
-        let ask = |took| Ask::Swap { seen: held, new: Some(value), took };
-        match (fate, refused) {
-            (Fate::Done(_), _) => self.record(register, from, true, ask(Some(true))),
-            (Fate::Unknown, _) => self.record(register, from, false, ask(None)),
+        let (outcome, refused) = self.propose(swap).await;
+        let action = |succeeded| RegisterOp::Swap { seen: held, new: Some(value), succeeded };
+        match (outcome, refused) {
+            (Outcome::Done(_), _) => self.record(register, from, true, action(Some(true))),
+            (Outcome::Unknown, _) => self.record(register, from, false, action(None)),
             (_, Some(RefusalCode::Conflict)) => {
-                self.record(register, from, true, ask(Some(false)));
+                self.record(register, from, true, action(Some(false)));
             }
             _ => {}
         }
@@ -115,37 +120,37 @@ impl Client {
         self.propose(Command::SetOverride(set)).await;
     }
 
-    fn record(&self, register: usize, from: u64, ended: bool, ask: Ask) {
-        let to = ended.then(|| self.lab.ledger.moment());
-        let operation = Operation { client: self.number, from, to, ask };
+    fn record(&self, register: usize, from: u64, ended: bool, action: RegisterOp) {
+        let to = ended.then(|| self.lab.ledger.timestamp());
+        let operation = Operation { client: self.number, from, to, action };
         self.lab.ledger.record(register, operation);
     }
 
     /// Proposes a command on random nodes until its outcome is known or the attempts are used up.
-    async fn propose(&mut self, proposal: impl Into<Proposal>) -> (Fate, Option<RefusalCode>) {
+    async fn propose(&mut self, proposal: impl Into<Proposal>) -> (Outcome, Option<RefusalCode>) {
         let proposal = proposal.into();
         self.seq += 1;
         let name = format!("client-{} write-{}", self.number, self.seq);
         let mut origin = Origin::new(name.clone());
         (origin.client, origin.seq) = (1_000 + self.number as u128, self.seq);
         let (mut unknown, mut refused) = (false, None);
-        let mut fate = Fate::Nothing;
+        let mut outcome = Outcome::NotApplied;
         let renumbers = self.lab.plan.plant == Some(Plant::NewNumbers);
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS_MAX {
             let node = self.node();
             let Some((start, cluster)) = node.running() else { continue };
             if unknown && renumbers {
                 self.seq += 1;
                 origin.seq = self.seq;
             }
-            let asked = propose((&self.lab, node.id), cluster, proposal.clone(), origin.clone());
-            let mut attempt: Attempt = while_it_runs(&node, start, asked).await;
+            let pending = propose((&self.lab, node.id), cluster, proposal.clone(), origin.clone());
+            let mut attempt: Attempt = while_it_runs(&node, start, pending).await;
             if renumbers && !unknown {
                 // Drop the first reply deliberately, because random loss might never trigger the planted fault.
                 attempt = None;
             }
             match attempt {
-                Some(Ok(Reply::Done { revision, .. })) => fate = Fate::Done(revision.index),
+                Some(Ok(Reply::Done { revision, .. })) => outcome = Outcome::Done(revision.index),
                 Some(Ok(Reply::Refused { code, .. })) => refused = Some(code),
                 None | Some(Err(ProposeError::Unknown { .. })) => {
                     self.lab.tally.note("reply lost");
@@ -155,23 +160,23 @@ impl Client {
                 // applied.
                 Some(Err(_)) => {}
             }
-            if fate != Fate::Nothing
+            if outcome != Outcome::NotApplied
                 || refused.is_some()
-                || (!unknown && attempt_is_clear(&attempt))
+                || (!unknown && is_definite_failure(&attempt))
             {
                 break;
             }
-            pass_ms(50 + self.random.below(500) as u64).await;
+            sleep_ms(50 + self.random.below(500) as u64).await;
         }
-        if fate == Fate::Nothing && refused.is_none() && unknown {
-            fate = Fate::Unknown;
+        if outcome == Outcome::NotApplied && refused.is_none() && unknown {
+            outcome = Outcome::Unknown;
         }
-        self.lab.ledger.write(name, fate);
-        (fate, refused)
+        self.lab.ledger.write(name, outcome);
+        (outcome, refused)
     }
 }
 
-fn attempt_is_clear(attempt: &Attempt) -> bool {
+fn is_definite_failure(attempt: &Attempt) -> bool {
     matches!(attempt, Some(Err(error)) if !matches!(error, ProposeError::Unknown { .. }))
 }
 
@@ -183,7 +188,7 @@ async fn propose(
     origin: Origin,
 ) -> Result<Reply, ProposeError> {
     lab.network.thawed(node).await;
-    let reply = cluster.propose_within(proposal, origin, PATIENCE).await;
+    let reply = cluster.propose_within(proposal, origin, PROPOSE_TIMEOUT).await;
     lab.network.thawed(node).await;
     reply
 }
@@ -197,8 +202,8 @@ pub(crate) async fn while_it_runs<T>(
     let mut watch = node.watch();
     tokio::select! {
         biased;
-        _ = watch.wait_for(|one| one.as_ref().is_none_or(|(now, _)| *now != start)) => None,
-        given = work => Some(given),
+        _ = watch.wait_for(|running| running.as_ref().is_none_or(|(now, _)| *now != start)) => None,
+        result = work => Some(result),
     }
 }
 

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 /// Sleeps in simulated time, without any delay in real time.
-pub(crate) async fn pass(time: Duration) {
+pub(crate) async fn sleep(time: Duration) {
     tokio::time::sleep(time).await;
 }
 
-pub(crate) async fn pass_ms(ms: u64) {
-    pass(Duration::from_millis(ms)).await;
+pub(crate) async fn sleep_ms(ms: u64) {
+    sleep(Duration::from_millis(ms)).await;
 }

@@ -1,46 +1,47 @@
 //! The final phase of a run. After all faults are repaired, the nodes must converge and accept writes within a time
 //! limit.
 
-use crate::endpoints::Act;
+use crate::endpoints::Phase;
 use crate::lab::Lab;
 use gslb_consensus::raft::{Origin, Role};
 use gslb_state::command::PassTime;
 use gslb_state::{Command, ProbingNodes, Reply};
 use std::time::Duration;
 
-const BOUND: Duration = Duration::from_secs(60);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Time for which an outdated health verdict may persist, because of a hold-down or the vote of a silent node.
-const HELD: Duration = Duration::from_secs(40);
+const STALE_VERDICT_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Time within which an endpoint that fails for all nodes must be marked down.
-const FALLEN: Duration = Duration::from_secs(6);
+const DETECTION_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Repairs all faults, and waits until all nodes have converged.
 ///
 /// A node that refuses to open its data directory stays down. That is allowed only for the node whose disk ignored
 /// syncs.
 pub(crate) async fn converge(lab: &Lab) -> Result<(), String> {
-    lab.network.calm();
+    lab.network.repair_all();
     for node in lab.all() {
         node.disk.set_fails(false);
-        node.disk.set_slower(0);
-        node.set_ahead(0);
+        node.disk.set_extra_delay(0);
+        node.set_clock_offset(0);
         node.start().await;
-        if let Some(why) = node.shut_out()
+        if let Some(reason) = node.fatal_error()
             && lab.plan.liar != Some(node.id)
         {
-            return Err(format!("node {} does not start: {why}", node.id));
+            return Err(format!("node {} does not start: {reason}", node.id));
         }
     }
-    lab.until("a leader is elected", BOUND, || lab.leader().is_some()).await?;
+    lab.until("a leader is elected", CONVERGENCE_TIMEOUT, || lab.leader().is_some()).await?;
     // Commit an entry, so that the leader's state shows which nodes were removed or never added.
-    lab.operate(Command::PassTime(PassTime {})).await?;
+    lab.apply_with_retries(Command::PassTime(PassTime {})).await?;
     for id in lab.nodes.keys() {
-        lab.part_with(*id).await;
+        lab.stop_if_removed(*id).await;
     }
     write_everywhere(lab).await?;
-    lab.until("all nodes have applied the same entries", BOUND, || agree(lab)).await
+    lab.until("all nodes have applied the same entries", CONVERGENCE_TIMEOUT, || has_converged(lab))
+        .await
 }
 
 async fn write_everywhere(lab: &Lab) -> Result<(), String> {
@@ -68,39 +69,46 @@ async fn write_everywhere(lab: &Lab) -> Result<(), String> {
 
 /// Waits until the committed health matches the endpoints' real health. Then fails one more endpoint, whose failure
 /// must be committed promptly.
-pub(crate) async fn follow_endpoints(lab: &Lab) {
-    let what = "committed health matches the endpoints";
+pub(crate) async fn check_endpoint_health(lab: &Lab) {
+    let label = "committed health matches the endpoints";
     // Runs with a planted fault have no silent nodes, so a shorter timeout is enough and detects the fault sooner.
-    let held = if lab.plan.plant.is_some() { HELD / 3 } else { HELD };
-    for (promise, within) in [("true health", held), ("prompt fall", FALLEN)] {
-        if lab.until(what, within, || misjudged(lab).is_none()).await.is_err() {
-            let why = misjudged(lab).unwrap_or_default();
-            lab.journal.break_with(promise, &format!("not within {within:?}: {what}: {why}"));
+    let stale_timeout =
+        if lab.plan.plant.is_some() { STALE_VERDICT_TIMEOUT / 3 } else { STALE_VERDICT_TIMEOUT };
+    for (invariant, within) in [("true health", stale_timeout), ("prompt fall", DETECTION_TIMEOUT)]
+    {
+        if lab.until(label, within, || health_mismatch(lab).is_none()).await.is_err() {
+            let reason = health_mismatch(lab).unwrap_or_default();
+            lab.journal
+                .report_violation(invariant, &format!("not within {within:?}: {label}: {reason}"));
         }
-        lab.enter(Act::Last);
+        lab.enter(Phase::Last);
     }
 }
 
 /// Describes the first mismatch between the endpoints' real health and the committed health or a probing node's vote.
 /// Returns `None` if there is no mismatch.
-fn misjudged(lab: &Lab) -> Option<String> {
+fn health_mismatch(lab: &Lab) -> Option<String> {
     let Some((_, leader)) = lab.leader() else { return Some("there is no leader".to_owned()) };
-    let (state, act) = (leader.state(), lab.act());
-    let probing_nodes = ProbingNodes::of(&state);
+    let (state, act) = (leader.state(), lab.phase());
+    let probing_nodes = ProbingNodes::from_state(&state);
     for (pool, endpoint) in state.config.endpoints() {
         let (id, monitor) = (&endpoint.id, &state.config.monitors[pool.monitor.as_ref()?]);
         let is_up = lab.plan.endpoints.is_up(id.as_str(), act);
         let votes = state.health.votes.get(id);
-        let judges_well =
+        let votes_correctly =
             |node: &u64| votes.and_then(|votes| votes.get(node)).is_some_and(|v| v.up == is_up);
-        let mut asked = lab.clusters().map(|(node, _)| node).filter(|node| {
+        let mut assigned = lab.clusters().map(|(node, _)| node).filter(|node| {
             state.nodes.contains_key(node) && probing_nodes.probes(*node, id, monitor)
         });
-        if let Some(node) = asked.find(|node| !judges_well(node)) {
-            return Some(format!("node {node} has the wrong vote on {id} (really up: {is_up}); {votes:?}"));
+        if let Some(node) = assigned.find(|node| !votes_correctly(node)) {
+            return Some(format!(
+                "node {node} has the wrong vote on {id} (really up: {is_up}); {votes:?}"
+            ));
         }
         if state.health.is_up(id) != is_up {
-            return Some(format!("the committed health of {id} is wrong (really up: {is_up}); {votes:?}"));
+            return Some(format!(
+                "the committed health of {id} is wrong (really up: {is_up}); {votes:?}"
+            ));
         }
     }
     let is_counted = |node: &u64| state.health.probing_nodes.get(node).is_some_and(|v| v.live);
@@ -111,7 +119,7 @@ fn misjudged(lab: &Lab) -> Option<String> {
 
 /// Returns whether all running members follow one leader, and whether they and the observer have applied the leader's
 /// whole log.
-pub(crate) fn agree(lab: &Lab) -> bool {
+pub(crate) fn has_converged(lab: &Lab) -> bool {
     let status: Vec<_> = lab.clusters().map(|(_, cluster)| cluster.status()).collect();
     let leaders = status.iter().filter(|status| status.role == Role::Leader).count();
     let Some(first) = status.first() else { return false };

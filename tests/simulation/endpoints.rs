@@ -12,7 +12,7 @@ use crate::lab::REGIONS;
 use gslb_tests::load::random::Random;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lot {
+pub(crate) enum Behavior {
     /// The endpoint is up until the last phase of the run, and then fails.
     Steady,
     Falls,
@@ -22,17 +22,17 @@ pub(crate) enum Lot {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Act {
+pub(crate) enum Phase {
     /// Faults are being injected. The value is the time since this phase began, in ms.
     Faults(u64),
-    Mended,
+    Repaired,
     /// The last phase, in which the previously steady endpoint is down.
     Last,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Endpoints {
-    lots: [Lot; REGIONS.len()],
+    behaviors: [Behavior; REGIONS.len()],
     /// Times at which the `Falls` endpoint goes down and comes back up, in ms since the fault phase began.
     falls_ms: (u64, u64),
     /// Time between two health changes of the flapping endpoint, in ms.
@@ -42,54 +42,56 @@ pub(crate) struct Endpoints {
     /// Whether the `Falls` and the `Flaps` endpoint are up after the fault phase.
     ends_up: (bool, bool),
     /// Number of nodes that probe each endpoint. `None` means all nodes.
-    pub(crate) asked: Option<u64>,
+    pub(crate) vantages: Option<u64>,
 }
 
 impl Endpoints {
     /// Generates the endpoints for a seed, in a cluster with `members` members.
-    pub(crate) fn draw(seed: u64, members: u64) -> Self {
+    pub(crate) fn generate(seed: u64, members: u64) -> Self {
         let mut random = Random::new(seed << 8 | 250);
         let mut draw = |limit: u64| random.below(limit as usize) as u64;
-        let mut lots = [Lot::Steady, Lot::Falls, Lot::Flaps, Lot::Hidden];
-        lots.rotate_left(draw(4) as usize);
+        let mut behaviors = [Behavior::Steady, Behavior::Falls, Behavior::Flaps, Behavior::Hidden];
+        behaviors.rotate_left(draw(4) as usize);
         let falls = 1_000 + draw(4_000);
         Self {
-            lots,
+            behaviors,
             falls_ms: (falls, falls + 3_000 + draw(9_000)),
             flaps_ms: 300 + draw(2_500),
             misses: (1 + draw(members), 1_000 + draw(4_000)),
             ends_up: (draw(2) == 0, draw(2) == 0),
-            asked: (draw(3) == 0).then_some(3),
+            vantages: (draw(3) == 0).then_some(3),
         }
     }
 
     /// Adapts the endpoints for a run with a planted fault: flapping is fast, all nodes probe, and the failed endpoints
     /// recover.
     pub(crate) fn for_a_plant(self) -> Self {
-        Self { flaps_ms: 400, ends_up: (true, true), asked: None, ..self }
+        Self { flaps_ms: 400, ends_up: (true, true), vantages: None, ..self }
     }
 
-    pub(crate) fn with(&self, lot: Lot) -> String {
-        let at = self.lots.iter().position(|one| *one == lot).unwrap();
+    pub(crate) fn id_of(&self, behavior: Behavior) -> String {
+        let at = self.behaviors.iter().position(|candidate| *candidate == behavior).unwrap();
         format!("{}-1", REGIONS[at])
     }
 
-    pub(crate) fn is_up(&self, endpoint: &str, act: Act) -> bool {
+    pub(crate) fn is_up(&self, endpoint: &str, phase: Phase) -> bool {
         let at = REGIONS.iter().position(|region| endpoint.starts_with(region)).unwrap();
-        match (self.lots[at], act) {
-            (Lot::Steady, act) => act != Act::Last,
-            (Lot::Falls, Act::Faults(ms)) => !(self.falls_ms.0..self.falls_ms.1).contains(&ms),
-            (Lot::Falls, _) => self.ends_up.0,
-            (Lot::Flaps, Act::Faults(ms)) => (ms / self.flaps_ms).is_multiple_of(2),
-            (Lot::Flaps, _) => self.ends_up.1,
-            (Lot::Hidden, _) => true,
+        match (self.behaviors[at], phase) {
+            (Behavior::Steady, phase) => phase != Phase::Last,
+            (Behavior::Falls, Phase::Faults(ms)) => {
+                !(self.falls_ms.0..self.falls_ms.1).contains(&ms)
+            }
+            (Behavior::Falls, _) => self.ends_up.0,
+            (Behavior::Flaps, Phase::Faults(ms)) => (ms / self.flaps_ms).is_multiple_of(2),
+            (Behavior::Flaps, _) => self.ends_up.1,
+            (Behavior::Hidden, _) => true,
         }
     }
 
     /// Returns whether an endpoint that is up is unreachable from `node`.
-    pub(crate) fn is_missed(&self, endpoint: &str, node: u64, act: Act) -> bool {
-        let (who, since) = self.misses;
-        let misses = matches!(act, Act::Faults(ms) if ms >= since);
-        misses && node == who && endpoint == self.with(Lot::Hidden)
+    pub(crate) fn is_unreachable_from(&self, endpoint: &str, node: u64, phase: Phase) -> bool {
+        let (affected, since) = self.misses;
+        let misses = matches!(phase, Phase::Faults(ms) if ms >= since);
+        misses && node == affected && endpoint == self.id_of(Behavior::Hidden)
     }
 }

@@ -6,18 +6,18 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 /// The log index at which the corruption starts. By then all voters have joined and the clients are running.
-const FROM: u64 = 40;
+const FIRST_CORRUPT_INDEX: u64 = 40;
 
 /// A fault injector that reverts the state to the one from ten entries earlier, and keeps it there.
 #[derive(Default)]
 pub(crate) struct GoesBack(Mutex<Option<State>>);
 
 impl FaultInjector for GoesBack {
-    fn spoil(&self, state: &mut State) {
-        let mut kept = self.0.lock().unwrap();
-        match kept.as_ref() {
-            None if state.index >= FROM => *kept = Some(state.clone()),
-            Some(earlier) if state.index >= FROM + 10 => *state = earlier.clone(),
+    fn corrupt(&self, state: &mut State) {
+        let mut saved = self.0.lock().unwrap();
+        match saved.as_ref() {
+            None if state.index >= FIRST_CORRUPT_INDEX => *saved = Some(state.clone()),
+            Some(earlier) if state.index >= FIRST_CORRUPT_INDEX + 10 => *state = earlier.clone(),
             _ => {}
         }
     }
@@ -28,10 +28,10 @@ impl FaultInjector for GoesBack {
 pub(crate) struct LocalApply(Mutex<u64>);
 
 impl FaultInjector for LocalApply {
-    fn spoil(&self, state: &mut State) {
+    fn corrupt(&self, state: &mut State) {
         let mut count = self.0.lock().unwrap();
         *count += 1;
-        if state.index >= FROM {
+        if state.index >= FIRST_CORRUPT_INDEX {
             state.config_index += *count;
         }
     }
@@ -42,12 +42,12 @@ impl FaultInjector for LocalApply {
 pub(crate) struct EndlessOverride(Mutex<BTreeMap<OverrideTarget, Override>>);
 
 impl FaultInjector for EndlessOverride {
-    fn spoil(&self, state: &mut State) {
-        let mut kept = self.0.lock().unwrap();
-        kept.extend(state.overrides.iter().map(|(target, one)| (target.clone(), one.clone())));
+    fn corrupt(&self, state: &mut State) {
+        let mut saved = self.0.lock().unwrap();
+        saved.extend(state.overrides.iter().map(|(target, entry)| (target.clone(), entry.clone())));
         let overrides = Arc::make_mut(&mut state.overrides);
-        for (target, one) in kept.iter() {
-            overrides.entry(target.clone()).or_insert_with(|| one.clone());
+        for (target, entry) in saved.iter() {
+            overrides.entry(target.clone()).or_insert_with(|| entry.clone());
         }
     }
 }
@@ -56,8 +56,8 @@ impl FaultInjector for EndlessOverride {
 pub(crate) struct HealthWithoutVotes;
 
 impl FaultInjector for HealthWithoutVotes {
-    fn spoil(&self, state: &mut State) {
-        if state.index >= FROM {
+    fn corrupt(&self, state: &mut State) {
+        if state.index >= FIRST_CORRUPT_INDEX {
             let agreed = &mut Arc::make_mut(&mut state.health).agreed;
             agreed.values_mut().for_each(|health| health.up = state.index.is_multiple_of(2));
         }

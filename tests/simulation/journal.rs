@@ -6,7 +6,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// Number of final journal lines that are printed to explain a failure.
-const SHOWN: usize = 120;
+const LINES_SHOWN: usize = 120;
 
 /// The events of a run, and the first invariant violation.
 pub(crate) struct Journal {
@@ -14,26 +14,26 @@ pub(crate) struct Journal {
     prints: bool,
     /// The invariant that a planted fault is expected to violate. If `None`, the first violation of any invariant ends
     /// the run.
-    wanted: Option<&'static str>,
+    expected: Option<&'static str>,
     lines: Mutex<Vec<String>>,
-    broken: watch::Sender<Option<String>>,
-    told: Mutex<BTreeSet<&'static str>>,
+    violation: watch::Sender<Option<String>>,
+    reported: Mutex<BTreeSet<&'static str>>,
 }
 
 impl Journal {
-    pub(crate) fn new(prints: bool, wanted: Option<&'static str>) -> Self {
-        let (lines, told) = (Mutex::default(), Mutex::default());
-        let broken = watch::Sender::new(None);
-        Self { start: Instant::now(), prints, wanted, lines, broken, told }
+    pub(crate) fn new(prints: bool, expected: Option<&'static str>) -> Self {
+        let (lines, reported) = (Mutex::default(), Mutex::default());
+        let violation = watch::Sender::new(None);
+        Self { start: Instant::now(), prints, expected, lines, violation, reported }
     }
 
     pub(crate) fn ms(&self) -> u64 {
         self.start.elapsed().as_millis() as u64
     }
 
-    pub(crate) fn tell(&self, what: impl std::fmt::Display) {
+    pub(crate) fn log(&self, event: impl std::fmt::Display) {
         let ms = self.ms();
-        let line = format!("{:>4}.{:03} {what}", ms / 1000, ms % 1000);
+        let line = format!("{:>4}.{:03} {event}", ms / 1000, ms % 1000);
         if self.prints {
             println!("{line}");
         }
@@ -42,34 +42,34 @@ impl Journal {
 
     /// Records that an invariant is violated. The run's result is the first violation, or the expected one if a fault
     /// is planted.
-    pub(crate) fn break_with(&self, invariant: &'static str, why: &str) {
-        if !self.told.lock().unwrap().insert(invariant) {
+    pub(crate) fn report_violation(&self, invariant: &'static str, reason: &str) {
+        if !self.reported.lock().unwrap().insert(invariant) {
             return;
         }
-        self.tell(format_args!("BROKEN {invariant}: {why}"));
-        if self.wanted.is_none_or(|wanted| wanted == invariant) {
-            self.broken.send_if_modified(|broken| {
-                let is_first = broken.is_none();
-                broken.get_or_insert_with(|| format!("{invariant}: {why}"));
+        self.log(format_args!("BROKEN {invariant}: {reason}"));
+        if self.expected.is_none_or(|expected| expected == invariant) {
+            self.violation.send_if_modified(|violation| {
+                let is_first = violation.is_none();
+                violation.get_or_insert_with(|| format!("{invariant}: {reason}"));
                 is_first
             });
         }
     }
 
-    pub(crate) fn broken(&self) -> Option<String> {
-        self.broken.borrow().clone()
+    pub(crate) fn violation(&self) -> Option<String> {
+        self.violation.borrow().clone()
     }
 
-    pub(crate) async fn until_broken(&self) -> String {
-        let mut broken = self.broken.subscribe();
-        match broken.wait_for(Option::is_some).await {
-            Ok(broken) => broken.clone().unwrap_or_default(),
+    pub(crate) async fn wait_for_violation(&self) -> String {
+        let mut violation = self.violation.subscribe();
+        match violation.wait_for(Option::is_some).await {
+            Ok(violation) => violation.clone().unwrap_or_default(),
             Err(_) => std::future::pending().await,
         }
     }
 
     pub(crate) fn last_lines(&self) -> String {
         let lines = self.lines.lock().unwrap();
-        lines[lines.len().saturating_sub(SHOWN)..].join("\n")
+        lines[lines.len().saturating_sub(LINES_SHOWN)..].join("\n")
     }
 }

@@ -1,7 +1,7 @@
 //! The simulated environment of one run: all nodes, the network, the journal and the clients' ledger.
 
-use crate::clock::pass;
-use crate::endpoints::Act;
+use crate::clock::sleep;
+use crate::endpoints::Phase;
 use crate::journal::Journal;
 use crate::ledger::Ledger;
 use crate::network::Network;
@@ -23,9 +23,9 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 /// Interval at which a wait checks its condition.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-const FORMED: Duration = Duration::from_secs(60);
+const FORMATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The regions whose weights serve as the registers that clients write and read.
 pub(crate) const REGIONS: [&str; 4] = ["r1", "r2", "r3", "r4"];
@@ -39,9 +39,9 @@ pub(crate) struct Lab {
     pub(crate) network: Arc<Network>,
     pub(crate) journal: Arc<Journal>,
     pub(crate) ledger: Ledger,
-    pub(crate) over: watch::Sender<bool>,
+    pub(crate) clients_stop: watch::Sender<bool>,
     /// The current phase of the run, and its start time in simulated ms.
-    act: Mutex<(Act, u64)>,
+    phase: Mutex<(Phase, u64)>,
     _dir: TempDir,
 }
 
@@ -51,12 +51,11 @@ impl Lab {
         let memory = std::path::Path::new("/dev/shm");
         let dir = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() };
         let dir = dir.unwrap();
-        let authority = Authority::create("sim").unwrap();
+        let ca = Authority::create("sim").unwrap();
         let tally = Arc::new(Tally::default());
-        let alters_for = (plan.plant == Some(Plant::AlteredEntry)).then_some(3);
-        let network = Network::new(plan.seed, plan.weather, &tally, alters_for);
-        let node =
-            |id: u64| Arc::new(Node::new(id, (dir.path(), &authority), &plan, (&network, journal)));
+        let corrupts_entries_for = (plan.plant == Some(Plant::AlteredEntry)).then_some(3);
+        let network = Network::new(plan.seed, plan.conditions, &tally, corrupts_entries_for);
+        let node = |id: u64| Arc::new(Node::new(id, (dir.path(), &ca), &plan, (&network, journal)));
         let nodes = plan.first_members().chain([plan.newcomer()]).map(|id| (id, node(id)));
         let (nodes, observer) = (nodes.collect(), node(plan.observer()));
         Arc::new(Self {
@@ -67,8 +66,8 @@ impl Lab {
             network,
             journal: Arc::clone(journal),
             ledger: Ledger::default(),
-            over: watch::Sender::new(false),
-            act: Mutex::new((Act::Faults(0), 0)),
+            clients_stop: watch::Sender::new(false),
+            phase: Mutex::new((Phase::Faults(0), 0)),
             _dir: dir,
         })
     }
@@ -82,22 +81,22 @@ impl Lab {
         for id in self.plan.first_members() {
             if id > 1 {
                 let put = PutNode { id, record: self.nodes[&id].record() };
-                self.operate(Command::PutNode(put)).await?;
+                self.apply_with_retries(Command::PutNode(put)).await?;
             }
             if id > self.plan.voters {
-                self.operate(seat(id, Some(true), None, None)).await?;
+                self.apply_with_retries(set_role(id, Some(true), None, None)).await?;
             }
         }
         let record = self.observer.observer_record();
-        match self.operate(Command::AddObserver(record)).await? {
+        match self.apply_with_retries(Command::AddObserver(record)).await? {
             Some(id) if id == self.plan.observer() => self.observer.start().await,
             other => return Err(format!("the observer was assigned the ID {other:?}")),
         }
         let config = Arc::new(config(&self.plan));
-        self.operate(Command::PutConfig(PutConfig::new(config))).await?;
+        self.apply_with_retries(Command::PutConfig(PutConfig::new(config))).await?;
         let members = self.plan.first_members().count();
         let voters: Vec<u64> = (1..=self.plan.voters).collect();
-        self.until("the initial voters have joined", FORMED, || {
+        self.until("the initial voters have joined", FORMATION_TIMEOUT, || {
             self.clusters().all(|(_, cluster)| {
                 let status = cluster.status();
                 let votes = status.members.iter().filter(|m| m.voter).map(|m| m.id);
@@ -107,14 +106,14 @@ impl Lab {
         .await
     }
 
-    pub(crate) fn enter(&self, act: Act) {
-        *self.act.lock().unwrap() = (act, self.journal.ms());
+    pub(crate) fn enter(&self, phase: Phase) {
+        *self.phase.lock().unwrap() = (phase, self.journal.ms());
     }
 
-    pub(crate) fn act(&self) -> Act {
-        match *self.act.lock().unwrap() {
-            (Act::Faults(_), since) => Act::Faults(self.journal.ms() - since),
-            (act, _) => act,
+    pub(crate) fn phase(&self) -> Phase {
+        match *self.phase.lock().unwrap() {
+            (Phase::Faults(_), since) => Phase::Faults(self.journal.ms() - since),
+            (phase, _) => phase,
         }
     }
 
@@ -137,7 +136,7 @@ impl Lab {
 
     /// Applies a command that the run depends on, retrying until a node accepts it. Returns the ID that the command
     /// assigned to a new node, if any.
-    pub(crate) async fn operate(&self, command: Command) -> Result<Option<u64>, String> {
+    pub(crate) async fn apply_with_retries(&self, command: Command) -> Result<Option<u64>, String> {
         let origin = Origin::new("lab");
         let mut last = "no node is running".to_owned();
         for _ in 0..60 {
@@ -150,57 +149,57 @@ impl Lab {
                     Err(error) => last = error.to_string(),
                 }
             }
-            pass(LOOK * 5).await;
+            sleep(POLL_INTERVAL * 5).await;
         }
         Err(format!("{} was not applied: {last}", command.summary()))
     }
 
     /// Proposes a change once, as an operator would. Returns whether the change was acknowledged.
-    pub(crate) async fn ask(&self, command: Command) -> bool {
+    pub(crate) async fn propose_once(&self, command: Command) -> bool {
         let Some((id, cluster)) = self.leader().or_else(|| self.clusters().next()) else {
             return false;
         };
-        let what = command.summary();
-        let asked = cluster.propose_within(command, Origin::new("lab"), Duration::from_secs(2));
-        let asked = asked.await;
-        let done = matches!(asked, Ok(Reply::Done { .. }));
-        let told = match asked {
+        let summary = command.summary();
+        let pending = cluster.propose_within(command, Origin::new("lab"), Duration::from_secs(2));
+        let reply = pending.await;
+        let done = matches!(reply, Ok(Reply::Done { .. }));
+        let outcome = match reply {
             Ok(Reply::Done { revision, .. }) => format!("done at {revision}"),
             Ok(Reply::Refused { message, .. }) => format!("refused: {message}"),
-            Err(ProposeError::Unknown { why }) => format!("unknown: {why}"),
+            Err(ProposeError::Unknown { reason }) => format!("unknown: {reason}"),
             Err(error) => error.to_string(),
         };
-        self.journal.tell(format_args!("{what}, sent to node {id}: {told}"));
+        self.journal.log(format_args!("{summary}, sent to node {id}: {outcome}"));
         done
     }
 
     /// Stops a node permanently if it is no longer a member, as an operator would after removing it.
-    pub(crate) async fn part_with(&self, id: u64) {
+    pub(crate) async fn stop_if_removed(&self, id: u64) {
         let Some((_, leader)) = self.leader() else { return };
         if !leader.state().nodes.contains_key(&id) {
-            self.nodes[&id].set_belongs(false);
+            self.nodes[&id].set_enabled(false);
             self.nodes[&id].stop().await;
         }
     }
 
     pub(crate) async fn until(
         &self,
-        what: &str,
-        within: Duration,
-        so: impl Fn() -> bool,
+        label: &str,
+        limit: Duration,
+        condition: impl Fn() -> bool,
     ) -> Result<(), String> {
-        let waited = timeout(within, async {
-            while !so() && self.journal.broken().is_none() {
-                pass(LOOK).await;
+        let waited = timeout(limit, async {
+            while !condition() && self.journal.violation().is_none() {
+                sleep(POLL_INTERVAL).await;
             }
         });
-        waited.await.map_err(|_| format!("not within {within:?}: {what}\n{}", self.describe()))?;
-        self.journal.tell(what);
+        waited.await.map_err(|_| format!("not within {limit:?}: {label}\n{}", self.describe()))?;
+        self.journal.log(label);
         Ok(())
     }
 
     fn describe(&self) -> String {
-        let of = |(id, cluster): (u64, Cluster)| {
+        let describe_node = |(id, cluster): (u64, Cluster)| {
             let status = cluster.status();
             let voters: Vec<u64> =
                 status.members.iter().filter(|m| m.voter).map(|m| m.id).collect();
@@ -215,16 +214,16 @@ impl Lab {
                 status.halted.as_deref().unwrap_or("not halted"),
             )
         };
-        let mut told: Vec<String> = self.clusters().map(of).collect();
+        let mut lines: Vec<String> = self.clusters().map(describe_node).collect();
         if let Some((_, cluster)) = self.observer.running() {
             let (at, feed) = (cluster.state().revision(), cluster.feed_status());
-            told.push(format!("the observer: at {at}, {feed:?}"));
+            lines.push(format!("the observer: at {at}, {feed:?}"));
         }
-        told.join("\n")
+        lines.join("\n")
     }
 }
 
-pub(crate) fn seat(
+pub(crate) fn set_role(
     id: u64,
     learner: Option<bool>,
     drained: Option<bool>,
@@ -246,8 +245,8 @@ fn config(plan: &Plan) -> Config {
         file.region(region).weight(1);
     }
     let monitor = Plant::monitor(plan.plant, &mut file);
-    if let Some(asked) = plan.endpoints.asked {
-        monitor.value("vantages", asked);
+    if let Some(vantages) = plan.endpoints.vantages {
+        monitor.value("vantages", vantages);
     }
     file.pool("web").monitor("http");
     for (number, region) in REGIONS.iter().enumerate() {
@@ -258,7 +257,7 @@ fn config(plan: &Plan) -> Config {
 }
 
 /// Returns the value of a register in a state: the region's weight, and the revision that set it.
-pub(crate) fn held(state: &State, region: &str) -> Option<(u64, gslb_state::Revision)> {
+pub(crate) fn register_value(state: &State, region: &str) -> Option<(u64, gslb_state::Revision)> {
     let weight = state.weights.regions.get(region)?;
     Some((u64::from(weight.weight), weight.changed))
 }

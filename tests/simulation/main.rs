@@ -53,7 +53,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 /// Events that must each occur at least once across the default seeds.
-const WANTED: [&str; 38] = [
+const REQUIRED_EVENTS: [&str; 38] = [
     "cut",
     "refused",
     "isolated",
@@ -101,7 +101,7 @@ fn main() -> ExitCode {
         cases.iter().for_each(|case| println!("{case}: test"));
         return ExitCode::SUCCESS;
     }
-    panics::keep_count();
+    panics::install_hook();
     println!("\nrunning {} tests", cases.len());
     let (start, next) = (Instant::now(), AtomicUsize::new(0));
     let (failed, tally) = (AtomicUsize::new(0), Tally::default());
@@ -117,7 +117,8 @@ fn main() -> ExitCode {
         }
     });
     println!("\nevent counts:\n{tally}");
-    let missing = if options.wants_all() { tally.missing(&WANTED) } else { Vec::new() };
+    let missing =
+        if options.requires_all_events() { tally.missing(&REQUIRED_EVENTS) } else { Vec::new() };
     if !missing.is_empty() {
         println!("never happened: {}", missing.join(", "));
     }
@@ -134,18 +135,19 @@ fn main() -> ExitCode {
 }
 
 fn passes(case: Case, options: &Options, tally: &Tally) -> bool {
-    let begun = Instant::now();
-    let plan = case.plant.map_or_else(|| Plan::draw(case.seed), |p| Plan::planted(case.seed, p));
+    let start = Instant::now();
+    let plan =
+        case.plant.map_or_else(|| Plan::generate(case.seed), |p| Plan::planted(case.seed, p));
     let (outcome, seen) = run::run(&plan, options);
-    let took = begun.elapsed().as_secs_f64();
+    let took = start.elapsed().as_secs_f64();
     // Events in a run with a planted fault prove nothing about a correct cluster, so do not count them.
     if case.plant.is_none() {
-        tally.take_in(&seen);
+        tally.merge(&seen);
     }
     match &outcome {
-        Ok(told) => println!("{case} ... ok ({took:.1} s) {told}"),
-        Err(why) => {
-            println!("{case} ... FAILED ({took:.1} s)\n{why}");
+        Ok(summary) => println!("{case} ... ok ({took:.1} s) {summary}"),
+        Err(reason) => {
+            println!("{case} ... FAILED ({took:.1} s)\n{reason}");
             println!("to reproduce: {}", Options::command(case));
         }
     }

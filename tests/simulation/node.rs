@@ -23,7 +23,7 @@ pub(crate) const EPOCH_MS: u64 = 1_800_000_000_000;
 pub(crate) type Running = Option<(u64, Cluster)>;
 
 /// A copy of all of a node's stored data at one moment.
-pub(crate) struct Copy {
+pub(crate) struct DataCopy {
     log: Vec<u8>,
     /// The files other than the log, by their path in the data directory.
     files: Vec<(PathBuf, Vec<u8>)>,
@@ -39,15 +39,15 @@ pub(crate) struct Node {
     starts: AtomicU64,
     running: watch::Sender<Running>,
     /// Whether the node should run. False before the node is added, and after it is removed.
-    belongs: AtomicBool,
+    is_enabled: AtomicBool,
     /// An observer's upstream nodes, in order of preference. `None` for a member.
-    from: Option<Vec<String>>,
+    upstreams: Option<Vec<String>>,
     log_entries: u64,
     fault_injector: Option<Arc<dyn FaultInjector>>,
     /// Lock that serialises starting, stopping and crashing the node.
-    turn: tokio::sync::Mutex<()>,
+    lifecycle_lock: tokio::sync::Mutex<()>,
     /// The reason why the node permanently refuses to start, if any.
-    shut_out: Mutex<Option<String>>,
+    fatal_error: Mutex<Option<String>>,
     network: Arc<Network>,
     journal: Arc<Journal>,
 }
@@ -56,25 +56,25 @@ impl Node {
     /// Creates a node for a plan, without starting it.
     pub(crate) fn new(
         id: u64,
-        (dir, authority): (&Path, &Authority),
+        (dir, ca): (&Path, &Authority),
         plan: &Plan,
         (network, journal): (&Arc<Network>, &Arc<Journal>),
     ) -> Self {
         let identity = dir.join(format!("identity-{id}"));
         let (name, is_observer) = (format!("n{id}"), id == plan.observer());
         let files = match is_observer {
-            true => authority.issue_observer(id, &name, &[]),
-            false => authority.issue_node(id, &name, id == 1, &[]),
+            true => ca.issue_observer(id, &name, &[]),
+            false => ca.issue_node(id, &name, id == 1, &[]),
         };
         files.unwrap().save(&identity).unwrap();
         // Rotate the upstream list by the seed, so that the observer's first choice varies.
         let first =
             |at: u64| format!("n{}.sim.gslb.internal:8054", 1 + (plan.seed + at) % plan.voters);
-        let from = is_observer.then(|| (0..plan.voters).map(first).collect());
+        let upstreams = is_observer.then(|| (0..plan.voters).map(first).collect());
         let disk = SimDisk::new(plan.seed << 8 | id, plan.disk_ms);
         Self {
-            belongs: AtomicBool::new(id != plan.newcomer()),
-            from,
+            is_enabled: AtomicBool::new(id != plan.newcomer()),
+            upstreams,
             log_entries: plan.log_entries,
             fault_injector: plan.plant.and_then(|plant| plant.fault_injector(id, is_observer)),
             id,
@@ -85,8 +85,8 @@ impl Node {
             ahead_ms: Arc::default(),
             starts: AtomicU64::new(0),
             running: watch::Sender::new(None),
-            turn: tokio::sync::Mutex::default(),
-            shut_out: Mutex::default(),
+            lifecycle_lock: tokio::sync::Mutex::default(),
+            fatal_error: Mutex::default(),
             network: Arc::clone(network),
             journal: Arc::clone(journal),
         }
@@ -103,8 +103,8 @@ impl Node {
         ObserverRecord { name, feed: String::new(), api }
     }
 
-    pub(crate) fn set_belongs(&self, belongs: bool) {
-        self.belongs.store(belongs, Ordering::Relaxed);
+    pub(crate) fn set_enabled(&self, is_enabled: bool) {
+        self.is_enabled.store(is_enabled, Ordering::Relaxed);
     }
 
     /// Returns the node's start number and cluster handle, or `None` if the node is down.
@@ -116,11 +116,11 @@ impl Node {
         self.running.subscribe()
     }
 
-    pub(crate) fn shut_out(&self) -> Option<String> {
-        self.shut_out.lock().unwrap().clone()
+    pub(crate) fn fatal_error(&self) -> Option<String> {
+        self.fatal_error.lock().unwrap().clone()
     }
 
-    pub(crate) fn set_ahead(&self, ms: i64) {
+    pub(crate) fn set_clock_offset(&self, ms: i64) {
         self.ahead_ms.store(ms, Ordering::Relaxed);
     }
 
@@ -130,14 +130,14 @@ impl Node {
 
     fn clock(&self) -> WallClock {
         let (journal, ahead) = (Arc::clone(&self.journal), Arc::clone(&self.ahead_ms));
-        WallClock::of(move || {
+        WallClock::from_fn(move || {
             (EPOCH_MS + journal.ms()).saturating_add_signed(ahead.load(Ordering::Relaxed))
         })
     }
 
     pub(crate) async fn start(&self) {
-        let _turn = self.turn.lock().await;
-        if self.running.borrow().is_some() || !self.belongs.load(Ordering::Relaxed) {
+        let _guard = self.lifecycle_lock.lock().await;
+        if self.running.borrow().is_some() || !self.is_enabled.load(Ordering::Relaxed) {
             return;
         }
         let number = self.starts.fetch_add(1, Ordering::Relaxed) + 1;
@@ -155,7 +155,7 @@ impl Node {
             clock: self.clock(),
             gate: None,
             feed: FeedConfig {
-                from: self.from.clone().unwrap_or_default(),
+                upstreams: self.upstreams.clone().unwrap_or_default(),
                 ..FeedConfig::default()
             },
         };
@@ -169,63 +169,63 @@ impl Node {
         match start(config, world).await {
             Ok((cluster, routes)) => {
                 self.network.open(self.id, number, routes);
-                self.journal.tell(format_args!("node {} is running (start {number})", self.id));
+                self.journal.log(format_args!("node {} is running (start {number})", self.id));
                 self.running.send_replace(Some((number, cluster)));
             }
-            Err(error) => self.refuse(&error),
+            Err(error) => self.record_start_failure(&error),
         }
     }
 
-    fn refuse(&self, error: &StartError) {
+    fn record_start_failure(&self, error: &StartError) {
         self.network.detach(self.id);
-        self.journal.tell(format_args!("node {} does not start: {error}", self.id));
+        self.journal.log(format_args!("node {} does not start: {error}", self.id));
         // A file error may be temporary. Any other error, such as an untrusted data directory, is permanent.
         if !matches!(error, StartError::Open(OpenError::File { .. })) {
-            *self.shut_out.lock().unwrap() = Some(error.to_string());
+            *self.fatal_error.lock().unwrap() = Some(error.to_string());
         }
     }
 
     /// Simulates a power loss. The node immediately stops sending messages and writing to disk.
     pub(crate) async fn crash(&self) {
-        let _turn = self.turn.lock().await;
+        let _guard = self.lifecycle_lock.lock().await;
         let Some((number, cluster)) = self.running.send_replace(None) else { return };
         self.network.detach(self.id);
         self.disk.crash();
-        self.journal.tell(format_args!("node {} has crashed (start {number})", self.id));
+        self.journal.log(format_args!("node {} has crashed (start {number})", self.id));
         crash(&cluster).await;
     }
 
     pub(crate) async fn stop(&self) {
-        let _turn = self.turn.lock().await;
+        let _guard = self.lifecycle_lock.lock().await;
         let Some((number, cluster)) = self.running() else { return };
-        self.journal.tell(format_args!("node {} stops (start {number})", self.id));
+        self.journal.log(format_args!("node {} stops (start {number})", self.id));
         cluster.shutdown().await;
         self.network.detach(self.id);
         self.running.send_replace(None);
     }
 
     /// Copies all of the node's stored data. The node must be stopped.
-    pub(crate) fn copy(&self) -> Copy {
+    pub(crate) fn copy(&self) -> DataCopy {
         let mut files = Vec::new();
-        for folder in [PathBuf::new(), PathBuf::from("snapshots")] {
-            for entry in fs::read_dir(self.data.join(&folder)).unwrap() {
+        for directory in [PathBuf::new(), PathBuf::from("snapshots")] {
+            for entry in fs::read_dir(self.data.join(&directory)).unwrap() {
                 let entry = entry.unwrap();
                 if entry.file_type().unwrap().is_file() {
                     let content = fs::read(entry.path()).unwrap();
-                    files.push((folder.join(entry.file_name()), content));
+                    files.push((directory.join(entry.file_name()), content));
                 }
             }
         }
-        Copy { log: self.disk.copy(), files }
+        DataCopy { log: self.disk.copy(), files }
     }
 
     /// Replaces the node's stored data with an earlier copy. The node must be stopped.
-    pub(crate) fn paste(&self, copy: Copy) {
+    pub(crate) fn restore(&self, copy: DataCopy) {
         fs::remove_dir_all(&self.data).unwrap();
         fs::create_dir_all(self.data.join("snapshots")).unwrap();
         for (path, content) in copy.files {
             fs::write(self.data.join(path), content).unwrap();
         }
-        self.disk.paste(copy.log);
+        self.disk.restore(copy.log);
     }
 }

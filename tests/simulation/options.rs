@@ -76,10 +76,10 @@ impl Options {
             None if self.seed.is_none() => Plant::value_variants(),
             None => &[],
         };
-        let few = self.seed.map_or(0..PLANTED_SEEDS, |seed| seed..seed + 1);
+        let planted_seeds = self.seed.map_or(0..PLANTED_SEEDS, |seed| seed..seed + 1);
         let planted = plants
             .iter()
-            .flat_map(|plant| few.clone().map(|seed| Case { seed, plant: Some(*plant) }));
+            .flat_map(|plant| planted_seeds.clone().map(|seed| Case { seed, plant: Some(*plant) }));
         let seeds = match (self.planted, self.seed) {
             (Some(_), _) => 0..0,
             (None, Some(seed)) => seed..seed + 1,
@@ -94,7 +94,7 @@ impl Options {
     }
 
     /// Returns whether all default seeds are run, in which case every required event must occur.
-    pub(crate) fn wants_all(&self) -> bool {
+    pub(crate) fn requires_all_events(&self) -> bool {
         let all = self.from == 0 && self.seeds.is_none_or(|seeds| seeds >= SEEDS);
         all && self.seed.is_none() && self.planted.is_none() && self.filter.is_empty()
     }

@@ -7,7 +7,7 @@ thread_local! {
 }
 
 /// Installs a panic hook that records each panic in a thread-local list instead of printing it.
-pub(crate) fn keep_count() {
+pub(crate) fn install_hook() {
     std::panic::set_hook(Box::new(|info| {
         SEEN.with_borrow_mut(|seen| seen.push(info.to_string()));
     }));

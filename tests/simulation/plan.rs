@@ -1,7 +1,7 @@
 //! Generates the plan of a run from a seed: the cluster's shape, the network conditions and the faults.
 
 use crate::endpoints::Endpoints;
-use crate::network::Weather;
+use crate::network::NetworkConditions;
 use crate::plant::Plant;
 use gslb_consensus::raft::Timers;
 use gslb_tests::load::random::Random;
@@ -94,7 +94,7 @@ pub(crate) struct Plan {
     /// Number of initial voters, which have the IDs 1 to `voters`. One more node starts as a learner.
     pub(crate) voters: u64,
     pub(crate) timers: Timers,
-    pub(crate) weather: Weather,
+    pub(crate) conditions: NetworkConditions,
     /// Minimum and maximum duration of a disk commit, in ms.
     pub(crate) disk_ms: (u64, u64),
     /// The node whose disk reports syncs as successful without performing them, if any.
@@ -110,7 +110,7 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    pub(crate) fn draw(seed: u64) -> Self {
+    pub(crate) fn generate(seed: u64) -> Self {
         let mut random = Random::new(seed.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
         for _ in 0..4 {
             random.draw();
@@ -119,22 +119,22 @@ impl Plan {
         let voters = if draw(3) == 0 { 5 } else { 3 };
         let timers = if draw(5) == 0 { Timers::Continent } else { Timers::Region };
         let far = if timers == Timers::Continent { 40 } else { 4 };
-        let weather = Weather {
+        let conditions = NetworkConditions {
             delay_ms: (draw(2), 1 + draw(far)),
             lost: if draw(2) == 0 { draw(15) } else { 0 },
-            doubled: if draw(2) == 0 { draw(40) } else { 0 },
+            duplicated: if draw(2) == 0 { draw(40) } else { 0 },
         };
         let disk_ms = (0, [1, 3, 15][draw(3) as usize]);
         let liar = (draw(8) == 0).then(|| 1 + draw(voters));
         let log_entries = [25, 50, 2_000][draw(3) as usize];
         let phase_ms = if liar.is_some() { BETWEEN_MS } else { PHASE_MS };
         let (rounds, plant) = (Vec::new(), None);
-        let endpoints = Endpoints::draw(seed, voters + 1);
+        let endpoints = Endpoints::generate(seed, voters + 1);
         let mut plan = Self {
             seed,
             voters,
             timers,
-            weather,
+            conditions,
             disk_ms,
             liar,
             log_entries,
@@ -160,13 +160,13 @@ impl Plan {
 
     /// Builds a plan with a planted fault, which violates an invariant on purpose.
     pub(crate) fn planted(seed: u64, plant: Plant) -> Self {
-        let plan = Self { liar: None, plant: Some(plant), ..Self::draw(seed) };
-        let weather = Weather { lost: 0, doubled: 0, delay_ms: (1, 4) };
-        let endpoints = Endpoints::draw(seed, 4).for_a_plant();
+        let plan = Self { liar: None, plant: Some(plant), ..Self::generate(seed) };
+        let conditions = NetworkConditions { lost: 0, duplicated: 0, delay_ms: (1, 4) };
+        let endpoints = Endpoints::generate(seed, 4).for_a_plant();
         Self {
             voters: 3,
             timers: Timers::Region,
-            weather,
+            conditions,
             disk_ms: (0, 1),
             rounds: vec![Vec::new()],
             phase_ms: PLANTED_MS,
@@ -195,7 +195,7 @@ impl Plan {
             let longest = 1 << (8 + draw(6));
             let for_ms = 300 + draw(longest);
             let fault = self.fault(draw);
-            if self.fits(&fault, (at_ms, for_ms), &events) {
+            if self.is_allowed(&fault, (at_ms, for_ms), &events) {
                 events.push(Event { at_ms, for_ms, fault });
             }
             at_ms += 200 + draw(3_500);
@@ -204,15 +204,15 @@ impl Plan {
     }
 
     /// Returns whether the cluster's guarantees still apply if this fault is added to the faults already planned.
-    fn fits(&self, fault: &Fault, (at_ms, for_ms): (u64, u64), events: &[Event]) -> bool {
+    fn is_allowed(&self, fault: &Fault, (at_ms, for_ms): (u64, u64), events: &[Event]) -> bool {
         let planned = |is: fn(&Fault) -> bool| {
             let rounds = self.rounds.iter().flatten();
             rounds.chain(events).any(|event| is(&event.fault))
         };
-        let meets = |is: fn(&Fault) -> bool| {
-            let before = |event: &Event| event.at_ms + event.for_ms;
-            let meets = |e: &&Event| e.at_ms < at_ms + for_ms && at_ms < before(e);
-            events.iter().filter(meets).any(|event| is(&event.fault))
+        let overlaps_any = |is: fn(&Fault) -> bool| {
+            let end_ms = |event: &Event| event.at_ms + event.for_ms;
+            let overlaps = |e: &&Event| e.at_ms < at_ms + for_ms && at_ms < end_ms(e);
+            events.iter().filter(overlaps).any(|event| is(&event.fault))
         };
         match fault {
             Fault::Crash(id) => self.liar != Some(*id),
@@ -222,7 +222,7 @@ impl Plan {
             Fault::Remove(_) => !planned(|f| matches!(f, Fault::Remove(_))),
             Fault::Add(_) => !planned(|f| matches!(f, Fault::Add(_))),
             // Skew only one clock at a time, so that most clocks stay correct.
-            Fault::Skew(..) => !meets(|f| matches!(f, Fault::Skew(..))),
+            Fault::Skew(..) => !overlaps_any(|f| matches!(f, Fault::Skew(..))),
             _ => true,
         }
     }
@@ -266,9 +266,9 @@ impl Plan {
 
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { seed, voters, timers, weather, disk_ms, liar, log_entries, plant, .. } = self;
+        let Self { seed, voters, timers, conditions, disk_ms, liar, log_entries, plant, .. } = self;
         writeln!(f, "seed {seed}: {voters} voters and one learner, timers {timers:?}")?;
-        writeln!(f, "  {weather:?}, a commit {disk_ms:?} ms, liar {liar:?}")?;
+        writeln!(f, "  {conditions:?}, a commit {disk_ms:?} ms, liar {liar:?}")?;
         writeln!(f, "  a snapshot every {log_entries} entries, planted {plant:?}")?;
         writeln!(f, "  {:?}", self.endpoints)?;
         for (number, round) in self.rounds.iter().enumerate() {

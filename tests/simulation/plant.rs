@@ -4,7 +4,7 @@
 //! An invariant that has never failed might be unable to fail. Every default run of the simulation therefore includes
 //! each planted fault. The product supports them only through the hooks in `World`.
 
-use crate::clock::pass_ms;
+use crate::clock::sleep_ms;
 use crate::fault_injectors::{EndlessOverride, GoesBack, HealthWithoutVotes, LocalApply};
 use crate::lab::Lab;
 use clap::ValueEnum;
@@ -122,21 +122,21 @@ impl Plant {
     }
 
     /// Performs the actions of this planted fault while the clients are running.
-    pub(crate) async fn act(self, lab: &Arc<Lab>) {
+    pub(crate) async fn inject(self, lab: &Arc<Lab>) {
         match self {
-            Self::OldVoter => old(lab, &[2]).await,
-            Self::OldMajority => old(lab, &[1, 2]).await,
+            Self::OldVoter => roll_back_disks(lab, &[2]).await,
+            Self::OldMajority => roll_back_disks(lab, &[1, 2]).await,
             Self::ForcedVoters => forced_voters(lab).await,
             Self::StaleReads => {
-                pass_ms(2_000).await;
+                sleep_ms(2_000).await;
                 for other in lab.all().map(|node| node.id).filter(|id| *id != 3) {
                     lab.network.cut(3, other, false);
                     lab.network.cut(other, 3, false);
                 }
             }
             Self::FastClocks => {
-                pass_ms(3_000).await;
-                lab.nodes.values().for_each(|node| node.set_ahead(60_000));
+                sleep_ms(3_000).await;
+                lab.nodes.values().for_each(|node| node.set_clock_offset(60_000));
             }
             _ => {}
         }
@@ -144,8 +144,8 @@ impl Plant {
 }
 
 /// Rolls the disks of the voters in `which` back by several seconds, and partitions them from all other nodes.
-async fn old(lab: &Arc<Lab>, which: &[u64]) {
-    pass_ms(1_000).await;
+async fn roll_back_disks(lab: &Arc<Lab>, which: &[u64]) {
+    sleep_ms(1_000).await;
     let mut copies = Vec::new();
     for id in which {
         let node = &lab.nodes[id];
@@ -153,13 +153,13 @@ async fn old(lab: &Arc<Lab>, which: &[u64]) {
         copies.push(node.copy());
         node.start().await;
     }
-    pass_ms(3_000).await;
+    sleep_ms(3_000).await;
     for id in [1, 3, 1, 3] {
         // Transfer leadership several times, so that the rollback loses some votes.
         if let Some((_, cluster)) = lab.leader() {
             let _ = cluster.transfer_leader(id).await;
         }
-        pass_ms(1_500).await;
+        sleep_ms(1_500).await;
     }
     let rest = lab.all().filter(|node| !which.contains(&node.id)).map(|node| node.id);
     for (one, other) in rest.flat_map(|one| which.iter().map(move |other| (one, *other))) {
@@ -169,7 +169,7 @@ async fn old(lab: &Arc<Lab>, which: &[u64]) {
     for (id, copy) in which.iter().zip(copies) {
         let node = &lab.nodes[id];
         node.crash().await;
-        node.paste(copy);
+        node.restore(copy);
     }
     for id in which {
         lab.nodes[id].start().await;
@@ -180,7 +180,7 @@ async fn old(lab: &Arc<Lab>, which: &[u64]) {
 async fn forced_voters(lab: &Arc<Lab>) {
     let gone = lab.plan.voters + 1;
     lab.nodes[&gone].crash().await;
-    pass_ms(17_000).await;
+    sleep_ms(17_000).await;
     let Some((leader, cluster)) = lab.leader() else { return };
 
     tokio::spawn(async move { force_voters(&cluster, BTreeSet::from([leader, gone])).await });

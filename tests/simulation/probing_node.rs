@@ -5,7 +5,8 @@ use crate::node::Node;
 use gslb_consensus::raft::Cluster;
 use gslb_node::node::report_sink;
 use gslb_node::probe::{
-    Board, Checker, Evidence, Failure, Hears, Outlets, Passed, References, Reporter, Scheduler,
+    Board, Checker, Evidence, Failure, Outlets, Passed, PeerCheck, ReferenceCheck, Reporter,
+    Scheduler,
 };
 use gslb_node::telemetry::Metrics;
 use std::future::pending;
@@ -42,8 +43,8 @@ async fn probe(lab: &Arc<Lab>, node: &Node, cluster: &Cluster) {
     let sink = report_sink(cluster, &Metrics::default());
     // As in the product, the reporter starts from the node's wall clock, which may be wrong. The reference checks
     // always succeed, because a simulated node that loses its network cannot report anything anyway.
-    let references: References = Arc::new(|| Box::pin(async { Some(true) }));
-    let hears: Hears = Arc::new(|_| Box::pin(async { false }));
+    let references: ReferenceCheck = Arc::new(|| Box::pin(async { Some(true) }));
+    let hears: PeerCheck = Arc::new(|_| Box::pin(async { false }));
     let states = cluster.watch();
     let reporter = Reporter::new(node.id, node.wall_ms(), board, states, sink, references, hears);
     tokio::join!(scheduler.run(cluster.watch()), reporter.run());
@@ -52,16 +53,16 @@ async fn probe(lab: &Arc<Lab>, node: &Node, cluster: &Cluster) {
 fn checker(lab: &Arc<Lab>, node: u64) -> Checker {
     let lab = Arc::clone(lab);
     Arc::new(move |target| {
-        let (endpoints, act) = (&lab.plan.endpoints, lab.act());
-        let is_up = endpoints.is_up(target.endpoint.as_str(), act);
-        let is_missed = endpoints.is_missed(target.endpoint.as_str(), node, act);
+        let (endpoints, phase) = (&lab.plan.endpoints, lab.phase());
+        let is_up = endpoints.is_up(target.endpoint.as_str(), phase);
+        let is_unreachable = endpoints.is_unreachable_from(target.endpoint.as_str(), node, phase);
         Box::pin(async move {
-            if is_missed {
+            if is_unreachable {
                 // The endpoint never responds, so the probe times out.
                 pending::<()>().await;
             }
             let refused = Failure { reason: "refused".to_owned(), evidence: Evidence::Refusal };
-            if is_up { Ok(Passed::because("answers")) } else { Err(refused) }
+            if is_up { Ok(Passed::with_reason("answers")) } else { Err(refused) }
         })
     })
 }

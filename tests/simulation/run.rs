@@ -2,8 +2,8 @@
 
 use crate::checker::Checker;
 use crate::client::Client;
-use crate::converge::{agree, converge, follow_endpoints};
-use crate::endpoints::Act;
+use crate::converge::{check_endpoint_health, converge, has_converged};
+use crate::endpoints::Phase;
 use crate::journal::Journal;
 use crate::lab::Lab;
 use crate::options::Options;
@@ -22,13 +22,13 @@ use tokio::task::JoinSet;
 const CLIENTS: usize = 4;
 
 /// Minimum number of acknowledged writes. A run with fewer writes fails, because it has tested too little.
-const LEAST: usize = 10;
+const ACKNOWLEDGED_MIN: usize = 10;
 
 /// Runs a plan on its own runtime with a paused clock. Returns a summary or the failure, and the event counts.
 pub(crate) fn run(plan: &Plan, options: &Options) -> (Result<String, String>, Arc<Tally>) {
     drop(panics::take());
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-    let _inside = runtime.enter();
+    let _runtime_guard = runtime.enter();
     let journal = Arc::new(Journal::new(options.trace, plan.plant.map(Plant::caught_by)));
     if options.trace {
         println!("{plan}");
@@ -38,39 +38,39 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> (Result<String, String>, Ar
         runtime.block_on(async {
             tokio::select! {
                 biased;
-                why = journal.until_broken() => Err(why),
+                reason = journal.wait_for_violation() => Err(reason),
                 outcome = phases(&lab) => outcome,
             }
         })
     }));
     let outcome = outcome.unwrap_or_else(|_| Err("the simulation panicked".to_owned()));
-    let mut outcome = outcome.and_then(|told| journal.broken().map_or(Ok(told), Err));
+    let mut outcome = outcome.and_then(|summary| journal.violation().map_or(Ok(summary), Err));
     let panics = panics::take();
     match plan.plant {
-        Some(plant) => outcome = caught(plant, &journal, outcome),
+        Some(plant) => outcome = check_detected(plant, &journal, outcome),
         None if !panics.is_empty() => {
             outcome = outcome.and(Err("the product panicked".to_owned()));
         }
         None => {}
     }
-    let outcome = outcome.map_err(|why| {
+    let outcome = outcome.map_err(|reason| {
         let panics = panics.join("\n");
-        format!("{why}\n{plan}\nlast events:\n{}\n{panics}", journal.last_lines())
+        format!("{reason}\n{plan}\nlast events:\n{}\n{panics}", journal.last_lines())
     });
     (outcome, Arc::clone(&lab.tally))
 }
 
 /// Checks that the expected invariant has detected the planted fault.
-fn caught(
+fn check_detected(
     plant: Plant,
     journal: &Journal,
     outcome: Result<String, String>,
 ) -> Result<String, String> {
     let ended = || match outcome {
-        Ok(told) => told,
-        Err(why) => why,
+        Ok(summary) => summary,
+        Err(reason) => reason,
     };
-    journal.broken().ok_or_else(|| {
+    journal.violation().ok_or_else(|| {
         let (name, wanted) = (plant.name(), plant.caught_by());
         format!("{name} was planted, but the invariant \"{wanted}\" did not detect it: {}", ended())
     })
@@ -82,36 +82,36 @@ async fn phases(lab: &Arc<Lab>) -> Result<String, String> {
     let mut watching = JoinSet::new();
     checker.start(&mut watching);
     lab.form().await?;
-    let mut busy = JoinSet::new();
+    let mut clients = JoinSet::new();
     for number in 0..CLIENTS {
-        busy.spawn(Client::new(lab, number).run());
+        clients.spawn(Client::new(lab, number).run());
     }
-    lab.enter(Act::Faults(0));
+    lab.enter(Phase::Faults(0));
     for node in lab.nodes.values() {
         watching.spawn(probing_node::run(Arc::clone(lab), Arc::clone(node)));
     }
     faults::run(lab).await?;
-    lab.journal.tell("all faults are over");
-    lab.enter(Act::Mended);
-    lab.over.send_replace(true);
-    while busy.join_next().await.is_some() {}
+    lab.journal.log("all faults are over");
+    lab.enter(Phase::Repaired);
+    lab.clients_stop.send_replace(true);
+    while clients.join_next().await.is_some() {}
     converge(lab).await?;
-    follow_endpoints(lab).await;
+    check_endpoint_health(lab).await;
     // Cluster time advances only with log entries, so commit one after the wait above.
-    lab.operate(Command::PassTime(PassTime {})).await?;
-    lab.until("the nodes stay converged", Duration::from_secs(30), || agree(lab)).await?;
+    lab.apply_with_retries(Command::PassTime(PassTime {})).await?;
+    lab.until("the nodes stay converged", Duration::from_secs(30), || has_converged(lab)).await?;
     checker.finish();
     watching.shutdown().await;
     let (acknowledged, unknown, reads) = lab.ledger.counts();
-    if acknowledged < LEAST {
+    if acknowledged < ACKNOWLEDGED_MIN {
         return Err(format!("only {acknowledged} writes were acknowledged"));
     }
-    let told = format!(
+    let summary = format!(
         "{} faults, {acknowledged} writes, {unknown} with unknown outcome, {reads} reads",
         lab.plan.rounds.iter().map(Vec::len).sum::<usize>()
     );
     for node in lab.all() {
         node.stop().await;
     }
-    Ok(told)
+    Ok(summary)
 }

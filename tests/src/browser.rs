@@ -20,18 +20,18 @@ pub struct Browser {
 
 impl Browser {
     /// Starts a browser with an empty profile.
-    pub fn start(folder: &Path) -> Self {
+    pub fn start(directory: &Path) -> Self {
         let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
         let port = free.expect("loopback has a free port").port();
         let mut command = Command::new("chromedriver");
         let driver = Process::start(
             "chromedriver",
             command.arg(format!("--port={port}")),
-            &folder.join("chromedriver.log"),
+            &directory.join("chromedriver.log"),
         );
         let mut browser = Self { driver, address: format!("http://127.0.0.1:{port}") };
-        let status = || browser.try_ask("GET", "/status", &Value::Null).unwrap_or_default();
-        wait::until_fits("the driver to be ready", status, |status| status["ready"] == true);
+        let status = || browser.try_request("GET", "/status", &Value::Null).unwrap_or_default();
+        wait::until_matches("the driver to be ready", status, |status| status["ready"] == true);
         let mut arguments = vec![
             "--headless=new",
             "--disable-gpu",
@@ -52,14 +52,17 @@ impl Browser {
             "acceptInsecureCerts": true,
             "goog:chromeOptions": { "args": arguments },
         });
-        let begun =
-            browser.ask("POST", "/session", &json!({ "capabilities": { "alwaysMatch": options } }));
-        let session = begun["sessionId"].as_str().expect("a session has an id");
+        let response = browser.request(
+            "POST",
+            "/session",
+            &json!({ "capabilities": { "alwaysMatch": options } }),
+        );
+        let session = response["sessionId"].as_str().expect("a session has an id");
         browser.address = format!("{}/session/{session}", browser.address);
         browser
     }
 
-    fn try_ask(&self, method: &str, path: &str, body: &Value) -> Option<Value> {
+    fn try_request(&self, method: &str, path: &str, body: &Value) -> Option<Value> {
         let mut curl = Command::new("curl");
         curl.args(["--silent", "--max-time", &scaled_count(60).to_string(), "--request", method]);
         if !body.is_null() {
@@ -69,19 +72,19 @@ impl Browser {
         Some(serde_json::from_slice::<Value>(&out.stdout).ok()?["value"].take())
     }
 
-    fn ask(&self, method: &str, path: &str, body: &Value) -> Value {
-        let answer = self.try_ask(method, path, body).expect("the browser answers");
+    fn request(&self, method: &str, path: &str, body: &Value) -> Value {
+        let answer = self.try_request(method, path, body).expect("the browser answers");
         let failed = answer.get("error").is_some();
         assert!(!failed, "{method} {path} {body}: {answer:#}\n{}", self.driver.log());
         answer
     }
 
     pub fn open(&self, address: &str) {
-        self.ask("POST", "/url", &json!({ "url": address }));
+        self.request("POST", "/url", &json!({ "url": address }));
     }
 
     pub fn run(&self, script: &str) -> Value {
-        self.ask("POST", "/execute/sync", &json!({ "script": script, "args": [] }))
+        self.request("POST", "/execute/sync", &json!({ "script": script, "args": [] }))
     }
 
     pub fn text(&self, selector: &str) -> String {
@@ -90,13 +93,16 @@ impl Browser {
     }
 
     pub fn wait_for(&self, selector: &str, text: &str) {
-        let what = format!("{selector} to contain {text:?}");
-        wait::until_fits(&what, || self.text(selector), |shown| shown.contains(text));
+        let label = format!("{selector} to contain {text:?}");
+        wait::until_matches(&label, || self.text(selector), |shown| shown.contains(text));
     }
 
     fn element(&self, selector: &str) -> String {
-        let found =
-            self.ask("POST", "/element", &json!({ "using": "css selector", "value": selector }));
+        let found = self.request(
+            "POST",
+            "/element",
+            &json!({ "using": "css selector", "value": selector }),
+        );
         found[ELEMENT].as_str().expect("an element has an id").to_owned()
     }
 
@@ -104,7 +110,7 @@ impl Browser {
     pub fn click(&self, selector: &str) {
         wait::until(&format!("{selector} to be clicked"), || {
             let path = format!("/element/{}/click", self.element(selector));
-            match self.try_ask("POST", &path, &json!({})) {
+            match self.try_request("POST", &path, &json!({})) {
                 Some(done) if done.get("error").is_none() => Ok(()),
                 failed => Err(format!("{failed:?}")),
             }
@@ -114,13 +120,13 @@ impl Browser {
     /// Types text into an element. `\u{e007}` is the Enter key.
     pub fn type_into(&self, selector: &str, text: &str) {
         let path = format!("/element/{}/value", self.element(selector));
-        self.ask("POST", &path, &json!({ "text": text }));
+        self.request("POST", &path, &json!({ "text": text }));
     }
 }
 
 impl Drop for Browser {
     fn drop(&mut self) {
         // Deleting the session closes Chromium. The driver stops when its `Process` is dropped.
-        let _ = self.try_ask("DELETE", "", &Value::Null);
+        let _ = self.try_request("DELETE", "", &Value::Null);
     }
 }

@@ -24,7 +24,7 @@ pub struct Query {
     subnet: Option<ClientSubnet>,
     recursive: bool,
     source: Option<IpAddr>,
-    patience: Duration,
+    timeout: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,7 +64,7 @@ impl Query {
             subnet: None,
             recursive: false,
             source: None,
-            patience: TIMEOUT,
+            timeout: TIMEOUT,
         }
     }
 
@@ -104,8 +104,8 @@ impl Query {
     }
 
     /// Sets the response timeout. The default is five seconds.
-    pub fn within(mut self, patience: Duration) -> Self {
-        self.patience = patience;
+    pub fn within(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
         self
     }
 
@@ -119,7 +119,7 @@ impl Query {
         if message.metadata.id != id || message.metadata.message_type != MessageType::Response {
             return Err(io::Error::other("the response does not match the query"));
         }
-        Ok(Response::of(&message, reply.len()))
+        Ok(Response::from_message(&message, reply.len()))
     }
 
     /// Sends the query, and retries once on failure. Panics if both attempts fail.
@@ -131,10 +131,10 @@ impl Query {
 
     /// Repeats the query until the response satisfies `predicate`, and returns that response.
     #[track_caller]
-    pub fn until(&self, server: SocketAddr, fits: impl Fn(&Response) -> bool) -> Response {
+    pub fn until(&self, server: SocketAddr, predicate: impl Fn(&Response) -> bool) -> Response {
         wait::until(&format!("{server} to answer as expected: {self:?}"), || {
             let answer = self.send(server).map_err(|error| error.to_string())?;
-            if fits(&answer) { Ok(answer) } else { Err(format!("{answer:?}")) }
+            if predicate(&answer) { Ok(answer) } else { Err(format!("{answer:?}")) }
         })
     }
 
@@ -158,7 +158,7 @@ impl Query {
         let any = if server.is_ipv4() { "0.0.0.0" } else { "::" };
         let source = self.source.unwrap_or_else(|| any.parse().expect("an address"));
         let socket = UdpSocket::bind((source, 0))?;
-        socket.set_read_timeout(Some(scaled(self.patience)))?;
+        socket.set_read_timeout(Some(scaled(self.timeout)))?;
         socket.connect(server)?;
         socket.send(bytes)?;
         let mut reply = vec![0; 65_535];
@@ -168,8 +168,8 @@ impl Query {
     }
 
     fn over_tcp(&self, server: SocketAddr, bytes: &[u8]) -> io::Result<Vec<u8>> {
-        let mut stream = TcpStream::connect_timeout(&server, scaled(self.patience))?;
-        stream.set_read_timeout(Some(scaled(self.patience)))?;
+        let mut stream = TcpStream::connect_timeout(&server, scaled(self.timeout))?;
+        stream.set_read_timeout(Some(scaled(self.timeout)))?;
         let mut framed =
             u16::try_from(bytes.len()).map_err(io::Error::other)?.to_be_bytes().to_vec();
         framed.extend(bytes);
@@ -183,7 +183,7 @@ impl Query {
 }
 
 impl Response {
-    fn of(message: &Message, length: usize) -> Self {
+    fn from_message(message: &Message, length: usize) -> Self {
         let edns = message.edns.as_ref();
         let option = |code: EdnsCode| edns.and_then(|e| e.option(code));
         let subnet = match option(EdnsCode::Subnet) {

@@ -3,7 +3,7 @@
 use crate::client::{Query, Response};
 use crate::hosts::Hosts;
 use crate::node::{DNS_PORT, Node};
-use crate::operator::{Operator, Said, list};
+use crate::operator::{CommandOutput, Operator, list};
 use crate::programs::Programs;
 use crate::{loopback, tree};
 use serde_json::Value;
@@ -18,7 +18,7 @@ pub struct Cluster {
     /// The nodes, in the order in which they were added.
     pub nodes: Vec<Node>,
     pub operator: Operator,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 #[derive(Clone, Debug)]
@@ -29,7 +29,7 @@ pub struct Setup {
     /// directory.
     pub disk_mib: Option<u32>,
     /// The nodes' GeoIP databases. If empty, the nodes use the built-in table.
-    pub places: Vec<PathBuf>,
+    pub geoip_files: Vec<PathBuf>,
     /// Separate network namespaces for the nodes. If `None`, the nodes run on loopback addresses.
     pub hosts: Option<Arc<Hosts>>,
     /// The nodes' Raft timer preset, as in `[raft] timers`.
@@ -40,12 +40,12 @@ pub struct Setup {
 impl Default for Setup {
     /// Returns a setup of three nodes with the lab GeoIP database.
     fn default() -> Self {
-        let places = vec![tree::data("place/lab/lab-city.mmdb")];
+        let geoip_files = vec![tree::data("place/lab/lab-city.mmdb")];
         Self {
             nodes: 3,
             dns_port: DNS_PORT,
             disk_mib: None,
-            places,
+            geoip_files,
             hosts: None,
             timers: "patient",
             programs: Programs::built(),
@@ -55,12 +55,12 @@ impl Default for Setup {
 
 impl Setup {
     /// Creates a node whose directory is below `parent`, without starting it.
-    fn node(&self, name: &str, within: &Path, place: usize) -> Node {
+    fn node(&self, name: &str, parent: &Path, index: usize) -> Node {
         let hosts = self.hosts.as_ref();
-        let address = hosts.map_or_else(loopback::fresh, |hosts| hosts.address(place));
-        let mut node = Node::new(name, within.join(name), address, self.dns_port);
+        let address = hosts.map_or_else(loopback::fresh, |hosts| hosts.address(index));
+        let mut node = Node::new(name, parent.join(name), address, self.dns_port);
         node.program = self.programs.node();
-        node.host = hosts.map(|hosts| hosts.name(place).to_owned());
+        node.host = hosts.map(|hosts| hosts.name(index).to_owned());
         node.timers = self.timers;
         node.disk_mib = self.disk_mib;
         node
@@ -68,9 +68,9 @@ impl Setup {
 
     /// Writes `node.toml` for a node whose identity exists, and mounts its data disk if the disk must survive restarts.
     fn prepare(&self, node: &Node) {
-        node.write_config(&self.places);
+        node.write_config(&self.geoip_files);
         if let (Some(mib), Some(_)) = (self.disk_mib, &self.hosts) {
-            Hosts::mount_disk(&node.folder.join("data"), mib);
+            Hosts::mount_disk(&node.directory.join("data"), mib);
         }
     }
 }
@@ -86,21 +86,21 @@ impl Cluster {
 
     /// Creates the directories of a cluster with `gslbctl cluster init`, without starting any node.
     pub fn init(names: &[impl AsRef<str>], setup: &Setup) -> Self {
-        let folder = tempfile::tempdir().expect("a temporary directory can be created");
-        let dir = folder.path().join("cluster");
-        let node = |(place, name): (usize, &_)| setup.node(AsRef::as_ref(name), &dir, place);
+        let directory = tempfile::tempdir().expect("a temporary directory can be created");
+        let dir = directory.path().join("cluster");
+        let node = |(index, name): (usize, &_)| setup.node(AsRef::as_ref(name), &dir, index);
         let nodes: Vec<Node> = names.iter().enumerate().map(node).collect();
         let mut init = Command::new(setup.programs.ctl());
         init.args(["cluster", "init", "--name", "lab", "--dir"]).arg(&dir);
         for node in &nodes {
             init.arg("--node").arg(format!("{}={}", node.name, node.address()));
         }
-        let made = Said::of(&init.output().expect("gslbctl can be started"));
-        assert_eq!(made.code, 0, "{}{}", made.out, made.err);
+        let output = CommandOutput::from_output(&init.output().expect("gslbctl can be started"));
+        assert_eq!(output.code, 0, "{}{}", output.out, output.err);
         nodes.iter().for_each(|node| setup.prepare(node));
         let mut operator = Operator::new(&dir.join("ctl.toml"));
         operator.program = setup.programs.ctl();
-        Self { nodes, operator, folder }
+        Self { nodes, operator, directory }
     }
 
     /// Starts all nodes at once, and waits until every node is a voter.
@@ -111,7 +111,7 @@ impl Cluster {
 
     /// Creates a join token for a new node, and starts the node with it. Returns the path of the token file.
     pub fn invite(&mut self, name: &str) -> PathBuf {
-        let node = Node::new(name, self.folder().join(name), loopback::fresh(), DNS_PORT);
+        let node = Node::new(name, self.directory().join(name), loopback::fresh(), DNS_PORT);
         let token = self.token(&node, "1h");
         self.start_with(node, token.clone());
         token
@@ -119,32 +119,33 @@ impl Cluster {
 
     /// Starts a node that joins the cluster with the given token file.
     pub fn start_with(&mut self, mut node: Node, token: PathBuf) {
-        std::fs::create_dir_all(&node.folder).expect("the directory can be created");
+        std::fs::create_dir_all(&node.directory).expect("the directory can be created");
         node.write_config(&[]);
         node.joins = Some((self.nodes[0].api(), token));
         node.start();
         self.nodes.push(node);
     }
 
-    pub fn token(&self, node: &Node, lasts: &str) -> PathBuf {
-        let out = self.folder.path().join(format!("{}.token", node.name));
+    pub fn token(&self, node: &Node, validity: &str) -> PathBuf {
+        let out = self.directory.path().join(format!("{}.token", node.name));
         let shown = out.display().to_string();
         let (raft, api) = (node.raft(), node.api());
-        let args = ["--raft", &raft, "--api", &api, "--for", lasts, "--out", &shown];
+        let args = ["--raft", &raft, "--api", &api, "--for", validity, "--out", &shown];
         self.operator.run(&format!("node invite {}", node.name), &args);
         out
     }
 
     /// Adds a node, starts it, and waits until the cluster has a leader.
     pub fn add(&mut self, name: &str, setup: &Setup) {
-        let mut node = setup.node(name, self.folder(), self.nodes.len());
-        let out = node.folder.display().to_string();
+        let mut node = setup.node(name, self.directory(), self.nodes.len());
+        let out = node.directory.display().to_string();
         let addresses = ["--raft", &node.raft(), "--api", &node.api(), "--out", &out];
         self.operator.retry(&format!("node add {name}"), &addresses);
         setup.prepare(&node);
         node.start();
         self.nodes.push(node);
-        self.operator.until("the cluster to have a leader", "status", |of| !of["leader"].is_null());
+        self.operator
+            .until("the cluster to have a leader", "status", |reply| !reply["leader"].is_null());
     }
 
     /// Adds and starts an observer with the upstream nodes `from` (`host:port`). The observer is not added to `nodes`.
@@ -154,13 +155,13 @@ impl Cluster {
         name: &str,
         setup: &Setup,
         from: &[String],
-        places: &[PathBuf],
+        geoip_files: &[PathBuf],
     ) -> Node {
-        let mut node = setup.node(name, self.folder(), self.nodes.len());
-        let out = node.folder.display().to_string();
+        let mut node = setup.node(name, self.directory(), self.nodes.len());
+        let out = node.directory.display().to_string();
         let addresses = ["--feed", &node.raft(), "--api", &node.api(), "--out", &out];
         self.operator.retry(&format!("node add {name} --observer"), &addresses);
-        node.observe(from, places);
+        node.observe(from, geoip_files);
         node.start();
         node
     }
@@ -173,13 +174,13 @@ impl Cluster {
     }
 
     /// Returns a temporary directory for the test's files.
-    pub fn folder(&self) -> &Path {
-        self.folder.path()
+    pub fn directory(&self) -> &Path {
+        self.directory.path()
     }
 
     /// Writes a file into the test's directory, and returns its path as a command-line argument.
     pub fn write(&self, name: &str, text: impl AsRef<[u8]>) -> String {
-        let file = self.folder().join(name);
+        let file = self.directory().join(name);
         std::fs::write(&file, text).expect("the directory is writable");
         file.display().to_string()
     }
@@ -190,9 +191,9 @@ impl Cluster {
     }
 
     /// Applies a traffic file, and waits up to `timeout` until every node serves it. Intended for large files.
-    pub fn apply_within(&self, traffic: &str, time: Duration) -> Value {
-        let asked = format!("apply --wait --timeout {}s --json -f", time.as_secs());
-        self.operator.run(&asked, &[&self.write("traffic.toml", traffic)]).json()
+    pub fn apply_within(&self, traffic: &str, timeout: Duration) -> Value {
+        let line = format!("apply --wait --timeout {}s --json -f", timeout.as_secs());
+        self.operator.run(&line, &[&self.write("traffic.toml", traffic)]).json()
     }
 
     pub fn apply_dry(&self, traffic: &str) -> Value {
@@ -207,7 +208,7 @@ impl Cluster {
             let leads = list(&listed["nodes"]).iter().find(|node| node["leads"] == true)?;
             self.nodes.iter().position(|node| leads["name"] == node.name.as_str())
         };
-        let listed = self.operator.until("a leader", "node list", |of| leader(of).is_some());
+        let listed = self.operator.until("a leader", "node list", |reply| leader(reply).is_some());
         leader(&listed).expect("there is a leader")
     }
 
@@ -216,10 +217,10 @@ impl Cluster {
         &self,
         nodes: &[usize],
         query: &Query,
-        fits: impl Fn(&Response) -> bool,
+        predicate: impl Fn(&Response) -> bool,
     ) {
         for node in nodes {
-            query.until(self.nodes[*node].dns(), &fits);
+            query.until(self.nodes[*node].dns(), &predicate);
         }
     }
 

@@ -15,13 +15,13 @@ use std::time::{Duration, Instant};
 
 /// A proxy that forwards all connections to one address with a delay. Dropping this value stops the proxy.
 #[derive(Debug)]
-pub struct Delay {
+pub struct DelayProxy {
     address: SocketAddr,
     ended: Arc<AtomicBool>,
     streams: Arc<Mutex<Vec<TcpStream>>>,
 }
 
-impl Delay {
+impl DelayProxy {
     /// Listens on a free port of `listen`, and forwards connections to `target` with `delay` added in each direction.
     pub fn start(listen: std::net::IpAddr, target: SocketAddr, delay: Duration) -> Self {
         let listener = TcpListener::bind((listen, 0)).expect("an address of this host");
@@ -34,7 +34,7 @@ impl Delay {
                     return;
                 }
                 // If the target is unreachable, just close the client's connection.
-                let _ = client.and_then(|client| join(client, target, delay, &streams));
+                let _ = client.and_then(|client| forward(client, target, delay, &streams));
             }
         });
         proxy
@@ -45,7 +45,7 @@ impl Delay {
     }
 }
 
-impl Drop for Delay {
+impl Drop for DelayProxy {
     /// Stops the proxy and closes its connections, so that the clients reconnect directly.
     fn drop(&mut self) {
         self.ended.store(true, Ordering::Relaxed);
@@ -57,7 +57,7 @@ impl Drop for Delay {
 }
 
 /// Connects to the target for a client, and spawns threads that copy bytes in both directions until one side closes.
-fn join(
+fn forward(
     client: TcpStream,
     target: SocketAddr,
     delay: Duration,
@@ -109,7 +109,7 @@ mod tests {
     use std::net::{IpAddr, Ipv4Addr};
 
     #[test]
-    fn bytes_arrive_whole_in_order_and_late_and_connections_end_with_the_proxy() {
+    fn proxy_delays_bytes_and_closes_on_drop() {
         let local = IpAddr::V4(Ipv4Addr::LOCALHOST);
         let echo = TcpListener::bind((local, 0)).unwrap();
         let target = echo.local_addr().unwrap();
@@ -119,7 +119,7 @@ mod tests {
             io::copy(&mut stream, &mut copy).unwrap_or(0)
         });
         let delay = Duration::from_millis(60);
-        let proxy = Delay::start(local, target, delay);
+        let proxy = DelayProxy::start(local, target, delay);
         let mut client = TcpStream::connect(proxy.address()).unwrap();
         let sent: Vec<u8> = (0..100_000_u32).flat_map(u32::to_be_bytes).collect();
         let start = Instant::now();

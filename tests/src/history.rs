@@ -16,21 +16,21 @@
 use std::collections::HashSet;
 
 /// The value of a register. `None` if it was never set.
-pub type Held = Option<u64>;
+pub type RegisterValue = Option<u64>;
 
 /// A client's request to a register, together with its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ask {
-    Read(Held),
+pub enum RegisterOp {
+    Read(RegisterValue),
     /// An unconditional write of this value.
-    Write(Held),
+    Write(RegisterValue),
     /// A compare-and-swap that writes `new` if the register holds `seen`.
     Swap {
         /// The value that the client expected the register to hold.
-        seen: Held,
-        new: Held,
+        seen: RegisterValue,
+        new: RegisterValue,
         /// Whether the swap succeeded. `None` if the client got no reply.
-        took: Option<bool>,
+        succeeded: Option<bool>,
     },
 }
 
@@ -41,18 +41,20 @@ pub struct Operation {
     pub from: u64,
     /// The time of the reply. `None` if no reply came, in which case the operation may take effect later or never.
     pub to: Option<u64>,
-    pub ask: Ask,
+    pub action: RegisterOp,
 }
 
-impl Ask {
+impl RegisterOp {
     /// Returns the register's value after this operation, or `None` if the operation's result is impossible with the
     /// previous value.
-    fn step(self, held: Held) -> Option<Held> {
+    fn step(self, value: RegisterValue) -> Option<RegisterValue> {
         match self {
-            Self::Read(seen) => (seen == held).then_some(held),
+            Self::Read(seen) => (seen == value).then_some(value),
             Self::Write(new) => Some(new),
-            Self::Swap { seen, new, took: Some(true) | None } => (seen == held).then_some(new),
-            Self::Swap { seen, took: Some(false), .. } => (seen != held).then_some(held),
+            Self::Swap { seen, new, succeeded: Some(true) | None } => {
+                (seen == value).then_some(new)
+            }
+            Self::Swap { seen, succeeded: Some(false), .. } => (seen != value).then_some(value),
         }
     }
 }
@@ -67,7 +69,7 @@ impl Operation {
 struct Bits(Vec<u64>);
 
 impl Bits {
-    fn none_of(count: usize) -> Self {
+    fn zeros(count: usize) -> Self {
         Self(vec![0; count.div_ceil(64)])
     }
 
@@ -78,7 +80,7 @@ impl Bits {
 
 /// The start or the end of an operation. These events form a doubly linked list, from which an operation's events are
 /// removed when it is placed in the order.
-struct Moment {
+struct Event {
     operation: usize,
     begins: bool,
     before: usize,
@@ -86,15 +88,15 @@ struct Moment {
 }
 
 /// The events in time order, between two sentinels that mark the ends of the list.
-struct Moments {
-    all: Vec<Moment>,
+struct Events {
+    all: Vec<Event>,
     /// For each operation, the index of its start event, and of its end event if it has one.
-    of: Vec<(usize, Option<usize>)>,
+    positions: Vec<(usize, Option<usize>)>,
 }
 
 const HEAD: usize = 0;
 
-impl Moments {
+impl Events {
     fn new(operations: &[Operation]) -> Self {
         let mut order: Vec<(u64, bool, usize)> = Vec::new();
         for (number, operation) in operations.iter().enumerate() {
@@ -103,24 +105,19 @@ impl Moments {
         }
         // Starts sort before ends, so an operation that starts at the instant when another ends is concurrent with it.
         order.sort_unstable();
-        let mut all = vec![Moment { operation: 0, begins: false, before: HEAD, after: 1 }];
-        let mut of = vec![(0, None); operations.len()];
-        for (place, (_, ends, operation)) in order.iter().enumerate() {
-            let at = place + 1;
+        let mut all = vec![Event { operation: 0, begins: false, before: HEAD, after: 1 }];
+        let mut positions = vec![(0, None); operations.len()];
+        for (index, (_, ends, operation)) in order.iter().enumerate() {
+            let at = index + 1;
             match ends {
-                true => of[*operation].1 = Some(at),
-                false => of[*operation].0 = at,
+                true => positions[*operation].1 = Some(at),
+                false => positions[*operation].0 = at,
             }
-            all.push(Moment {
-                operation: *operation,
-                begins: !ends,
-                before: at - 1,
-                after: at + 1,
-            });
+            all.push(Event { operation: *operation, begins: !ends, before: at - 1, after: at + 1 });
         }
         let last = all.len();
-        all.push(Moment { operation: 0, begins: false, before: last - 1, after: last });
-        Self { all, of }
+        all.push(Event { operation: 0, begins: false, before: last - 1, after: last });
+        Self { all, positions }
     }
 
     fn first(&self) -> usize {
@@ -128,7 +125,7 @@ impl Moments {
     }
 
     fn take(&mut self, operation: usize) {
-        let (begins, ends) = self.of[operation];
+        let (begins, ends) = self.positions[operation];
         for at in [Some(begins), ends].into_iter().flatten() {
             let (before, after) = (self.all[at].before, self.all[at].after);
             self.all[before].after = after;
@@ -138,7 +135,7 @@ impl Moments {
 
     /// Reinserts an operation's events. Operations must be reinserted in the reverse order of their removal.
     fn put_back(&mut self, operation: usize) {
-        let (begins, ends) = self.of[operation];
+        let (begins, ends) = self.positions[operation];
         for at in [ends, Some(begins)].into_iter().flatten() {
             let (before, after) = (self.all[at].before, self.all[at].after);
             self.all[before].after = at;
@@ -152,39 +149,39 @@ impl Moments {
 /// # Errors
 /// If no linearization exists, describes the operation that cannot follow the longest valid prefix.
 pub fn check(operations: &[Operation]) -> Result<(), String> {
-    let mut moments = Moments::new(operations);
-    let mut left = operations.iter().filter(|operation| !operation.is_lost()).count();
-    let mut placed = Bits::none_of(operations.len());
+    let mut events = Events::new(operations);
+    let mut remaining = operations.iter().filter(|operation| !operation.is_lost()).count();
+    let mut placed = Bits::zeros(operations.len());
     let mut tried = HashSet::new();
-    let mut held: Held = None;
+    let mut value: RegisterValue = None;
     // The order being tried, with the register's value before each operation.
-    let mut order: Vec<(usize, Held)> = Vec::new();
+    let mut order: Vec<(usize, RegisterValue)> = Vec::new();
     let mut longest: (usize, usize) = (0, 0);
-    let mut at = moments.first();
-    while left > 0 {
-        let moment = &moments.all[at];
-        let operation = moment.operation;
-        if moment.begins {
-            let (ask, lost) = (operations[operation].ask, operations[operation].is_lost());
+    let mut at = events.first();
+    while remaining > 0 {
+        let event = &events.all[at];
+        let operation = event.operation;
+        if event.begins {
+            let (action, lost) = (operations[operation].action, operations[operation].is_lost());
             // An operation may follow one with an unknown outcome only if it would not fit without that operation.
-            let behind = order.last().filter(|(last, _)| operations[*last].is_lost());
-            let tells = behind.is_none_or(|(_, before)| ask.step(*before).is_none());
-            let next = ask.step(held).filter(|_| tells).filter(|next| {
+            let preceding_lost = order.last().filter(|(last, _)| operations[*last].is_lost());
+            let is_needed = preceding_lost.is_none_or(|(_, before)| action.step(*before).is_none());
+            let next = action.step(value).filter(|_| is_needed).filter(|next| {
                 placed.flip(operation);
                 // Include the value before an operation with an unknown outcome, because it decides which operations
                 // may follow.
-                let key = (placed.clone(), *next, lost.then_some(held));
+                let key = (placed.clone(), *next, lost.then_some(value));
                 placed.flip(operation);
                 tried.insert(key)
             });
-            at = moment.after;
+            at = event.after;
             if let Some(next) = next {
                 placed.flip(operation);
-                order.push((operation, held));
-                left -= usize::from(!lost);
-                held = next;
-                moments.take(operation);
-                at = moments.first();
+                order.push((operation, value));
+                remaining -= usize::from(!lost);
+                value = next;
+                events.take(operation);
+                at = events.first();
             }
             continue;
         }
@@ -196,10 +193,10 @@ pub fn check(operations: &[Operation]) -> Result<(), String> {
             return Err(explain(operations, longest));
         };
         placed.flip(last);
-        left += usize::from(!operations[last].is_lost());
-        held = before;
-        moments.put_back(last);
-        at = moments.all[moments.of[last].0].after;
+        remaining += usize::from(!operations[last].is_lost());
+        value = before;
+        events.put_back(last);
+        at = events.all[events.positions[last].0].after;
     }
     Ok(())
 }
@@ -225,22 +222,22 @@ fn explain(operations: &[Operation], (count, stuck): (usize, usize)) -> String {
 mod tests {
     use super::*;
 
-    fn done(client: usize, from: u64, to: u64, ask: Ask) -> Operation {
-        Operation { client, from, to: Some(to), ask }
+    fn done(client: usize, from: u64, to: u64, action: RegisterOp) -> Operation {
+        Operation { client, from, to: Some(to), action }
     }
 
-    fn lost(client: usize, from: u64, ask: Ask) -> Operation {
-        Operation { client, from, to: None, ask }
+    fn lost(client: usize, from: u64, action: RegisterOp) -> Operation {
+        Operation { client, from, to: None, action }
     }
 
-    fn swap(seen: Held, new: u64, took: impl Into<Option<bool>>) -> Ask {
-        Ask::Swap { seen, new: Some(new), took: took.into() }
+    fn swap(seen: RegisterValue, new: u64, succeeded: impl Into<Option<bool>>) -> RegisterOp {
+        RegisterOp::Swap { seen, new: Some(new), succeeded: succeeded.into() }
     }
 
-    use Ask::{Read, Write};
+    use RegisterOp::{Read, Write};
 
     #[test]
-    fn what_could_have_happened_one_at_a_time_is_found() {
+    fn linearizable_histories_are_accepted() {
         let histories: [&[Operation]; 6] = [
             &[],
             &[
@@ -273,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stale_read_a_lost_write_and_a_doubled_swap_are_caught() {
+    fn non_linearizable_histories_are_rejected() {
         let histories: [&[Operation]; 6] = [
             &[done(0, 1, 2, Write(Some(1))), done(1, 3, 4, Read(None))],
             // One reader sees the write, but a later reader does not.
@@ -294,47 +291,50 @@ mod tests {
             &[done(1, 1, 2, Read(Some(1))), lost(0, 3, Write(Some(1)))],
         ];
         for history in histories {
-            let why = check(history).expect_err(&format!("{history:?}"));
-            assert!(why.contains("does not"), "{why}");
+            let reason = check(history).expect_err(&format!("{history:?}"));
+            assert!(reason.contains("does not"), "{reason}");
         }
     }
 
     /// Generates a long history from a correct register. The history must be linearizable, and must stop being so when
     /// one read is made stale.
     #[test]
-    fn long_histories_of_a_real_register_are_judged_right_and_soon() {
+    fn long_history_is_checked_correctly() {
         let mut random = crate::load::random::Random::new(7);
         let mut history = Vec::new();
-        let (mut held, mut fresh, mut clock) = (None, 1, 0);
+        let (mut value, mut fresh, mut clock) = (None, 1, 0);
         for step in 0..2000 {
             // Each operation takes effect at `clock`, and starts and ends at random times around it.
             clock += 10;
             let (from, to) =
                 (clock - (random.below(60) as u64).min(clock), clock + random.below(60) as u64);
-            let ask = match random.below(3) {
-                0 => Read(held),
+            let action = match random.below(3) {
+                0 => Read(value),
                 1 => Write(Some(fresh)),
                 _ => {
-                    let seen = if random.below(2) == 0 { held } else { Some(fresh + 1_000_000) };
-                    swap(seen, fresh, seen == held)
+                    let seen = if random.below(2) == 0 { value } else { Some(fresh + 1_000_000) };
+                    swap(seen, fresh, seen == value)
                 }
             };
-            held = ask.step(held).unwrap();
+            value = action.step(value).unwrap();
             fresh += 1;
-            let lost = random.below(40) == 0 && !matches!(ask, Read(_));
-            let ask = match ask {
-                Ask::Swap { seen, new, .. } if lost => Ask::Swap { seen, new, took: None },
-                ask => ask,
+            let lost = random.below(40) == 0 && !matches!(action, Read(_));
+            let action = match action {
+                RegisterOp::Swap { seen, new, .. } if lost => {
+                    RegisterOp::Swap { seen, new, succeeded: None }
+                }
+                action => action,
             };
             // The check ignores the client number, so any value works.
             let to = (!lost).then_some(to);
-            history.push(Operation { client: step % 8, from, to, ask });
+            history.push(Operation { client: step % 8, from, to, action });
         }
         assert_eq!(check(&history), Ok(()));
-        let early = history.iter().position(|o| matches!(o.ask, Read(Some(_)))).unwrap();
-        let old = history[early].ask;
-        let late = history.iter().rposition(|o| matches!(o.ask, Read(_)) && o.ask != old).unwrap();
-        history[late].ask = old;
+        let early = history.iter().position(|o| matches!(o.action, Read(Some(_)))).unwrap();
+        let old = history[early].action;
+        let late =
+            history.iter().rposition(|o| matches!(o.action, Read(_)) && o.action != old).unwrap();
+        history[late].action = old;
         assert!(check(&history).is_err());
     }
 }

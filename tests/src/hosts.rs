@@ -18,7 +18,7 @@ use std::process::Command;
 const INSIDE: &str = "GSLB_TESTS_INSIDE";
 
 /// A script that creates and removes each kind of kernel object that the hosts need, to check that this is permitted.
-const TRIAL: &str = "ip link add lab type bridge && ip netns add gslb-trial-$$ && \
+const CAPABILITY_CHECK: &str = "ip link add lab type bridge && ip netns add gslb-trial-$$ && \
     ip link add host type veth peer name eth0 netns gslb-trial-$$ && \
     ip netns exec gslb-trial-$$ nft add table ip detour && mount -t tmpfs trial /mnt; done=$?; \
     ip netns del gslb-trial-$$; exit $done";
@@ -49,9 +49,9 @@ impl Hosts {
             return Some(());
         }
         programs::need(needed)?;
-        let test = programs::test();
+        let test = programs::current_test_name();
         match Self::run_inside(&[&test, "--exact", "--nocapture"].map(str::to_owned)) {
-            Err(why) => programs::skip(&test, &why),
+            Err(reason) => programs::skip(&test, &reason),
             Ok(passed) => {
                 assert!(passed, "{test} failed in its namespace; see its output above");
             }
@@ -71,10 +71,12 @@ impl Hosts {
 
     /// Reruns this binary in new network and mount namespaces, and returns whether it succeeded.
     pub fn run_inside(arguments: &[String]) -> Result<bool, String> {
-        if let Some(why) = programs::missing(&["ip", "unshare", "nft"]) {
-            return Err(why);
+        if let Some(reason) = programs::missing(&["ip", "unshare", "nft"]) {
+            return Err(reason);
         }
-        let tried = Command::new("unshare").args(["--net", "--mount", "sh", "-c", TRIAL]).output();
+        let tried = Command::new("unshare")
+            .args(["--net", "--mount", "sh", "-c", CAPABILITY_CHECK])
+            .output();
         if !tried.is_ok_and(|output| output.status.success()) {
             return Err("bridges between network namespaces are not allowed here".to_owned());
         }
@@ -105,8 +107,8 @@ impl Hosts {
         hosts
     }
 
-    pub fn address(&self, place: usize) -> IpAddr {
-        IpAddr::V4(Ipv4Addr::new(10, 77, 0, place as u8 + 1))
+    pub fn address(&self, index: usize) -> IpAddr {
+        IpAddr::V4(Ipv4Addr::new(10, 77, 0, index as u8 + 1))
     }
 
     /// Returns the address of the test's own host on the bridge.
@@ -114,15 +116,15 @@ impl Hosts {
         IpAddr::V4(Ipv4Addr::new(10, 77, 0, 254))
     }
 
-    pub fn name(&self, place: usize) -> &str {
-        &self.names[place]
+    pub fn name(&self, index: usize) -> &str {
+        &self.names[index]
     }
 
     /// Isolates a host by dropping all packets between it and the other hosts.
-    pub fn cut(&self, place: usize) {
-        for other in (0..self.names.len()).filter(|other| *other != place) {
-            let (own, other_address) = (self.address(place), self.address(other));
-            self.nft(place, &format!("add rule ip lab in ip saddr {other_address} drop"));
+    pub fn cut(&self, index: usize) {
+        for other in (0..self.names.len()).filter(|other| *other != index) {
+            let (own, other_address) = (self.address(index), self.address(other));
+            self.nft(index, &format!("add rule ip lab in ip saddr {other_address} drop"));
             self.nft(other, &format!("add rule ip lab in ip saddr {own} drop"));
         }
     }
@@ -137,41 +139,41 @@ impl Hosts {
     /// Redirects Raft connections from host `from` to host `to` through a proxy on the test's host.
     ///
     /// Existing connections are reset.
-    pub fn detour(&self, from: usize, to: usize, proxy: SocketAddr) {
-        let way = format!("ip daddr {} tcp dport {RAFT_PORT}", self.address(to));
-        self.nft(from, &format!("add rule ip detour out {way} dnat to {proxy}"));
-        self.nft(from, &format!("add rule ip lab out {way} reject with tcp reset"));
+    pub fn redirect(&self, from: usize, to: usize, proxy: SocketAddr) {
+        let selector = format!("ip daddr {} tcp dport {RAFT_PORT}", self.address(to));
+        self.nft(from, &format!("add rule ip detour out {selector} dnat to {proxy}"));
+        self.nft(from, &format!("add rule ip lab out {selector} reject with tcp reset"));
     }
 
     /// Blocks or unblocks all TCP packets from a host to the port of `to`, for any destination address.
-    pub fn set_blind(&self, place: usize, to: SocketAddr, blind: bool) {
-        let verb = if blind { "add" } else { "delete" };
-        self.nft(place, &format!("{verb} element ip blind ports {{ {} }}", to.port()));
+    pub fn set_blocked(&self, index: usize, to: SocketAddr, blocked: bool) {
+        let verb = if blocked { "add" } else { "delete" };
+        self.nft(index, &format!("{verb} element ip blind ports {{ {} }}", to.port()));
     }
 
     /// Adds a firewall rule to a host. `rule` is the chain (`in` or `out`), followed by an nft match and action.
-    pub fn filter(&self, place: usize, rule: &str) {
-        self.nft(place, &format!("add rule ip lab {rule}"));
+    pub fn filter(&self, index: usize, rule: &str) {
+        self.nft(index, &format!("add rule ip lab {rule}"));
     }
 
-    pub fn mend(&self) {
-        for place in 0..self.names.len() {
-            self.nft(place, "flush table ip lab");
-            self.nft(place, "flush table ip detour");
+    pub fn repair(&self) {
+        for index in 0..self.names.len() {
+            self.nft(index, "flush table ip lab");
+            self.nft(index, "flush table ip detour");
         }
     }
 
     /// Mounts a tmpfs of `mib` MiB on a directory. The mount disappears with the test's namespace.
-    pub fn mount_disk(folder: &Path, mib: u32) {
-        std::fs::create_dir_all(folder).expect("the node's directory is writable");
+    pub fn mount_disk(directory: &Path, mib: u32) {
+        std::fs::create_dir_all(directory).expect("the node's directory is writable");
         let size = format!("size={mib}m");
         let mut mount = Command::new("mount");
-        let status = mount.args(["-t", "tmpfs", "-o", &size, "gslb"]).arg(folder).status();
+        let status = mount.args(["-t", "tmpfs", "-o", &size, "gslb"]).arg(directory).status();
         assert!(status.is_ok_and(|status| status.success()), "a tmpfs of {mib} MiB");
     }
 
-    fn nft(&self, place: usize, rule: &str) {
-        ip(&format!("netns exec {} nft {rule}", self.names[place]));
+    fn nft(&self, index: usize, rule: &str) {
+        ip(&format!("netns exec {} nft {rule}", self.names[index]));
     }
 }
 

@@ -22,10 +22,10 @@ impl Injection {
     }
 
     /// Attaches strace to all threads of a process, and returns once the fault is active.
-    fn start(process: u32, what: &str, log: &Path) -> Self {
+    fn start(process: u32, action: &str, log: &Path) -> Self {
         let mut command = Command::new("strace");
         command.args(["-f", "-o", "/dev/null", "-e", &format!("trace={SYNCS}")]);
-        command.args(["-e", &format!("inject={SYNCS}:{what}"), "-p", &process.to_string()]);
+        command.args(["-e", &format!("inject={SYNCS}:{action}"), "-p", &process.to_string()]);
         let mut strace = Process::start("strace", &mut command, log);
         strace.wait_for("attached");
         Self(strace)

@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_address_is_given_twice_and_none_is_of_a_client_of_the_lab() {
+    fn addresses_are_unique_and_avoid_lab_clients() {
         for process in [0, 1, 0x3fff, 0xffff, 4_194_304] {
             let all: std::collections::BTreeSet<IpAddr> =
                 (0..750).map(|number| nth(process, number)).collect();

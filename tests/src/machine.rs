@@ -8,7 +8,7 @@
 //! ```
 
 use crate::hosts::Hosts;
-use crate::operator::Said;
+use crate::operator::CommandOutput;
 use crate::process::Process;
 use crate::{programs, wait};
 use std::path::{Path, PathBuf};
@@ -55,7 +55,7 @@ exec env -i container=copy PATH=/usr/sbin:/usr/bin:/sbin:/bin \
 
 /// Capabilities that are dropped because they would affect the real machine: loading kernel modules, setting the clock,
 /// and rebooting.
-const KEPT_OUT: &str = "-sys_module,-sys_time,-sys_boot";
+const DROPPED_CAPABILITIES: &str = "-sys_module,-sys_time,-sys_boot";
 
 /// A running copy of the machine. Dropping this value stops the copy and all its processes.
 #[derive(Debug)]
@@ -63,7 +63,7 @@ pub struct Machine {
     /// The process ID of the copy's PID 1, as seen from the real machine.
     init: u32,
     _systemd: Process,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl Machine {
@@ -72,21 +72,21 @@ impl Machine {
             Hosts::is_inside(),
             "services of the copy could change the network of this machine"
         );
-        if let Some(why) = programs::missing(&["systemctl", "unshare", "nsenter", "setpriv"]) {
-            return Err(why);
+        if let Some(reason) = programs::missing(&["systemctl", "unshare", "nsenter", "setpriv"]) {
+            return Err(reason);
         }
-        let folder = tempfile::tempdir().expect("a temporary directory can be created");
-        let log = folder.path().join("log.txt");
-        let mounted = folder.path().join("copy");
+        let directory = tempfile::tempdir().expect("a temporary directory can be created");
+        let log = directory.path().join("log.txt");
+        let mounted = directory.path().join("copy");
         std::fs::create_dir(&mounted).expect("the directory is new");
         let mut command = Command::new("setpriv");
         // Kill the copy when this process exits, even if this process is killed.
-        command.args(["--pdeathsig", "KILL", "--bounding-set", KEPT_OUT]);
+        command.args(["--pdeathsig", "KILL", "--bounding-set", DROPPED_CAPABILITIES]);
         command.args(["unshare", "--kill-child", "--fork", "--pid", "--mount"]);
         command.args(["--uts", "--ipc", "--cgroup", "sh", "-c", BOOT, "sh"]);
         let mut systemd = Process::start("systemd", command.arg(&mounted), &log);
         let init = wait::until("the copy's systemd to start", || {
-            if systemd.ended().is_some() {
+            if systemd.exit_status().is_some() {
                 return Ok(None);
             }
             let init = child(systemd.id()).ok_or_else(|| systemd.log())?;
@@ -97,21 +97,21 @@ impl Machine {
                 Err(format!("{state:?}\n{}", systemd.log()))
             }
         });
-        let why = || format!("cannot start a separate systemd: {}", systemd.log().trim());
-        let init = init.ok_or_else(why)?;
-        Ok(Self { init, _systemd: systemd, _folder: folder })
+        let reason = || format!("cannot start a separate systemd: {}", systemd.log().trim());
+        let init = init.ok_or_else(reason)?;
+        Ok(Self { init, _systemd: systemd, _directory: directory })
     }
 
     /// Runs a shell command as root in the copy, without checking its exit code.
-    pub fn attempt(&self, line: &str) -> Said {
+    pub fn attempt(&self, line: &str) -> CommandOutput {
         enter(self.init, line)
     }
 
     /// Runs a shell command as root in the copy, and panics if it fails. Returns stdout followed by stderr.
     pub fn run(&self, line: &str) -> String {
-        let said = self.attempt(line);
-        assert_eq!(said.code, 0, "{line}\n{}{}", said.out, said.err);
-        said.out + &said.err
+        let output = self.attempt(line);
+        assert_eq!(output.code, 0, "{line}\n{}{}", output.out, output.err);
+        output.out + &output.err
     }
 
     /// Returns the path on the real machine for an absolute path in the copy.
@@ -126,10 +126,10 @@ fn child(parent: u32) -> Option<u32> {
     children.ok()?.trim().parse().ok()
 }
 
-fn enter(init: u32, line: &str) -> Said {
+fn enter(init: u32, line: &str) -> CommandOutput {
     let mut command = Command::new("nsenter");
     command.args(["--target", &init.to_string(), "--all", "--root", "--wd"]);
     command.args(["sh", "-c", line]).env_clear();
     command.envs([("PATH", "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"), ("LANG", "C.UTF-8")]);
-    Said::of(&command.output().expect("nsenter can be started"))
+    CommandOutput::from_output(&command.output().expect("nsenter can be started"))
 }

@@ -2,7 +2,7 @@
 //! configures.
 
 use crate::client::Query;
-use crate::operator::Said;
+use crate::operator::CommandOutput;
 use crate::process::Process;
 use crate::{loopback, programs, wait};
 use gslb_slowdown::scaled_count;
@@ -31,7 +31,8 @@ pub fn dig(server: SocketAddr, words: &str) -> String {
         &format!("+time={}", scaled_count(60)),
     ]);
     let words = words.replace("+key", &format!("-y hmac-sha256:{KEY}:{SECRET}"));
-    Said::of(&dig.args(words.split(' ')).output().expect("dig can be started")).out
+    CommandOutput::from_output(&dig.args(words.split(' ')).output().expect("dig can be started"))
+        .out
 }
 
 /// Returns the records in dig's output, with single spaces between their fields.
@@ -42,7 +43,7 @@ pub fn records(printed: &str) -> Vec<String> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Maker {
+pub enum Vendor {
     Bind,
     Knot,
     Nsd,
@@ -50,47 +51,47 @@ pub enum Maker {
     PowerDns,
 }
 
-pub const MAKERS: [Maker; 4] = [Maker::Bind, Maker::Knot, Maker::Nsd, Maker::PowerDns];
+pub const VENDORS: [Vendor; 4] = [Vendor::Bind, Vendor::Knot, Vendor::Nsd, Vendor::PowerDns];
 pub const PROGRAMS: [&str; 5] = ["named", "knotd", "nsd", "pdns_server", "dig"];
 
 #[derive(Debug)]
 pub struct NameServer {
-    pub maker: Maker,
+    pub vendor: Vendor,
     pub address: SocketAddr,
     /// The primaries that the server transfers its zones from. If empty, the server is itself the primary.
     pub primaries: Vec<SocketAddr>,
     pub notify: Vec<SocketAddr>,
     /// Extra configuration for BIND or Knot that goes before the zones. The next two fields go into each zone, and into
     /// BIND's `options` block.
-    pub top: String,
-    pub of_zones: String,
+    pub extra_config: String,
+    pub zone_options: String,
     pub options: String,
     zones: Vec<String>,
     process: Option<Process>,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl NameServer {
-    pub fn new(maker: Maker, zones: &[&str]) -> Self {
-        let address = match maker {
+    pub fn new(vendor: Vendor, zones: &[&str]) -> Self {
+        let address = match vendor {
             // BIND listens only on addresses that are assigned to an interface.
-            Maker::Bind => SocketAddr::new(Ipv4Addr::LOCALHOST.into(), loopback::fresh_port()),
+            Vendor::Bind => SocketAddr::new(Ipv4Addr::LOCALHOST.into(), loopback::fresh_port()),
             _ => SocketAddr::new(loopback::fresh(), 5300),
         };
         let zones = zones.iter().map(|zone| (*zone).to_owned()).collect();
-        let folder = tempfile::tempdir().expect("a temporary directory can be created");
-        let (primaries, notify, top, of_zones, options) = Default::default();
+        let directory = tempfile::tempdir().expect("a temporary directory can be created");
+        let (primaries, notify, extra_config, zone_options, options) = Default::default();
         Self {
-            maker,
+            vendor,
             address,
             primaries,
             notify,
-            top,
-            of_zones,
+            extra_config,
+            zone_options,
             options,
             zones,
             process: None,
-            folder,
+            directory,
         }
     }
 
@@ -101,7 +102,7 @@ impl NameServer {
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     /// Writes a zone file, and makes the server reload it if it is running.
@@ -109,26 +110,31 @@ impl NameServer {
         let (next, file) = (self.path("next"), self.path(&format!("{zone}.zone")));
         std::fs::write(&next, text).expect("the directory is writable");
         // Advance the modification time, because some servers detect changes by it with a resolution of one second.
-        let before = std::fs::metadata(&file).and_then(|of| of.modified());
+        let before = std::fs::metadata(&file).and_then(|metadata| metadata.modified());
         if let Ok(before) = before {
             let later =
                 before.max(std::time::SystemTime::now()) + std::time::Duration::from_secs(2);
             std::fs::File::open(&next)
-                .and_then(|of| of.set_modified(later))
+                .and_then(|opened| opened.set_modified(later))
                 .expect("the file was just written");
         }
         std::fs::rename(next, file).expect("the directory is writable");
-        match (&self.process, self.maker) {
+        match (&self.process, self.vendor) {
             (None, _) => {}
-            (Some(_), Maker::PowerDns) => {
-                for order in ["bind-reload-now", "notify"] {
+            (Some(_), Vendor::PowerDns) => {
+                for subcommand in ["bind-reload-now", "notify"] {
                     let mut control = Command::new(
-                        programs::find("pdns_control").expect("pdns_control is installed with the server"),
+                        programs::find("pdns_control")
+                            .expect("pdns_control is installed with the server"),
                     );
-                    control.arg(format!("--socket-dir={}", self.folder.path().display()));
-                    let said =
-                        Said::of(&control.args([order, zone]).output().expect("pdns_control can be started"));
-                    assert_eq!(said.code, 0, "{said:?}");
+                    control.arg(format!("--socket-dir={}", self.directory.path().display()));
+                    let output = CommandOutput::from_output(
+                        &control
+                            .args([subcommand, zone])
+                            .output()
+                            .expect("pdns_control can be started"),
+                    );
+                    assert_eq!(output.code, 0, "{output:?}");
                 }
             }
             (Some(process), _) => process.signal("HUP"),
@@ -137,17 +143,17 @@ impl NameServer {
 
     /// Starts the server, and waits until it answers.
     pub fn start(&mut self) {
-        let (folder, file) = (self.folder.path().display().to_string(), self.config());
-        let (program, config, arguments) = match self.maker {
-            Maker::Bind => ("named", self.bind(&folder), "-g -4 -n 1 -c"),
-            Maker::Knot => ("knotd", self.knot(&folder), "-c"),
-            Maker::Nsd => ("nsd", self.nsd(&folder), "-d -c"),
-            Maker::PowerDns => ("pdns_server", self.power_dns(&folder), ""),
+        let (directory, file) = (self.directory.path().display().to_string(), self.config());
+        let (program, config, arguments) = match self.vendor {
+            Vendor::Bind => ("named", self.bind(&directory), "-g -4 -n 1 -c"),
+            Vendor::Knot => ("knotd", self.knot(&directory), "-c"),
+            Vendor::Nsd => ("nsd", self.nsd(&directory), "-d -c"),
+            Vendor::PowerDns => ("pdns_server", self.power_dns(&directory), ""),
         };
         std::fs::write(&file, config).expect("the directory is writable");
         let mut command = Command::new(programs::find(program).expect("the server is installed"));
-        match self.maker {
-            Maker::PowerDns => command.arg(format!("--config-dir={folder}")),
+        match self.vendor {
+            Vendor::PowerDns => command.arg(format!("--config-dir={directory}")),
             _ => command.args(arguments.split(' ')).arg(file),
         };
         self.process = Some(Process::start(program, &mut command, &self.path("log")));
@@ -169,13 +175,13 @@ impl NameServer {
         std::fs::read_to_string(self.path("log")).unwrap_or_default()
     }
 
-    fn zones_for_bind(&self, folder: &str, options: &str) -> String {
+    fn zones_for_bind(&self, directory: &str, options: &str) -> String {
         let zone =
-            |zone| format!("zone \"{zone}\" {{ file \"{folder}/{zone}.zone\"; {options} }};\n");
+            |zone| format!("zone \"{zone}\" {{ file \"{directory}/{zone}.zone\"; {options} }};\n");
         self.zones.iter().map(zone).collect()
     }
 
-    fn bind(&self, folder: &str) -> String {
+    fn bind(&self, directory: &str) -> String {
         let list = |all: &[SocketAddr], more: &str| -> String {
             all.iter()
                 .map(|at| format!("{} port {} key {KEY} {more}; ", at.ip(), at.port()))
@@ -185,30 +191,31 @@ impl NameServer {
             true => format!("type primary; also-notify {{ {} }};", list(&self.notify, "")),
             false => format!(
                 "type secondary; allow-notify {{ key {KEY}; }}; primaries {{ {} }};",
-                list(&self.primaries, &self.of_zones)
+                list(&self.primaries, &self.zone_options)
             ),
         };
         format!(
-            "{}controls {{ }};\noptions {{ directory \"{folder}\"; pid-file none; session-keyfile none; recursion no;\n\
+            "{}controls {{ }};\noptions {{ directory \"{directory}\"; pid-file none; session-keyfile none; recursion no;\n\
              dnssec-validation no; notify explicit; notify-delay 0; ixfr-from-differences primary; max-ixfr-ratio unlimited;\n\
              allow-transfer {{ key {KEY}; }}; listen-on port {} {{ 127.0.0.1; }};\n{} }};\n{}",
-            key_file() + &self.top,
+            key_file() + &self.extra_config,
             self.address.port(),
             self.options,
-            self.zones_for_bind(folder, &options)
+            self.zones_for_bind(directory, &options)
         )
     }
 
-    fn knot(&self, folder: &str) -> String {
+    fn knot(&self, directory: &str) -> String {
         let at = |at: &SocketAddr| format!("{}@{}", at.ip(), at.port());
         let mut text = format!(
-            "server:\n  listen: {}\n  rundir: {folder:?}\n  udp-workers: 1\n  tcp-workers: 1\n  background-workers: 1\n\
-             log:\n  - target: stderr\n    any: info\ndatabase:\n  storage: {folder:?}\n\
+            "server:\n  listen: {}\n  rundir: {directory:?}\n  udp-workers: 1\n  tcp-workers: 1\n  background-workers: 1\n\
+             log:\n  - target: stderr\n    any: info\ndatabase:\n  storage: {directory:?}\n\
              key:\n  - id: {KEY}\n    algorithm: hmac-sha256\n    secret: {SECRET}\n\
              acl:\n  - id: all\n    key: {KEY}\n    action: [transfer, notify]\nremote:\n",
             at(&self.address)
         );
-        let mut options = format!("    storage: {folder:?}\n    acl: all\n    zonefile-sync: -1\n");
+        let mut options =
+            format!("    storage: {directory:?}\n    acl: all\n    zonefile-sync: -1\n");
         let remotes = self.primaries.iter().map(|at| ("master", at));
         for (id, (role, address)) in
             remotes.chain(self.notify.iter().map(|at| ("notify", at))).enumerate()
@@ -219,21 +226,24 @@ impl NameServer {
         if self.primaries.is_empty() {
             options += "    zonefile-load: difference\n";
         }
-        let (top, more) = (&self.top, &self.of_zones);
+        let (top, more) = (&self.extra_config, &self.zone_options);
         let _ = write!(text, "template:\n  - id: default\n{options}zone:\n{top}");
         self.zones.iter().fold(text, |text, zone| text + &format!("  - domain: {zone}\n{more}"))
     }
 
-    fn nsd(&self, folder: &str) -> String {
+    fn nsd(&self, directory: &str) -> String {
         let at = |at: &SocketAddr| format!("{}@{}", at.ip(), at.port());
         let mut options =
             format!("  provide-xfr: 127.0.0.0/8 {KEY}\n  allow-notify: 127.0.0.0/8 {KEY}\n");
-        options
-            .extend(self.primaries.iter().map(|of| format!("  request-xfr: {} {KEY}\n", at(of))));
-        options.extend(self.notify.iter().map(|of| format!("  notify: {} {KEY}\n", at(of))));
+        options.extend(
+            self.primaries.iter().map(|primary| format!("  request-xfr: {} {KEY}\n", at(primary))),
+        );
+        options.extend(
+            self.notify.iter().map(|secondary| format!("  notify: {} {KEY}\n", at(secondary))),
+        );
         let text = format!(
-            "server:\n  ip-address: {}\n  username: \"\"\n  chroot: \"\"\n  database: \"\"\n  zonesdir: {folder:?}\n  \
-             pidfile: \"\"\n  zonelistfile: \"{folder}/list\"\n  xfrdfile: \"{folder}/xfrd\"\n  xfrdir: {folder:?}\n  \
+            "server:\n  ip-address: {}\n  username: \"\"\n  chroot: \"\"\n  database: \"\"\n  zonesdir: {directory:?}\n  \
+             pidfile: \"\"\n  zonelistfile: \"{directory}/list\"\n  xfrdfile: \"{directory}/xfrd\"\n  xfrdir: {directory:?}\n  \
              verbosity: 2\n  xfrd-reload-timeout: 0\n  zonefiles-write: 0\n  rrl-ratelimit: 0\n\
              remote-control:\n  control-enable: no\n\
              key:\n  name: {KEY}\n  algorithm: hmac-sha256\n  secret: {SECRET:?}\n",
@@ -243,7 +253,7 @@ impl NameServer {
         text + &self.zones.iter().map(zone).collect::<String>()
     }
 
-    fn power_dns(&self, folder: &str) -> String {
+    fn power_dns(&self, directory: &str) -> String {
         let list = |all: &[SocketAddr], end: &str| -> String {
             all.iter().map(|at| format!("{at}{end}")).collect()
         };
@@ -251,10 +261,10 @@ impl NameServer {
             true => "type master;".to_owned(),
             false => format!("type slave; masters {{ {} }};", list(&self.primaries, "; ")),
         };
-        std::fs::write(self.path("zones"), self.zones_for_bind(folder, &options))
+        std::fs::write(self.path("zones"), self.zones_for_bind(directory, &options))
             .expect("the directory is writable");
         format!(
-            "launch=bind\nbind-config={folder}/zones\nlocal-address={}\nquery-local-address={}\nsocket-dir={folder}\n\
+            "launch=bind\nbind-config={directory}/zones\nlocal-address={}\nquery-local-address={}\nsocket-dir={directory}\n\
              primary=yes\nsecondary=yes\nonly-notify=\nalso-notify={}\nsecurity-poll-suffix=\nxfr-cycle-interval=1\n\
              cache-ttl=0\nquery-cache-ttl=0\nnegquery-cache-ttl=0\ndistributor-threads=1\nsigning-threads=1\n\
              write-pid=no\ndisable-syslog=yes\nloglevel=6\n",
@@ -268,7 +278,7 @@ impl NameServer {
 impl Drop for NameServer {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("----- {:?}\n{}", self.maker, self.log());
+            eprintln!("----- {:?}\n{}", self.vendor, self.log());
         }
         self.stop();
     }

@@ -20,7 +20,7 @@ pub const DNS_PORT: u16 = 5353;
 pub struct Node {
     pub name: String,
     /// The node's directory, with its identity, data, `node.toml` and log.
-    pub folder: PathBuf,
+    pub directory: PathBuf,
     /// The binary that is used for the node's next start.
     pub program: PathBuf,
     /// The network namespace that the node runs in. If `None`, the node runs in the test's namespace.
@@ -46,10 +46,10 @@ pub struct Node {
 
 impl Node {
     /// Creates a node whose identity is in `directory`, without starting it.
-    pub fn new(name: &str, folder: PathBuf, address: IpAddr, dns_port: u16) -> Self {
+    pub fn new(name: &str, directory: PathBuf, address: IpAddr, dns_port: u16) -> Self {
         Self {
             name: name.to_owned(),
-            folder,
+            directory,
             program: programs::gslb_node(),
             host: None,
             timers: "patient",
@@ -65,11 +65,12 @@ impl Node {
 
     /// Returns the path at which other processes can access the node's small disk.
     pub fn disk(&mut self) -> PathBuf {
-        let inside = self.folder.join("data");
+        let inside = self.directory.join("data");
         if self.host.is_some() {
             return inside;
         }
-        let inside = inside.strip_prefix("/").expect("the directory is an absolute path").to_owned();
+        let inside =
+            inside.strip_prefix("/").expect("the directory is an absolute path").to_owned();
         Path::new("/proc").join(self.process().id().to_string()).join("root").join(inside)
     }
 
@@ -108,11 +109,11 @@ impl Node {
     }
 
     pub fn config(&self) -> PathBuf {
-        self.folder.join("node.toml")
+        self.directory.join("node.toml")
     }
 
     /// Writes the node's `node.toml`, with one DNS worker and a short `stale_after`.
-    pub fn write_config(&self, places: &[PathBuf]) {
+    pub fn write_config(&self, geoip_files: &[PathBuf]) {
         let mut text = format!(
             "name = {:?}\nidentity = \".\"\ndata = \"data\"\nstale_after = \"3s\"\n\n\
              [dns]\nlisten = [\"{}\"]\nworkers = 1\n\n[api]\nlisten = \"{}\"\nplain = \"{}\"\n\n\
@@ -124,8 +125,8 @@ impl Node {
             self.raft(),
             self.timers
         );
-        if !places.is_empty() {
-            let places: Vec<String> = places.iter().map(|p| format!("{p:?}")).collect();
+        if !geoip_files.is_empty() {
+            let places: Vec<String> = geoip_files.iter().map(|p| format!("{p:?}")).collect();
             let _ = write!(text, "\n[place]\ndatabases = [{}]\n", places.join(", "));
         }
         if self.disk_mib.is_some() {
@@ -136,9 +137,9 @@ impl Node {
 
     /// Configures the node as an observer with the upstream nodes `from`. Without its own GeoIP files, it receives them
     /// from upstream.
-    pub fn observe(&self, from: &[String], places: &[PathBuf]) {
-        self.write_config(places);
-        let places = if places.is_empty() { "\n[place]\nfrom = \"feed\"\n" } else { "" };
+    pub fn observe(&self, from: &[String], geoip_files: &[PathBuf]) {
+        self.write_config(geoip_files);
+        let places = if geoip_files.is_empty() { "\n[place]\nfrom = \"feed\"\n" } else { "" };
         self.edit_config(|text| format!("{text}\n[observe]\nfrom = {from:?}\n{places}"));
     }
 
@@ -161,7 +162,7 @@ impl Node {
                 command
             }
             (None, Some(mib)) => {
-                let data = self.folder.join("data");
+                let data = self.directory.join("data");
                 std::fs::create_dir_all(&data).expect("the node's directory is writable");
                 let data = data.display();
                 let script = format!("mount -t tmpfs -o size={mib}m gslb '{data}' && exec \"$@\"");
@@ -212,14 +213,17 @@ impl Node {
     }
 
     fn log_path(&self) -> PathBuf {
-        self.folder.join("log.txt")
+        self.directory.join("log.txt")
     }
 }
 
 /// Returns the libfaketime environment that falsifies a process's wall clock. The monotonic clock stays correct.
 fn wrong_clock(file: &Path) -> [String; 6] {
     [
-        format!("LD_PRELOAD={}", programs::wrong_clock().expect("libfaketime is installed").display()),
+        format!(
+            "LD_PRELOAD={}",
+            programs::libfaketime().expect("libfaketime is installed").display()
+        ),
         format!("FAKETIME_TIMESTAMP_FILE={}", file.display()),
         // Reread the file every second, so that the clock can jump while the process runs.
         "FAKETIME_CACHE_DURATION=1".to_owned(),

@@ -17,14 +17,14 @@ pub struct Operator {
 }
 
 #[derive(Clone, Debug)]
-pub struct Said {
+pub struct CommandOutput {
     pub out: String,
     pub err: String,
     pub code: i32,
 }
 
-impl Said {
-    pub fn of(output: &Output) -> Self {
+impl CommandOutput {
+    pub fn from_output(output: &Output) -> Self {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         Self {
             out: text(&output.stdout),
@@ -34,7 +34,8 @@ impl Said {
     }
 
     pub fn json(&self) -> Value {
-        serde_json::from_str(&self.out).unwrap_or_else(|e| panic!("the output is not JSON: {e}\n{self:?}"))
+        serde_json::from_str(&self.out)
+            .unwrap_or_else(|e| panic!("the output is not JSON: {e}\n{self:?}"))
     }
 }
 
@@ -49,20 +50,20 @@ impl Operator {
 
     /// Runs `gslbctl` without checking its exit code. `line` is split at whitespace, and the arguments in `more` are
     /// appended unchanged.
-    pub fn attempt(&self, line: &str, more: &[&str]) -> Said {
+    pub fn attempt(&self, line: &str, more: &[&str]) -> CommandOutput {
         let output = Command::new(&self.program)
             .arg("--context")
             .arg(&self.context)
             .args(scale_timeout(line.split_whitespace().chain(more.iter().copied()), factor()))
             .output()
             .expect("gslbctl can be started");
-        Said::of(&output)
+        CommandOutput::from_output(&output)
     }
 
-    pub fn run(&self, line: &str, more: &[&str]) -> Said {
-        let said = self.attempt(line, more);
-        assert_eq!(said.code, 0, "gslbctl {line} {more:?}\n{}{}", said.out, said.err);
-        said
+    pub fn run(&self, line: &str, more: &[&str]) -> CommandOutput {
+        let output = self.attempt(line, more);
+        assert_eq!(output.code, 0, "gslbctl {line} {more:?}\n{}{}", output.out, output.err);
+        output
     }
 
     /// Returns the exported configuration, without the first line that names the revision.
@@ -78,10 +79,10 @@ impl Operator {
 
     /// Repeats a `gslbctl` command until it succeeds.
     #[track_caller]
-    pub fn retry(&self, line: &str, more: &[&str]) -> Said {
+    pub fn retry(&self, line: &str, more: &[&str]) -> CommandOutput {
         wait::until(&format!("gslbctl {line} {more:?} to succeed"), || {
-            let said = self.attempt(line, more);
-            if said.code == 0 { Ok(said) } else { Err(said) }
+            let output = self.attempt(line, more);
+            if output.code == 0 { Ok(output) } else { Err(output) }
         })
     }
 
@@ -89,18 +90,18 @@ impl Operator {
     #[track_caller]
     pub fn wait_for(&self, line: &str, text: &str) -> String {
         wait::until(&format!("gslbctl {line} to print {text:?}"), || {
-            let said = self.attempt(line, &[]);
-            if said.out.contains(text) { Ok(said.out) } else { Err(said) }
+            let output = self.attempt(line, &[]);
+            if output.out.contains(text) { Ok(output.out) } else { Err(output) }
         })
     }
 
     /// Repeats a `gslbctl --json` command until its output satisfies `predicate`.
     #[track_caller]
-    pub fn until(&self, what: &str, line: &str, fits: impl Fn(&Value) -> bool) -> Value {
-        wait::until(what, || {
-            let said = self.attempt(line, &["--json"]);
-            let json = if said.code == 0 { said.json() } else { return Err(said.err) };
-            if fits(&json) { Ok(json) } else { Err(json.to_string()) }
+    pub fn until(&self, label: &str, line: &str, predicate: impl Fn(&Value) -> bool) -> Value {
+        wait::until(label, || {
+            let output = self.attempt(line, &["--json"]);
+            let json = if output.code == 0 { output.json() } else { return Err(output.err) };
+            if predicate(&json) { Ok(json) } else { Err(json.to_string()) }
         })
     }
 }
@@ -127,7 +128,7 @@ pub fn list(value: &Value) -> &[Value] {
 
 /// Returns the first object in a JSON array whose `field` equals `text`, or JSON null if there is none.
 pub fn find<'v>(value: &'v Value, field: &str, text: &str) -> &'v Value {
-    list(value).iter().find(|of| of[field] == text).unwrap_or(&Value::Null)
+    list(value).iter().find(|item| item[field] == text).unwrap_or(&Value::Null)
 }
 
 #[cfg(test)]

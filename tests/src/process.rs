@@ -37,7 +37,7 @@ impl Process {
         String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
     }
 
-    pub fn ended(&mut self) -> Option<ExitStatus> {
+    pub fn exit_status(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
@@ -62,7 +62,7 @@ impl Process {
     /// Waits until the process exits by itself.
     pub fn wait(&mut self) -> ExitStatus {
         let name = self.name.clone();
-        wait::until(&format!("{name} to exit"), || self.ended().ok_or("still running"))
+        wait::until(&format!("{name} to exit"), || self.exit_status().ok_or("still running"))
     }
 
     pub fn wait_for(&mut self, text: &str) {
@@ -71,7 +71,7 @@ impl Process {
             if self.log().contains(text) {
                 return Ok(());
             }
-            if let Some(status) = self.ended() {
+            if let Some(status) = self.exit_status() {
                 panic!("{name} ended with {status} before it printed {text:?}:\n{}", self.log());
             }
             Err("not printed yet")

@@ -7,10 +7,10 @@
 //! ```
 
 use crate::cluster::Cluster;
-use crate::history::{self, Ask, Held, Operation};
+use crate::history::{self, Operation, RegisterOp, RegisterValue};
 use crate::load::random::Random;
 use crate::node::Node;
-use crate::operator::{Operator, Said};
+use crate::operator::{CommandOutput, Operator};
 use gslb_sync::IgnorePoison;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -38,10 +38,10 @@ impl Register {
 /// The state that all clients share, including the history of every register.
 #[derive(Debug)]
 pub struct Registers {
-    of: Vec<Register>,
+    registers: Vec<Register>,
     start: Instant,
     /// The next weight to write to each register. Every write uses a different value.
-    fresh: Vec<AtomicU64>,
+    next_values: Vec<AtomicU64>,
     histories: Vec<Mutex<Vec<Operation>>>,
     /// The time at which each write was acknowledged, in roughly chronological order.
     acknowledged: Mutex<Vec<u64>>,
@@ -49,12 +49,12 @@ pub struct Registers {
 }
 
 impl Registers {
-    pub fn new(of: &[Register]) -> Self {
+    pub fn new(registers: &[Register]) -> Self {
         Self {
-            of: of.to_vec(),
+            registers: registers.to_vec(),
             start: Instant::now(),
-            fresh: of.iter().map(|_| AtomicU64::new(WEIGHT_MIN)).collect(),
-            histories: of.iter().map(|_| Mutex::default()).collect(),
+            next_values: registers.iter().map(|_| AtomicU64::new(WEIGHT_MIN)).collect(),
+            histories: registers.iter().map(|_| Mutex::default()).collect(),
             acknowledged: Mutex::default(),
             done: AtomicUsize::new(0),
         }
@@ -89,8 +89,9 @@ impl Registers {
     }
 
     pub fn check(&self) -> Result<(), String> {
-        for (number, register) in self.of.iter().enumerate() {
-            history::check(&self.history(number)).map_err(|why| format!("{register:?}: {why}"))?;
+        for (number, register) in self.registers.iter().enumerate() {
+            history::check(&self.history(number))
+                .map_err(|reason| format!("{register:?}: {reason}"))?;
         }
         Ok(())
     }
@@ -99,8 +100,15 @@ impl Registers {
         lock(&self.acknowledged)
     }
 
-    fn record(&self, register: usize, client: usize, from: u64, to: Option<u64>, ask: Ask) {
-        lock(&self.histories[register]).push(Operation { client, from, to, ask });
+    fn record(
+        &self,
+        register: usize,
+        client: usize,
+        from: u64,
+        to: Option<u64>,
+        action: RegisterOp,
+    ) {
+        lock(&self.histories[register]).push(Operation { client, from, to, action });
     }
 }
 
@@ -108,8 +116,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().ignore_poison()
 }
 
-fn code(said: &Said) -> String {
-    let text = if said.err.trim().is_empty() { &said.out } else { &said.err };
+fn code(output: &CommandOutput) -> String {
+    let text = if output.err.trim().is_empty() { &output.out } else { &output.err };
     let body: Value = serde_json::from_str(text).unwrap_or_default();
     body["code"].as_str().unwrap_or("none").to_owned()
 }
@@ -121,12 +129,12 @@ pub struct Client<'a> {
     shared: &'a Registers,
     random: Random,
     /// The last observed weight of each register, and the revision that set it.
-    seen: Vec<(Held, String)>,
+    seen: Vec<(RegisterValue, String)>,
 }
 
 impl<'a> Client<'a> {
     pub fn new(shared: &'a Registers, number: usize, operator: Operator) -> Self {
-        let seen = shared.of.iter().map(|_| (None, "none".to_owned())).collect();
+        let seen = shared.registers.iter().map(|_| (None, "none".to_owned())).collect();
         Self { number, operator, shared, random: Random::new(number as u64), seen }
     }
 
@@ -141,35 +149,35 @@ impl<'a> Client<'a> {
 
     fn read(&mut self) {
         let from = self.shared.now();
-        let said = self.operator.attempt("weights --consistency linearizable --json", &[]);
+        let output = self.operator.attempt("weights --consistency linearizable --json", &[]);
         let to = self.shared.now();
-        if said.code != 0 {
+        if output.code != 0 {
             return;
         }
-        let reply = said.json();
+        let reply = output.json();
         let lines = reply["weights"].as_array().expect("a list of weights");
         let key = |line: &Value| {
             let text = |field: &str| line[field].as_str().map(str::to_owned);
             (text("region").expect("a region"), text("pool"))
         };
         let set: BTreeMap<_, &Value> = lines.iter().map(|line| (key(line), line)).collect();
-        for (number, register) in self.shared.of.iter().enumerate() {
+        for (number, register) in self.shared.registers.iter().enumerate() {
             let line = set.get(&(register.region.to_owned(), register.pool.map(str::to_owned)));
-            let held = line.map(|line| line["weight"].as_u64().expect("a weight"));
+            let value = line.map(|line| line["weight"].as_u64().expect("a weight"));
             let changed = line.map_or("none", |line| line["changed"].as_str().expect("a revision"));
-            self.seen[number] = (held, changed.to_owned());
-            self.shared.record(number, self.number, from, Some(to), Ask::Read(held));
+            self.seen[number] = (value, changed.to_owned());
+            self.shared.record(number, self.number, from, Some(to), RegisterOp::Read(value));
         }
     }
 
     fn write(&mut self) {
         let Some((register, new)) = self.next() else { return self.read() };
-        let (from, said, to) = self.set(register, new, "");
-        let ask = Ask::Write(Some(new));
-        let record = |to, ask| self.shared.record(register, self.number, from, to, ask);
-        match (said.code, code(&said).as_str()) {
-            (0, _) => record(Some(to), ask),
-            (_, "unknown_outcome") => record(None, ask),
+        let (from, output, to) = self.set(register, new, "");
+        let action = RegisterOp::Write(Some(new));
+        let record = |to, action| self.shared.record(register, self.number, from, to, action);
+        match (output.code, code(&output).as_str()) {
+            (0, _) => record(Some(to), action),
+            (_, "unknown_outcome") => record(None, action),
             // Any other error means that the write was not applied, so there is nothing to record.
             _ => {}
         }
@@ -178,13 +186,13 @@ impl<'a> Client<'a> {
     fn swap(&mut self) {
         let Some((register, new)) = self.next() else { return self.read() };
         let (seen, changed) = self.seen[register].clone();
-        let (from, said, to) = self.set(register, new, &format!("--expect {changed}"));
-        let ask = |took| Ask::Swap { seen, new: Some(new), took };
-        let record = |to, ask| self.shared.record(register, self.number, from, to, ask);
-        match (said.code, code(&said).as_str()) {
-            (0, _) => record(Some(to), ask(Some(true))),
-            (_, "conflict") => record(Some(to), ask(Some(false))),
-            (_, "unknown_outcome") => record(None, ask(None)),
+        let (from, output, to) = self.set(register, new, &format!("--expect {changed}"));
+        let action = |succeeded| RegisterOp::Swap { seen, new: Some(new), succeeded };
+        let record = |to, action| self.shared.record(register, self.number, from, to, action);
+        match (output.code, code(&output).as_str()) {
+            (0, _) => record(Some(to), action(Some(true))),
+            (_, "conflict") => record(Some(to), action(Some(false))),
+            (_, "unknown_outcome") => record(None, action(None)),
             _ => {}
         }
     }
@@ -192,22 +200,22 @@ impl<'a> Client<'a> {
     /// Picks a random register and a weight that it has never had. Returns `None` once that register's weights are used
     /// up.
     fn next(&mut self) -> Option<(usize, u64)> {
-        let register = self.random.below(self.shared.of.len());
-        let new = self.shared.fresh[register].fetch_add(1, Ordering::Relaxed);
+        let register = self.random.below(self.shared.registers.len());
+        let new = self.shared.next_values[register].fetch_add(1, Ordering::Relaxed);
         (new <= WEIGHT_MAX).then_some((register, new))
     }
 
-    fn set(&self, register: usize, weight: u64, more: &str) -> (u64, Said, u64) {
-        let Register { region, pool } = self.shared.of[register];
+    fn set(&self, register: usize, weight: u64, more: &str) -> (u64, CommandOutput, u64) {
+        let Register { region, pool } = self.shared.registers[register];
         let pool = pool.map_or_else(String::new, |pool| format!("--pool {pool}"));
         let from = self.shared.now();
         let line = format!("set-weight {region} {weight} {pool} {more} --json");
-        let said = self.operator.attempt(&line, &[]);
+        let output = self.operator.attempt(&line, &[]);
         let to = self.shared.now();
-        if said.code == 0 {
+        if output.code == 0 {
             self.shared.acknowledged().push(to);
         }
-        (from, said, to)
+        (from, output, to)
     }
 }
 
@@ -219,11 +227,11 @@ pub fn first(cluster: &Cluster, number: usize) -> Operator {
 
 /// Returns an operator whose context lists only the node at index `number`.
 pub fn only(cluster: &Cluster, number: usize) -> Operator {
-    of_node(cluster, &cluster.nodes[number])
+    for_node(cluster, &cluster.nodes[number])
 }
 
 /// Returns an operator whose context lists only `node`, which may be an observer.
-pub fn of_node(cluster: &Cluster, node: &Node) -> Operator {
+pub fn for_node(cluster: &Cluster, node: &Node) -> Operator {
     context(cluster, &format!("only-{}", node.name), std::iter::once(node))
 }
 

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 /// Options of the standard test harness. A standalone test must accept them, because `cargo test` passes them to every
 /// test binary.
 #[derive(Clone, Copy, Debug, clap::Args)]
-pub struct Passed {
+pub struct HarnessOptions {
     /// List the tests without running them.
     #[arg(long)]
     pub list: bool,
@@ -25,8 +25,8 @@ pub fn run(test: &str, passes: impl FnOnce() -> bool) -> ExitCode {
         passes()
     } else {
         let arguments: Vec<String> = std::env::args().skip(1).collect();
-        Hosts::run_inside(&arguments).unwrap_or_else(|why| {
-            programs::skip(test, &why);
+        Hosts::run_inside(&arguments).unwrap_or_else(|reason| {
+            programs::skip(test, &reason);
             true
         })
     };

@@ -13,30 +13,30 @@ impl Tally {
         self.0.lock().expect("the lock is not poisoned")
     }
 
-    pub fn note(&self, what: &str) {
-        self.add(what, 1);
+    pub fn note(&self, event: &str) {
+        self.add(event, 1);
     }
 
-    pub fn add(&self, what: &str, times: u64) {
+    pub fn add(&self, event: &str, times: u64) {
         if times > 0 {
-            *self.counts().entry(what.to_owned()).or_default() += times;
+            *self.counts().entry(event.to_owned()).or_default() += times;
         }
     }
 
     /// Adds the counts of another run.
-    pub fn take_in(&self, other: &Self) {
-        other.counts().iter().for_each(|(what, times)| self.add(what, *times));
+    pub fn merge(&self, other: &Self) {
+        other.counts().iter().for_each(|(event, times)| self.add(event, *times));
     }
 
     /// Returns the events in `required` that never occurred.
-    pub fn missing<'w>(&self, wanted: &[&'w str]) -> Vec<&'w str> {
+    pub fn missing<'w>(&self, required: &[&'w str]) -> Vec<&'w str> {
         let counts = self.counts();
-        wanted.iter().copied().filter(|what| !counts.contains_key(*what)).collect()
+        required.iter().copied().filter(|event| !counts.contains_key(*event)).collect()
     }
 }
 
 impl fmt::Display for Tally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.counts().iter().try_for_each(|(what, count)| writeln!(f, "  {what:<44} {count:>8}"))
+        self.counts().iter().try_for_each(|(event, count)| writeln!(f, "  {event:<44} {count:>8}"))
     }
 }

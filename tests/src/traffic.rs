@@ -63,7 +63,7 @@ pub fn www() -> Query {
 }
 
 /// Returns a predicate that checks whether an answer contains only the address of this region.
-pub fn gives(region: usize) -> impl Fn(&Response) -> bool {
+pub fn steers_to(region: usize) -> impl Fn(&Response) -> bool {
     move |answer| answer.data() == [REGIONS[region].v4()]
 }
 

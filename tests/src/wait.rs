@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
 /// Default timeout of a wait. It is many times longer than any condition needs on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(40);
+pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(40);
 
 const INTERVAL_MIN: Duration = Duration::from_millis(25);
 
@@ -19,47 +19,47 @@ fn interval(waited: Duration, took: Duration) -> Duration {
 
 /// Calls `probe` repeatedly until it returns `Ok`, and returns that value. Panics after the default timeout.
 #[track_caller]
-pub fn until<T, E: Debug>(what: &str, probe: impl FnMut() -> Result<T, E>) -> T {
-    until_within(PATIENCE, what, probe)
+pub fn until<T, E: Debug>(label: &str, probe: impl FnMut() -> Result<T, E>) -> T {
+    until_within(DEFAULT_TIMEOUT, label, probe)
 }
 
 /// Calls `probe` repeatedly until it returns `Ok`, with a custom timeout for slow conditions.
 #[track_caller]
 pub fn until_within<T, E: Debug>(
-    patience: Duration,
-    what: &str,
+    timeout: Duration,
+    label: &str,
     mut probe: impl FnMut() -> Result<T, E>,
 ) -> T {
-    let (start, patience) = (Instant::now(), scaled(patience));
+    let (start, timeout) = (Instant::now(), scaled(timeout));
     loop {
-        let look = Instant::now();
+        let poll_start = Instant::now();
         match probe() {
             Ok(value) => return value,
-            Err(why) if start.elapsed() > patience => {
-                panic!("waited {patience:?} for {what}; the last poll returned: {why:?}")
+            Err(reason) if start.elapsed() > timeout => {
+                panic!("waited {timeout:?} for {label}; the last poll returned: {reason:?}")
             }
-            Err(_) => std::thread::park_timeout(interval(start.elapsed(), look.elapsed())),
+            Err(_) => std::thread::park_timeout(interval(start.elapsed(), poll_start.elapsed())),
         }
     }
 }
 
 /// Calls `poll` repeatedly until its result satisfies `predicate`, and returns that result.
 #[track_caller]
-pub fn until_fits<T: Debug>(
-    what: &str,
-    mut look: impl FnMut() -> T,
-    fits: impl Fn(&T) -> bool,
+pub fn until_matches<T: Debug>(
+    label: &str,
+    mut poll: impl FnMut() -> T,
+    predicate: impl Fn(&T) -> bool,
 ) -> T {
-    until(what, || {
-        let seen = look();
-        if fits(&seen) { Ok(seen) } else { Err(seen) }
+    until(label, || {
+        let seen = poll();
+        if predicate(&seen) { Ok(seen) } else { Err(seen) }
     })
 }
 
 /// Calls `condition` repeatedly until it returns true.
 #[track_caller]
-pub fn until_true(what: &str, mut holds: impl FnMut() -> bool) {
-    until(what, || if holds() { Ok(()) } else { Err("not yet") });
+pub fn until_true(label: &str, mut condition: impl FnMut() -> bool) {
+    until(label, || if condition() { Ok(()) } else { Err("not yet") });
 }
 
 /// Blocks for `duration`, which is not scaled. Use it only where elapsed time is itself the condition and nothing can

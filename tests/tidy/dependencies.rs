@@ -4,7 +4,7 @@
 use gslb_tests::tree;
 
 #[test]
-fn every_dependency_carries_its_reason() {
+fn every_dependency_has_a_reason() {
     let text = std::fs::read_to_string(tree::root().join("Cargo.toml")).unwrap();
     let mut inside = false;
     for (number, line) in text.lines().enumerate() {

@@ -173,9 +173,9 @@ const PORTABLE: &[&str] = &[
 ];
 
 /// Platform-specific paths, which portable crates may use only behind a `cfg` attribute.
-const ONE_SYSTEM: &[&str] = &["std::os", "libc", "rustix", "/proc"];
+const PLATFORM_SPECIFIC: &[&str] = &["std::os", "libc", "rustix", "/proc"];
 
-const WORLD: &[&str] = &[
+const IMPURE: &[&str] = &[
     "tokio",
     "reqwest",
     "hyper",
@@ -201,7 +201,7 @@ const WORLD: &[&str] = &[
 ];
 
 /// Types that the replicated state must also avoid, because it must be identical on every node.
-const UNORDERED: &[&str] = &["HashMap", "HashSet", "RandomState", "f32", "f64"];
+const NONDETERMINISTIC: &[&str] = &["HashMap", "HashSet", "RandomState", "f32", "f64"];
 
 /// Returns the top-level module of `package` that a file belongs to, or `None` if the file is in another crate.
 fn module_of<'p>(path: &'p str, package: &str) -> Option<&'p str> {
@@ -255,7 +255,7 @@ fn check(package: &str, rows: &[Row]) -> Vec<String> {
 }
 
 #[test]
-fn modules_use_only_what_lies_below_them() {
+fn modules_use_only_lower_layers() {
     let wrong: Vec<String> = CRATES.iter().flat_map(|(path, rows)| check(path, rows)).collect();
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
@@ -276,7 +276,7 @@ fn the_table_has_no_cycle() {
 
 /// Returns the locations at which the given crates use one of `words`. `is_allowed` can exempt a use, based on the file
 /// and the preceding line.
-fn named(
+fn find_forbidden(
     crates: &[&str],
     words: &[&str],
     is_allowed: impl Fn(&Source, &str) -> bool,
@@ -288,8 +288,9 @@ fn named(
         }
         let before = [""].into_iter().chain(source.lines.iter().map(String::as_str));
         for ((number, line), before) in (1..).zip(&source.lines).zip(before) {
-            for word in
-                words.iter().filter(|word| names(line, word) && !is_allowed(&source, before))
+            for word in words
+                .iter()
+                .filter(|word| contains_word(line, word) && !is_allowed(&source, before))
             {
                 found.push(format!("{}:{number}: {word}", source.path));
             }
@@ -299,19 +300,19 @@ fn named(
 }
 
 #[test]
-fn pure_crates_name_nothing_of_the_world() {
-    assert_eq!(named(PURE, WORLD, |_, _| false), Vec::<String>::new());
+fn pure_crates_use_no_io_or_clock() {
+    assert_eq!(find_forbidden(PURE, IMPURE, |_, _| false), Vec::<String>::new());
 }
 
 #[test]
-fn the_agreed_state_is_ordered_and_holds_no_floats() {
+fn replicated_state_has_no_hash_maps_or_floats() {
     let state = "gslb-consensus/state";
     let is_feed = |source: &Source, _: &str| module_of(&source.path, state) == Some("feed");
-    assert_eq!(named(&[state], UNORDERED, is_feed), Vec::<String>::new());
+    assert_eq!(find_forbidden(&[state], NONDETERMINISTIC, is_feed), Vec::<String>::new());
 }
 
 #[test]
-fn only_the_raft_module_imports_openraft_and_unsafe_stands_where_system_calls_are_made() {
+fn openraft_and_unsafe_stay_in_their_modules() {
     // `unsafe` is allowed only for batched system calls, socket options and the counting allocators.
     let allowed = [
         "gslb-node/budget/src/sys.rs",
@@ -323,7 +324,7 @@ fn only_the_raft_module_imports_openraft_and_unsafe_stands_where_system_calls_ar
     for source in Source::all() {
         let is_raft = source.path.starts_with("gslb-consensus/src/raft/");
         let is_unsafe = |line: &str| {
-            ["{", "fn", "impl"].iter().any(|of| line.contains(&format!("unsafe {of}")))
+            ["{", "fn", "impl"].iter().any(|keyword| line.contains(&format!("unsafe {keyword}")))
         };
         for line in &source.lines {
             let at = format!("{}: {line}", source.path);
@@ -334,13 +335,13 @@ fn only_the_raft_module_imports_openraft_and_unsafe_stands_where_system_calls_ar
 }
 
 #[test]
-fn what_one_system_has_stands_behind_a_gate() {
+fn platform_specific_code_is_behind_cfg() {
     let is_gated = |_: &Source, before: &str| before.contains("#[cfg(");
-    assert_eq!(named(PORTABLE, ONE_SYSTEM, is_gated), Vec::<String>::new());
+    assert_eq!(find_forbidden(PORTABLE, PLATFORM_SPECIFIC, is_gated), Vec::<String>::new());
 }
 
 /// Returns whether `line` contains `word` as a whole word.
-fn names(line: &str, word: &str) -> bool {
+fn contains_word(line: &str, word: &str) -> bool {
     let inside = |c: Option<char>| c.is_some_and(|c| c.is_alphanumeric() || c == '_');
     line.match_indices(word).any(|(at, _)| {
         !inside(line[..at].chars().next_back()) && !inside(line[at + word.len()..].chars().next())
@@ -348,9 +349,9 @@ fn names(line: &str, word: &str) -> bool {
 }
 
 #[test]
-fn a_use_is_found_in_every_form() {
+fn uses_are_found_in_every_form() {
     let found = |code: &str| uses(code).into_iter().map(|(_, name)| name).collect::<Vec<_>>();
     assert_eq!(found("use crate::wire::Name;\nlet a = crate::steer::x();"), ["wire", "steer"]);
     assert_eq!(found("use crate::{answer, compile::Table};"), ["answer", "compile"]);
-    assert!(names("let x = libc::open;", "libc") && !names("libc_open", "libc"));
+    assert!(contains_word("let x = libc::open;", "libc") && !contains_word("libc_open", "libc"));
 }

@@ -108,15 +108,15 @@ fn no_banned_package_is_built() {
     let metadata = metadata();
     let mut wrong = Vec::new();
     for package in packages(&metadata) {
-        for (name, why) in BANNED.iter().filter(|(name, _)| package.name.as_str() == *name) {
-            wrong.push(format!("{name} {} is built: {why}", package.version));
+        for (name, reason) in BANNED.iter().filter(|(name, _)| package.name.as_str() == *name) {
+            wrong.push(format!("{name} {} is built: {reason}", package.version));
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 #[test]
-fn gslbctl_needs_nothing_of_a_node_on_any_system() {
+fn gslbctl_has_no_daemon_dependencies() {
     let cargo = std::env::var_os("CARGO").unwrap_or("cargo".into());
     for (package, target) in [
         ("gslbctl", "x86_64-unknown-linux-gnu"),
@@ -148,7 +148,7 @@ fn everything_comes_from_one_registry() {
 }
 
 #[test]
-fn the_alternatives_of_an_expression_are_told_apart() {
+fn spdx_alternatives_are_evaluated() {
     assert!(allows("MIT OR Apache-2.0") && allows("GPL-3.0 OR MIT") && allows("MIT/Apache-2.0"));
     assert!(!allows("GPL-3.0") && !allows("MIT AND GPL-3.0") && !allows("none"));
 }

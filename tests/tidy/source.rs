@@ -19,16 +19,17 @@ impl Source {
         let all: Vec<&str> = text.lines().collect();
         let end = all.windows(2).position(|two| is_last(two[0], two[1])).unwrap_or(all.len());
         let code = |line: &&str| line.split("//").next().unwrap_or_default().to_owned();
-        Self { path: tree::shown(path), lines: all[..end].iter().map(code).collect() }
+        Self { path: tree::relative_path(path), lines: all[..end].iter().map(code).collect() }
     }
 
     /// Returns all source files of the product, except for files that contain only tests or benchmarks.
     pub(crate) fn all() -> Vec<Self> {
-        let files = ["geo", "gslb-consensus", "gslb-node"].map(|folder| tree::files(folder, ".rs"));
+        let files =
+            ["geo", "gslb-consensus", "gslb-node"].map(|directory| tree::files(directory, ".rs"));
         let files = files.iter().flatten().filter(|path| !declared_for_tests(path));
         let sources = files.map(|path| Self::read(path));
         sources
-            .filter(|of| !of.path.contains("/tests/") && !of.path.contains("/benches/"))
+            .filter(|source| !source.path.contains("/tests/") && !source.path.contains("/benches/"))
             .collect()
     }
 }
@@ -36,9 +37,10 @@ impl Source {
 /// Returns whether the parent module declares this file's module with `#[cfg(test)]`.
 fn declared_for_tests(path: &Path) -> bool {
     let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-    let folder = path.parent().unwrap();
+    let directory = path.parent().unwrap();
     let forms = ["", "pub ", "pub(crate) "].map(|v| format!("#[cfg(test)]\n{v}mod {stem};"));
-    let parents = [folder.join("mod.rs"), folder.join("lib.rs"), folder.with_extension("rs")];
+    let parents =
+        [directory.join("mod.rs"), directory.join("lib.rs"), directory.with_extension("rs")];
     let declares = |text: String| forms.iter().any(|form| text.contains(form));
     parents.iter().any(|parent| std::fs::read_to_string(parent).is_ok_and(declares))
 }

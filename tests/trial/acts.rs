@@ -1,11 +1,11 @@
 //! Performs the operator actions of the plan one at a time, and reverts each.
 
-use crate::board::{Board, Out};
-use crate::plan::{Act, Plan, is_tls, region_of};
+use crate::board::{Board, Exclusion};
+use crate::plan::{Action, Plan, is_tls, region_of};
 use crate::revision::Revision;
 use crate::stage::{REGIONS, Stage, address_of, addresses, id_of};
 use gslb_slowdown::scaled_count;
-use gslb_tests::operator::Said;
+use gslb_tests::operator::CommandOutput;
 use gslb_tests::wait;
 use serde_json::Value;
 use std::sync::Arc;
@@ -22,91 +22,92 @@ pub(crate) fn run(stage: &Stage, board: &Board, plan: &Plan) {
             return;
         }
         let begin_ms = board.elapsed_ms();
-        board.tell(&format!("begin {:?}", act.what));
-        match act.what {
-            Act::Drill(region) => drill(stage, board, region, act.for_ms),
+        board.log(&format!("begin {:?}", act.event));
+        match act.event {
+            Action::Drill(region) => drill(stage, board, region, act.for_ms),
             other => change(stage, board, other, begin_ms + act.for_ms),
         }
-        board.tell(&format!("end   {:?}", act.what));
+        board.log(&format!("end   {:?}", act.event));
         late_ms = board.elapsed_ms().saturating_sub(act.at_ms + act.for_ms);
     }
 }
 
 /// Returns the `gslbctl` commands that apply and revert an action, and the addresses that the action excludes from
 /// answers.
-fn lines(act: Act) -> (String, String, Vec<String>) {
+fn commands(act: Action) -> (String, String, Vec<String>) {
     const FOR: &str = "--for 1h --reason trial";
     match act {
-        Act::DrainRegion(region) => {
+        Action::DrainRegion(region) => {
             let id = REGIONS[region];
-            let out = addresses(|endpoint| region_of(endpoint) == region);
-            (format!("drain {id} {FOR}"), format!("clear {id}"), out)
+            let excluded = addresses(|endpoint| region_of(endpoint) == region);
+            (format!("drain {id} {FOR}"), format!("clear {id}"), excluded)
         }
-        Act::DrainInPool(region) => {
+        Action::DrainInPool(region) => {
             let id = REGIONS[region];
-            let out = addresses(|endpoint| region_of(endpoint) == region && !is_tls(endpoint));
-            (format!("drain {id} --pool web {FOR}"), format!("clear {id} --pool web"), out)
+            let excluded = addresses(|endpoint| region_of(endpoint) == region && !is_tls(endpoint));
+            (format!("drain {id} --pool web {FOR}"), format!("clear {id} --pool web"), excluded)
         }
-        Act::ForceDown(endpoint) => {
+        Action::ForceDown(endpoint) => {
             let id = id_of(endpoint);
             (format!("force {id} down {FOR}"), format!("clear {id}"), vec![address_of(endpoint)])
         }
-        Act::ForceUp(endpoint) => {
+        Action::ForceUp(endpoint) => {
             let id = id_of(endpoint);
             (format!("force {id} up {FOR}"), format!("clear {id}"), Vec::new())
         }
-        Act::Weight(region, weight) => {
+        Action::Weight(region, weight) => {
             let id = REGIONS[region];
             let (set, clear) =
                 (format!("set-weight {id} {weight}"), format!("set-weight {id} --clear"));
             (set, clear, Vec::new())
         }
-        Act::Drill(_) => unreachable!("a drill ends by itself"),
+        Action::Drill(_) => unreachable!("a drill ends by itself"),
     }
 }
 
 /// Applies a change, keeps it until `until_ms`, and reverts it.
-fn change(stage: &Stage, board: &Board, act: Act, until_ms: u64) {
-    let (set, clear, addresses) = lines(act);
-    let said = attempt(stage, board, &set);
-    let since = Revision::read(&said.as_ref().map_or(Value::Null, |said| said["revision"].clone()));
-    let out = since.filter(|_| !addresses.is_empty()).map(|since| {
-        let (ends, what) = (AtomicBool::new(false), set.clone());
-        Arc::new(Out { what, addresses, since, is_drill: false, ends })
+fn change(stage: &Stage, board: &Board, act: Action, until_ms: u64) {
+    let (set, clear, addresses) = commands(act);
+    let output = attempt(stage, board, &set);
+    let since =
+        Revision::read(&output.as_ref().map_or(Value::Null, |output| output["revision"].clone()));
+    let exclusion = since.filter(|_| !addresses.is_empty()).map(|since| {
+        let (is_ending, description) = (AtomicBool::new(false), set.clone());
+        Arc::new(Exclusion { description, addresses, since, is_drill: false, is_ending })
     });
-    if let Some(out) = &out {
-        board.take_out(out);
+    if let Some(exclusion) = &exclusion {
+        board.add_exclusion(exclusion);
     }
     if since.is_some() {
-        board.tally.note(word(act));
+        board.tally.note(label(act));
     }
     board.wait_ms(until_ms);
     // The change may end as soon as the first attempt to revert it is sent, so stop checking answers against it.
-    if let Some(out) = &out {
-        out.ends.store(true, Ordering::SeqCst);
+    if let Some(exclusion) = &exclusion {
+        exclusion.is_ending.store(true, Ordering::SeqCst);
     }
     wait::until("a change to be reverted", || {
-        let said = said_by(stage, board, &clear);
-        let is_gone = said.code == 0 || said.err.contains("not_found");
+        let output = run_gslbctl(stage, board, &clear);
+        let is_gone = output.code == 0 || output.err.contains("not_found");
         // Clearing a weight that is not set also succeeds.
-        if is_gone { Ok(()) } else { Err(said) }
+        if is_gone { Ok(()) } else { Err(output) }
     });
 }
 
 /// Runs a change command once, and returns its JSON output on success. After `None`, the change may still have been
 /// applied.
 fn attempt(stage: &Stage, board: &Board, line: &str) -> Option<Value> {
-    let said = said_by(stage, board, line);
-    if said.code == 0 {
-        return Some(said.json());
+    let output = run_gslbctl(stage, board, line);
+    if output.code == 0 {
+        return Some(output.json());
     }
     board.tally.note("change refused or unknown");
-    board.tell(&format!("gslbctl {line}: {}", said.err.trim()));
+    board.log(&format!("gslbctl {line}: {}", output.err.trim()));
     None
 }
 
 /// Runs a `gslbctl --json` command against a varying node, and returns its output.
-fn said_by(stage: &Stage, board: &Board, line: &str) -> Said {
+fn run_gslbctl(stage: &Stage, board: &Board, line: &str) -> CommandOutput {
     let at = usize::try_from(board.elapsed_ms()).unwrap_or(0) % stage.operators.len();
     stage.operators[at].attempt(line, &["--json"])
 }
@@ -123,14 +124,14 @@ fn drill(stage: &Stage, board: &Board, region: usize, for_ms: u64) {
     } else {
         // The drill may have started despite the error, so stop any running drill.
         wait::until("no drill to run", || {
-            let listed = said_by(stage, board, "drill report");
+            let listed = run_gslbctl(stage, board, "drill report");
             let drills = if listed.code == 0 { listed.json() } else { return Err(listed) };
             let running = drills.as_array().cloned().unwrap_or_default();
             let running = running.iter().find(|drill| drill["ended"].is_null()).cloned();
             let Some(number) = running.and_then(|drill| drill["id"].as_u64()) else {
                 return Ok(());
             };
-            let _ = said_by(stage, board, &format!("drill stop {number} --reason trial"));
+            let _ = run_gslbctl(stage, board, &format!("drill stop {number} --reason trial"));
             Err(listed)
         });
     }
@@ -140,25 +141,27 @@ fn drill(stage: &Stage, board: &Board, region: usize, for_ms: u64) {
 /// Polls a drill until it ends, and then checks its answers and its duration.
 fn follow(stage: &Stage, board: &Board, (region, number, for_ms): (usize, u64, u64)) {
     let line = format!("drill report {number}");
-    let mut out: Option<Arc<Out>> = None;
+    let mut exclusion: Option<Arc<Exclusion>> = None;
     let ended = wait::until("a drill to be over", || {
-        let said = said_by(stage, board, &line);
-        if said.code != 0 {
-            return Err(said.err);
+        let output = run_gslbctl(stage, board, &line);
+        if output.code != 0 {
+            return Err(output.err);
         }
-        let drill = said.json();
-        if out.is_none() && drill["phase"] == "holding" {
-            out = take_out(board, region, &drill);
+        let drill = output.json();
+        if exclusion.is_none() && drill["phase"] == "holding" {
+            exclusion = exclude_region(board, region, &drill);
         }
         if drill["ended"].is_null() { Err(drill.to_string()) } else { Ok(drill) }
     });
-    if let Some(out) = &out {
-        out.ends.store(true, Ordering::SeqCst);
+    if let Some(exclusion) = &exclusion {
+        exclusion.is_ending.store(true, Ordering::SeqCst);
     }
-    let until_ms = gives_back_ms(&ended);
-    for (at_ms, what) in board.take_suspects() {
+    let until_ms = restore_start_ms(&ended);
+    for (at_ms, violation) in board.take_suspects() {
         if at_ms < until_ms {
-            board.breaks(format!("{what}, although the drill excluded it until {until_ms} ms"));
+            board.report_violation(format!(
+                "{violation}, although the drill excluded it until {until_ms} ms"
+            ));
         }
     }
     let how = ended["ended"]["how"].as_str().unwrap_or_default();
@@ -169,26 +172,26 @@ fn follow(stage: &Stage, board: &Board, (region, number, for_ms): (usize, u64, u
     let on_time =
         how != "completed" || (for_ms..for_ms + scaled_count(DRILL_LATE_MS)).contains(&took);
     if !on_time {
-        board.breaks(format!("a drill of {for_ms} ms was over after {took}: {ended}"));
+        board.report_violation(format!("a drill of {for_ms} ms was over after {took}: {ended}"));
     }
 }
 
 /// Registers the drill's region as excluded, from the revision of the step that removed its last traffic.
-fn take_out(board: &Board, region: usize, drill: &Value) -> Option<Arc<Out>> {
+fn exclude_region(board: &Board, region: usize, drill: &Value) -> Option<Arc<Exclusion>> {
     let step = drill["steps"].as_array()?.iter().find(|step| step["kept_per_mille"] == 0)?;
-    let out = Arc::new(Out {
-        what: format!("drill of {}", REGIONS[region]),
+    let exclusion = Arc::new(Exclusion {
+        description: format!("drill of {}", REGIONS[region]),
         addresses: addresses(|endpoint| region_of(endpoint) == region),
         since: Revision::read(&step["revision"])?,
         is_drill: true,
-        ends: AtomicBool::new(false),
+        is_ending: AtomicBool::new(false),
     });
-    board.take_out(&out);
-    Some(out)
+    board.add_exclusion(&exclusion);
+    Some(exclusion)
 }
 
 /// Returns the time at which a drill began to restore traffic to its fully drained region, in ms of cluster time.
-fn gives_back_ms(drill: &Value) -> u64 {
+fn restore_start_ms(drill: &Value) -> u64 {
     let steps = drill["steps"].as_array().cloned().unwrap_or_default();
     let mut after = steps.iter().skip_while(|step| step["kept_per_mille"] != 0);
     let back =
@@ -198,13 +201,13 @@ fn gives_back_ms(drill: &Value) -> u64 {
 }
 
 /// Returns the name of an action in the table of event counts.
-pub(crate) fn word(act: Act) -> &'static str {
+pub(crate) fn label(act: Action) -> &'static str {
     match act {
-        Act::DrainRegion(_) => "region drained",
-        Act::DrainInPool(_) => "region drained in one pool",
-        Act::ForceDown(_) => "endpoint forced down",
-        Act::ForceUp(_) => "endpoint forced up",
-        Act::Weight(..) => "weight set",
-        Act::Drill(_) => "drill",
+        Action::DrainRegion(_) => "region drained",
+        Action::DrainInPool(_) => "region drained in one pool",
+        Action::ForceDown(_) => "endpoint forced down",
+        Action::ForceUp(_) => "endpoint forced up",
+        Action::Weight(..) => "weight set",
+        Action::Drill(_) => "drill",
     }
 }

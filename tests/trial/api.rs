@@ -9,7 +9,7 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::runtime::Handle;
 
-const WITHIN: Duration = Duration::from_secs(3);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
 pub(crate) struct Api {
@@ -20,22 +20,22 @@ pub(crate) struct Api {
 
 impl Api {
     /// Creates a client that authenticates with the admin certificate in `directory`.
-    pub(crate) fn new(runtime: &Handle, folder: &Path, node: &Node) -> Self {
-        let identity = AdminIdentity::load(folder).expect("the directory has an admin identity");
+    pub(crate) fn new(runtime: &Handle, directory: &Path, node: &Node) -> Self {
+        let identity = AdminIdentity::load(directory).expect("the directory has an admin identity");
         let client = reqwest::Client::builder()
             .tls_backend_preconfigured(identity.client_config().expect("a certificate"))
             .http2_prior_knowledge()
             .no_proxy()
             .tcp_nodelay(true)
             .connect_timeout(scaled(Duration::from_secs(1)))
-            .timeout(scaled(WITHIN))
+            .timeout(scaled(REQUEST_TIMEOUT))
             .build()
             .expect("a client");
         Self { runtime: runtime.clone(), client, base: format!("https://{}", node.api()) }
     }
 
     pub(crate) fn get(&self, path: &str) -> Result<Value, String> {
-        match self.ask(Method::GET, path, &[], None)? {
+        match self.request(Method::GET, path, &[], None)? {
             (StatusCode::OK, reply) if !reply.is_null() => Ok(reply),
             (status, reply) => Err(format!("{status}: {reply}")),
         }
@@ -43,7 +43,7 @@ impl Api {
 
     /// Sends a request with the given headers, and returns the status and the body. A body that is not JSON is returned
     /// as null.
-    pub(crate) fn ask(
+    pub(crate) fn request(
         &self,
         method: Method,
         path: &str,

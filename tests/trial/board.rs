@@ -1,6 +1,6 @@
 //! The state that the threads of a trial share, including the violations found.
 
-use crate::plan::Kind;
+use crate::plan::FaultKind;
 use crate::revision::Revision;
 use crate::stage::NODES;
 use gslb_tests::tally::Tally;
@@ -9,19 +9,19 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// Maximum number of violations that are saved for the report.
-const KEPT: usize = 8;
+const VIOLATIONS_MAX: usize = 8;
 
 /// Interval at which a waiting thread checks whether the run has ended.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(crate) struct Board {
     pub(crate) tally: Tally,
     start: Instant,
     trace: bool,
     over: AtomicBool,
-    broken: Mutex<Vec<String>>,
-    nodes: [Seen; NODES],
-    outs: Mutex<Vec<Arc<Out>>>,
+    violations: Mutex<Vec<String>>,
+    nodes: [NodeStatus; NODES],
+    exclusions: Mutex<Vec<Arc<Exclusion>>>,
     suspects: Mutex<Vec<(u64, String)>>,
     /// Whether a drill may be running. A drill shifts traffic at random, so answers are then not compared between
     /// nodes.
@@ -34,28 +34,28 @@ pub(crate) struct Board {
 }
 
 #[derive(Default)]
-struct Seen {
+struct NodeStatus {
     /// A counter that is incremented whenever the node goes up or down. An odd value means that the node is live.
-    life: AtomicU64,
+    epoch: AtomicU64,
     /// The revision that the node was last seen to serve, and the node's epoch at that time.
     served: Mutex<(u64, Revision)>,
 }
 
-pub(crate) struct Out {
-    pub(crate) what: String,
+pub(crate) struct Exclusion {
+    pub(crate) description: String,
     pub(crate) addresses: Vec<String>,
     pub(crate) since: Revision,
     /// Whether a drill caused the exclusion. A drill ends by itself, so whether it was still active is known only
     /// afterwards.
     pub(crate) is_drill: bool,
-    pub(crate) ends: AtomicBool,
+    pub(crate) is_ending: AtomicBool,
 }
 
 /// An injected fault that can explain a change of committed health.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cause {
     pub(crate) endpoint: usize,
-    pub(crate) kind: Kind,
+    pub(crate) kind: FaultKind,
     pub(crate) by_all: bool,
     pub(crate) everywhere: bool,
     pub(crate) span: Span,
@@ -75,9 +75,9 @@ impl Board {
             start: Instant::now(),
             trace,
             over: AtomicBool::new(false),
-            broken: Mutex::default(),
+            violations: Mutex::default(),
             nodes: Default::default(),
-            outs: Mutex::default(),
+            exclusions: Mutex::default(),
             suspects: Mutex::default(),
             drill: AtomicBool::new(false),
             causes: Mutex::default(),
@@ -86,26 +86,26 @@ impl Board {
         }
     }
 
-    pub(crate) fn tell(&self, what: &str) {
+    pub(crate) fn log(&self, message: &str) {
         if self.trace {
-            eprintln!("{:>8.2} s  {what}", self.start.elapsed().as_secs_f64());
+            eprintln!("{:>8.2} s  {message}", self.start.elapsed().as_secs_f64());
         }
     }
 
-    pub(crate) fn breaks(&self, what: String) {
-        self.tell(&what);
+    pub(crate) fn report_violation(&self, message: String) {
+        self.log(&message);
         let at = self.start.elapsed().as_secs_f64();
-        let mut broken = lock(&self.broken);
-        if broken.len() < KEPT {
-            broken.push(format!("at {at:.2} s: {what}"));
+        let mut violations = lock(&self.violations);
+        if violations.len() < VIOLATIONS_MAX {
+            violations.push(format!("at {at:.2} s: {message}"));
         }
-        drop(broken);
+        drop(violations);
         self.end();
     }
 
-    pub(crate) fn broken(&self) -> Option<String> {
-        let broken = lock(&self.broken);
-        (!broken.is_empty()).then(|| broken.join("\n"))
+    pub(crate) fn violations(&self) -> Option<String> {
+        let violations = lock(&self.violations);
+        (!violations.is_empty()).then(|| violations.join("\n"))
     }
 
     pub(crate) fn end(&self) {
@@ -123,7 +123,9 @@ impl Board {
             if self.is_over() {
                 return false;
             }
-            std::thread::park_timeout(LOOK.min(until.saturating_duration_since(Instant::now())));
+            std::thread::park_timeout(
+                POLL_INTERVAL.min(until.saturating_duration_since(Instant::now())),
+            );
         }
         !self.is_over()
     }
@@ -134,40 +136,40 @@ impl Board {
 
     /// Sets whether a node is expected to answer queries from now on.
     pub(crate) fn set_live(&self, node: usize, live: bool) {
-        if (self.life(node) % 2 == 1) != live {
-            self.nodes[node].life.fetch_add(1, Ordering::SeqCst);
+        if (self.epoch(node) % 2 == 1) != live {
+            self.nodes[node].epoch.fetch_add(1, Ordering::SeqCst);
         }
     }
 
-    pub(crate) fn life(&self, node: usize) -> u64 {
-        self.nodes[node].life.load(Ordering::SeqCst)
+    pub(crate) fn epoch(&self, node: usize) -> u64 {
+        self.nodes[node].epoch.load(Ordering::SeqCst)
     }
 
-    pub(crate) fn note_served(&self, node: usize, life: u64, revision: Revision) {
-        let before = std::mem::replace(&mut *lock(&self.nodes[node].served), (life, revision));
-        if before.0 == life && before.1 > revision {
-            self.breaks(format!("node {node} served {:?}, then {revision:?}", before.1));
+    pub(crate) fn note_served(&self, node: usize, epoch: u64, revision: Revision) {
+        let before = std::mem::replace(&mut *lock(&self.nodes[node].served), (epoch, revision));
+        if before.0 == epoch && before.1 > revision {
+            self.report_violation(format!("node {node} served {:?}, then {revision:?}", before.1));
         }
     }
 
-    pub(crate) fn served(&self, node: usize, life: u64) -> Revision {
-        let (of, revision) = *lock(&self.nodes[node].served);
-        if of == life { revision } else { Revision::default() }
+    pub(crate) fn served(&self, node: usize, epoch: u64) -> Revision {
+        let (served_epoch, revision) = *lock(&self.nodes[node].served);
+        if served_epoch == epoch { revision } else { Revision::default() }
     }
 
-    pub(crate) fn outs(&self, served: Revision) -> Vec<Arc<Out>> {
-        let mut outs = lock(&self.outs);
-        outs.retain(|out| !out.ends.load(Ordering::SeqCst));
-        outs.iter().filter(|out| out.since <= served).cloned().collect()
+    pub(crate) fn exclusions(&self, served: Revision) -> Vec<Arc<Exclusion>> {
+        let mut exclusions = lock(&self.exclusions);
+        exclusions.retain(|exclusion| !exclusion.is_ending.load(Ordering::SeqCst));
+        exclusions.iter().filter(|exclusion| exclusion.since <= served).cloned().collect()
     }
 
-    pub(crate) fn take_out(&self, out: &Arc<Out>) {
-        lock(&self.outs).push(Arc::clone(out));
+    pub(crate) fn add_exclusion(&self, exclusion: &Arc<Exclusion>) {
+        lock(&self.exclusions).push(Arc::clone(exclusion));
     }
 
     /// Records an answer that is a violation unless the running drill had already ended at `at_ms`.
-    pub(crate) fn suspect(&self, at_ms: u64, what: String) {
-        lock(&self.suspects).push((at_ms, what));
+    pub(crate) fn suspect(&self, at_ms: u64, message: String) {
+        lock(&self.suspects).push((at_ms, message));
     }
 
     /// Returns and clears the suspected violations, so that they can be checked once the drill's end time is known.
@@ -176,8 +178,8 @@ impl Board {
     }
 }
 
-pub(crate) fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
-    of.lock().expect("the lock is not poisoned")
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("the lock is not poisoned")
 }
 
 /// Returns the current time in ms since the Unix epoch. It is comparable with cluster time, which follows this

@@ -11,21 +11,21 @@ pub(crate) const NAME: &str = "www.shop.example";
 
 #[derive(Clone)]
 pub(crate) struct Certificates {
-    pub(crate) authority: String,
+    pub(crate) ca_pem: String,
     pub(crate) valid: Arc<ServerConfig>,
-    pub(crate) ended: Arc<ServerConfig>,
+    pub(crate) expired: Arc<ServerConfig>,
 }
 
 impl Certificates {
-    pub(crate) fn make() -> Self {
+    pub(crate) fn generate() -> Self {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let key = KeyPair::generate().expect("a key");
         let issuer = CertifiedIssuer::self_signed(params, key).expect("a CA certificate");
-        let server = |ends: i32| {
+        let server = |expiry_year: i32| {
             let key = KeyPair::generate().expect("a key");
             let mut params = CertificateParams::new([NAME.to_owned()]).expect("a name");
-            params.not_after = rcgen::date_time_ymd(ends, 1, 1);
+            params.not_after = rcgen::date_time_ymd(expiry_year, 1, 1);
             let leaf = params.signed_by(&key, &issuer).expect("a certificate");
             let private = PrivateKeyDer::try_from(key.serialize_der()).expect("a private key");
             let server = ServerConfig::builder_with_provider(default_provider().into())
@@ -35,6 +35,6 @@ impl Certificates {
                 .with_single_cert(vec![leaf.der().clone()], private);
             Arc::new(server.expect("the key matches the certificate"))
         };
-        Self { valid: server(2100), ended: server(2001), authority: issuer.pem() }
+        Self { valid: server(2100), expired: server(2001), ca_pem: issuer.pem() }
     }
 }

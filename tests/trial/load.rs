@@ -11,45 +11,45 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 /// Interval at which to check whether a node that is down has become live again.
-const PAUSE: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(crate) fn run(stage: &Stage, board: &Board, node: usize, (seed, rate): (u64, u64)) {
     let mut random = Random::new(seed << 8 | node as u64);
     let declared: Vec<BTreeSet<String>> = NAMES
         .iter()
-        .map(|of| addresses(|e| is_tls(e) == (of.pool == 1)).into_iter().collect())
+        .map(|name| addresses(|e| is_tls(e) == (name.pool == 1)).into_iter().collect())
         .collect();
-    let apart = Duration::from_secs(1) / u32::try_from(rate).unwrap_or(u32::MAX);
+    let interval = Duration::from_secs(1) / u32::try_from(rate).unwrap_or(u32::MAX);
     while !board.is_over() {
-        let life = board.life(node);
-        if life.is_multiple_of(2) {
-            std::thread::park_timeout(PAUSE);
+        let epoch = board.epoch(node);
+        if epoch.is_multiple_of(2) {
+            std::thread::park_timeout(POLL_INTERVAL);
             continue;
         }
-        let next = Instant::now() + apart;
+        let next = Instant::now() + interval;
         let which = random.below(NAMES.len());
         let client = format!("10.{}.{}.0/24", 1 + random.below(36), random.below(256));
         let query = Query::new(NAMES[which].name, "A").subnet(&client);
-        let served = board.served(node, life);
-        let outs = board.outs(served);
+        let served = board.served(node, epoch);
+        let exclusions = board.exclusions(served);
         board.tally.note("query");
         let answer = query.send(stage.dns[node]).or_else(|_| {
             board.tally.note("query retried");
             query.send(stage.dns[node])
         });
         let at_ms = unix_ms();
-        if board.life(node) != life {
+        if board.epoch(node) != epoch {
             continue;
         }
-        let told = format!("node {node} at {served:?} for {client}");
+        let context = format!("node {node} at {served:?} for {client}");
         match answer {
-            Err(error) => board.breaks(format!("{told}: no answer, {error}")),
+            Err(error) => board.report_violation(format!("{context}: no answer, {error}")),
             Ok(answer) => {
-                if let Err(why) = judge(&NAMES[which], &declared[which], &answer) {
-                    board.breaks(format!("{told}: {why}"));
+                if let Err(reason) = check_answer(&NAMES[which], &declared[which], &answer) {
+                    board.report_violation(format!("{context}: {reason}"));
                 }
-                for out in outs {
-                    judge_out(board, &out, &answer, (at_ms, &told, served));
+                for exclusion in exclusions {
+                    check_exclusion(board, &exclusion, &answer, (at_ms, &context, served));
                 }
             }
         }
@@ -59,32 +59,45 @@ pub(crate) fn run(stage: &Stage, board: &Board, node: usize, (seed, rate): (u64,
 
 /// Checks the properties that every answer must have: authoritative, complete, not empty, and only addresses of the
 /// name's pool.
-fn judge(name: &Name, declared: &BTreeSet<String>, answer: &Response) -> Result<(), String> {
+fn check_answer(name: &Name, declared: &BTreeSet<String>, answer: &Response) -> Result<(), String> {
     let data = answer.data();
     if answer.rcode != "NOERROR" || data.is_empty() || !answer.authoritative || answer.truncated {
         return Err(format!("{} is answered with {answer:?}", name.name));
     }
     match data.iter().find(|address| !declared.contains(*address)) {
-        Some(other) => Err(format!("{} is answered with {other}, which is not in its pool", name.name)),
+        Some(other) => {
+            Err(format!("{} is answered with {other}, which is not in its pool", name.name))
+        }
         None => Ok(()),
     }
 }
 
 /// Checks that an answer contains no address that was excluded from before the query until after the response.
-fn judge_out(
+fn check_exclusion(
     board: &Board,
-    out: &crate::board::Out,
+    exclusion: &crate::board::Exclusion,
     answer: &Response,
-    (at_ms, told, served): (u64, &str, Revision),
+    (at_ms, context, served): (u64, &str, Revision),
 ) {
-    let given = answer.data().into_iter().find(|address| out.addresses.contains(address));
+    let returned = answer.data().into_iter().find(|address| exclusion.addresses.contains(address));
     // Check this after the response has arrived, because an exclusion that ended during the query does not apply.
-    if out.ends.load(Ordering::SeqCst) {
+    if exclusion.is_ending.load(Ordering::SeqCst) {
         return;
     }
-    board.tally.note(if out.is_drill { "answer during a drill" } else { "answer during a drain" });
-    if let Some(given) = given {
-        let what = format!("{told} returns {given}: {} since {:?}, {served:?}", out.what, out.since);
-        if out.is_drill { board.suspect(at_ms, what) } else { board.breaks(what) }
+    board.tally.note(if exclusion.is_drill {
+        "answer during a drill"
+    } else {
+        "answer during a drain"
+    });
+    if let Some(returned) = returned {
+        let message = format!(
+            "{context} returns {returned}: {} since {:?}, {served:?}",
+            exclusion.description, exclusion.since
+        );
+        if exclusion.is_drill {
+            board.suspect(at_ms, message)
+        } else {
+            board.report_violation(message)
+        }
     }
 }

@@ -67,18 +67,22 @@ fn main() -> ExitCode {
         println!("trial: test");
         return ExitCode::SUCCESS;
     }
-    let plan = Plan::draw(options.seed, options.length());
+    let plan = Plan::generate(options.seed, options.duration());
     if options.plan {
         print!("{plan}");
         return ExitCode::SUCCESS;
     }
     standalone::run("trial", || match run::run(&plan, &options) {
-        Ok(told) => {
-            println!("{told}\ntrial of seed {}: ok", options.seed);
+        Ok(summary) => {
+            println!("{summary}\ntrial of seed {}: ok", options.seed);
             true
         }
-        Err(why) => {
-            println!("{why}\ntrial of seed {}: FAILED\nto reproduce: {}", options.seed, options.command());
+        Err(reason) => {
+            println!(
+                "{reason}\ntrial of seed {}: FAILED\nto reproduce: {}",
+                options.seed,
+                options.command()
+            );
             false
         }
     })

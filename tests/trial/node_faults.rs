@@ -8,7 +8,7 @@ use gslb_tests::cluster::Cluster;
 use gslb_tests::wait;
 
 /// Maximum time since a node's last contact with a quorum for the node to count as connected, in ms.
-const IN_TOUCH_MS: u64 = 2_000;
+const QUORUM_AGE_MS_MAX: u64 = 2_000;
 
 /// Injects all node faults of the plan. All nodes are running when this function returns.
 pub(crate) fn run(cluster: &mut Cluster, stage: &Stage, board: &Board, plan: &Plan) {
@@ -18,14 +18,14 @@ pub(crate) fn run(cluster: &mut Cluster, stage: &Stage, board: &Board, plan: &Pl
         if !board.wait_ms(node_fault.at_ms + late_ms) {
             return;
         }
-        let (node, begin_ms) = (node_of(cluster, node_fault.what), board.elapsed_ms());
-        board.tell(&format!("begin {:?} at n{}", node_fault.what, node + 1));
-        begin(cluster, stage, board, node, node_fault.what);
+        let (node, begin_ms) = (node_of(cluster, node_fault.event), board.elapsed_ms());
+        board.log(&format!("begin {:?} at n{}", node_fault.event, node + 1));
+        begin(cluster, stage, board, node, node_fault.event);
         board.wait_ms(begin_ms + node_fault.for_ms);
-        end(cluster, stage, board, node, node_fault.what);
-        wait_for_touch(stage, board);
-        board.tell(&format!("end   {:?} at n{}", node_fault.what, node + 1));
-        board.tally.note(word(node_fault.what));
+        end(cluster, stage, board, node, node_fault.event);
+        wait_for_quorum_contact(stage, board);
+        board.log(&format!("end   {:?} at n{}", node_fault.event, node + 1));
+        board.tally.note(label(node_fault.event));
         let planned_ms = node_fault.at_ms + node_fault.for_ms;
         late_ms = board.elapsed_ms().saturating_sub(planned_ms);
     }
@@ -65,27 +65,27 @@ fn end(cluster: &mut Cluster, stage: &Stage, board: &Board, node: usize, node_fa
             cluster.nodes[node].process().signal("CONT");
             board.set_live(node, true);
         }
-        NodeFault::CutOff(_) => stage.hosts.mend(),
+        NodeFault::CutOff(_) => stage.hosts.repair(),
     }
 }
 
-fn wait_for_touch(stage: &Stage, board: &Board) {
+fn wait_for_quorum_contact(stage: &Stage, board: &Board) {
     for node in 0..NODES {
         wait::until("every node to be in contact with a quorum", || {
             if board.is_over() {
                 return Ok(());
             }
-            let told = stage.apis[node].get("/v1/node")?;
-            match told["quorum_age_ms"].as_u64() {
-                Some(age_ms) if age_ms < IN_TOUCH_MS => Ok(()),
-                _ => Err(told.to_string()),
+            let report = stage.apis[node].get("/v1/node")?;
+            match report["quorum_age_ms"].as_u64() {
+                Some(age_ms) if age_ms < QUORUM_AGE_MS_MAX => Ok(()),
+                _ => Err(report.to_string()),
             }
         });
     }
 }
 
 /// Returns the name of a node fault in the table of event counts.
-pub(crate) fn word(node_fault: NodeFault) -> &'static str {
+pub(crate) fn label(node_fault: NodeFault) -> &'static str {
     match node_fault {
         NodeFault::LeaderKilled => "leader killed",
         NodeFault::Killed(_) => "node killed",

@@ -1,11 +1,11 @@
 //! Command-line options of the trial.
 
 use clap::Parser;
-use gslb_tests::standalone::Passed;
+use gslb_tests::standalone::HarnessOptions;
 use std::time::Duration;
 
 /// Default duration of a run, in seconds.
-const SHORT_S: u64 = 45;
+const DEFAULT_DURATION_S: u64 = 45;
 
 /// Injects random faults into endpoints and nodes under continuous queries and operator changes, and checks the
 /// guarantees for health checking and failover.
@@ -37,12 +37,12 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) plan: bool,
     #[command(flatten)]
-    pub(crate) passed: Passed,
+    pub(crate) passed: HarnessOptions,
 }
 
 impl Options {
-    pub(crate) fn length(&self) -> Duration {
-        Duration::from_secs(self.minutes.map_or(SHORT_S, |minutes| minutes * 60))
+    pub(crate) fn duration(&self) -> Duration {
+        Duration::from_secs(self.minutes.map_or(DEFAULT_DURATION_S, |minutes| minutes * 60))
     }
 
     pub(crate) fn command(&self) -> String {

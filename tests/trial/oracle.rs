@@ -11,13 +11,13 @@ pub(crate) struct States([State; ENDPOINTS]);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
     Up,
-    Sick,
+    Down,
     /// The endpoint is drained or forced down.
-    Out,
+    Excluded,
 }
 
 /// The set of addresses in one answer.
-pub(crate) type Given = BTreeSet<String>;
+pub(crate) type AddressSet = BTreeSet<String>;
 
 impl States {
     /// Parses the response to `GET /v1/health`.
@@ -31,8 +31,8 @@ impl States {
         for (endpoint, state) in states.iter_mut().enumerate() {
             *state = match by_id.get(id_of(endpoint).as_str()) {
                 Some(&"up") => State::Up,
-                Some(&"down") => State::Sick,
-                Some(&("drained" | "forced down")) => State::Out,
+                Some(&"down") => State::Down,
+                Some(&("drained" | "forced down")) => State::Excluded,
                 other => return Err(format!("{} is {other:?}", id_of(endpoint))),
             };
         }
@@ -42,31 +42,32 @@ impl States {
     /// Returns a copy in which all endpoints of a region are excluded.
     pub(crate) fn without(&self, region: usize) -> Self {
         let mut states = self.0;
-        let of = |endpoint: &usize| region_of(*endpoint) == region;
-        (0..ENDPOINTS).filter(of).for_each(|endpoint| states[endpoint] = State::Out);
+        let is_in_region = |endpoint: &usize| region_of(*endpoint) == region;
+        (0..ENDPOINTS).filter(is_in_region).for_each(|endpoint| states[endpoint] = State::Excluded);
         Self(states)
     }
 
     /// Returns every address set that is a valid answer for a name.
-    pub(crate) fn answers(&self, name: &Name) -> Vec<Given> {
-        let of = |region: usize, worst: State| -> Given {
-            let fits = |endpoint: &usize| {
+    pub(crate) fn answers(&self, name: &Name) -> Vec<AddressSet> {
+        let addresses_in = |region: usize, worst: State| -> AddressSet {
+            let is_eligible = |endpoint: &usize| {
                 region_of(*endpoint) == region
                     && is_tls(*endpoint) == (name.pool == 1)
                     && self.0[*endpoint] <= worst
             };
-            (0..ENDPOINTS).filter(fits).map(address_of).collect()
+            (0..ENDPOINTS).filter(is_eligible).map(address_of).collect()
         };
         // Use the regions with an endpoint that is up. If there are none, also allow endpoints that are down, and
         // finally all endpoints.
-        for worst in [State::Up, State::Sick, State::Out] {
-            let regions = (0..REGIONS.len()).map(|region| of(region, worst));
-            let mut some: Vec<Given> = regions.filter(|given| !given.is_empty()).collect();
-            if !some.is_empty() {
+        for worst in [State::Up, State::Down, State::Excluded] {
+            let regions = (0..REGIONS.len()).map(|region| addresses_in(region, worst));
+            let mut candidates: Vec<AddressSet> =
+                regions.filter(|addresses| !addresses.is_empty()).collect();
+            if !candidates.is_empty() {
                 if name.policy == "first-fra" {
-                    some.truncate(1);
+                    candidates.truncate(1);
                 }
-                return some;
+                return candidates;
             }
         }
         Vec::new()

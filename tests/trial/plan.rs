@@ -10,14 +10,14 @@ const CALM_MS: u64 = 2_000;
 
 /// Minimum time between two faults of the same endpoint, in ms. It keeps late effects of the first fault from being
 /// attributed to the second.
-const APART_MS: u64 = 12_000;
+const FAULT_GAP_MS: u64 = 12_000;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     pub(crate) length_ms: u64,
     pub(crate) faults: Vec<Fault>,
     pub(crate) node_faults: Vec<Timed<NodeFault>>,
-    pub(crate) acts: Vec<Timed<Act>>,
+    pub(crate) acts: Vec<Timed<Action>>,
     seed: u64,
 }
 
@@ -26,7 +26,7 @@ pub(crate) struct Plan {
 pub(crate) struct Timed<T> {
     pub(crate) at_ms: u64,
     pub(crate) for_ms: u64,
-    pub(crate) what: T,
+    pub(crate) event: T,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -34,7 +34,7 @@ pub(crate) struct Fault {
     pub(crate) at_ms: u64,
     pub(crate) for_ms: u64,
     pub(crate) endpoint: usize,
-    pub(crate) kind: Kind,
+    pub(crate) kind: FaultKind,
     /// The only node that is affected by the fault. `None` if all nodes are affected.
     pub(crate) seen_by: Option<usize>,
     /// Whether the fault is part of a simultaneous failure of all endpoints.
@@ -42,7 +42,7 @@ pub(crate) struct Fault {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum FaultKind {
     /// The endpoint stops listening. If only one node is affected, that node's packets are dropped instead.
     Gone,
     /// The endpoint accepts connections but never responds.
@@ -66,7 +66,7 @@ pub(crate) enum NodeFault {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Act {
+pub(crate) enum Action {
     DrainRegion(usize),
     DrainInPool(usize),
     ForceDown(usize),
@@ -78,31 +78,31 @@ pub(crate) enum Act {
 /// A card in the deck from which faults are dealt at random.
 #[derive(Clone, Copy, Debug)]
 enum Card {
-    One(Kind, bool),
+    One(FaultKind, bool),
     Region,
     Everywhere,
 }
 
 /// The deck, with one card for each kind of fault. A long run deals it repeatedly, shuffled each time.
 const DECK: [Card; 13] = [
-    Card::One(Kind::Gone, false),
-    Card::One(Kind::Hung, false),
-    Card::One(Kind::TooSlow, false),
-    Card::One(Kind::Slower, false),
-    Card::One(Kind::Flapping, false),
-    Card::One(Kind::Broken, false),
-    Card::One(Kind::Expired, false),
-    Card::One(Kind::Gone, true),
-    Card::One(Kind::Hung, true),
-    Card::One(Kind::Broken, true),
-    Card::One(Kind::Flapping, true),
-    Card::One(Kind::Expired, true),
+    Card::One(FaultKind::Gone, false),
+    Card::One(FaultKind::Hung, false),
+    Card::One(FaultKind::TooSlow, false),
+    Card::One(FaultKind::Slower, false),
+    Card::One(FaultKind::Flapping, false),
+    Card::One(FaultKind::Broken, false),
+    Card::One(FaultKind::Expired, false),
+    Card::One(FaultKind::Gone, true),
+    Card::One(FaultKind::Hung, true),
+    Card::One(FaultKind::Broken, true),
+    Card::One(FaultKind::Flapping, true),
+    Card::One(FaultKind::Expired, true),
     Card::Region,
 ];
 
 impl Plan {
-    pub(crate) fn draw(seed: u64, length: Duration) -> Self {
-        let length_ms = u64::try_from(length.as_millis()).unwrap_or(u64::MAX);
+    pub(crate) fn generate(seed: u64, duration: Duration) -> Self {
+        let length_ms = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let mut random = Random::new(seed);
         let faults = Dealer::new(&mut random).faults(length_ms);
         let node_faults = node_faults(&mut random, length_ms);
@@ -147,35 +147,38 @@ impl<'a> Dealer<'a> {
     fn deal(&mut self, card: Card, at_ms: u64) -> u64 {
         match card {
             Card::One(kind, by_one) => {
-                let fits = |endpoint: &usize| kind != Kind::Expired || is_tls(*endpoint);
-                let (endpoint, at_ms) = self.freest(at_ms, fits);
+                let is_eligible =
+                    |endpoint: &usize| kind != FaultKind::Expired || is_tls(*endpoint);
+                let (endpoint, at_ms) = self.pick_endpoint(at_ms, is_eligible);
                 let seen_by = by_one.then(|| self.random.below(NODES));
                 let for_ms = 6_000 + self.random.below(5_000) as u64;
-                let is_long = kind == Kind::Flapping && !by_one;
+                let is_long = kind == FaultKind::Flapping && !by_one;
                 let for_ms = if is_long { for_ms * 2 } else { for_ms };
                 self.add(Fault { at_ms, for_ms, endpoint, kind, seen_by, everywhere: false });
                 at_ms + 1_000 + self.random.below(1_500) as u64
             }
             Card::Region => {
                 let region = self.random.below(REGIONS.len());
-                self.all(at_ms, Kind::Gone, false, |endpoint| region_of(endpoint) == region)
+                self.deal_to_all(at_ms, FaultKind::Gone, false, |endpoint| {
+                    region_of(endpoint) == region
+                })
             }
             // Fail all endpoints together, so that this fault alone fills the one-minute window of the mass-failure
             // brake.
-            Card::Everywhere => self.all(at_ms, Kind::Broken, true, |_| true),
+            Card::Everywhere => self.deal_to_all(at_ms, FaultKind::Broken, true, |_| true),
         }
     }
 
     /// Schedules the same fault for all eligible endpoints at once, when all of them are free. Returns the earliest
     /// time for the next card.
-    fn all(
+    fn deal_to_all(
         &mut self,
         at_ms: u64,
-        kind: Kind,
+        kind: FaultKind,
         everywhere: bool,
-        fits: impl Fn(usize) -> bool,
+        is_eligible: impl Fn(usize) -> bool,
     ) -> u64 {
-        let wanted: Vec<usize> = (0..ENDPOINTS).filter(|endpoint| fits(*endpoint)).collect();
+        let wanted: Vec<usize> = (0..ENDPOINTS).filter(|endpoint| is_eligible(*endpoint)).collect();
         let free = wanted.iter().map(|endpoint| self.free_ms[*endpoint]).max().unwrap_or(0);
         let at_ms = at_ms.max(free);
         for endpoint in wanted {
@@ -187,18 +190,20 @@ impl<'a> Dealer<'a> {
 
     /// Picks a random free endpoint, or else the endpoint that becomes free first. Returns it with the fault's start
     /// time.
-    fn freest(&mut self, at_ms: u64, fits: impl Fn(&usize) -> bool) -> (usize, u64) {
-        let of: Vec<usize> = (0..ENDPOINTS).filter(fits).collect();
-        let free: Vec<usize> = of.iter().copied().filter(|e| self.free_ms[*e] <= at_ms).collect();
+    fn pick_endpoint(&mut self, at_ms: u64, is_eligible: impl Fn(&usize) -> bool) -> (usize, u64) {
+        let eligible: Vec<usize> = (0..ENDPOINTS).filter(is_eligible).collect();
+        let free: Vec<usize> =
+            eligible.iter().copied().filter(|e| self.free_ms[*e] <= at_ms).collect();
         if !free.is_empty() {
             return (free[self.random.below(free.len())], at_ms);
         }
-        let first = of.into_iter().min_by_key(|endpoint| self.free_ms[*endpoint]).expect("some");
+        let first =
+            eligible.into_iter().min_by_key(|endpoint| self.free_ms[*endpoint]).expect("some");
         (first, self.free_ms[first])
     }
 
     fn add(&mut self, fault: Fault) {
-        self.free_ms[fault.endpoint] = fault.at_ms + fault.for_ms + APART_MS;
+        self.free_ms[fault.endpoint] = fault.at_ms + fault.for_ms + FAULT_GAP_MS;
         self.faults.push(fault);
     }
 }
@@ -223,37 +228,37 @@ fn node_faults(random: &mut Random, length_ms: u64) -> Vec<Timed<NodeFault>> {
             NodeFault::CutOff(random.below(NODES)),
         ];
         while !deck.is_empty() {
-            let what = deck.swap_remove(random.below(deck.len()));
+            let event = deck.swap_remove(random.below(deck.len()));
             let for_ms = 2_000 + random.below(3_000) as u64;
             if at_ms + for_ms + 8_000 > length_ms {
                 return all;
             }
-            all.push(Timed { at_ms, for_ms, what });
+            all.push(Timed { at_ms, for_ms, event });
             at_ms += for_ms + 3_000 + random.below(4_000) as u64;
         }
     }
 }
 
-fn acts(random: &mut Random, length_ms: u64) -> Vec<Timed<Act>> {
+fn acts(random: &mut Random, length_ms: u64) -> Vec<Timed<Action>> {
     let mut all = Vec::new();
     let mut at_ms = CALM_MS / 2;
     loop {
         let region = |random: &mut Random| random.below(REGIONS.len());
         let mut deck = vec![
-            Act::DrainRegion(region(random)),
-            Act::DrainInPool(region(random)),
-            Act::ForceDown(random.below(ENDPOINTS)),
-            Act::ForceUp(random.below(ENDPOINTS)),
-            Act::Weight(region(random), 1 + random.below(100) as u64),
-            Act::Drill(region(random)),
+            Action::DrainRegion(region(random)),
+            Action::DrainInPool(region(random)),
+            Action::ForceDown(random.below(ENDPOINTS)),
+            Action::ForceUp(random.below(ENDPOINTS)),
+            Action::Weight(region(random), 1 + random.below(100) as u64),
+            Action::Drill(region(random)),
         ];
         while !deck.is_empty() {
-            let what = deck.swap_remove(random.below(deck.len()));
+            let event = deck.swap_remove(random.below(deck.len()));
             let for_ms = 3_000 + random.below(4_000) as u64;
             if at_ms + for_ms + 6_000 > length_ms {
                 return all;
             }
-            all.push(Timed { at_ms, for_ms, what });
+            all.push(Timed { at_ms, for_ms, event });
             at_ms += for_ms + 500 + random.below(1_500) as u64;
         }
     }
@@ -262,24 +267,29 @@ fn acts(random: &mut Random, length_ms: u64) -> Vec<Timed<Act>> {
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "seed {}, {} s", self.seed, self.length_ms / 1_000)?;
-        let of = |at_ms: u64, for_ms: u64, what: String| (at_ms, for_ms, what);
+        let line = |at_ms: u64, for_ms: u64, description: String| (at_ms, for_ms, description);
         let faults = self.faults.iter().map(|fault| {
             let seen = fault.seen_by.map_or("all".to_owned(), |node| format!("n{} only", node + 1));
-            let what = format!("endpoint {}: {:?}, for {seen}", fault.endpoint, fault.kind);
-            of(fault.at_ms, fault.for_ms, what)
+            let description = format!("endpoint {}: {:?}, for {seen}", fault.endpoint, fault.kind);
+            line(fault.at_ms, fault.for_ms, description)
         });
         let node_faults =
-            self.node_faults.iter().map(|m| of(m.at_ms, m.for_ms, format!("{:?}", m.what)));
-        let acts = self.acts.iter().map(|a| of(a.at_ms, a.for_ms, format!("{:?}", a.what)));
+            self.node_faults.iter().map(|m| line(m.at_ms, m.for_ms, format!("{:?}", m.event)));
+        let acts = self.acts.iter().map(|a| line(a.at_ms, a.for_ms, format!("{:?}", a.event)));
         let mut lines: Vec<_> = faults.chain(node_faults).chain(acts).collect();
         lines.sort();
-        for (at_ms, for_ms, what) in lines {
-            writeln!(f, "  at {:>8.1} s for {:>4.1} s: {what}", s(at_ms), s(for_ms))?;
+        for (at_ms, for_ms, description) in lines {
+            writeln!(
+                f,
+                "  at {:>8.1} s for {:>4.1} s: {description}",
+                seconds(at_ms),
+                seconds(for_ms)
+            )?;
         }
         Ok(())
     }
 }
 
-fn s(ms: u64) -> f64 {
+fn seconds(ms: u64) -> f64 {
     ms as f64 / 1_000.0
 }

@@ -27,6 +27,6 @@ pub(crate) fn served_after(
     read(&api.get(&format!("/v1/node?at_least={history}.{}&wait_ms=500", index + 1))?)
 }
 
-fn read(told: &Value) -> Result<Revision, String> {
-    Revision::read(&told["served"]).ok_or_else(|| told.to_string())
+fn read(report: &Value) -> Result<Revision, String> {
+    Revision::read(&report["served"]).ok_or_else(|| report.to_string())
 }

@@ -58,9 +58,9 @@ pub(crate) struct Stage {
 
 impl Stage {
     /// Forms the cluster, starts the endpoints, and waits until all nodes report all endpoints as up.
-    pub(crate) fn set(runtime: &Handle) -> (Cluster, Self) {
+    pub(crate) fn start(runtime: &Handle) -> (Cluster, Self) {
         let hosts = Arc::new(Hosts::new(NODES));
-        let certificates = Certificates::make();
+        let certificates = Certificates::generate();
         let start = |endpoint: usize| {
             let tls = is_tls(endpoint).then(|| certificates.clone());
             Server::start(hosts.own_address(), tls)
@@ -69,30 +69,31 @@ impl Stage {
         let setup =
             Setup { hosts: Some(Arc::clone(&hosts)), timers: "continent", ..Setup::default() };
         let cluster = Cluster::form(&setup);
-        cluster.apply(&file(&servers, &certificates.authority));
-        let folder = cluster.operator.context().parent().expect("the context file has a parent directory");
-        let api = |node| Api::new(runtime, folder, node);
+        cluster.apply(&file(&servers, &certificates.ca_pem));
+        let directory =
+            cluster.operator.context().parent().expect("the context file has a parent directory");
+        let api = |node| Api::new(runtime, directory, node);
         let apis = cluster.nodes.iter().map(api).collect();
         let operators = (0..NODES).map(|node| first(&cluster, node)).collect();
         let dns = cluster.nodes.iter().map(|node| node.dns()).collect();
         let stage = Self { hosts, servers, apis, operators, dns };
-        stage.wait_until_well();
+        stage.wait_until_healthy();
         (cluster, stage)
     }
 
     /// Waits until every node reports that every endpoint is up with the votes of all nodes, and that none is drained
     /// or forced down.
-    pub(crate) fn wait_until_well(&self) {
+    pub(crate) fn wait_until_healthy(&self) {
         for api in &self.apis {
             wait::until("every node to find every endpoint up", || {
                 let health = api.get("/v1/health")?;
                 let endpoints = list(&health["endpoints"]);
-                let is_well = |endpoint: &serde_json::Value| {
+                let is_healthy = |endpoint: &serde_json::Value| {
                     let votes = list(&endpoint["votes"]);
                     let is_up = votes.len() == NODES && votes.iter().all(|vote| vote["up"] == true);
                     endpoint["state"] == "up" && is_up
                 };
-                match endpoints.iter().find(|endpoint| !is_well(endpoint)) {
+                match endpoints.iter().find(|endpoint| !is_healthy(endpoint)) {
                     None if endpoints.len() == ENDPOINTS => Ok(()),
                     other => Err(format!("{other:?}")),
                 }
@@ -112,11 +113,11 @@ pub(crate) fn address_of(endpoint: usize) -> String {
 }
 
 /// Returns the addresses of the endpoints that satisfy `predicate`.
-pub(crate) fn addresses(fits: impl Fn(usize) -> bool) -> Vec<String> {
-    (0..ENDPOINTS).filter(|endpoint| fits(*endpoint)).map(address_of).collect()
+pub(crate) fn addresses(predicate: impl Fn(usize) -> bool) -> Vec<String> {
+    (0..ENDPOINTS).filter(|endpoint| predicate(*endpoint)).map(address_of).collect()
 }
 
-fn file(servers: &[Server], authority: &str) -> String {
+fn file(servers: &[Server], ca_pem: &str) -> String {
     let mut file = TrafficFile::extending(traffic::base(traffic::ZONE));
     for kind in ["http", "https"] {
         let monitor = file
@@ -131,7 +132,7 @@ fn file(servers: &[Server], authority: &str) -> String {
         if kind == "http" {
             monitor.path("/health");
         } else {
-            monitor.string("host", NAME).string("ca", authority);
+            monitor.string("host", NAME).string("ca", ca_pem);
         }
     }
     for (pool, monitor) in POOLS.iter().zip(["http", "https"]) {

@@ -1,7 +1,7 @@
 //! Checks that every transition of committed health is explained by an injected fault.
 
 use crate::board::{Board, Cause, Span, lock};
-use crate::plan::Kind;
+use crate::plan::FaultKind;
 use crate::stage::{COOLDOWN_MS, ENDPOINTS, HOLD_MS, Stage, id_of};
 use gslb_slowdown::scaled_count;
 use serde_json::Value;
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// Minimum interval between two requests for the list of transitions.
-const PAUSE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time after the end of a fault during which it still explains a transition to down, in ms. The last probe may have
 /// seen the fault, and its report may have waited for a new leader.
@@ -20,48 +20,48 @@ const LATE_MS: u64 = 8_000;
 const NOTICED_MS: u64 = 6_000;
 
 /// Maximum number of transitions that one fault explains: down, and up again.
-const OF_ONE: usize = 2;
+const TRANSITIONS_PER_FAULT: usize = 2;
 /// Additional transitions allowed for a flapping endpoint. Nodes see each flap at slightly different times, which can
 /// cause one more cycle.
-const OF_FLAPPING: usize = 2;
+const FLAPPING_EXTRA_TRANSITIONS: usize = 2;
 /// Maximum number of transitions that a failure of all endpoints explains. The mass-failure brake may revert the first
 /// failures, and apply them again when it is released.
-const OF_EVERYTHING: usize = 6;
+const MASS_FAILURE_TRANSITIONS: usize = 6;
 
 /// The text in a transition's reason that marks it as caused by the mass-failure brake.
 const BRAKE: &str = "the brake";
 
 #[derive(Default)]
-pub(crate) struct Turns {
-    seen: BTreeMap<(u64, String), Turn>,
-    looked: Option<Instant>,
+pub(crate) struct Transitions {
+    seen: BTreeMap<(u64, String), Transition>,
+    last_poll: Option<Instant>,
 }
 
 #[derive(Clone, Debug)]
-struct Turn {
+struct Transition {
     at_ms: u64,
     up: bool,
     reason: String,
 }
 
-impl Turns {
+impl Transitions {
     /// Fetches the transitions from a node, and records and checks the new ones.
-    pub(crate) fn look(&mut self, stage: &Stage, board: &Board, node: usize) {
-        if self.looked.is_some_and(|at| at.elapsed() < PAUSE) {
+    pub(crate) fn poll(&mut self, stage: &Stage, board: &Board, node: usize) {
+        if self.last_poll.is_some_and(|at| at.elapsed() < POLL_INTERVAL) {
             return;
         }
-        let Ok(told) = stage.apis[node].get("/v1/turns") else { return };
-        self.looked = Some(Instant::now());
-        for turn in told["turns"].as_array().into_iter().flatten() {
-            self.take(board, turn);
+        let Ok(reply) = stage.apis[node].get("/v1/turns") else { return };
+        self.last_poll = Some(Instant::now());
+        for turn in reply["turns"].as_array().into_iter().flatten() {
+            self.record(board, turn);
         }
     }
 
-    fn take(&mut self, board: &Board, turn: &Value) {
+    fn record(&mut self, board: &Board, turn: &Value) {
         let (Some(index), Some(id)) = (turn["index"].as_u64(), turn["endpoint"].as_str()) else {
-            return board.breaks(format!("malformed transition: {turn}"));
+            return board.report_violation(format!("malformed transition: {turn}"));
         };
-        let known = Turn {
+        let known = Transition {
             at_ms: turn["at_ms"].as_u64().unwrap_or(0),
             up: turn["up"] == true,
             reason: turn["reason"].as_str().unwrap_or_default().to_owned(),
@@ -69,8 +69,8 @@ impl Turns {
         if self.seen.insert((index, id.to_owned()), known.clone()).is_some() {
             return;
         }
-        board.tell(&format!("{id} changes to {}: {}", if known.up { "up" } else { "down" }, turn));
-        let is_first = !self.seen.iter().any(|((at, of), _)| of == id && *at < index);
+        board.log(&format!("{id} changes to {}: {}", if known.up { "up" } else { "down" }, turn));
+        let is_first = !self.seen.iter().any(|((at, endpoint), _)| endpoint == id && *at < index);
         if is_first && known.up {
             return;
         }
@@ -81,14 +81,14 @@ impl Turns {
         let explains = |cause: &Cause| {
             id_of(cause.endpoint) == id
                 && cause.by_all
-                && cause.kind != Kind::Slower
+                && cause.kind != FaultKind::Slower
                 && cause.span.from_ms <= known.at_ms
                 && cause.span.to_ms.is_none_or(|to| known.at_ms <= to + scaled_count(LATE_MS))
         };
-        let stood_still = |at: &u64| (*at..=at + scaled_count(LATE_MS)).contains(&known.at_ms);
-        let by_stall = lock(&board.stalls_ms).iter().any(stood_still);
+        let is_after_stall = |at: &u64| (*at..=at + scaled_count(LATE_MS)).contains(&known.at_ms);
+        let by_stall = lock(&board.stalls_ms).iter().any(is_after_stall);
         if !known.up && !by_stall && !lock(&board.causes).iter().any(explains) {
-            board.breaks(format!("{id} went down, and no fault explains it: {turn}"));
+            board.report_violation(format!("{id} went down, and no fault explains it: {turn}"));
         }
     }
 
@@ -98,28 +98,36 @@ impl Turns {
         let causes = lock(&board.causes).clone();
         for endpoint in 0..ENDPOINTS {
             let id = id_of(endpoint);
-            let of: Vec<&Turn> =
-                self.seen.iter().filter(|((_, of), _)| *of == id).map(|(_, turn)| turn).collect();
-            let by_brake = of.iter().filter(|turn| turn.reason.contains(BRAKE)).count();
-            let explained: usize =
-                causes.iter().filter(|cause| cause.endpoint == endpoint).map(explains).sum();
+            let transitions: Vec<&Transition> = self
+                .seen
+                .iter()
+                .filter(|((_, owner), _)| *owner == id)
+                .map(|(_, turn)| turn)
+                .collect();
+            let by_brake = transitions.iter().filter(|turn| turn.reason.contains(BRAKE)).count();
+            let explained: usize = causes
+                .iter()
+                .filter(|cause| cause.endpoint == endpoint)
+                .map(explained_transitions)
+                .sum();
             // The first verdict also counts as a transition. An endpoint that the brake has reverted changes once more
             // afterwards.
-            let most = 1 + explained + 2 * by_brake + OF_ONE * lock(&board.stalls_ms).len();
-            if of.len() > most {
-                board.breaks(format!("{id} changed its health {} times, but at most {most} are explained: {of:?}", of.len()));
+            let allowed =
+                1 + explained + 2 * by_brake + TRANSITIONS_PER_FAULT * lock(&board.stalls_ms).len();
+            if transitions.len() > allowed {
+                board.report_violation(format!("{id} changed its health {} times, but at most {allowed} are explained: {transitions:?}", transitions.len()));
             }
             for cause in causes.iter().filter(|cause| cause.endpoint == endpoint) {
-                was_noticed(board, cause, &of);
+                check_detected(board, cause, &transitions);
             }
         }
     }
 }
 
 /// Checks that a fault caused a transition to down, if it was long and clear enough that it must have.
-fn was_noticed(board: &Board, cause: &Cause, turns: &[&Turn]) {
+fn check_detected(board: &Board, cause: &Cause, turns: &[&Transition]) {
     let Span { from_ms, to_ms: Some(to_ms) } = cause.span else { return };
-    let is_plain = cause.by_all && !matches!(cause.kind, Kind::Slower | Kind::Flapping);
+    let is_plain = cause.by_all && !matches!(cause.kind, FaultKind::Slower | FaultKind::Flapping);
     let seen = from_ms..=to_ms + scaled_count(LATE_MS);
     // The mass-failure brake freezes verdicts, so no transition is required while it is active.
     let braked = lock(&board.frozen_ms).iter().any(|at| seen.contains(at));
@@ -128,18 +136,23 @@ fn was_noticed(board: &Board, cause: &Cause, turns: &[&Turn]) {
     }
     board.tally.note("fault that had to be noticed");
     if !turns.iter().any(|turn| !turn.up && seen.contains(&turn.at_ms)) {
-        let (id, kind) = (id_of(cause.endpoint), crate::faults::word(cause.kind));
-        board.breaks(format!("{id} was {kind} for {} ms without being detected", to_ms - from_ms));
+        let (id, kind) = (id_of(cause.endpoint), crate::faults::label(cause.kind));
+        board.report_violation(format!(
+            "{id} was {kind} for {} ms without being detected",
+            to_ms - from_ms
+        ));
     }
 }
 
-fn explains(cause: &Cause) -> usize {
+fn explained_transitions(cause: &Cause) -> usize {
     match cause.kind {
-        _ if cause.everywhere => OF_EVERYTHING,
+        _ if cause.everywhere => MASS_FAILURE_TRANSITIONS,
         _ if !cause.by_all => 0,
-        Kind::Slower => 0,
-        Kind::Flapping => OF_FLAPPING + OF_ONE * falls(cause.span),
-        _ => OF_ONE,
+        FaultKind::Slower => 0,
+        FaultKind::Flapping => {
+            FLAPPING_EXTRA_TRANSITIONS + TRANSITIONS_PER_FAULT * falls(cause.span)
+        }
+        _ => TRANSITIONS_PER_FAULT,
     }
 }
 

@@ -6,18 +6,18 @@ use crate::stage::Stage;
 use std::time::Duration;
 
 /// Pause before retrying when a node is down or has not answered.
-const PAUSE: Duration = Duration::from_millis(50);
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) fn run(stage: &Stage, board: &Board, node: usize) {
     while !board.is_over() {
-        let life = board.life(node);
-        if life.is_multiple_of(2) {
-            std::thread::park_timeout(PAUSE);
+        let epoch = board.epoch(node);
+        if epoch.is_multiple_of(2) {
+            std::thread::park_timeout(RETRY_INTERVAL);
             continue;
         }
-        match served_after(&stage.apis[node], board.served(node, life)) {
-            Ok(revision) => board.note_served(node, life, revision),
-            Err(_) => std::thread::park_timeout(PAUSE),
+        match served_after(&stage.apis[node], board.served(node, epoch)) {
+            Ok(revision) => board.note_served(node, epoch, revision),
+            Err(_) => std::thread::park_timeout(RETRY_INTERVAL),
         }
     }
 }

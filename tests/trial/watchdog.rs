@@ -7,30 +7,30 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-const BEAT: Duration = Duration::from_millis(50);
+const TICK: Duration = Duration::from_millis(50);
 
 /// Delay of a tick that counts as a pause of the test process. The mock endpoints are threads of this process, so they
 /// answer late or not at all during a pause.
-const LATE: Duration = Duration::from_millis(500);
+const STALL_THRESHOLD: Duration = Duration::from_millis(500);
 
 /// Interval between progress messages.
-const TOLD: Duration = Duration::from_secs(60);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(crate) fn run(board: &Board, length_ms: u64) {
-    let well = Server::start(loopback::fresh(), None);
-    let (mut last, mut told) = (Instant::now(), Instant::now());
+    let healthy = Server::start(loopback::fresh(), None);
+    let (mut last, mut last_progress) = (Instant::now(), Instant::now());
     while !board.is_over() {
-        std::thread::park_timeout(BEAT);
+        std::thread::park_timeout(TICK);
         // Make a request like a probe does, so that a pause of the server threads is detected too.
-        let _ = fetch(well.address());
-        if last.elapsed() > BEAT + LATE {
+        let _ = fetch(healthy.address());
+        if last.elapsed() > TICK + STALL_THRESHOLD {
             board.tally.note("pause of the trial itself");
             let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
             lock(&board.stalls_ms).push(u64::try_from(now.as_millis()).unwrap_or(u64::MAX));
         }
         last = Instant::now();
-        if told.elapsed() >= TOLD {
-            told = last;
+        if last_progress.elapsed() >= PROGRESS_INTERVAL {
+            last_progress = last;
             let (at, planned) = (board.elapsed_ms() / 60_000, length_ms.div_ceil(60_000));
             // A run can exceed its planned duration, because slow elections and restarts delay events and no event is
             // skipped.

@@ -25,8 +25,8 @@ pub(crate) fn city() -> Vec<u8> {
     let mut insert = |net: IpNet, n: u32| {
         // Each group of 16 adjacent networks maps to different cities with the same country and longitude, to resemble
         // real address allocation.
-        let place = (n / 16).wrapping_mul(2_654_435_761) as usize + n as usize % 16 * 3600;
-        let value = positions.get(place % positions.len());
+        let index = (n / 16).wrapping_mul(2_654_435_761) as usize + n as usize % 16 * 3600;
+        let value = positions.get(index % positions.len());
         if let Some(value) = value {
             writer.insert_value(net, value.clone()).expect("the network is free");
         }

@@ -2,7 +2,7 @@
 
 use crate::address::prefix::Prefix;
 use crate::address::runs::Runs;
-use crate::overlay::{OverlayError, stack, v6_key};
+use crate::overlay::{OverlayError, flatten_prefixes, v6_key};
 use std::net::IpAddr;
 
 /// An immutable set of client networks, which may be nested.
@@ -18,8 +18,8 @@ impl NetworkTable {
     /// Builds the table, skipping unsupported prefixes (see [`OverlayError::of`]).
     #[must_use]
     pub fn new(prefixes: impl IntoIterator<Item = Prefix>) -> Self {
-        let can_be_held = |prefix: &Prefix| OverlayError::of(*prefix).is_none();
-        let mut prefixes: Vec<Prefix> = prefixes.into_iter().filter(can_be_held).collect();
+        let is_supported = |prefix: &Prefix| OverlayError::of(*prefix).is_none();
+        let mut prefixes: Vec<Prefix> = prefixes.into_iter().filter(is_supported).collect();
         // A wider prefix sorts before the prefixes that it contains.
         prefixes.sort_by_key(|prefix| (prefix.address(), prefix.length()));
         prefixes.dedup();
@@ -31,7 +31,11 @@ impl NetworkTable {
             }
         }
         let narrowest = |_, number: u32| number;
-        Self { v4: stack(&v4, narrowest), v6: stack(&v6, narrowest), prefixes }
+        Self {
+            v4: flatten_prefixes(&v4, narrowest),
+            v6: flatten_prefixes(&v6, narrowest),
+            prefixes,
+        }
     }
 
     /// Returns the networks in address order.

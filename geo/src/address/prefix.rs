@@ -105,8 +105,8 @@ impl fmt::Display for PrefixError {
         match self {
             Self::Syntax => f.write_str("expected ADDRESS/LENGTH, such as 192.0.2.0/24"),
             Self::Length => f.write_str("the prefix length exceeds 32 (IPv4) or 128 (IPv6)"),
-            Self::HostBits(meant) => {
-                write!(f, "bits are set past the prefix length; did you mean {meant}?")
+            Self::HostBits(suggestion) => {
+                write!(f, "bits are set past the prefix length; did you mean {suggestion}?")
             }
         }
     }
@@ -119,15 +119,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_prefix_with_host_bits_is_refused_with_what_was_meant() {
-        let meant: Prefix = "192.0.2.0/24".parse().unwrap();
-        assert_eq!("192.0.2.1/24".parse::<Prefix>(), Err(PrefixError::HostBits(meant)));
+    fn host_bits_are_rejected_with_suggestion() {
+        let suggestion: Prefix = "192.0.2.0/24".parse().unwrap();
+        assert_eq!("192.0.2.1/24".parse::<Prefix>(), Err(PrefixError::HostBits(suggestion)));
         assert_eq!("::/129".parse::<Prefix>(), Err(PrefixError::Length));
         assert_eq!("192.0.2.0".parse::<Prefix>(), Err(PrefixError::Syntax));
     }
 
     #[test]
-    fn containing_works_at_both_ends_of_the_length() {
+    fn containing_handles_zero_and_full_length() {
         let all = Prefix::containing("203.0.113.9".parse().unwrap(), 0).unwrap();
         assert_eq!(all.to_string(), "0.0.0.0/0");
         let one = Prefix::containing("2001:db8::1".parse().unwrap(), 128).unwrap();

@@ -7,20 +7,20 @@ pub(crate) trait Key: Copy + Ord + std::fmt::Debug {
 
     fn number(self) -> u64;
     /// Converts a number to a key. The number must fit in the key's width.
-    fn of(number: u64) -> Self;
+    fn from_number(number: u64) -> Self;
 
     /// Returns the number of leading bits that both keys share.
-    fn common(self, other: Self) -> u8 {
+    fn common_prefix_len(self, other: Self) -> u8 {
         (self.number() ^ other.number()).leading_zeros() as u8 - (64 - Self::BITS)
     }
 
     fn before(self) -> Option<Self> {
-        self.number().checked_sub(1).map(Self::of)
+        self.number().checked_sub(1).map(Self::from_number)
     }
 
     fn after(self) -> Option<Self> {
         let last = u64::MAX >> (64 - Self::BITS);
-        (self.number() < last).then(|| Self::of(self.number() + 1))
+        (self.number() < last).then(|| Self::from_number(self.number() + 1))
     }
 }
 
@@ -31,7 +31,7 @@ impl Key for u32 {
         u64::from(self)
     }
 
-    fn of(number: u64) -> Self {
+    fn from_number(number: u64) -> Self {
         number as Self
     }
 }
@@ -43,7 +43,7 @@ impl Key for u64 {
         self
     }
 
-    fn of(number: u64) -> Self {
+    fn from_number(number: u64) -> Self {
         number
     }
 }
@@ -52,7 +52,7 @@ impl Key for u64 {
 pub(crate) fn last_of_block<K: Key>(key: K, length: u8) -> K {
     let host_bits = u32::from(K::BITS.saturating_sub(length));
     let mask = 1u64.checked_shl(host_bits).unwrap_or(0).wrapping_sub(1);
-    K::of(key.number() | mask)
+    K::from_number(key.number() | mask)
 }
 
 /// Maps every key to a value. Each run extends from its start to the start of the next run.
@@ -67,7 +67,7 @@ pub(crate) struct Runs<K, V> {
 
 impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
     pub(crate) fn whole(value: V) -> Self {
-        Self { starts: vec![K::of(0)], values: vec![value] }
+        Self { starts: vec![K::from_number(0)], values: vec![value] }
     }
 
     /// Assigns `value` to all keys from `start` onwards. Calls must come in ascending order of `start`. A second call
@@ -90,10 +90,10 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
 
     /// Assigns `value` to the block of `2^(BITS - length)` keys that starts at `first`. Keys after the block get
     /// `value_after` until a later call overwrites them.
-    pub(crate) fn push_block(&mut self, first: K, length: u8, value: V, behind: V) {
+    pub(crate) fn push_block(&mut self, first: K, length: u8, value: V, value_after: V) {
         self.push(first, value);
         if let Some(next) = last_of_block(first, length).after() {
-            self.push(next, behind);
+            self.push(next, value_after);
         }
     }
 
@@ -129,8 +129,8 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
     pub(crate) fn block_length(&self, index: usize, key: K) -> u8 {
         let below = self.starts.get(index).and_then(|start| start.before());
         let above = self.starts.get(index + 1);
-        let below = below.map_or(0, |outside| key.common(outside) + 1);
-        let above = above.map_or(0, |outside| key.common(*outside) + 1);
+        let below = below.map_or(0, |outside| key.common_prefix_len(outside) + 1);
+        let above = above.map_or(0, |outside| key.common_prefix_len(*outside) + 1);
         below.max(above)
     }
 
@@ -144,16 +144,20 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
     }
 
     /// Combines two tables key by key, calling `join` on each pair of overlapping values.
-    pub(crate) fn zip<B, W>(&self, over: &Runs<K, B>, mut join: impl FnMut(V, B) -> W) -> Runs<K, W>
+    pub(crate) fn zip<B, W>(
+        &self,
+        other: &Runs<K, B>,
+        mut join: impl FnMut(V, B) -> W,
+    ) -> Runs<K, W>
     where
         B: Copy + PartialEq,
         W: Copy + PartialEq,
     {
         let mut out = Runs { starts: Vec::new(), values: Vec::new() };
-        let (mut i, mut j, mut start) = (0, 0, K::of(0));
-        while let (Some(a), Some(b)) = (self.values.get(i), over.values.get(j)) {
+        let (mut i, mut j, mut start) = (0, 0, K::from_number(0));
+        while let (Some(a), Some(b)) = (self.values.get(i), other.values.get(j)) {
             out.push(start, join(*a, *b));
-            let next = (self.starts.get(i + 1), over.starts.get(j + 1));
+            let next = (self.starts.get(i + 1), other.starts.get(j + 1));
             start = match next {
                 (None, None) => break,
                 (Some(a), None) => *a,
@@ -186,7 +190,7 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
 impl<K: Key> Runs<K, bool> {
     /// Builds a table that is `true` for the keys inside `blocks`. Each block is a first key and a prefix length, in
     /// ascending order.
-    pub(crate) fn of_blocks(blocks: &[(K, u8)]) -> Self {
+    pub(crate) fn from_blocks(blocks: &[(K, u8)]) -> Self {
         let mut runs = Self::whole(false);
         blocks.iter().for_each(|(first, length)| runs.push_block(*first, *length, true, false));
         runs
@@ -206,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_neighbours_merge_and_a_second_push_at_a_start_replaces() {
+    fn push_merges_equal_runs_and_replaces_same_start() {
         assert_eq!(runs(&[(0, 7), (5, 7)]), Runs::whole(7));
         assert_eq!(runs(&[(5, 1), (5, 0), (9, 2)]), runs(&[(9, 2)]));
         assert_eq!(runs(&[(5, 1), (5, 2)]).iter().last(), Some((5, u32::MAX, 2)));
@@ -220,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_is_the_widest_that_leaves_out_both_neighbours() {
+    fn block_length_excludes_adjacent_runs() {
         let runs = runs(&[(0x0A00_0000, 1), (0x0A00_0500, 2)]);
         let length = |key: u32| runs.block_length(runs.find(key), key);
         assert_eq!(length(0x0A00_0001), 22);

@@ -9,20 +9,20 @@ pub(crate) struct Embedded {
     /// Number of bits before the IPv4 address. Adding it to an IPv4 prefix length gives the IPv6 prefix length.
     offset: u8,
     /// Prefix length of the special IPv6 range. In Teredo, other bits separate this prefix from the IPv4 address.
-    space: u8,
+    range_length: u8,
 }
 
 impl Embedded {
     /// Converts the length of an IPv4 prefix around the embedded address to an IPv6 prefix length. Length 0 maps to the
     /// whole special range.
     pub(crate) fn length(self, v4_length: u8) -> u8 {
-        if v4_length == 0 { self.space } else { self.offset + v4_length }
+        if v4_length == 0 { self.range_length } else { self.offset + v4_length }
     }
 }
 
 /// The IPv6 ranges that embed IPv4 addresses, as (first address, prefix length): IPv4-mapped (RFC 4291 2.5.5.2), NAT64
 /// (RFC 6052 2.1), Teredo (RFC 4380) and 6to4 (RFC 3056).
-pub(crate) const SPACES: [(u128, u8); 4] =
+pub(crate) const EMBEDDING_RANGES: [(u128, u8); 4] =
     [(0xFFFF_0000_0000, 96), (0x0064_FF9B << 96, 96), (0x2001_0000 << 96, 32), (0x2002 << 112, 16)];
 
 /// Extracts the IPv4 address embedded in `address`. Returns `None` if the address is outside the special ranges.
@@ -42,14 +42,14 @@ pub(crate) fn embedded(address: Ipv6Addr) -> Option<Embedded> {
         0x0064 if bits >> 32 == 0x0064_FF9B << 64 => (low, 96, 96),
         _ => return None,
     };
-    Some(Embedded { host: Ipv4Addr::from_bits(host), offset, space })
+    Some(Embedded { host: Ipv4Addr::from_bits(host), offset, range_length: space })
 }
 
 /// Returns the length of the shortest prefix around `address` that overlaps no IPv4-embedding range. The address itself
 /// must be outside those ranges.
 pub(crate) fn shortest_length_outside(address: Ipv6Addr) -> u8 {
     let common = |(first, _): &(u128, u8)| (first ^ address.to_bits()).leading_zeros() as u8;
-    SPACES.iter().map(common).max().map_or(0, |shared| shared + 1)
+    EMBEDDING_RANGES.iter().map(common).max().map_or(0, |shared| shared + 1)
 }
 
 /// The RFC 1918, shared (RFC 6598), loopback and link-local ranges, each as first address and prefix length.
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_space_gives_its_ipv4_host() {
+    fn embedded_ipv4_address_is_extracted() {
         let table = [
             ("::ffff:192.0.2.33", Some(96)),
             ("64:ff9b::192.0.2.33", Some(96)),
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn a_prefix_of_the_shortest_length_outside_holds_no_special_address() {
+    fn shortest_length_outside_avoids_special_ranges() {
         for (text, length) in [("::1", 81), ("2003::", 16), ("2001:1::", 32), ("8000::", 1)] {
             assert_eq!(shortest_length_outside(text.parse().unwrap()), length, "{text}");
         }

@@ -32,13 +32,13 @@ pub(crate) fn edition() -> Edition {
 
 fn unpack() -> Result<Places, LoadFault> {
     let mut interner = Interner::new();
-    let v4 = ranges(V4, 32 - 24, &mut interner)?;
-    let v6 = ranges(V6, 64 - 48, &mut interner)?;
+    let v4 = parse_ranges(V4, 32 - 24, &mut interner)?;
+    let v6 = parse_ranges(V6, 64 - 48, &mut interner)?;
     Ok(Places::assemble(&interner, &v4, &v6))
 }
 
 /// Decompresses and parses one range file. Each unit in the file covers `2^unit_bits` keys.
-fn ranges<K: Key>(
+fn parse_ranges<K: Key>(
     packed: &[u8],
     unit_bits: u8,
     interner: &mut Interner,
@@ -46,26 +46,26 @@ fn ranges<K: Key>(
     let mut text = Vec::with_capacity(packed.len() * 16);
     GzDecoder::new(packed).read_to_end(&mut text).map_err(LoadFault::Read)?;
     let mut runs = Runs::whole(0);
-    let mut at: u64 = 0;
+    let mut previous_end: u64 = 0;
     // Location numbers indexed by the two-letter country code, which avoids hashing for each of the 200,000 lines.
     let mut numbers = vec![0u32; 1 << 16];
     for line in text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
         let bad = || LoadFault::Format(format!("line \"{}\"", String::from_utf8_lossy(line)));
-        let (start, end, code) = range(line, at).ok_or_else(bad)?;
+        let (start, end, code) = parse_range(line, previous_end).ok_or_else(bad)?;
         let number = numbers.get_mut(usize::from(u16::from_be_bytes(code))).ok_or_else(bad)?;
         if *number == 0 {
             let country: Country =
                 std::str::from_utf8(&code).ok().and_then(|c| c.parse().ok()).ok_or_else(bad)?;
-            *number = interner.number(Place { country: Some(country), ..Place::default() });
+            *number = interner.intern(Place { country: Some(country), ..Place::default() });
         }
-        at = end;
+        previous_end = end;
         let units = 1u64 << (K::BITS - unit_bits);
         if end > units {
             return Err(bad());
         }
-        runs.push(K::of(start << unit_bits), *number);
+        runs.push(K::from_number(start << unit_bits), *number);
         if end < units {
-            runs.push(K::of(end << unit_bits), 0);
+            runs.push(K::from_number(end << unit_bits), 0);
         }
     }
     Ok(runs)
@@ -73,7 +73,7 @@ fn ranges<K: Key>(
 
 /// Parses a `gap,len,CC` line, whose numbers are hexadecimal and whose gap counts from `previous_end`. Returns the
 /// first unit, the exclusive end and the country code.
-fn range(line: &[u8], at: u64) -> Option<(u64, u64, [u8; 2])> {
+fn parse_range(line: &[u8], previous_end: u64) -> Option<(u64, u64, [u8; 2])> {
     let mut fields = line.split(|byte| *byte == b',');
     let mut number = || {
         let digits = fields.next().filter(|digits| !digits.is_empty())?;
@@ -82,7 +82,7 @@ fn range(line: &[u8], at: u64) -> Option<(u64, u64, [u8; 2])> {
             sum.checked_mul(16)?.checked_add(u64::from(digit))
         })
     };
-    let start = at.checked_add(number()?)?;
+    let start = previous_end.checked_add(number()?)?;
     let end = start.checked_add(number()?)?;
     let code = fields.next()?.try_into().ok()?;
     (end > start).then_some((start, end, code))
@@ -93,21 +93,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_range_of_the_data_is_there() {
+    fn builtin_data_has_all_ranges() {
         let known = |values: Vec<u32>| values.into_iter().filter(|number| *number != 0).count();
         let mut interner = Interner::new();
-        let v4: Runs<u32, u32> = ranges(V4, 8, &mut interner).unwrap();
-        let v6: Runs<u64, u32> = ranges(V6, 16, &mut interner).unwrap();
+        let v4: Runs<u32, u32> = parse_ranges(V4, 8, &mut interner).unwrap();
+        let v6: Runs<u64, u32> = parse_ranges(V6, 16, &mut interner).unwrap();
         assert_eq!(known(v4.iter().map(|(.., number)| number).collect()), 141_702);
         assert_eq!(known(v6.iter().map(|(.., number)| number).collect()), 68_366);
         assert_eq!(interner.into_places().len(), 1 + 238);
     }
 
     #[test]
-    fn a_line_is_gap_length_and_code_and_nothing_else() {
-        assert_eq!(range(b"1f,2,DE", 16), Some((47, 49, *b"DE")));
+    fn range_line_is_parsed_strictly() {
+        assert_eq!(parse_range(b"1f,2,DE", 16), Some((47, 49, *b"DE")));
         for bad in ["", "1,2", "1,2,DEU", "1,0,DE", "x,2,DE", ",2,DE", "ffffffffffffffff,2,DE"] {
-            assert_eq!(range(bad.as_bytes(), 16), None, "{bad}");
+            assert_eq!(parse_range(bad.as_bytes(), 16), None, "{bad}");
         }
     }
 }

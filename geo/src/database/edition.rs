@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_bit_every_bound_and_the_order_count() {
+    fn id_depends_on_bits_boundaries_and_order() {
         let id = |parts: &[&[u8]]| parts.iter().fold(EditionId::default(), |id, p| id.with(p));
         let base = id(&[b"0123456789", b"abc"]);
         assert_ne!(base, id(&[b"0123456789a", b"bc"]));
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_goes_through_text_and_never_changes() {
+    fn id_is_stable_and_round_trips_as_text() {
         let id = EditionId::default().with(b"The quick brown fox");
         assert_eq!(EditionId::try_from(id.to_string()), Ok(id));
         assert_eq!(id.to_string(), "b8802f5c0b4ba23eaf2e56e9be0149b8");

@@ -35,7 +35,7 @@ impl PlaceTable {
             let file = path.display().to_string();
             checkpoint::begin("file", &path.file_name().unwrap_or_default().display());
             let added = read_file(path).and_then(|bytes| loader.add(&file, &bytes));
-            added.map_err(|fault| LoadError { file, fault })?;
+            added.map_err(|cause| LoadError { file, fault: cause })?;
         }
         Ok(loader.finish())
     }
@@ -49,7 +49,7 @@ impl PlaceTable {
         let mut loader = Loader::new();
         for (file, bytes) in files {
             let added = loader.add(file, bytes);
-            added.map_err(|fault| LoadError { file: (*file).to_owned(), fault })?;
+            added.map_err(|cause| LoadError { file: (*file).to_owned(), fault: cause })?;
         }
         Ok(loader.finish())
     }
@@ -110,9 +110,9 @@ impl Loader {
         if self.kinds.is_empty() {
             (self.v4, self.v6) = (layer.v4, layer.v6);
         } else {
-            let mut joined = HashMap::new();
-            self.v4 = merge(&self.v4, &layer.v4, &mut self.interner, &mut joined);
-            self.v6 = merge(&self.v6, &layer.v6, &mut self.interner, &mut joined);
+            let mut merged = HashMap::new();
+            self.v4 = merge(&self.v4, &layer.v4, &mut self.interner, &mut merged);
+            self.v6 = merge(&self.v6, &layer.v6, &mut self.interner, &mut merged);
         }
         self.id = self.id.with(bytes);
         let oldest = self.build_epoch_s.unwrap_or(u64::MAX);
@@ -141,14 +141,14 @@ fn merge<K: Key>(
     first: &Runs<K, u32>,
     later: &Runs<K, u32>,
     interner: &mut Interner,
-    joined: &mut HashMap<(u32, u32), u32>,
+    merged: &mut HashMap<(u32, u32), u32>,
 ) -> Runs<K, u32> {
     first.zip(later, |a, b| {
         checkpoint::step();
-        *joined.entry((a, b)).or_insert_with(|| {
+        *merged.entry((a, b)).or_insert_with(|| {
             let (Some(place), Some(filler)) = (interner.get(a), interner.get(b)) else { return a };
             let filled = fill(place, filler);
-            interner.number(filled)
+            interner.intern(filled)
         })
     })
 }

@@ -16,7 +16,7 @@ impl Interner {
         Self { places: vec![unknown.clone()], numbers: HashMap::from([(unknown, 0)]) }
     }
 
-    pub(crate) fn number(&mut self, place: Place) -> u32 {
+    pub(crate) fn intern(&mut self, place: Place) -> u32 {
         let next = self.places.len() as u32;
         *self.numbers.entry(place).or_insert_with_key(|place| {
             self.places.push(place.clone());
@@ -83,12 +83,12 @@ mod tests {
     }
 
     #[test]
-    fn a_filler_adds_what_is_missing_and_never_contradicts() {
+    fn fill_adds_only_compatible_missing_fields() {
         let country_only = place("DE", "", 0);
         let filled = fill(&country_only, &place("DE", "Berlin", 7));
         assert_eq!(filled, place("DE", "Berlin", 7));
-        let kept = fill(&country_only, &place("FR", "Paris", 7));
-        assert_eq!(kept, place("DE", "", 7));
+        let conflicting = fill(&country_only, &place("FR", "Paris", 7));
+        assert_eq!(conflicting, place("DE", "", 7));
         assert_eq!(fill(&Place::default(), &place("FR", "Paris", 7)), place("FR", "Paris", 7));
         assert_eq!(
             fill(&place("DE", "Bonn", 3), &place("DE", "Berlin", 7)),
@@ -100,11 +100,11 @@ mod tests {
     }
 
     #[test]
-    fn equal_places_have_one_number() {
+    fn interner_deduplicates_locations() {
         let mut interner = Interner::new();
-        assert_eq!(interner.number(Place::default()), 0);
-        assert_eq!(interner.number(place("DE", "", 0)), 1);
-        assert_eq!(interner.number(place("DE", "", 0)), 1);
+        assert_eq!(interner.intern(Place::default()), 0);
+        assert_eq!(interner.intern(place("DE", "", 0)), 1);
+        assert_eq!(interner.intern(place("DE", "", 0)), 1);
         assert_eq!(interner.into_places().len(), 2);
     }
 }

@@ -1,7 +1,7 @@
 //! Reads a whole MaxMind DB file into address ranges with their locations.
 
 use crate::address::runs::Runs;
-use crate::address::special::SPACES;
+use crate::address::special::EMBEDDING_RANGES;
 use crate::database::merge::Interner;
 use crate::database::record::Record;
 use crate::error::LoadFault;
@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 
 /// Limits on the number of field names in an error message, and on the characters of each name.
-const FIELDS_SHOWN: usize = 20;
-const FIELD_SHOWN: usize = 40;
+const MAX_FIELDS_SHOWN: usize = 20;
+const MAX_FIELD_NAME_CHARS: usize = 40;
 
 pub(crate) struct Layer {
     /// Location numbers, keyed by IPv4 address.
@@ -56,33 +56,34 @@ pub(crate) fn read(bytes: &[u8], interner: &mut Interner) -> Result<Layer, LoadF
     for found in reader.networks(every_leaf).map_err(format)? {
         steps_left = steps_left.checked_sub(1).ok_or(LoadFault::Tree)?;
         crate::checkpoint::step();
-        walk.take(&found.map_err(format)?)?;
+        walk.add_network(&found.map_err(format)?)?;
     }
     if walk.numbers.values().all(|number| *number == 0) {
-        let fields =
-            fields(&reader).map_or_else(String::new, |names| format!(", its fields are {names}"));
+        let fields = field_names(&reader)
+            .map_or_else(String::new, |names| format!(", its fields are {names}"));
         return Err(LoadFault::NoPlaces(format!("{:?}{fields}", metadata.database_type)));
     }
     // Clear the IPv6 ranges that embed IPv4 addresses, because such addresses are looked up in the IPv4 table.
-    let v6 = walk.v6.zip(&spaces(), |number, special| if special { 0 } else { number });
+    let v6 =
+        walk.v6.zip(&embedded_ipv4_ranges(), |number, special| if special { 0 } else { number });
     let (build_epoch_s, kind) = (metadata.build_epoch, metadata.database_type.clone());
     Ok(Layer { v4: walk.v4, v6, build_epoch_s, kind })
 }
 
 /// Returns the field names of the first record as a comma-separated list, or `None` if there are none.
-fn fields(reader: &Reader<&[u8]>) -> Option<String> {
+fn field_names(reader: &Reader<&[u8]>) -> Option<String> {
     let mut networks = reader.networks(WithinOptions::default()).ok()?;
     let first = networks.next()?.ok()?.decode::<BTreeMap<String, IgnoredAny>>().ok()??;
-    let shown = |name: &String| name.chars().take(FIELD_SHOWN).collect::<String>();
-    let fields: Vec<String> = first.keys().take(FIELDS_SHOWN).map(shown).collect();
+    let shown = |name: &String| name.chars().take(MAX_FIELD_NAME_CHARS).collect::<String>();
+    let fields: Vec<String> = first.keys().take(MAX_FIELDS_SHOWN).map(shown).collect();
     (!fields.is_empty()).then(|| fields.join(", "))
 }
 
 /// Returns the IPv6 ranges that embed IPv4 addresses, truncated to the top 64 bits.
-fn spaces() -> Runs<u64, bool> {
-    let mut blocks = SPACES.map(|(first, length)| ((first >> 64) as u64, length.min(64)));
+fn embedded_ipv4_ranges() -> Runs<u64, bool> {
+    let mut blocks = EMBEDDING_RANGES.map(|(first, length)| ((first >> 64) as u64, length.min(64)));
     blocks.sort_unstable();
-    Runs::of_blocks(&blocks)
+    Runs::from_blocks(&blocks)
 }
 
 struct Walk<'a> {
@@ -94,7 +95,7 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
-    fn take(&mut self, found: &LookupResult<'_, &[u8]>) -> Result<(), LoadFault> {
+    fn add_network(&mut self, found: &LookupResult<'_, &[u8]>) -> Result<(), LoadFault> {
         let Some(offset) = found.offset() else { return Ok(()) };
         let network = found.network().map_err(|error| LoadFault::Format(error.to_string()))?;
         let number = match self.numbers.get(&offset) {
@@ -104,7 +105,7 @@ impl Walk<'_> {
                     address: network.ip(),
                     reason: error.to_string(),
                 };
-                let number = self.interner.number(decode(found).map_err(corrupt)?);
+                let number = self.interner.intern(decode(found).map_err(corrupt)?);
                 self.numbers.insert(offset, number);
                 number
             }

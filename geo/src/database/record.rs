@@ -65,7 +65,7 @@ impl<'a> Record<'a> {
     }
 
     /// Stores the value of one recognised field.
-    fn take(&mut self, field: Field, value: &Self) {
+    fn set_field(&mut self, field: Field, value: &Self) {
         match field {
             Field::Code => self.code = value.text,
             Field::Names => self.name = value.name,
@@ -143,17 +143,17 @@ enum Field {
 
 impl Field {
     /// Returns the meaning of a field name, or `None` if the field is not used.
-    fn of(name: &str) -> Option<Self> {
+    fn from_name(name: &str) -> Option<Self> {
         // Databases converted from tables keep their column headings, such as "Country Code".
-        let is_usual = |b: u8| !b.is_ascii_uppercase() && !matches!(b, b' ' | b'-');
-        if !name.bytes().all(is_usual) {
-            let usual = name.trim().to_ascii_lowercase().replace([' ', '-'], "_");
-            return Self::of_usual(&usual);
+        let is_normalized = |b: u8| !b.is_ascii_uppercase() && !matches!(b, b' ' | b'-');
+        if !name.bytes().all(is_normalized) {
+            let normalized = name.trim().to_ascii_lowercase().replace([' ', '-'], "_");
+            return Self::from_normalized_name(&normalized);
         }
-        Self::of_usual(name)
+        Self::from_normalized_name(name)
     }
 
-    fn of_usual(name: &str) -> Option<Self> {
+    fn from_normalized_name(name: &str) -> Option<Self> {
         Some(match name {
             "iso_code" | "code" => Self::Code,
             "names" => Self::Names,
@@ -180,22 +180,22 @@ impl Field {
 
 impl<'de> Deserialize<'de> for Record<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        RecordVisitor { levels: LEVELS }.deserialize(deserializer)
+        RecordVisitor { depth_left: MAX_DEPTH }.deserialize(deserializer)
     }
 }
 
 /// Maximum nesting depth that is decoded: the record, `subdivisions`, its first element, `names`, and the `en` string.
 /// The limit bounds stack use on a corrupt, deeply nested file.
-const LEVELS: u8 = 5;
+const MAX_DEPTH: u8 = 5;
 
 /// A serde visitor that accepts any value and keeps the recognised fields.
 struct RecordVisitor {
-    levels: u8,
+    depth_left: u8,
 }
 
 impl RecordVisitor {
     fn inner(&self) -> Self {
-        Self { levels: self.levels.saturating_sub(1) }
+        Self { depth_left: self.depth_left.saturating_sub(1) }
     }
 }
 
@@ -203,7 +203,7 @@ impl<'de> DeserializeSeed<'de> for RecordVisitor {
     type Value = Record<'de>;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Record<'de>, D::Error> {
-        if self.levels == 0 {
+        if self.depth_left == 0 {
             return IgnoredAny::deserialize(deserializer).map(|_| Record::default());
         }
         deserializer.deserialize_any(self)
@@ -263,9 +263,9 @@ impl<'de> Visitor<'de> for RecordVisitor {
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Record<'de>, A::Error> {
         let mut record = Record::default();
         while let Some(key) = fields.next_key::<&str>()? {
-            if let Some(field) = Field::of(key) {
+            if let Some(field) = Field::from_name(key) {
                 let value = fields.next_value_seed(self.inner())?;
-                record.take(field, &value);
+                record.set_field(field, &value);
             } else {
                 fields.next_value::<IgnoredAny>()?;
             }

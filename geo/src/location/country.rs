@@ -13,7 +13,7 @@ const COUNTRIES: &str = include_str!("../../data/countries.csv");
 const MAX_CENTRE_RADIUS_KM: u16 = 2500;
 
 /// Alternative country codes and names that the country table lacks, each with its ISO 3166-1 code.
-const ALSO: [(&str, &str); 34] = [
+const ALIASES: [(&str, &str); 34] = [
     ("UK", "GB"),
     ("EL", "GR"),
     ("Great Britain", "GB"),
@@ -61,7 +61,7 @@ struct Row {
 fn rows() -> &'static HashMap<Country, Row> {
     static ROWS: OnceLock<HashMap<Country, Row>> = OnceLock::new();
     ROWS.get_or_init(|| {
-        let mut rows: HashMap<_, _> = COUNTRIES.lines().filter_map(row).collect();
+        let mut rows: HashMap<_, _> = COUNTRIES.lines().filter_map(parse_row).collect();
         // Add the uninhabited territories, which the table of population centres omits.
         for (country, continent) in [("AQ", "AN"), ("BV", "AN"), ("HM", "AN"), ("UM", "OC")] {
             if let (Ok(country), Ok(continent)) = (country.parse(), continent.parse()) {
@@ -73,7 +73,7 @@ fn rows() -> &'static HashMap<Country, Row> {
 }
 
 /// Parses a line of the form `iso2,iso3,name,continent,lat,lon,radius_km`. Only the name may contain commas.
-fn row(line: &'static str) -> Option<(Country, Row)> {
+fn parse_row(line: &'static str) -> Option<(Country, Row)> {
     let mut fields = line.splitn(3, ',');
     let (country, iso3) = (fields.next()?.parse().ok()?, fields.next()?);
     let name = fields.next()?.rsplitn(5, ',').last()?.trim_matches(['"', ' ']);
@@ -118,11 +118,14 @@ impl Country {
     /// Looks up a country by its name, its three-letter code, or a common unofficial code such as `UK`.
     #[must_use]
     pub fn meant_by(text: &str) -> Option<Self> {
-        let is = |known: &str| !text.is_empty() && known.eq_ignore_ascii_case(text);
-        if let Some((_, code)) = ALSO.iter().find(|(also, _)| is(also)) {
+        let matches_text = |known: &str| !text.is_empty() && known.eq_ignore_ascii_case(text);
+        if let Some((_, code)) = ALIASES.iter().find(|(alias, _)| matches_text(alias)) {
             return code.parse().ok();
         }
-        rows().iter().find(|(_, row)| is(row.iso3) || is(row.name)).map(|(country, _)| *country)
+        rows()
+            .iter()
+            .find(|(_, row)| matches_text(row.iso3) || matches_text(row.name))
+            .map(|(country, _)| *country)
     }
 }
 
@@ -131,8 +134,8 @@ impl Country {
 pub fn all() -> Vec<Place> {
     let mut countries: Vec<Country> = rows().keys().copied().collect();
     countries.sort_unstable();
-    let of = |country| complete(&Place { country: Some(country), ..Place::default() });
-    countries.into_iter().map(of).collect()
+    let country_place = |country| complete(&Place { country: Some(country), ..Place::default() });
+    countries.into_iter().map(country_place).collect()
 }
 
 /// Returns a copy of the location with missing fields filled in from the country table: the continent, and the
@@ -157,14 +160,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_row_of_the_table_is_understood() {
+    fn all_country_rows_parse() {
         assert_eq!(rows().len(), COUNTRIES.lines().count() - 1 + 4);
     }
 
     #[test]
-    fn a_country_is_known_by_more_than_its_code() {
+    fn country_is_found_by_name_or_alias() {
         let code = |text: &str| Country::meant_by(text).map(|country| country.to_string());
-        for (text, meant) in [
+        for (text, expected) in [
             ("UK", "GB"),
             ("uk", "GB"),
             ("Germany", "DE"),
@@ -173,19 +176,19 @@ mod tests {
             ("Korea", "KR"),
             ("Kosovo", "XK"),
         ] {
-            assert_eq!(code(text).as_deref(), Some(meant), "{text}");
+            assert_eq!(code(text).as_deref(), Some(expected), "{text}");
         }
         assert_eq!((code(""), code("Atlantis"), code("ZZ")), (None, None, None));
         let assigned = |text: &str| text.parse::<Country>().unwrap().is_assigned();
         assert!(assigned("de") && assigned("AQ") && assigned("XK"));
         assert!(!assigned("UK") && !assigned("ZZ") && !assigned("EU"));
-        for (also, meant) in ALSO {
-            assert!(assigned(meant), "{also}");
+        for (alias, iso_code) in ALIASES {
+            assert!(assigned(iso_code), "{alias}");
         }
     }
 
     #[test]
-    fn a_country_gives_continent_and_centre_only_where_nothing_better_is_known() {
+    fn country_fills_only_missing_continent_and_coordinates() {
         let german = Place { country: "DE".parse().ok(), ..Place::default() };
         let complete_german = complete(&german);
         assert_eq!(complete_german.continent, Some(Continent::Europe));

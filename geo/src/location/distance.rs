@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn known_pairs_have_their_distance() {
+    fn distances_between_known_points() {
         let (london, paris) = (at(51.5074, -0.1278), at(48.8566, 2.3522));
         let (new_york, tokyo) = (at(40.7128, -74.0060), at(35.6762, 139.6503));
         let (sydney, auckland) = (at(-33.8688, 151.2093), at(-36.8509, 174.7645));
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn bias_shrinks_or_stretches_as_route_53_does() {
+    fn bias_matches_route_53() {
         let table = [(1000, 0, 1000), (1000, 50, 500), (1000, -50, 2000), (1000, 99, 10)];
         for (km, bias, expected) in table {
             assert_eq!(biased_km(km, bias), expected);
@@ -164,7 +164,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_series_agree_with_the_machines_own_functions(a in point(), b in point()) {
+        fn distance_matches_std_trigonometry(a in point(), b in point()) {
             let (la, lb) = (a.lat().to_radians(), b.lat().to_radians());
             let half_lat = ((la - lb) / 2.0).sin();
             let half_lon = ((a.lon() - b.lon()).to_radians() / 2.0).sin();

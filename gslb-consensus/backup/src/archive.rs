@@ -10,7 +10,7 @@ use super::file::MAGIC;
 use super::{Backup, BackupError};
 use gslb_identity::PendingFile;
 use gslb_model::digest::hex;
-use gslb_state::feed::PlaceFile;
+use gslb_state::feed::GeoIpFileInfo;
 
 const WITH_GEOIP: u8 = b'3';
 
@@ -25,7 +25,7 @@ pub struct Archive {
     pub backup: Backup,
     /// The GeoIP files to include. They are already open, so a concurrent rollout that deletes them does not affect the
     /// backup.
-    pub geoip: Vec<(PlaceFile, File)>,
+    pub geoip: Vec<(GeoIpFileInfo, File)>,
 }
 
 impl Archive {
@@ -69,7 +69,7 @@ pub struct BackupFile {
     pub sha256: String,
     pub format: u8,
     /// The GeoIP files with the offsets of their contents.
-    geoip: Vec<(PlaceFile, u64)>,
+    geoip: Vec<(GeoIpFileInfo, u64)>,
     file: File,
 }
 
@@ -90,12 +90,12 @@ impl BackupFile {
     }
 
     /// Returns the GeoIP files that the backup contains.
-    pub fn geoip_files(&self) -> impl Iterator<Item = &PlaceFile> {
+    pub fn geoip_files(&self) -> impl Iterator<Item = &GeoIpFileInfo> {
         self.geoip.iter().map(|(file, _)| file)
     }
 
     /// Returns the GeoIP files of the active rollout that the backup does not contain.
-    pub fn missing_geoip_files(&self) -> impl Iterator<Item = &PlaceFile> {
+    pub fn missing_geoip_files(&self) -> impl Iterator<Item = &GeoIpFileInfo> {
         let active = self.backup.state.places.active.files.iter();
         active.filter(|wanted| !self.geoip_files().any(|file| file == *wanted))
     }
@@ -103,7 +103,7 @@ impl BackupFile {
     /// Calls `extract` with each GeoIP file and its content.
     pub fn extract_geoip_files(
         &self,
-        mut extract: impl FnMut(&PlaceFile, &mut dyn Read) -> io::Result<()>,
+        mut extract: impl FnMut(&GeoIpFileInfo, &mut dyn Read) -> io::Result<()>,
     ) -> io::Result<()> {
         let mut input = &self.file;
         for (file, offset) in &self.geoip {
@@ -117,7 +117,7 @@ impl BackupFile {
 struct Parts {
     /// A backup of format 1 or 2, which has its own checksum.
     state: Vec<u8>,
-    geoip: Vec<(PlaceFile, u64)>,
+    geoip: Vec<(GeoIpFileInfo, u64)>,
     checksum: [u8; SHA256_OUTPUT_LEN],
 }
 
@@ -140,7 +140,7 @@ fn read_parts(input: &mut Hashed<impl Read>) -> io::Result<Parts> {
         let sha256 = read_array(input)?;
         let name = String::from_utf8_lossy(&read_part(input)?).into_owned();
         let bytes = u64::from_le_bytes(read_array(input)?);
-        geoip.push((PlaceFile { sha256, bytes, name }, input.bytes));
+        geoip.push((GeoIpFileInfo { sha256, bytes, name }, input.bytes));
         io::copy(&mut input.take(bytes), &mut io::sink())?;
     }
     let checksum = input.hash();
@@ -247,7 +247,7 @@ mod tests {
             file.write_all(content.as_bytes()).unwrap();
             file.rewind().unwrap();
             let (sha256, bytes) = (sha256(content.as_bytes()), content.len() as u64);
-            (PlaceFile { sha256, bytes, name: format!("{content}.mmdb") }, file)
+            (GeoIpFileInfo { sha256, bytes, name: format!("{content}.mmdb") }, file)
         };
         let archive = Archive { backup: backup(), geoip: contents.iter().map(open).collect() };
         let mut bytes = Vec::new();
@@ -262,14 +262,14 @@ mod tests {
     }
 
     #[test]
-    fn geoip_files_are_extracted_as_they_were_written() {
+    fn geoip_files_round_trip() {
         let (dir, bytes) = (tempfile::tempdir().unwrap(), encoded(&["city", "asn"]));
         assert!(bytes.starts_with(b"GSLBBAK3"));
         let read = save(&dir.path().join("lab.gslb"), &bytes).unwrap();
         assert_eq!((&read.backup, read.format, read.bytes), (&backup(), 3, bytes.len() as u64));
         assert_eq!(read.sha256, hex(&sha256(&bytes[..bytes.len() - 32])));
         let mut extracted = Vec::new();
-        let extract = |file: &PlaceFile, content: &mut dyn Read| {
+        let extract = |file: &GeoIpFileInfo, content: &mut dyn Read| {
             extracted.push(format!("{}: {}", file.name, io::read_to_string(content)?));
             Ok(())
         };
@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backup_without_geoip_files_keeps_the_earlier_format() {
+    fn backup_without_geoip_keeps_earlier_format() {
         let (dir, bytes) = (tempfile::tempdir().unwrap(), encoded(&[]));
         assert_eq!(bytes, backup().encode().unwrap());
         let read = save(&dir.path().join("lab.gslb"), &bytes).unwrap();
@@ -294,16 +294,16 @@ mod tests {
             fs::write(&path, bytes).unwrap();
             BackupFile::open(&path).is_err()
         };
-        for at in 0..good.len() {
+        for offset in 0..good.len() {
             let mut changed = good.clone();
-            changed[at] ^= 1;
-            assert!(is_refused(&changed) && is_refused(&good[..at]), "byte {at}");
+            changed[offset] ^= 1;
+            assert!(is_refused(&changed) && is_refused(&good[..offset]), "byte {offset}");
         }
         assert!(is_refused(&[&good[..], b"x"].concat()) && !is_refused(&good));
     }
 
     #[test]
-    fn an_incomplete_backup_does_not_replace_the_previous_one() {
+    fn incomplete_backup_keeps_previous_file() {
         use std::os::unix::fs::PermissionsExt;
         let (dir, good) = (tempfile::tempdir().unwrap(), encoded(&["city"]));
         let path = dir.path().join("lab.gslb");

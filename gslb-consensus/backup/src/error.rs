@@ -10,7 +10,7 @@ pub enum BackupError {
     /// The file is not a backup, or is corrupt.
     Damaged(String),
     /// The backup has a format that this version cannot read.
-    Unknown(String),
+    UnknownFormat(String),
     /// The backup's secrets cannot be encrypted or decrypted.
     Sealed(String),
 }
@@ -19,10 +19,10 @@ impl fmt::Display for BackupError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File { path, source } => write!(f, "{}: {source}", path.display()),
-            Self::Damaged(why) => write!(f, "the backup is damaged: {why}; use another one"),
-            Self::Sealed(why) => f.write_str(why),
-            Self::Unknown(what) => {
-                write!(f, "cannot read the backup: {what}; use the version that wrote it")
+            Self::Damaged(reason) => write!(f, "the backup is damaged: {reason}; use another one"),
+            Self::Sealed(reason) => f.write_str(reason),
+            Self::UnknownFormat(reason) => {
+                write!(f, "cannot read the backup: {reason}; use the version that wrote it")
             }
         }
     }

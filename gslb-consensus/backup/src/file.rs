@@ -69,7 +69,7 @@ impl Backup {
             let secrets = key.open(PURPOSE, &sealed);
             let secrets = secrets.map_err(|error| BackupError::Sealed(error.to_string()))?;
             let secrets = State::decode(&secrets);
-            let secrets = secrets.map_err(|error| BackupError::Unknown(error.to_string()))?;
+            let secrets = secrets.map_err(|error| BackupError::UnknownFormat(error.to_string()))?;
             secrets::put_back(&mut self.state, secrets);
         }
         Ok(self)
@@ -77,11 +77,11 @@ impl Backup {
 
     /// Discards the sealed secrets permanently. Also returns the monitors that lose an HTTP header as a result.
     pub fn without_secrets(mut self) -> (Self, Vec<MonitorId>) {
-        let lack = match self.sealed.take() {
-            Some(_) => secrets::give_up(&mut self.state),
+        let affected_monitors = match self.sealed.take() {
+            Some(_) => secrets::remove_hidden_headers(&mut self.state),
             None => Vec::new(),
         };
-        (self, lack)
+        (self, affected_monitors)
     }
 
     pub fn is_sealed(&self) -> bool {
@@ -113,32 +113,35 @@ impl Backup {
 
     /// Decodes the output of [`Self::encode`]. Fails if the checksum shows any corruption.
     pub fn decode(bytes: &[u8]) -> Result<Self, BackupError> {
-        let damaged = |why: &str| BackupError::Damaged(why.to_owned());
-        let short = || damaged("it is incomplete");
-        let (content, hash) = bytes.split_last_chunk::<SHA256_OUTPUT_LEN>().ok_or_else(short)?;
+        let damaged = |reason: &str| BackupError::Damaged(reason.to_owned());
+        let incomplete = || damaged("it is incomplete");
+        let (content, hash) =
+            bytes.split_last_chunk::<SHA256_OUTPUT_LEN>().ok_or_else(incomplete)?;
         let rest = content.strip_prefix(MAGIC);
         let rest = rest.ok_or_else(|| damaged("it is not a backup file"))?;
-        let (layout, rest) = rest.split_first().ok_or_else(short)?;
+        let (layout, rest) = rest.split_first().ok_or_else(incomplete)?;
         if ![CLEAR, SEALED].contains(layout) {
-            return Err(BackupError::Unknown("it has the format of a newer version".to_owned()));
+            return Err(BackupError::UnknownFormat(
+                "it has the format of a newer version".to_owned(),
+            ));
         }
         if digest(&SHA256, content).as_ref() != hash {
             return Err(damaged("its checksum does not match"));
         }
-        let (len, rest) = rest.split_first_chunk::<4>().ok_or_else(short)?;
+        let (len, rest) = rest.split_first_chunk::<4>().ok_or_else(incomplete)?;
         let len = u32::from_le_bytes(*len) as usize;
-        let (about, rest) = rest.split_at_checked(len).ok_or_else(short)?;
+        let (about, rest) = rest.split_at_checked(len).ok_or_else(incomplete)?;
         let (sealed, rest) = match *layout {
-            SEALED => part(rest).map(|(sealed, rest)| (Some(sealed.to_vec()), rest)),
+            SEALED => split_part(rest).map(|(sealed, rest)| (Some(sealed.to_vec()), rest)),
             _ => Some((None, rest)),
         }
-        .ok_or_else(short)?;
-        let Some((state, [])) = part(rest) else { return Err(short()) };
+        .ok_or_else(incomplete)?;
+        let Some((state, [])) = split_part(rest) else { return Err(incomplete()) };
         let about = std::str::from_utf8(about).map_err(|_| damaged("its header is not text"))?;
         let about: About = toml::from_str(about)
-            .map_err(|error| BackupError::Unknown(error.message().to_owned()))?;
+            .map_err(|error| BackupError::UnknownFormat(error.message().to_owned()))?;
         let state =
-            State::decode(state).map_err(|error| BackupError::Unknown(error.to_string()))?;
+            State::decode(state).map_err(|error| BackupError::UnknownFormat(error.to_string()))?;
         if state.revision() != about.revision() {
             return Err(damaged("its revision does not match its header"));
         }
@@ -147,7 +150,7 @@ impl Backup {
 }
 
 /// Splits off a length-prefixed part. Returns the part and the remaining bytes.
-fn part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+fn split_part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (len, rest) = bytes.split_first_chunk::<8>()?;
     rest.split_at_checked(usize::try_from(u64::from_le_bytes(*len)).ok()?)
 }
@@ -170,7 +173,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_and_every_flipped_bit_is_found() {
+    fn round_trip_and_corruption_detection() {
         let good = backup().encode().unwrap();
         assert_eq!(Backup::decode(&good).unwrap(), backup());
         for bit in 0..good.len() * 8 {
@@ -184,7 +187,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_head_of_version_1_is_golden() {
+    fn format_1_header_is_stable() {
         let good = backup().encode().unwrap();
         let head = "GSLBBAK1\u{73}\0\0\0cluster = \"lab\"\ncluster_uuid = \"0123\"\nnode = \"n1\"\n\
                     version = \"0.1.0\"\nmade_ms = 1700000000000\nhistory = 2\nindex = 42\n";
@@ -193,10 +196,10 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_later_layout_is_told_apart_from_damage() {
+    fn newer_format_is_distinguished_from_corruption() {
         let mut later = backup().encode().unwrap();
         later[7] = b'4';
-        assert!(matches!(Backup::decode(&later), Err(BackupError::Unknown(_))));
+        assert!(matches!(Backup::decode(&later), Err(BackupError::UnknownFormat(_))));
         assert!(matches!(Backup::decode(b"no"), Err(BackupError::Damaged(_))));
     }
 }

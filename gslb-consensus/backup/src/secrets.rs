@@ -23,8 +23,8 @@ pub(super) fn take(state: &mut State) -> Option<State> {
     }
     // Move all audit entries up to the newest entry with a secret, so that the remaining entries form a hash chain
     // without gaps.
-    let told = state.audit.entries.iter().rposition(|entry| tells_secret(entry));
-    if let Some(newest) = told {
+    let last_with_secret = state.audit.entries.iter().rposition(|entry| may_contain_secret(entry));
+    if let Some(newest) = last_with_secret {
         let audit = Arc::make_mut(&mut state.audit);
         Arc::make_mut(&mut secrets.audit).entries = audit.entries.drain(..=newest).collect();
     }
@@ -34,7 +34,8 @@ pub(super) fn take(state: &mut State) -> Option<State> {
 
 pub(super) fn put_back(state: &mut State, secrets: State) {
     if !secrets.config.monitors.is_empty() {
-        let monitors = secrets.config.monitors.iter().map(|(id, of)| (id.clone(), Arc::clone(of)));
+        let monitors =
+            secrets.config.monitors.iter().map(|(id, monitor)| (id.clone(), Arc::clone(monitor)));
         Arc::make_mut(&mut state.config).monitors.extend(monitors);
     }
     if secrets.applied.iter().next().is_some() {
@@ -47,21 +48,21 @@ pub(super) fn put_back(state: &mut State, secrets: State) {
 }
 
 /// Removes the HTTP headers whose values are hidden, and returns the monitors that had such a header.
-pub(super) fn give_up(state: &mut State) -> Vec<MonitorId> {
-    let lack = remove_hidden(Arc::make_mut(&mut state.config));
-    if !lack.is_empty() {
+pub(super) fn remove_hidden_headers(state: &mut State) -> Vec<MonitorId> {
+    let affected_monitors = remove_hidden(Arc::make_mut(&mut state.config));
+    if !affected_monitors.is_empty() {
         // Drop the undo data, because it is valid only for the exact configuration that was applied.
         state.applied = Arc::default();
     }
-    lack
+    affected_monitors
 }
 
 /// Returns whether an audit record may contain an HTTP header value. Newer versions write `(hidden)` instead of the
 /// value.
-fn tells_secret(entry: &AuditEntry) -> bool {
+fn may_contain_secret(entry: &AuditEntry) -> bool {
     [&entry.before, &entry.after]
         .into_iter()
-        .any(|told| told.contains("headers") && !told.contains(HIDDEN))
+        .any(|text| text.contains("headers") && !text.contains(HIDDEN))
 }
 
 #[cfg(test)]
@@ -92,16 +93,16 @@ mod tests {
         Backup::new(about, state)
     }
 
-    fn tells(bytes: &[u8]) -> bool {
+    fn contains_secret(bytes: &[u8]) -> bool {
         bytes.windows(4).any(|part| part == b"YTpi")
     }
 
     #[test]
-    fn secrets_are_sealed_and_come_back_with_the_key_alone() {
+    fn secrets_are_restored_only_with_cluster_key() {
         let (state, key) = (with_secret(), ClusterKey::create().unwrap());
-        assert!(tells(&state.encode()));
+        assert!(contains_secret(&state.encode()));
         let bytes = backup(state.clone()).seal(&key).unwrap().encode().unwrap();
-        assert!(!tells(&bytes) && bytes.starts_with(b"GSLBBAK2"));
+        assert!(!contains_secret(&bytes) && bytes.starts_with(b"GSLBBAK2"));
         let read = Backup::decode(&bytes).unwrap();
         assert_eq!((read.format(), read.state.audit.entries.len()), (2, 1));
         assert_eq!(read.state.audit.verify(), Ok(()));
@@ -111,17 +112,17 @@ mod tests {
     }
 
     #[test]
-    fn without_the_key_the_rest_is_there_and_the_monitors_are_named() {
+    fn restore_without_key_lists_affected_monitors() {
         let key = ClusterKey::create().unwrap();
-        let (rest, lack) = backup(with_secret()).seal(&key).unwrap().without_secrets();
-        assert_eq!(lack, ["m".parse().unwrap()]);
+        let (rest, affected_monitors) = backup(with_secret()).seal(&key).unwrap().without_secrets();
+        assert_eq!(affected_monitors, ["m".parse().unwrap()]);
         let text = gslb_model::document::write(&rest.state.config);
         assert!(text.contains(r#"headers = ["x-probe: yes"]"#), "{text}");
         assert!(!rest.is_sealed());
     }
 
     #[test]
-    fn what_has_no_secret_is_written_as_ever() {
+    fn backup_without_secrets_uses_format_1() {
         let key = ClusterKey::create().unwrap();
         let plain = backup(State { history: 1, index: 7, ..State::default() });
         assert_eq!(plain.clone().seal(&key).unwrap(), plain);

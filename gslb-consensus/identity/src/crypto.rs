@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_ends_agree_also_with_the_library_s_own_exchange() {
+    fn key_exchange_interoperates_with_default_provider() {
         let theirs = rustls::crypto::aws_lc_rs::kx_group::X25519;
         for other in [&Kernel, theirs] {
             let (one, two) = (Kernel.start().unwrap(), other.start().unwrap());
@@ -114,14 +114,14 @@ mod tests {
     }
 
     #[test]
-    fn a_key_share_that_is_none_is_refused() {
+    fn invalid_key_share_is_rejected() {
         for bad in [&[0; 32][..], &[9; 31], &[]] {
             assert!(Kernel.start().unwrap().complete(bad).is_err(), "{bad:?}");
         }
     }
 
     #[test]
-    fn the_provider_offers_what_it_did_before() {
+    fn provider_offers_the_default_groups() {
         let names = |provider: &CryptoProvider| -> Vec<NamedGroup> {
             provider.kx_groups.iter().map(|group| group.name()).collect()
         };

@@ -8,7 +8,7 @@ pub enum IdentityError {
     /// A file could not be read or written.
     File { path: PathBuf, source: std::io::Error },
     /// A file exists, but its content is invalid.
-    Broken { path: PathBuf, why: String },
+    Broken { path: PathBuf, reason: String },
     /// A name is not valid for use in a certificate.
     Name { given: String, rule: &'static str },
     /// A certificate was not issued by this cluster, or contains no role.
@@ -23,8 +23,8 @@ impl IdentityError {
         Self::File { path: path.to_path_buf(), source }
     }
 
-    pub(crate) fn broken(path: &Path, why: impl fmt::Display) -> Self {
-        Self::Broken { path: path.to_path_buf(), why: why.to_string() }
+    pub(crate) fn broken(path: &Path, reason: impl fmt::Display) -> Self {
+        Self::Broken { path: path.to_path_buf(), reason: reason.to_string() }
     }
 }
 
@@ -34,18 +34,18 @@ pub(crate) fn crypto(error: impl fmt::Display) -> IdentityError {
 }
 
 /// Returns the error for a rejected certificate.
-pub(crate) fn refused(why: impl fmt::Display) -> IdentityError {
-    IdentityError::Certificate(why.to_string())
+pub(crate) fn refused(reason: impl fmt::Display) -> IdentityError {
+    IdentityError::Certificate(reason.to_string())
 }
 
 impl fmt::Display for IdentityError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File { path, source } => write!(f, "{}: {source}", path.display()),
-            Self::Broken { path, why } => write!(f, "{}: {why}", path.display()),
+            Self::Broken { path, reason } => write!(f, "{}: {reason}", path.display()),
             Self::Name { given, rule } => write!(f, "the name \"{given}\" {rule}"),
-            Self::Certificate(why) => write!(f, "certificate refused: {why}"),
-            Self::Crypto(why) => write!(f, "keys or certificates: {why}"),
+            Self::Certificate(reason) => write!(f, "certificate refused: {reason}"),
+            Self::Crypto(reason) => write!(f, "keys or certificates: {reason}"),
         }
     }
 }

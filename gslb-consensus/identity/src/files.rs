@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::IdentityError;
-use super::permissions::{create_new, create_private_folder, sync_folder};
+use super::permissions::{create_new, create_private_dir, sync_dir};
 
 /// Permission bits of private key files and of world-readable files.
 pub(crate) const SECRET: u32 = 0o600;
@@ -36,7 +36,7 @@ impl PendingFile {
         let mut temporary = target.as_os_str().to_os_string();
         temporary.push(".tmp");
         let temporary = PathBuf::from(temporary);
-        let file = create_anew(&temporary, mode)?;
+        let file = recreate_file(&temporary, mode)?;
         Ok(Self { file, temporary, target: target.to_path_buf(), is_committed: false })
     }
 
@@ -51,7 +51,7 @@ impl PendingFile {
         fs::rename(&self.temporary, &self.target)?;
         self.is_committed = true;
         let directory = self.target.parent().filter(|parent| !parent.as_os_str().is_empty());
-        sync_folder(directory.unwrap_or(Path::new(".")))
+        sync_dir(directory.unwrap_or(Path::new(".")))
     }
 }
 
@@ -76,7 +76,7 @@ impl Drop for PendingFile {
 
 /// Creates a file with the given permission bits. First removes any file left by a crash, which may have other
 /// permissions.
-pub fn create_anew(path: &Path, mode: u32) -> io::Result<File> {
+pub fn recreate_file(path: &Path, mode: u32) -> io::Result<File> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => create_new(path, mode),
@@ -84,7 +84,7 @@ pub fn create_anew(path: &Path, mode: u32) -> io::Result<File> {
 }
 
 /// File name suffix of a staged replacement file.
-const NEXT: &str = ".next";
+const NEXT_SUFFIX: &str = ".next";
 
 /// Replaces a certificate and its key atomically: a crash leaves the old pair or the new pair. Each argument is a file
 /// name and PEM text.
@@ -97,19 +97,19 @@ pub(super) fn replace_pair(
     key: &str,
     key_pem: &str,
 ) -> Result<(), IdentityError> {
-    write(dir, &format!("{key}{NEXT}"), key_pem, SECRET)?;
-    write(dir, &format!("{cert}{NEXT}"), cert_pem, PUBLIC)?;
+    write(dir, &format!("{key}{NEXT_SUFFIX}"), key_pem, SECRET)?;
+    write(dir, &format!("{cert}{NEXT_SUFFIX}"), cert_pem, PUBLIC)?;
     finish_pair(dir, cert, key)
 }
 
 /// Completes a pending [`replace_pair`], including one that a crash interrupted.
 pub(super) fn finish_pair(dir: &Path, cert: &str, key: &str) -> Result<(), IdentityError> {
     // The certificate is staged last and renamed last, so if it is staged, its key is complete too.
-    if !dir.join(format!("{cert}{NEXT}")).exists() {
+    if !dir.join(format!("{cert}{NEXT_SUFFIX}")).exists() {
         return Ok(());
     }
     for name in [key, cert] {
-        let (from, to) = (dir.join(format!("{name}{NEXT}")), dir.join(name));
+        let (from, to) = (dir.join(format!("{name}{NEXT_SUFFIX}")), dir.join(name));
         match fs::rename(&from, &to) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 return Err(IdentityError::file(&from, error));
@@ -117,11 +117,11 @@ pub(super) fn finish_pair(dir: &Path, cert: &str, key: &str) -> Result<(), Ident
             _ => {}
         }
     }
-    sync_folder(dir).map_err(|e| IdentityError::file(dir, e))
+    sync_dir(dir).map_err(|e| IdentityError::file(dir, e))
 }
 
-pub(super) fn make_folder(dir: &Path) -> Result<(), IdentityError> {
-    create_private_folder(dir).map_err(|error| IdentityError::file(dir, error))
+pub(super) fn make_dir(dir: &Path) -> Result<(), IdentityError> {
+    create_private_dir(dir).map_err(|error| IdentityError::file(dir, error))
 }
 
 pub(super) fn write(dir: &Path, name: &str, content: &str, mode: u32) -> Result<(), IdentityError> {
@@ -133,12 +133,12 @@ pub(super) fn write(dir: &Path, name: &str, content: &str, mode: u32) -> Result<
 pub(super) fn write_toml(
     dir: &Path,
     name: &str,
-    head: &str,
+    header: &str,
     value: &impl Serialize,
 ) -> Result<(), IdentityError> {
     let text = toml::to_string(value);
     let text = text.map_err(|error| IdentityError::broken(&dir.join(name), error))?;
-    write(dir, name, &format!("{head}{text}"), PUBLIC)
+    write(dir, name, &format!("{header}{text}"), PUBLIC)
 }
 
 pub(super) fn read_toml<T: DeserializeOwned>(dir: &Path, name: &str) -> Result<T, IdentityError> {

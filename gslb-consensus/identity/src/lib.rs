@@ -46,14 +46,14 @@ pub use node::known_nodes::{save_founders, save_members};
 pub use node::node_key::{Admission, NodeKey, key_of_request};
 pub use node::starter::{Starter, starter_file};
 pub use node::token_file::TokenFile;
-pub use permissions::{create_new, create_private_folder, make_private};
+pub use permissions::{create_new, create_private_dir, make_private};
 pub use secrets::cluster_key::ClusterKey;
 pub use secrets::zone_key::{KeyParts, ZoneKey};
 pub use tls::certificate_files::CertificateFiles;
-pub use tls::handshake_errors::{TlsTrouble, tls_trouble, with_causes};
+pub use tls::handshake_errors::{TlsTrouble, explain_tls_error, with_causes};
 pub use tls::peer::Peer;
 
 pub use ca::authority::random_uuid;
-pub use files::{PendingFile, create_anew, write_atomic};
+pub use files::{PendingFile, recreate_file, write_atomic};
 pub use tls::node_tls::NodeTls;
 pub use tls::peer::node_of_host;

@@ -36,7 +36,7 @@ fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
 }
 
 /// Creates `name` as a symbolic link to `file` in the same directory, or as a copy on systems other than Unix.
-pub(crate) fn second_name(file: &str, name: &Path) -> io::Result<()> {
+pub(crate) fn link_or_copy(file: &str, name: &Path) -> io::Result<()> {
     #[cfg(unix)]
     std::os::unix::fs::symlink(file, name)?;
     #[cfg(not(unix))]
@@ -45,7 +45,7 @@ pub(crate) fn second_name(file: &str, name: &Path) -> io::Result<()> {
 }
 
 /// Creates a directory that only its owner can access, unless it already exists.
-pub fn create_private_folder(dir: &Path) -> io::Result<()> {
+pub fn create_private_dir(dir: &Path) -> io::Result<()> {
     let mut builder = DirBuilder::new();
     builder.recursive(true);
     #[cfg(unix)]
@@ -63,6 +63,6 @@ pub(crate) fn is_open_to_others(path: &Path) -> io::Result<bool> {
 }
 
 /// Syncs the entries of a directory to disk. Does nothing outside Unix, where a directory cannot be opened.
-pub(crate) fn sync_folder(dir: &Path) -> io::Result<()> {
+pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
     if cfg!(unix) { File::open(dir)?.sync_all() } else { Ok(()) }
 }

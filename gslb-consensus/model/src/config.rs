@@ -2,10 +2,10 @@
 
 use super::dns::name::DnsName;
 use super::id::{EndpointId, MonitorId, PolicyId, PoolId, RegionId};
-use super::indexed::{EndpointPlaces, Indexed, PoliciesInUse};
+use super::indexed::{EndpointIndex, Indexed, PoliciesInUse};
 use super::monitor::{Check, Monitor};
 use super::traffic::endpoint::Endpoint;
-use super::traffic::geoip_patch::PlacePatch;
+use super::traffic::geoip_patch::LocationOverride;
 use super::traffic::policy::Policy;
 use super::traffic::pool::Pool;
 use super::traffic::region::Region;
@@ -25,14 +25,14 @@ pub struct Config {
     #[serde(with = "super::stored")]
     pub monitors: BTreeMap<MonitorId, Arc<Monitor>>,
     #[serde(with = "super::stored")]
-    pub pools: Indexed<PoolId, Pool, EndpointPlaces>,
+    pub pools: Indexed<PoolId, Pool, EndpointIndex>,
     #[serde(with = "super::stored")]
     pub policies: BTreeMap<PolicyId, Arc<Policy>>,
     #[serde(with = "super::stored")]
     pub names: Indexed<DnsName, SteeredName, PoliciesInUse>,
     /// Operator-defined prefixes that override the GeoIP database, sorted by prefix.
     #[serde(with = "super::stored")]
-    pub places: Arc<Vec<PlacePatch>>,
+    pub places: Arc<Vec<LocationOverride>>,
 }
 
 impl Config {
@@ -45,7 +45,7 @@ impl Config {
         let names = self.names.values().filter(|name| !name.records.is_empty());
         names.flat_map(|name| {
             let records = name.records.iter();
-            records.filter_map(move |(word, data)| Some((name, type_number(word)?, data)))
+            records.filter_map(move |(type_name, data)| Some((name, type_number(type_name)?, data)))
         })
     }
 
@@ -98,7 +98,7 @@ mod tests {
     use crate::zone::Records;
 
     #[test]
-    fn a_name_lies_in_the_zone_with_the_longest_apex() {
+    fn zone_of_returns_most_specific_zone() {
         let mut config = Config::default();
         for apex in ["example.", "b.example.", "x.a.b.example.", "z.y.other."] {
             let name: DnsName = apex.parse().unwrap();

@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hash_goes_there_and_back_as_text() {
+    fn hash_round_trips_through_hex() {
         let hash = sha256(b"x");
         assert_eq!(unhex_hash(&hex(&hash)), Some(hash));
         for bad in

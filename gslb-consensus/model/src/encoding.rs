@@ -12,7 +12,7 @@ pub enum Encoding {
 }
 
 /// The Windows-1252 characters for 0x80 to 0x9f. Unassigned bytes map as in Latin-1.
-const FROM_80: [char; 32] = [
+const WINDOWS_1252_FROM_0X80: [char; 32] = [
     '€', '\u{81}', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\u{8d}', 'Ž', '\u{8f}',
     '\u{90}', '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\u{9d}', 'ž', 'Ÿ',
 ];
@@ -31,7 +31,7 @@ pub fn decode(bytes: &[u8]) -> (Cow<'_, [u8]>, Encoding) {
     };
     let is_unicode = std::str::from_utf8(&text).is_ok();
     let encoding = if is_unicode { Encoding::Utf8 } else { Encoding::Windows1252 };
-    (lines(text), encoding)
+    (normalize_line_endings(text), encoding)
 }
 
 /// Converts UTF-16 to UTF-8. Invalid sequences become U+FFFD.
@@ -43,7 +43,7 @@ fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Vec<u8> {
 }
 
 /// Replaces CR with LF if the text uses only CR as its line ending.
-fn lines(text: Cow<'_, [u8]>) -> Cow<'_, [u8]> {
+fn normalize_line_endings(text: Cow<'_, [u8]>) -> Cow<'_, [u8]> {
     if text.contains(&b'\n') || !text.contains(&b'\r') {
         return text;
     }
@@ -52,12 +52,14 @@ fn lines(text: Cow<'_, [u8]>) -> Cow<'_, [u8]> {
 
 impl Encoding {
     /// Converts a piece of text in this encoding to UTF-8.
-    pub fn letters(self, piece: &[u8]) -> Cow<'_, [u8]> {
+    pub fn convert_to_utf8(self, piece: &[u8]) -> Cow<'_, [u8]> {
         if self == Self::Utf8 || piece.is_ascii() {
             return Cow::Borrowed(piece);
         }
         let letter = |byte: &u8| match byte {
-            0x80..=0x9f => FROM_80.get(usize::from(byte - 0x80)).copied().unwrap_or_default(),
+            0x80..=0x9f => {
+                WINDOWS_1252_FROM_0X80.get(usize::from(byte - 0x80)).copied().unwrap_or_default()
+            }
             _ => char::from(*byte),
         };
         Cow::Owned(piece.iter().map(letter).collect::<String>().into_bytes())
@@ -69,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_encoding_of_a_text_gives_the_same() {
+    fn all_encodings_decode_to_same_text() {
         let text = "ä €\n";
         let units = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect();
         let (little, big): (Vec<u8>, Vec<u8>) = (units(u16::to_le_bytes), units(u16::to_be_bytes));
@@ -86,6 +88,6 @@ mod tests {
         assert_eq!(decode(b"\0a\0 ").0, &b"a "[..]);
         let (bytes, encoding) = decode(b"\xe4 \x80\n");
         assert_eq!((&*bytes, encoding), (&b"\xe4 \x80\n"[..], Encoding::Windows1252));
-        assert_eq!(encoding.letters(&bytes), text.as_bytes());
+        assert_eq!(encoding.convert_to_utf8(&bytes), text.as_bytes());
     }
 }

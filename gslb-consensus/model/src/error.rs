@@ -59,11 +59,11 @@ impl Faults {
 
 impl fmt::Display for Faults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, fault) in self.0.iter().enumerate() {
+        for (index, diagnostic) in self.0.iter().enumerate() {
             if index > 0 {
                 f.write_str("\n")?;
             }
-            write!(f, "{fault}")?;
+            write!(f, "{diagnostic}")?;
         }
         Ok(())
     }
@@ -77,25 +77,25 @@ pub(super) const SHOWN_MAX: usize = 50;
 const KINDS_MAX: usize = 10;
 
 /// Formats diagnostics for display, one per line. Beyond the first `SHOWN_MAX`, only a count for each kind is shown.
-pub fn lines(faults: &[Fault]) -> Vec<String> {
-    let (first, others) = faults.split_at(faults.len().min(SHOWN_MAX));
+pub fn lines(diagnostics: &[Fault]) -> Vec<String> {
+    let (first, others) = diagnostics.split_at(diagnostics.len().min(SHOWN_MAX));
     let mut lines: Vec<String> = first.iter().map(Fault::to_string).collect();
     let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
-    others.iter().for_each(|fault| *kinds.entry(kind(&fault.message)).or_default() += 1);
+    others.iter().for_each(|diagnostic| *kinds.entry(kind(&diagnostic.message)).or_default() += 1);
     let mut kinds: Vec<(String, usize)> = kinds.into_iter().collect();
     kinds.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
     if !others.is_empty() {
         lines.push(format!("and {} more:", others.len()));
     }
-    let (told, rest) = kinds.split_at(kinds.len().min(KINDS_MAX));
-    lines.extend(told.iter().map(|(kind, count)| format!("  {count} times: {kind}")));
+    let (listed, rest) = kinds.split_at(kinds.len().min(KINDS_MAX));
+    lines.extend(listed.iter().map(|(kind, count)| format!("  {count} times: {kind}")));
     let count: usize = rest.iter().map(|(_, count)| count).sum();
     lines.extend((count > 0).then(|| format!("  {count} others")));
     lines
 }
 
 /// Returns whether `line` belongs to the summary that [`lines`] appends for the diagnostics that it omits.
-pub fn is_rest(line: &str) -> bool {
+pub fn is_summary_line(line: &str) -> bool {
     line.starts_with("  ") || (line.starts_with("and ") && line.ends_with(" more:"))
 }
 
@@ -122,12 +122,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn people_see_the_first_faults_and_the_others_by_kind() {
-        let fault = |n: usize, what: &str| Fault::new("", format!("\"{n}\\\"\" {what}"));
-        let mut faults: Vec<Fault> = (0..60).map(|n| fault(n, "is no address")).collect();
-        assert_eq!(lines(&faults[..50]).len(), 50);
-        faults.extend((0..3).map(|n| fault(n, "is no type")));
-        let lines = lines(&faults);
+    fn excess_diagnostics_are_summarized_by_kind() {
+        let diagnostic = |n: usize, message: &str| Fault::new("", format!("\"{n}\\\"\" {message}"));
+        let mut diagnostics: Vec<Fault> = (0..60).map(|n| diagnostic(n, "is no address")).collect();
+        assert_eq!(lines(&diagnostics[..50]).len(), 50);
+        diagnostics.extend((0..3).map(|n| diagnostic(n, "is no type")));
+        let lines = lines(&diagnostics);
         assert_eq!(lines[49], "\"49\\\"\" is no address");
         let others =
             ["and 13 more:", "  10 times: \"...\" is no address", "  3 times: \"...\" is no type"];

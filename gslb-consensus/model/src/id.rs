@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_holds_up_to_its_limit_and_no_further() {
+    fn id_length_and_characters_are_checked() {
         assert!("a".repeat(ID_LEN_MAX).parse::<RegionId>().is_ok());
         assert!("a".repeat(ID_LEN_MAX + 1).parse::<RegionId>().is_err());
         assert_eq!(" Web-FRA-1 ".parse::<EndpointId>().unwrap().as_str(), "web-fra-1");

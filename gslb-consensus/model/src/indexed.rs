@@ -24,12 +24,12 @@ pub struct Indexed<K, V, I> {
 
 /// An index that answers lookups without scanning all objects.
 pub trait Index<K, V> {
-    fn of(objects: &BTreeMap<K, Arc<V>>) -> Self;
+    fn build(objects: &BTreeMap<K, Arc<V>>) -> Self;
 }
 
 impl<K, V, I: Index<K, V>> Indexed<K, V, I> {
     pub fn index(&self) -> &I {
-        self.index.get_or_init(|| I::of(&self.objects))
+        self.index.get_or_init(|| I::build(&self.objects))
     }
 }
 
@@ -83,16 +83,16 @@ impl<K: fmt::Debug, V: fmt::Debug, I> fmt::Debug for Indexed<K, V, I> {
 
 /// Index from endpoint ID to the endpoint's pool and its position in that pool.
 #[derive(Debug)]
-pub struct EndpointPlaces(HashMap<EndpointId, (PoolId, usize)>);
+pub struct EndpointIndex(HashMap<EndpointId, (PoolId, usize)>);
 
-impl EndpointPlaces {
+impl EndpointIndex {
     pub fn get(&self, endpoint: &str) -> Option<&(PoolId, usize)> {
         self.0.get(endpoint)
     }
 }
 
-impl Index<PoolId, Pool> for EndpointPlaces {
-    fn of(pools: &BTreeMap<PoolId, Arc<Pool>>) -> Self {
+impl Index<PoolId, Pool> for EndpointIndex {
+    fn build(pools: &BTreeMap<PoolId, Arc<Pool>>) -> Self {
         let numbered = pools.values().flat_map(|pool| {
             let endpoints = pool.endpoints.iter().enumerate();
             endpoints.map(|(at, endpoint)| (endpoint.id.clone(), (pool.id.clone(), at)))
@@ -111,13 +111,13 @@ impl PoliciesInUse {
         self.0.iter()
     }
 
-    pub fn of_pool<'i>(&'i self, pool: &PoolId) -> impl Iterator<Item = &'i PolicyId> + use<'i> {
+    pub fn for_pool<'i>(&'i self, pool: &PoolId) -> impl Iterator<Item = &'i PolicyId> + use<'i> {
         self.0.get(pool).into_iter().flatten()
     }
 }
 
 impl<K> Index<K, SteeredName> for PoliciesInUse {
-    fn of(names: &BTreeMap<K, Arc<SteeredName>>) -> Self {
+    fn build(names: &BTreeMap<K, Arc<SteeredName>>) -> Self {
         let mut found: BTreeMap<PoolId, BTreeSet<PolicyId>> = BTreeMap::new();
         for name in names.values() {
             let Some(policy) = &name.policy else { continue };
@@ -151,7 +151,7 @@ endpoints = [
 "#;
 
     #[test]
-    fn endpoints_are_found_where_they_are_after_each_change() {
+    fn endpoint_index_is_rebuilt_after_changes() {
         let mut config = document::read(DOCUMENT, None, &|_| Err(String::new())).unwrap();
         let pool_of = |config: &Config, id: &str| {
             let found = config.endpoint(&id.parse().unwrap());

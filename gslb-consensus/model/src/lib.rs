@@ -38,7 +38,6 @@ mod traffic;
 pub mod zone;
 
 pub use dns::{name, record, server_address, signing, wire_name};
-pub use error as fault;
 pub use traffic::{
     all_down, endpoint, load_limits, looked_up, policy, pool, region, region_records, share,
     steered,
@@ -64,5 +63,5 @@ pub use region::{PerRegion, Region};
 pub use share::Share;
 pub use signing::SigningAlgorithm;
 pub use steered::SteeredName;
-pub use traffic::geoip_patch::PlacePatch;
+pub use traffic::geoip_patch::LocationOverride;
 pub use zone::Zone;

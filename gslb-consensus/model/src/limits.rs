@@ -21,7 +21,7 @@ pub const GENERATED_MAX: usize = 1 << 18;
 /// Maximum nesting depth of `$INCLUDE` in zone files.
 pub const INCLUDES_MAX: usize = 16;
 /// Maximum number of errors, and separately of warnings, reported for one text.
-pub const FAULTS_MAX: usize = 10_000;
+pub const DIAGNOSTICS_MAX: usize = 10_000;
 /// Maximum number of rules in a `geo` filter.
 pub const GEO_RULES_MAX: usize = 1_000;
 /// Maximum number of rules in an `asn` filter.
@@ -92,11 +92,11 @@ pub const VANTAGES_MAX: u16 = 1_000;
 /// Maximum duration of an override that is not permanent, in ms (72 h).
 pub const OVERRIDE_MS_MAX: u64 = 72 * 3_600_000;
 /// Maximum number of names with dynamic records.
-pub const SINGLE_NAMES_MAX: usize = 200_000;
+pub const DYNAMIC_NAMES_MAX: usize = 200_000;
 /// Maximum number of names with dynamic records below one steered wildcard.
 pub const BELOW_WILDCARD_MAX: usize = 10_000;
 /// Maximum total size of all dynamic records, in bytes.
-pub const SINGLE_BYTES_MAX: usize = 64 << 20;
+pub const DYNAMIC_BYTES_MAX: usize = 64 << 20;
 /// Maximum size of one dynamic RRset in an answer, in bytes.
 pub const RECORD_SET_BYTES_MAX: usize = 16 << 10;
 /// Maximum number of record changes in one request.

@@ -9,7 +9,7 @@ pub fn utc(ms: u64) -> String {
 
 /// Replaces the timestamps in a text with UTC dates. Replicated texts contain a timestamp as `1792130400000 ms`, and a
 /// freeze period as `1792130400000/1792140400000`.
-pub fn dated(text: &str) -> String {
+pub fn format_timestamps(text: &str) -> String {
     /// Number of digits in a timestamp. Shorter numbers are durations, and longer numbers are not plausible dates.
     const DIGITS: std::ops::RangeInclusive<usize> = 12..=14;
     let mut out = String::with_capacity(text.len());
@@ -19,10 +19,10 @@ pub fn dated(text: &str) -> String {
         let length = from.find(|c: char| !c.is_ascii_digit()).unwrap_or(from.len());
         let (digits, after) = from.split_at(length);
         out.push_str(before);
-        let of_span = before.ends_with('/') || after.starts_with('/');
+        let in_range = before.ends_with('/') || after.starts_with('/');
         let unit = after.strip_prefix(" ms");
         match digits.parse().ok().filter(|_| DIGITS.contains(&length)) {
-            Some(ms) if unit.is_some() || of_span => {
+            Some(ms) if unit.is_some() || in_range => {
                 out.push_str(&utc(ms));
                 rest = unit.unwrap_or(after);
             }
@@ -40,8 +40,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_in_a_text_are_dated_and_spans_are_left() {
-        for (text, shown) in [
+    fn timestamps_are_formatted_but_durations_are_not() {
+        for (text, expected) in [
             ("until 1000000000000 ms, by ann", "until 2001-09-09 01:46:40Z, by ann"),
             ("every 300 ms until 1000000000000 ms", "every 300 ms until 2001-09-09 01:46:40Z"),
             (
@@ -51,7 +51,7 @@ mod tests {
             ("10.0.0.0/8 and 1000000000000", "10.0.0.0/8 and 1000000000000"),
             ("", ""),
         ] {
-            assert_eq!(dated(text), shown);
+            assert_eq!(format_timestamps(text), expected);
         }
     }
 }

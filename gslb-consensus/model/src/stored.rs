@@ -27,7 +27,7 @@ pub fn deserialize<'de, T: DeserializeOwned, D: Deserializer<'de>>(
 
 #[cfg(test)]
 mod tests {
-    use crate::{Endpoint, Monitor, PlacePatch, Policy, Pool, Region, SteeredName, document};
+    use crate::{Endpoint, LocationOverride, Monitor, Policy, Pool, Region, SteeredName, document};
     use serde::Serialize;
     use serde::de::DeserializeOwned;
 
@@ -51,27 +51,29 @@ endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
 "#;
 
     /// Deserializes an object after adding an unknown field, as a later version might.
-    fn with_more<T: Serialize + DeserializeOwned>(thing: &T) -> Result<T, serde_json::Error> {
-        let mut json = serde_json::to_value(thing).unwrap();
+    fn with_unknown_field<T: Serialize + DeserializeOwned>(
+        object: &T,
+    ) -> Result<T, serde_json::Error> {
+        let mut json = serde_json::to_value(object).unwrap();
         assert!(serde_json::from_value::<T>(json.clone()).is_ok(), "{json}");
         json.as_object_mut().unwrap().insert("later".to_owned(), 1.into());
         serde_json::from_value(json)
     }
 
     #[test]
-    fn what_a_later_version_declares_is_an_error_and_not_half_followed() {
+    fn unknown_fields_are_rejected() {
         let config = document::read(DOCUMENT, None, &|_| Err("no files".to_owned())).unwrap();
         let pool = config.pools.values().next().unwrap();
-        let told = [
-            with_more::<Region>(config.regions.values().next().unwrap()).err(),
-            with_more::<Monitor>(config.monitors.values().next().unwrap()).err(),
-            with_more::<Pool>(pool).err(),
-            with_more::<Endpoint>(&pool.endpoints[0]).err(),
-            with_more::<Policy>(config.policies.values().next().unwrap()).err(),
-            with_more::<SteeredName>(config.names.values().next().unwrap()).err(),
-            with_more::<PlacePatch>(&config.places[0]).err(),
+        let errors = [
+            with_unknown_field::<Region>(config.regions.values().next().unwrap()).err(),
+            with_unknown_field::<Monitor>(config.monitors.values().next().unwrap()).err(),
+            with_unknown_field::<Pool>(pool).err(),
+            with_unknown_field::<Endpoint>(&pool.endpoints[0]).err(),
+            with_unknown_field::<Policy>(config.policies.values().next().unwrap()).err(),
+            with_unknown_field::<SteeredName>(config.names.values().next().unwrap()).err(),
+            with_unknown_field::<LocationOverride>(&config.places[0]).err(),
         ];
-        for error in told {
+        for error in errors {
             let error = error.map(|error| error.to_string()).unwrap_or_default();
             assert!(error.starts_with("unknown field `later`"), "{error:?}");
         }

@@ -9,6 +9,6 @@
 mod client;
 mod current_clients;
 
-pub(crate) use client::{Patience, builder};
+pub(crate) use client::{ConnectionTimeouts, builder};
 pub(crate) use current_clients::CurrentClients;
 pub use gslb_identity::with_causes;

@@ -14,64 +14,64 @@ use tokio::time::{MissedTickBehavior, interval};
 use gslb_model::EndpointId;
 use gslb_state::State;
 use gslb_state::feed::{
-    Beat, Difference, Frame, Hello, Mark, PROBES, Places, Station, Sum, VERSIONS,
+    Difference, FeedHeartbeat, FeedHop, Frame, GeoIpEdition, Hello, Mark, PROBES, Sum, VERSIONS,
 };
 
-const BEAT: Duration = Duration::from_secs(1);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Number of messages that a follower may lag behind. A slower follower receives a single catch-up delta instead.
-const QUEUE: usize = 64;
+const QUEUE_LEN: usize = 64;
 
 const PIECE_BYTES: usize = 256 << 10;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub(crate) struct FeederStatus {
     pub(crate) quorum_age_ms: Option<u64>,
     /// The nodes through which this node's state was relayed, ending with this node.
-    pub(crate) path: Vec<Station>,
+    pub(crate) path: Vec<FeedHop>,
 }
 
 /// A callback that returns the node's quorum age and upstream path. It returns `None` if the node has no state to feed,
 /// or is too many hops from a member.
-pub(crate) type StandingSource = Arc<dyn Fn() -> Option<Standing> + Send + Sync>;
+pub(crate) type FeederStatusSource = Arc<dyn Fn() -> Option<FeederStatus> + Send + Sync>;
 
 /// The results of a node's own probes, for the endpoints where the node bases its answers on them.
 pub(crate) type Probes = BTreeMap<EndpointId, bool>;
 
 #[derive(Clone, Debug)]
-pub(super) struct Told {
+pub(super) struct FeedMessage {
     pub(super) bytes: Bytes,
     /// The first feed protocol version that supports this message.
-    pub(super) since: u16,
+    pub(super) min_version: u16,
     /// The follower's state after it receives this message. `None` if the message does not change the state.
-    pub(super) has: Option<Has>,
+    pub(super) follower_state: Option<FollowerState>,
 }
 
-impl Told {
-    fn of(bytes: Bytes) -> Self {
-        Self { bytes, since: VERSIONS.min, has: None }
+impl FeedMessage {
+    fn new(bytes: Bytes) -> Self {
+        Self { bytes, min_version: VERSIONS.min, follower_state: None }
     }
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Has {
+pub(super) struct FollowerState {
     state: Arc<State>,
     sum: Sum,
 }
 
 pub(crate) struct FeedBroadcast {
     sent: Mutex<Sent>,
-    sender: broadcast::Sender<Told>,
+    sender: broadcast::Sender<FeedMessage>,
     /// The encoded full state at one revision, cached for as long as a follower is receiving it.
     full: tokio::sync::Mutex<(Mark, Weak<Vec<Bytes>>)>,
-    standing: OnceLock<StandingSource>,
+    status_source: OnceLock<FeederStatusSource>,
     /// Whether the node was able to feed followers at the last heartbeat.
-    feeds: AtomicBool,
+    can_feed: AtomicBool,
     hello: Bytes,
-    places: watch::Receiver<Places>,
+    places: watch::Receiver<GeoIpEdition>,
     probes: watch::Receiver<Probes>,
-    wanted: Notify,
-    reckoned: watch::Sender<bool>,
+    sum_requested: Notify,
+    sum_ready: watch::Sender<bool>,
 }
 
 /// The state and messages that were last sent to followers.
@@ -98,48 +98,48 @@ impl Sent {
 
 /// The subscription and the initial messages for a new follower.
 pub(super) struct Joined {
-    pub(super) messages: broadcast::Receiver<Told>,
+    pub(super) messages: broadcast::Receiver<FeedMessage>,
     pub(super) first: Vec<Bytes>,
     /// The probe results, sent before the initial messages if the follower supports protocol version [`PROBES`].
     pub(super) probes: Bytes,
-    pub(super) has: Has,
+    pub(super) follower_state: FollowerState,
 }
 
 impl FeedBroadcast {
     pub(crate) fn new(
         cluster_uuid: &str,
-        places: watch::Receiver<Places>,
+        places: watch::Receiver<GeoIpEdition>,
         probes: watch::Receiver<Probes>,
     ) -> Arc<Self> {
         let version = env!("CARGO_PKG_VERSION").to_owned();
         let hello = Frame::Hello(Hello { cluster_uuid: cluster_uuid.to_owned(), version });
         Arc::new(Self {
             sent: Mutex::default(),
-            sender: broadcast::Sender::new(QUEUE),
+            sender: broadcast::Sender::new(QUEUE_LEN),
             full: tokio::sync::Mutex::new((Mark::default(), Weak::new())),
-            standing: OnceLock::new(),
-            feeds: AtomicBool::new(false),
-            hello: bytes_of(&[hello]),
+            status_source: OnceLock::new(),
+            can_feed: AtomicBool::new(false),
+            hello: encode_frames(&[hello]),
             places,
             probes,
-            wanted: Notify::new(),
-            reckoned: watch::Sender::new(false),
+            sum_requested: Notify::new(),
+            sum_ready: watch::Sender::new(false),
         })
     }
 
     /// Sets the source of the quorum age and upstream path. Later calls are ignored.
-    pub(crate) fn stand(&self, standing: StandingSource) {
-        let _ = self.standing.set(standing);
+    pub(crate) fn set_status_source(&self, source: FeederStatusSource) {
+        let _ = self.status_source.set(source);
     }
 
-    pub(super) fn standing(&self) -> Option<Standing> {
-        let standing = self.standing.get().and_then(|standing| standing());
-        self.feeds.store(standing.is_some(), Ordering::Relaxed);
-        standing
+    pub(super) fn status(&self) -> Option<FeederStatus> {
+        let status = self.status_source.get().and_then(|source| source());
+        self.can_feed.store(status.is_some(), Ordering::Relaxed);
+        status
     }
 
-    pub(super) fn feeds(&self) -> bool {
-        self.feeds.load(Ordering::Relaxed)
+    pub(super) fn can_feed(&self) -> bool {
+        self.can_feed.load(Ordering::Relaxed)
     }
 
     pub(crate) fn followers(&self) -> usize {
@@ -151,7 +151,7 @@ impl FeedBroadcast {
     }
 
     pub(crate) async fn run(self: Arc<Self>, mut states: watch::Receiver<Arc<State>>) {
-        let mut beats = interval(BEAT);
+        let mut beats = interval(HEARTBEAT_INTERVAL);
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut places = self.places.clone();
         places.mark_changed();
@@ -164,25 +164,25 @@ impl FeedBroadcast {
                 changed = states.changed() => match changed {
                     Ok(()) => {
                         let state = Arc::clone(&states.borrow_and_update());
-                        self.tell_change(state).await;
+                        self.broadcast_change(state).await;
                     }
                     Err(_) => return,
                 },
                 Ok(()) = places.changed() => {
-                    let now = places.borrow_and_update().clone();
-                    let bytes = bytes_of(&[Frame::Places(now)]);
+                    let current = places.borrow_and_update().clone();
+                    let bytes = encode_frames(&[Frame::Places(current)]);
                     let mut sent = self.sent();
                     sent.places = bytes.clone();
-                    let _ = self.sender.send(Told::of(bytes));
+                    let _ = self.sender.send(FeedMessage::new(bytes));
                 }
                 Ok(()) = probes.changed() => {
-                    let now = probes.borrow_and_update().clone();
-                    let bytes = bytes_of(&[Frame::Probes(now)]);
+                    let current = probes.borrow_and_update().clone();
+                    let bytes = encode_frames(&[Frame::Probes(current)]);
                     let mut sent = self.sent();
                     sent.probes = bytes.clone();
-                    let _ = self.sender.send(Told { since: PROBES, ..Told::of(bytes) });
+                    let _ = self.sender.send(FeedMessage { min_version: PROBES, ..FeedMessage::new(bytes) });
                 }
-                () = self.wanted.notified() => self.reckon().await,
+                () = self.sum_requested.notified() => self.compute_sum().await,
                 _ = beats.tick() => self.beat(),
             }
         }
@@ -194,16 +194,16 @@ impl FeedBroadcast {
         // the checksum is ready.
         let Some(mark) = sent.mark() else { return };
         // If the node cannot feed, send an empty message. It wakes the follower streams so that they can end.
-        let _ = self.sender.send(Told::of(self.beat_at(mark).unwrap_or_default()));
+        let _ = self.sender.send(FeedMessage::new(self.beat_at(mark).unwrap_or_default()));
     }
 
     fn beat_at(&self, mark: Mark) -> Option<Bytes> {
-        let Standing { quorum_age_ms, path } = self.standing()?;
-        Some(bytes_of(&[Frame::Beat(Beat { mark, quorum_age_ms, path })]))
+        let FeederStatus { quorum_age_ms, path } = self.status()?;
+        Some(encode_frames(&[Frame::Beat(FeedHeartbeat { mark, quorum_age_ms, path })]))
     }
 
     /// Computes the checksum of the whole state and wakes the followers that are waiting to join.
-    async fn reckon(&self) {
+    async fn compute_sum(&self) {
         let Sent { state, sum, .. } = self.sent().clone();
         if sum.is_none() {
             let Ok(sum) = spawn_blocking(move || sum_of(&state)).await else {
@@ -212,10 +212,10 @@ impl FeedBroadcast {
             };
             self.sent().sum = Some(sum);
         }
-        self.reckoned.send_replace(true);
+        self.sum_ready.send_replace(true);
     }
 
-    async fn tell_change(&self, state: Arc<State>) {
+    async fn broadcast_change(&self, state: Arc<State>) {
         let (old, sum) = {
             let mut sent = self.sent();
             // No follower can join while this lock is held.
@@ -223,9 +223,9 @@ impl FeedBroadcast {
                 Some(sum) => (Arc::clone(&sent.state), sum),
                 None => {
                     (sent.state, sent.sum) = (state, None);
-                    self.reckoned.send_replace(false);
+                    self.sum_ready.send_replace(false);
                     if self.followers() > 0 {
-                        self.wanted.notify_one();
+                        self.sum_requested.notify_one();
                     }
                     return;
                 }
@@ -233,28 +233,31 @@ impl FeedBroadcast {
         };
         let work = {
             let (old, state) = (Arc::clone(&old), Arc::clone(&state));
-            move || change(&old, &state, sum)
+            move || encode_change(&old, &state, sum)
         };
         // Encode configuration changes on the blocking pool, because a large configuration would stall other tasks on
         // this thread.
-        let told = if Arc::ptr_eq(&old.config, &state.config) {
+        let encoded = if Arc::ptr_eq(&old.config, &state.config) {
             Ok(work())
         } else {
             spawn_blocking(work).await
         };
-        let Ok((bytes, sum)) = told else {
+        let Ok((bytes, sum)) = encoded else {
             tracing::error!("cannot send a change to followers; they get it with the next one");
             return;
         };
         let mut sent = self.sent();
         (sent.state, sent.sum) = (Arc::clone(&state), Some(sum));
-        let _ = self.sender.send(Told { has: Some(Has { state, sum }), ..Told::of(bytes) });
+        let _ = self.sender.send(FeedMessage {
+            follower_state: Some(FollowerState { state, sum }),
+            ..FeedMessage::new(bytes)
+        });
     }
 
     /// Subscribes a new follower. `have` identifies the state that the follower already has, if any.
     pub(super) async fn join(&self, have: Option<Mark>) -> Joined {
         // Count as a follower while waiting, so that the checksum is not discarded once it is computed.
-        let waits = self.sender.subscribe();
+        let placeholder = self.sender.subscribe();
         let (messages, sent, mark) = loop {
             {
                 let sent = self.sent();
@@ -262,12 +265,12 @@ impl FeedBroadcast {
                     break (self.sender.subscribe(), sent.clone(), mark);
                 }
             }
-            self.wanted.notify_one();
-            let mut reckoned = self.reckoned.subscribe();
+            self.sum_requested.notify_one();
+            let mut sum_ready = self.sum_ready.subscribe();
             // The broadcast task ends only when the node stops, which also cancels this wait.
-            let _ = reckoned.wait_for(|known| *known).await;
+            let _ = sum_ready.wait_for(|known| *known).await;
         };
-        drop(waits);
+        drop(placeholder);
         let mut first = vec![self.hello.clone(), sent.places.clone()];
         let is_current =
             have.is_some_and(|have| have.revision == mark.revision && have.sum == mark.sum);
@@ -276,39 +279,39 @@ impl FeedBroadcast {
             first.extend(all.iter().cloned());
         }
         first.extend(self.beat_at(mark));
-        let has = Has { state: sent.state, sum: mark.sum };
-        Joined { messages, first, probes: sent.probes, has }
+        let follower_state = FollowerState { state: sent.state, sum: mark.sum };
+        Joined { messages, first, probes: sent.probes, follower_state }
     }
 
     /// Resubscribes a follower that has missed messages, and sends it one delta from its last state. Resending the full
     /// state would take as long as before, so the follower would fall behind again.
-    pub(super) async fn join_again(&self, last: Has) -> Joined {
+    pub(super) async fn rejoin(&self, last: FollowerState) -> Joined {
         let (messages, sent) = {
             let sent = self.sent();
             (self.sender.subscribe(), sent.clone())
         };
         let Some(mark) = sent.mark() else { return self.join(None).await };
-        let now = Arc::clone(&sent.state);
-        let told = spawn_blocking(move || change(&last.state, &now, last.sum)).await;
-        let Ok((changes, _)) = told else { return self.join(None).await };
+        let current = Arc::clone(&sent.state);
+        let encoded = spawn_blocking(move || encode_change(&last.state, &current, last.sum)).await;
+        let Ok((changes, _)) = encoded else { return self.join(None).await };
         let mut first = vec![sent.places.clone(), changes];
         first.extend(self.beat_at(mark));
-        let has = Has { state: sent.state, sum: mark.sum };
-        Joined { messages, first, probes: sent.probes, has }
+        let follower_state = FollowerState { state: sent.state, sum: mark.sum };
+        Joined { messages, first, probes: sent.probes, follower_state }
     }
 
     /// Returns the encoded full state. Followers that need the same revision at the same time share one encoding.
     async fn full(&self, state: &Arc<State>, mark: Mark) -> Arc<Vec<Bytes>> {
-        let mut known = self.full.lock().await;
-        if known.0 == mark
-            && let Some(all) = known.1.upgrade()
+        let mut cached = self.full.lock().await;
+        if cached.0 == mark
+            && let Some(all) = cached.1.upgrade()
         {
             return all;
         }
         let state = Arc::clone(state);
-        let all = spawn_blocking(move || all_of(&state, mark)).await.unwrap_or_default();
+        let all = spawn_blocking(move || encode_full_state(&state, mark)).await.unwrap_or_default();
         let all = Arc::new(all);
-        *known = (mark, Arc::downgrade(&all));
+        *cached = (mark, Arc::downgrade(&all));
         all
     }
 
@@ -328,10 +331,10 @@ impl FeedBroadcast {
     }
 }
 
-fn change(old: &State, new: &State, mut sum: Sum) -> (Bytes, Sum) {
-    let found = Difference::between(old, new, &mut sum);
+fn encode_change(old: &State, new: &State, mut sum: Sum) -> (Bytes, Sum) {
+    let difference = Difference::between(old, new, &mut sum);
     let begin = Frame::Begin { from: Some(old.revision()) };
-    (bytes_of(&found.frames(begin, mark_of(new, sum))), sum)
+    (encode_frames(&difference.frames(begin, mark_of(new, sum))), sum)
 }
 
 fn sum_of(state: &State) -> Sum {
@@ -340,7 +343,7 @@ fn sum_of(state: &State) -> Sum {
     sum
 }
 
-fn all_of(state: &State, mark: Mark) -> Vec<Bytes> {
+fn encode_full_state(state: &State, mark: Mark) -> Vec<Bytes> {
     let all = Difference::between(&State::default(), state, &mut Sum::default());
     let mut pieces = Vec::new();
     let mut piece = Vec::new();
@@ -359,6 +362,6 @@ fn mark_of(state: &State, sum: Sum) -> Mark {
     Mark { revision, config_index, time_ms: state.time_ms, sum }
 }
 
-fn bytes_of(frames: &[Frame]) -> Bytes {
+fn encode_frames(frames: &[Frame]) -> Bytes {
     Bytes::from(Frame::encode_all(frames))
 }

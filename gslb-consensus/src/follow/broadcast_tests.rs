@@ -1,10 +1,10 @@
 //! Tests when the feed broadcast computes checksums, and which messages followers receive.
 
-use super::broadcast::{FeedBroadcast, Probes, Standing};
+use super::broadcast::{FeedBroadcast, FeederStatus, Probes};
 use super::stream::stream;
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
-use gslb_state::feed::{Assembly, Frame, Frames, Got, PROBES, Places, Station};
+use gslb_state::feed::{Assembly, FeedEvent, FeedHop, Frame, FrameDecoder, GeoIpEdition, PROBES};
 use gslb_state::{NodeRecord, ObserverRecord, State};
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -19,14 +19,14 @@ fn state(index: u64) -> Arc<State> {
 
 /// Reads the feed until the follower's state reaches `index`. Returns each frame with the result of applying it.
 async fn read_until(
-    line: &mut (impl Stream<Item = Result<Bytes, Infallible>> + Unpin),
+    feed: &mut (impl Stream<Item = Result<Bytes, Infallible>> + Unpin),
     assembly: &mut Assembly,
     index: u64,
-) -> Vec<(Frame, Got)> {
-    let (mut frames, mut read) = (Frames::default(), Vec::new());
+) -> Vec<(Frame, FeedEvent)> {
+    let (mut frames, mut read) = (FrameDecoder::default(), Vec::new());
     while assembly.mark().is_none_or(|mark| mark.revision.index < index) {
-        frames.feed(&line.next().await.unwrap().unwrap());
-        while let Some(frame) = frames.cut().unwrap() {
+        frames.feed(&feed.next().await.unwrap().unwrap());
+        while let Some(frame) = frames.next_frame().unwrap() {
             read.push((frame.clone(), assembly.take(frame).unwrap()));
         }
     }
@@ -35,77 +35,81 @@ async fn read_until(
 
 /// Starts a feed broadcast, and returns it with the sender of its states.
 fn start() -> (Arc<FeedBroadcast>, watch::Sender<Arc<State>>) {
-    let (hub, states, _) = start_with_probes();
-    (hub, states)
+    let (broadcast, states, _) = start_with_probes();
+    (broadcast, states)
 }
 
 /// Like `start`, but also returns the sender of the node's probe results.
 fn start_with_probes() -> (Arc<FeedBroadcast>, watch::Sender<Arc<State>>, watch::Sender<Probes>) {
-    let (_, places) = watch::channel(Places::default());
+    let (_, places) = watch::channel(GeoIpEdition::default());
     let probes = watch::Sender::default();
-    let hub = FeedBroadcast::new("c", places, probes.subscribe());
-    let path = vec![Station { id: 1, name: "n1".to_owned() }];
-    hub.stand(Arc::new(move || Some(Standing { quorum_age_ms: Some(0), path: path.clone() })));
+    let broadcast = FeedBroadcast::new("c", places, probes.subscribe());
+    let path = vec![FeedHop { id: 1, name: "n1".to_owned() }];
+    broadcast.set_status_source(Arc::new(move || {
+        Some(FeederStatus { quorum_age_ms: Some(0), path: path.clone() })
+    }));
     let states = watch::Sender::new(state(1));
-    tokio::spawn(Arc::clone(&hub).run(states.subscribe()));
-    (hub, states, probes)
+    tokio::spawn(Arc::clone(&broadcast).run(states.subscribe()));
+    (broadcast, states, probes)
 }
 
-async fn stands_at(hub: &FeedBroadcast, index: u64) {
-    while hub.state().index != index {
+async fn wait_for_index(broadcast: &FeedBroadcast, index: u64) {
+    while broadcast.state().index != index {
         tokio::task::yield_now().await;
     }
 }
 
 #[tokio::test]
-async fn objects_are_added_up_only_while_somebody_follows() {
-    let (hub, states) = start();
-    stands_at(&hub, 1).await;
+async fn checksum_is_kept_only_with_followers() {
+    let (broadcast, states) = start();
+    wait_for_index(&broadcast, 1).await;
     states.send_replace(state(2));
-    stands_at(&hub, 2).await;
-    assert!(!hub.has_sum(), "no follower has requested the checksum");
-    let (one, other) = tokio::join!(hub.join(None), hub.join(None));
-    assert!(hub.has_sum());
+    wait_for_index(&broadcast, 2).await;
+    assert!(!broadcast.has_sum(), "no follower has requested the checksum");
+    let (one, other) = tokio::join!(broadcast.join(None), broadcast.join(None));
+    assert!(broadcast.has_sum());
     assert_eq!(one.first, other.first, "both followers get the same initial messages");
     drop(other);
     states.send_replace(state(3));
-    stands_at(&hub, 3).await;
-    assert!(hub.has_sum(), "one follower is left");
+    wait_for_index(&broadcast, 3).await;
+    assert!(broadcast.has_sum(), "one follower is left");
     drop(one);
     states.send_replace(state(4));
-    stands_at(&hub, 4).await;
-    assert!(!hub.has_sum(), "no follower is left");
+    wait_for_index(&broadcast, 4).await;
+    assert!(!broadcast.has_sum(), "no follower is left");
 }
 
 #[tokio::test]
-async fn a_change_while_objects_are_added_up_is_not_missed() {
-    let (hub, states) = start();
+async fn change_during_checksum_is_not_missed() {
+    let (broadcast, states) = start();
     for index in 2..50 {
         let change = async { states.send_replace(state(index)) };
-        let (mut joined, _) = tokio::join!(hub.join(None), change);
-        stands_at(&hub, index).await;
+        let (mut joined, _) = tokio::join!(broadcast.join(None), change);
+        wait_for_index(&broadcast, index).await;
         // The new checksum must be either in the initial full state or in the message that follows.
         let all = FeedBroadcast::sum_for_test(&state(index));
-        let told = |bytes: &[u8]| bytes.windows(all.len()).any(|at| at == all.as_slice());
-        let begins = joined.first.iter().any(|bytes| told(bytes));
-        let mut follows = || joined.messages.try_recv().is_ok_and(|of| told(&of.bytes));
+        let has_new_sum =
+            |bytes: &[u8]| bytes.windows(all.len()).any(|window| window == all.as_slice());
+        let begins = joined.first.iter().any(|bytes| has_new_sum(bytes));
+        let mut follows =
+            || joined.messages.try_recv().is_ok_and(|message| has_new_sum(&message.bytes));
         assert!(begins || follows(), "{index}");
     }
 }
 
 #[tokio::test]
-async fn who_missed_messages_is_told_in_one_what_changed_since() {
-    let (hub, states) = start();
-    let joined = hub.join(None).await;
-    let mut line = Box::pin(stream(Arc::clone(&hub), 2, 2, joined));
+async fn lagging_follower_gets_single_delta() {
+    let (broadcast, states) = start();
+    let joined = broadcast.join(None).await;
+    let mut feed = Box::pin(stream(Arc::clone(&broadcast), 2, 2, joined));
     let (mut assembly, mut begun) = (Assembly::default(), Vec::new());
     for newest in [1, 500] {
         // Send far more changes than the queue of a slow follower can hold.
-        for index in hub.state().index + 1..=newest {
+        for index in broadcast.state().index + 1..=newest {
             states.send_replace(state(index));
-            stands_at(&hub, index).await;
+            wait_for_index(&broadcast, index).await;
         }
-        for (frame, _) in read_until(&mut line, &mut assembly, newest).await {
+        for (frame, _) in read_until(&mut feed, &mut assembly, newest).await {
             if let Frame::Begin { from } = frame {
                 begun.push(from.is_none());
             }
@@ -116,24 +120,24 @@ async fn who_missed_messages_is_told_in_one_what_changed_since() {
 }
 
 #[tokio::test]
-async fn what_probes_say_is_told_only_to_those_who_read_it() {
-    let (hub, states, probes) = start_with_probes();
-    let said = |up| Probes::from([("e".parse().unwrap(), up)]);
+async fn probe_results_are_sent_only_if_supported() {
+    let (broadcast, states, probes) = start_with_probes();
+    let results = |up| Probes::from([("e".parse().unwrap(), up)]);
     for (version, up) in [(PROBES - 1, true), (PROBES, false)] {
-        let joined = hub.join(None).await;
+        let joined = broadcast.join(None).await;
         let before = joined.probes.clone();
-        let mut line = Box::pin(stream(Arc::clone(&hub), 2, version, joined));
-        probes.send_replace(said(up));
-        while hub.join(None).await.probes == before {
+        let mut feed = Box::pin(stream(Arc::clone(&broadcast), 2, version, joined));
+        probes.send_replace(results(up));
+        while broadcast.join(None).await.probes == before {
             tokio::task::yield_now().await;
         }
         // Send a state change last, so that receiving it proves that all earlier messages were read.
-        let newest = hub.state().index + 1;
+        let newest = broadcast.state().index + 1;
         states.send_replace(state(newest));
-        let read = read_until(&mut line, &mut Assembly::default(), newest).await;
-        let probes = |(_, got)| if let Got::Probes(now) = got { Some(now) } else { None };
-        let told: Vec<Probes> = read.into_iter().filter_map(probes).collect();
-        let all = vec![said(true), said(false)];
-        assert_eq!(told, if version < PROBES { Vec::new() } else { all }, "version {version}");
+        let read = read_until(&mut feed, &mut Assembly::default(), newest).await;
+        let probes = |(_, got)| if let FeedEvent::Probes(now) = got { Some(now) } else { None };
+        let received: Vec<Probes> = read.into_iter().filter_map(probes).collect();
+        let all = vec![results(true), results(false)];
+        assert_eq!(received, if version < PROBES { Vec::new() } else { all }, "version {version}");
     }
 }

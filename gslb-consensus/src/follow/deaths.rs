@@ -86,7 +86,7 @@ impl Deaths {
 
     /// Returns whether to try fetching the full state for this configuration. After one more crash, the observer gives
     /// up on that configuration.
-    pub(super) fn retries(&self, config_index: u64) -> bool {
+    pub(super) fn should_retry(&self, config_index: u64) -> bool {
         let mut journal = self.lock();
         let record = &mut journal.record;
         if record.deaths >= DEATHS_MAX && record.config_index == Some(config_index) {
@@ -104,7 +104,7 @@ impl Deaths {
     }
 
     /// Resets the crash count.
-    pub(crate) fn forget(&self) {
+    pub(crate) fn reset(&self) {
         self.change(|record| (record.deaths, record.config_index) = (0, None));
     }
 
@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_configuration_is_given_up_at_the_second_death_until_it_is_replaced() {
+    fn config_is_skipped_after_two_crashes_until_replaced() {
         let data = tempfile::tempdir().unwrap();
         let path = data.path().join("feed-deaths");
         let die = |deaths: &Deaths| {
@@ -154,14 +154,14 @@ mod tests {
 
         let deaths = die(&Deaths::open(&path));
         assert!(deaths.skips_large() && !deaths.has_failed());
-        assert!(deaths.retries(7) && !deaths.skips_large());
+        assert!(deaths.should_retry(7) && !deaths.skips_large());
         let deaths = die(&deaths);
-        assert!(deaths.has_failed() && !deaths.retries(7) && deaths.skips_large());
+        assert!(deaths.has_failed() && !deaths.should_retry(7) && deaths.skips_large());
 
-        assert!(deaths.retries(9));
+        assert!(deaths.should_retry(9));
         let deaths = die(&deaths);
-        assert!(!deaths.retries(9));
-        deaths.forget();
+        assert!(!deaths.should_retry(9));
+        deaths.reset();
         assert!(!Deaths::open(&path).skips_large());
     }
 }

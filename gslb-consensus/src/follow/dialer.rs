@@ -12,35 +12,35 @@ use reqwest::{Client, Method, Response};
 use tokio::time::timeout;
 
 use super::error::FollowError;
-use crate::dial::{self, CurrentClients, Patience, with_causes};
+use crate::dial::{self, ConnectionTimeouts, CurrentClients, with_causes};
 use gslb_identity::{Identity, IdentityError, NodeTls};
 
-const CONNECT: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Time to wait for the response headers.
-const ANSWER: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-const KEEP_ALIVE: Duration = Duration::from_secs(3);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The addresses of the members recorded in the state, keyed by the host name in their certificate.
 #[derive(Debug, Default)]
-struct Book(RwLock<BTreeMap<String, String>>);
+struct MemberAddresses(RwLock<BTreeMap<String, String>>);
 
 pub(crate) struct Dialer {
-    way: Way,
-    book: Arc<Book>,
+    transport: Transport,
+    addresses: Arc<MemberAddresses>,
 }
 
-enum Way {
+enum Transport {
     Http(CurrentClients<Client>),
-    Simulated(Arc<dyn Caller>),
+    Simulated(Arc<dyn SimulatedUpstream>),
 }
 
 /// Delivers requests to upstream nodes in a simulation.
-pub(crate) trait Caller: Send + Sync {
+pub(crate) trait SimulatedUpstream: Send + Sync {
     fn call(
         &self,
-        at: &str,
+        upstream: &str,
         method: Method,
         path: &str,
         body: Bytes,
@@ -49,65 +49,74 @@ pub(crate) trait Caller: Send + Sync {
 
 impl Dialer {
     pub(crate) fn new(identity: &Arc<Identity>) -> Result<Self, IdentityError> {
-        let book = Arc::new(Book::default());
-        let names = Arc::clone(&book);
-        let patience = Patience { connect: CONNECT, keep_alive: KEEP_ALIVE, answer: KEEP_ALIVE };
-        let make = move |tls: &NodeTls| {
-            dial::builder(tls, Arc::clone(&names), patience)?
+        let addresses = Arc::new(MemberAddresses::default());
+        let resolver = Arc::clone(&addresses);
+        let timeouts = ConnectionTimeouts {
+            connect: CONNECT_TIMEOUT,
+            keep_alive: KEEP_ALIVE_INTERVAL,
+            keep_alive_reply: KEEP_ALIVE_INTERVAL,
+        };
+        let factory = move |tls: &NodeTls| {
+            dial::builder(tls, Arc::clone(&resolver), timeouts)?
                 // An adaptive window keeps HTTP/2 flow control from throttling a full state with many zones.
                 .http2_adaptive_window(true)
                 .build()
                 .map_err(|error| IdentityError::Crypto(with_causes(&error)))
         };
-        Ok(Self { way: Way::Http(CurrentClients::new(identity, Box::new(make))?), book })
+        Ok(Self {
+            transport: Transport::Http(CurrentClients::new(identity, Box::new(factory))?),
+            addresses,
+        })
     }
 
-    pub(crate) fn simulated(caller: Arc<dyn Caller>) -> Self {
-        Self { way: Way::Simulated(caller), book: Arc::default() }
+    pub(crate) fn simulated(caller: Arc<dyn SimulatedUpstream>) -> Self {
+        Self { transport: Transport::Simulated(caller), addresses: Arc::default() }
     }
 
     /// Records the `host:port` address for a member's cluster-internal host name.
-    pub(crate) fn learn(&self, host: String, address: &str) {
-        let mut book = self.book.0.write().ignore_poison();
-        book.insert(host, address.to_owned());
+    pub(crate) fn add_address(&self, host: String, address: &str) {
+        let mut addresses = self.addresses.0.write().ignore_poison();
+        addresses.insert(host, address.to_owned());
     }
 
-    pub(crate) async fn get(&self, at: &str, path: &str) -> Result<Response, FollowError> {
-        self.call(at, Method::GET, path, Bytes::new()).await
+    pub(crate) async fn get(&self, upstream: &str, path: &str) -> Result<Response, FollowError> {
+        self.call(upstream, Method::GET, path, Bytes::new()).await
     }
 
     /// Sends a request and waits for the response headers. `upstream` is either `host:port` or a host name registered
     /// with `add_address`.
     pub(crate) async fn call(
         &self,
-        at: &str,
+        upstream: &str,
         method: Method,
         path: &str,
         body: Bytes,
     ) -> Result<Response, FollowError> {
-        let answer = async {
-            match &self.way {
-                Way::Http(clients) => {
-                    let url = format!("https://{at}{path}");
-                    let sent = clients.get(|one| one).request(method, url).body(body).send();
+        let response = async {
+            match &self.transport {
+                Transport::Http(clients) => {
+                    let url = format!("https://{upstream}{path}");
+                    let sent = clients.get(|client| client).request(method, url).body(body).send();
                     sent.await.map_err(|error| with_causes(&error))
                 }
-                Way::Simulated(caller) => caller.call(at, method, path, body).await,
+                Transport::Simulated(caller) => caller.call(upstream, method, path, body).await,
             }
         };
-        let answer = timeout(ANSWER, answer).await.unwrap_or_else(|_| Err("timed out".to_owned()));
-        let answer = answer.map_err(FollowError::Lost)?;
-        let status = answer.status();
+        let response = timeout(RESPONSE_TIMEOUT, response)
+            .await
+            .unwrap_or_else(|_| Err("timed out".to_owned()));
+        let response = response.map_err(FollowError::Lost)?;
+        let status = response.status();
         if status.is_success() {
-            return Ok(answer);
+            return Ok(response);
         }
-        let why = answer.text().await.unwrap_or_default();
-        Err(FollowError::Refused { status: status.as_u16(), why })
+        let reason = response.text().await.unwrap_or_default();
+        Err(FollowError::Refused { status: status.as_u16(), reason })
     }
 }
 
 /// Resolves cluster-internal host names from the recorded addresses, and all other names with the system resolver.
-impl Resolve for Book {
+impl Resolve for MemberAddresses {
     fn resolve(&self, name: Name) -> Resolving {
         let host = name.as_str().to_owned();
         let known = self.0.read().ignore_poison().get(&host).cloned();

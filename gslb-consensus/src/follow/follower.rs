@@ -23,18 +23,19 @@ use super::round::Round;
 use crate::dial::with_causes;
 use gslb_identity::Identity;
 use gslb_state::feed::{
-    Assembly, Beat, FeedFault, Frames, Got, Places, Serving, Station, VERSIONS,
+    Assembly, FeedError, FeedEvent, FeedHeartbeat, FeedHop, FrameDecoder, GeoIpEdition, Serving,
+    VERSIONS,
 };
 use gslb_state::{Revision, State};
 
 /// A feed stream that delivers no data for this long is considered lost.
-const SILENCE: Duration = Duration::from_secs(5);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Quorum age, in ms, beyond which the observer leaves an upstream node for a node that has a quorum.
-const CUT_OFF_MS: u64 = 10_000;
+const MAX_QUORUM_AGE_MS: u64 = 10_000;
 
 /// How long a cut-off upstream node is followed as a last resort before the other nodes are tried again.
-const CUT_OFF_FOR: Duration = Duration::from_secs(15);
+const LAST_RESORT_DURATION: Duration = Duration::from_secs(15);
 
 /// Maximum number of nodes that the feed may pass through before it reaches this node.
 const HOPS_MAX: usize = 2;
@@ -48,7 +49,7 @@ pub struct FeedStatus {
     /// Address of the upstream node. `None` while no node is being followed.
     pub upstream: Option<String>,
     /// The nodes that the feed last passed through, starting with a member.
-    pub path: Vec<Station>,
+    pub path: Vec<FeedHop>,
     /// The reason why the last attempt to follow a node failed.
     pub failed: Option<String>,
     /// Number of times that the full state was requested again because of a checksum mismatch or a gap.
@@ -59,20 +60,20 @@ pub struct FeedStatus {
 
 /// The feed status, with the instants from which its ages are computed.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Following {
+pub(crate) struct FeedProgress {
     pub(crate) status: FeedStatus,
     /// Arrival time of the last heartbeat that carried a quorum age, and that age.
     quorum: Option<(Instant, Duration)>,
     resynced: Option<Instant>,
 }
 
-impl Following {
+impl FeedProgress {
     pub(crate) fn quorum_age(&self) -> Option<Duration> {
-        self.quorum.map(|(at, age)| at.elapsed().saturating_add(age))
+        self.quorum.map(|(received, age)| received.elapsed().saturating_add(age))
     }
 
     pub(crate) fn status(&self) -> FeedStatus {
-        let resynced = self.resynced.map(|at| at.elapsed());
+        let resynced = self.resynced.map(|instant| instant.elapsed());
         FeedStatus { resynced, ..self.status.clone() }
     }
 }
@@ -81,29 +82,29 @@ pub(crate) struct Follower {
     pub(crate) identity: Arc<Identity>,
     pub(crate) dialer: Arc<Dialer>,
     /// The configured upstream nodes, in order of preference.
-    pub(crate) from: Vec<String>,
+    pub(crate) upstreams: Vec<String>,
     pub(crate) assembly: Assembly,
     pub(crate) deaths: Deaths,
     pub(crate) states: watch::Sender<Arc<State>>,
-    pub(crate) kept: watch::Sender<Option<Arc<Serving>>>,
-    pub(crate) following: Arc<watch::Sender<Following>>,
-    pub(crate) places: watch::Sender<Places>,
+    pub(crate) to_store: watch::Sender<Option<Arc<Serving>>>,
+    pub(crate) progress: Arc<watch::Sender<FeedProgress>>,
+    pub(crate) places: watch::Sender<GeoIpEdition>,
     /// The revision at which the upstream node's probe results last changed, and the results that it bases answers on.
     pub(crate) probes: watch::Sender<(Revision, Probes)>,
     /// The last logged failure reason for each upstream node.
-    pub(crate) told: BTreeMap<String, String>,
+    pub(crate) logged_failures: BTreeMap<String, String>,
 }
 
 impl Follower {
     pub(crate) async fn run(mut self) {
         let mut round = Round::default();
         loop {
-            let order = Round::order(&self.from, &self.members());
+            let order = Round::order(&self.upstreams, &self.members());
             let mut followed = false;
             // Follow a node that is itself cut off from the quorum only if no other node is available.
             for is_last_resort in [false, true] {
-                for at in &order {
-                    followed |= self.try_one(at, is_last_resort).await;
+                for upstream in &order {
+                    followed |= self.try_one(upstream, is_last_resort).await;
                 }
                 if followed {
                     break;
@@ -120,40 +121,40 @@ impl Follower {
     /// Follows one node until its feed fails. Returns whether the node was followed at all.
     async fn try_one(&mut self, at: &str, is_last_resort: bool) -> bool {
         let mut followed = false;
-        let mut anew = false;
+        let mut force_full = false;
         loop {
-            let why = self.follow(at, anew, is_last_resort, &mut followed).await;
-            if why == FollowError::Partial {
+            let reason = self.follow(at, force_full, is_last_resort, &mut followed).await;
+            if reason == FollowError::Partial {
                 tracing::info!(upstream = at, "fetching the complete state");
                 continue;
             }
-            let differs = match &why {
-                FollowError::Fault(FeedFault::Older { .. }) => false,
-                other => matches!(other, FollowError::Fault(_)),
+            let needs_resync = match &reason {
+                FollowError::Assembly(FeedError::Older { .. }) => false,
+                other => matches!(other, FollowError::Assembly(_)),
             };
-            self.following.send_modify(|now| {
-                now.status.upstream = None;
-                now.status.failed = Some(format!("{at}: {why}"));
-                if differs {
-                    now.status.resyncs += 1;
-                    now.resynced = Some(Instant::now());
+            self.progress.send_modify(|current| {
+                current.status.upstream = None;
+                current.status.failed = Some(format!("{at}: {reason}"));
+                if needs_resync {
+                    current.status.resyncs += 1;
+                    current.resynced = Some(Instant::now());
                 }
             });
-            let why = why.to_string();
+            let reason = reason.to_string();
             if followed {
-                tracing::warn!(upstream = at, why, "feed disconnected");
-                self.told.clear();
-            } else if self.told.get(at) != Some(&why) {
+                tracing::warn!(upstream = at, reason, "feed disconnected");
+                self.logged_failures.clear();
+            } else if self.logged_failures.get(at) != Some(&reason) {
                 // Log each reason only once, because the node may be retried for days.
-                tracing::warn!(upstream = at, why, "cannot follow this node");
-                self.told.insert(at.to_owned(), why.clone());
+                tracing::warn!(upstream = at, reason, "cannot follow this node");
+                self.logged_failures.insert(at.to_owned(), reason.clone());
             }
             // Retry once with the full state. If that is inconsistent too, move on to the next node.
-            if !differs || anew {
+            if !needs_resync || force_full {
                 return followed;
             }
-            tracing::warn!(upstream = at, why, "fetching the whole state again");
-            anew = true;
+            tracing::warn!(upstream = at, reason, "fetching the whole state again");
+            force_full = true;
         }
     }
 
@@ -161,7 +162,7 @@ impl Follower {
         let state = Arc::clone(&self.states.borrow());
         let member = |(id, record): (&u64, &gslb_state::NodeRecord)| {
             let host = self.identity.host_of(*id);
-            self.dialer.learn(host.clone(), &record.raft);
+            self.dialer.add_address(host.clone(), &record.raft);
             let port = record.raft.rsplit_once(':').map_or("443", |(_, port)| port);
             format!("{host}:{port}")
         };
@@ -169,18 +170,24 @@ impl Follower {
     }
 
     /// Requests the feed. The feed starts with the full state if `force_full` is set.
-    async fn open(&mut self, at: &str, anew: bool) -> Result<Stream, FollowError> {
+    async fn open(&mut self, upstream: &str, force_full: bool) -> Result<Stream, FollowError> {
         let skips_large = self.deaths.skips_large();
-        let is_partial = self.assembly.serving().is_some_and(|done| done.state().is_partial);
+        let is_partial = self.assembly.serving().is_some_and(|serving| serving.state().is_partial);
         let mut path = format!("/feed/v1/follow?versions={VERSIONS}");
-        if let Some(mark) = self.assembly.mark().filter(|_| !(anew || skips_large || is_partial)) {
+        if let Some(mark) =
+            self.assembly.mark().filter(|_| !(force_full || skips_large || is_partial))
+        {
             path = format!("{path}&revision={}&sum={}", mark.revision, mark.sum);
         }
         self.assembly.restart();
         self.assembly.skip_large(skips_large);
         Ok(Stream {
-            response: self.dialer.get(at, &path).await?,
-            cutter: if skips_large { Frames::skipping_large() } else { Frames::default() },
+            response: self.dialer.get(upstream, &path).await?,
+            decoder: if skips_large {
+                FrameDecoder::skipping_large()
+            } else {
+                FrameDecoder::default()
+            },
             deaths: (!skips_large).then(|| self.deaths.clone()),
             received_bytes: 0,
             attempt: None,
@@ -190,12 +197,12 @@ impl Follower {
     /// Follows a node until its feed ends, and returns the reason.
     async fn follow(
         &mut self,
-        at: &str,
-        anew: bool,
+        upstream: &str,
+        force_full: bool,
         is_last_resort: bool,
         followed: &mut bool,
     ) -> FollowError {
-        let mut stream = match self.open(at, anew).await {
+        let mut stream = match self.open(upstream, force_full).await {
             Ok(stream) => stream,
             Err(error) => return error,
         };
@@ -208,33 +215,35 @@ impl Follower {
                 Err(error) => return error,
             };
             match got {
-                Got::Nothing => {}
-                Got::Hello(hello) if hello.cluster_uuid == self.identity.cluster_uuid => {}
-                Got::Hello(_) => {
-                    return FollowError::Unfit("it belongs to another cluster".to_owned());
+                FeedEvent::Nothing => {}
+                FeedEvent::Hello(hello) if hello.cluster_uuid == self.identity.cluster_uuid => {}
+                FeedEvent::Hello(_) => {
+                    return FollowError::Unsuitable("it belongs to another cluster".to_owned());
                 }
-                Got::State(state) => {
-                    if state.is_partial && self.deaths.retries(state.config_index) {
+                FeedEvent::State(state) => {
+                    if state.is_partial && self.deaths.should_retry(state.config_index) {
                         return FollowError::Partial;
                     }
                     self.states.send_replace(state);
-                    self.kept.send_replace(self.assembly.serving().cloned().map(Arc::new));
+                    self.to_store.send_replace(self.assembly.serving().cloned().map(Arc::new));
                 }
-                Got::Places(places) => {
-                    self.places.send_if_modified(|now| {
-                        let changed = *now != places;
-                        *now = places;
+                FeedEvent::Places(places) => {
+                    self.places.send_if_modified(|current| {
+                        let changed = *current != places;
+                        *current = places;
                         changed
                     });
                 }
-                Got::Beat(beat) => {
-                    let patience = is_last_resort && since.elapsed() < CUT_OFF_FOR;
-                    if let Err(error) = self.hear(at, beat, patience, followed) {
+                FeedEvent::Beat(beat) => {
+                    let allow_cut_off = is_last_resort && since.elapsed() < LAST_RESORT_DURATION;
+                    if let Err(error) =
+                        self.handle_heartbeat(upstream, beat, allow_cut_off, followed)
+                    {
                         return error;
                     }
                     is_fed = true;
                 }
-                Got::Probes(now) => probes = now,
+                FeedEvent::Probes(current) => probes = current,
             }
             if is_fed && self.probes.borrow().1 != probes {
                 let revision = self.assembly.mark().unwrap_or_default().revision;
@@ -244,21 +253,21 @@ impl Follower {
     }
 
     /// Processes a heartbeat. Fails if its sender is not a suitable upstream node.
-    fn hear(
+    fn handle_heartbeat(
         &self,
         at: &str,
-        beat: Beat,
-        patience: bool,
+        beat: FeedHeartbeat,
+        allow_cut_off: bool,
         followed: &mut bool,
     ) -> Result<(), FollowError> {
         if beat.path.iter().any(|station| station.id == self.identity.node_id) {
-            return Err(FollowError::Unfit("it follows this node".to_owned()));
+            return Err(FollowError::Unsuitable("it follows this node".to_owned()));
         }
         if beat.path.len() > HOPS_MAX {
-            let why = format!("it is {} hops away from a member", beat.path.len() - 1);
-            return Err(FollowError::Unfit(why));
+            let reason = format!("it is {} hops away from a member", beat.path.len() - 1);
+            return Err(FollowError::Unsuitable(reason));
         }
-        if beat.quorum_age_ms.is_none_or(|age| age > CUT_OFF_MS) && !patience {
+        if beat.quorum_age_ms.is_none_or(|age| age > MAX_QUORUM_AGE_MS) && !allow_cut_off {
             return Err(FollowError::CutOff);
         }
         if !*followed {
@@ -266,12 +275,12 @@ impl Follower {
             tracing::info!(upstream = at, path = names.join(" > "), "following");
         }
         *followed = true;
-        self.following.send_modify(|now| {
-            now.status.upstream = Some(at.to_owned());
-            now.status.path = beat.path;
-            now.status.failed = None;
+        self.progress.send_modify(|current| {
+            current.status.upstream = Some(at.to_owned());
+            current.status.path = beat.path;
+            current.status.failed = None;
             if let Some(age) = beat.quorum_age_ms {
-                now.quorum = Some((Instant::now(), Duration::from_millis(age)));
+                current.quorum = Some((Instant::now(), Duration::from_millis(age)));
             }
         });
         Ok(())
@@ -280,7 +289,7 @@ impl Follower {
 
 struct Stream {
     response: Response,
-    cutter: Frames,
+    decoder: FrameDecoder,
     /// The crash counter. `None` while large objects are skipped.
     deaths: Option<Deaths>,
     /// Number of bytes received since the last complete state or heartbeat.
@@ -289,26 +298,26 @@ struct Stream {
 }
 
 impl Stream {
-    async fn next(&mut self, assembly: &mut Assembly) -> Result<Got, FollowError> {
+    async fn next(&mut self, assembly: &mut Assembly) -> Result<FeedEvent, FollowError> {
         loop {
-            match self.cutter.cut() {
+            match self.decoder.next_frame() {
                 Ok(Some(frame)) => {
-                    let got = assembly.take(frame).map_err(FollowError::Fault)?;
-                    if matches!(got, Got::State(_) | Got::Beat(_)) {
+                    let got = assembly.take(frame).map_err(FollowError::Assembly)?;
+                    if matches!(got, FeedEvent::State(_) | FeedEvent::Beat(_)) {
                         (self.received_bytes, self.attempt) = (0, None);
                     }
                     return Ok(got);
                 }
                 Ok(None) => {}
-                Err(why) => return Err(FollowError::Lost(why)),
+                Err(reason) => return Err(FollowError::Lost(reason)),
             }
-            match timeout(SILENCE, self.response.chunk()).await {
+            match timeout(IDLE_TIMEOUT, self.response.chunk()).await {
                 Ok(Ok(Some(bytes))) => {
                     self.received_bytes += bytes.len();
                     if self.received_bytes > LARGE_BYTES && self.attempt.is_none() {
                         self.attempt = self.deaths.as_ref().map(Deaths::attempt);
                     }
-                    self.cutter.feed(&bytes);
+                    self.decoder.feed(&bytes);
                 }
                 Ok(Ok(None)) => {
                     return Err(FollowError::Lost("it closed the connection".to_owned()));

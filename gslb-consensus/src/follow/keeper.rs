@@ -11,39 +11,47 @@ use super::store::Store;
 use gslb_state::feed::Serving;
 
 /// Minimum delay between a change and saving the state.
-const AFTER: Duration = Duration::from_secs(2);
+const SAVE_DELAY: Duration = Duration::from_secs(2);
 
 /// Maximum per-node jitter that is added to the save delay.
-const SPREAD: Duration = Duration::from_secs(4);
+const SAVE_JITTER: Duration = Duration::from_secs(4);
 
 /// Delay before a failed save is retried.
-const AGAIN: Duration = Duration::from_secs(30);
+const RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Saves each new serving state after a delay, and the latest state at shutdown.
 ///
 /// The delay turns a burst of changes into one write. Jitter keeps observers that share a disk from writing at the same
 /// time, which would delay the next change for all of them. A node that is killed during the delay restarts with a
 /// state that is a few seconds old, and catches up from the feed.
-pub(crate) struct Keeper {
+pub(crate) struct StateSaver {
     store: Store,
-    kept: watch::Receiver<Option<Arc<Serving>>>,
+    states: watch::Receiver<Option<Arc<Serving>>>,
     /// Whether a state is already on disk. The first state is saved without delay.
-    has_one: bool,
+    has_saved: bool,
     last: Option<Arc<Serving>>,
-    after: Duration,
-    spread: Duration,
+    delay: Duration,
+    jitter: Duration,
     /// The node's ID, which determines its jitter. The jitter differs between nodes and is constant for each node.
     node_id: u64,
 }
 
-impl Keeper {
+impl StateSaver {
     pub(crate) fn new(
         store: Store,
-        kept: watch::Receiver<Option<Arc<Serving>>>,
-        has_one: bool,
+        states: watch::Receiver<Option<Arc<Serving>>>,
+        has_saved: bool,
         node_id: u64,
     ) -> Self {
-        Self { store, kept, has_one, last: None, after: AFTER, spread: SPREAD, node_id }
+        Self {
+            store,
+            states,
+            has_saved,
+            last: None,
+            delay: SAVE_DELAY,
+            jitter: SAVE_JITTER,
+            node_id,
+        }
     }
 
     /// Runs until `closed` completes or the state channel is closed.
@@ -51,24 +59,24 @@ impl Keeper {
         tokio::pin!(closed);
         loop {
             let is_stored = self.is_stored();
-            let mut ends = tokio::select! {
-                changed = self.kept.changed() => changed.is_err(),
+            let mut is_closing = tokio::select! {
+                changed = self.states.changed() => changed.is_err(),
                 // Retry a failed save, because the disk may have been full only temporarily.
-                () = sleep(AGAIN), if !is_stored => false,
+                () = sleep(RETRY_DELAY), if !is_stored => false,
                 () = &mut closed => true,
             };
-            if !ends && self.has_one {
-                ends = timeout(self.wait(), &mut closed).await.is_ok();
+            if !is_closing && self.has_saved {
+                is_closing = timeout(self.save_delay(), &mut closed).await.is_ok();
             }
             self.store_newest().await;
-            if ends {
+            if is_closing {
                 return;
             }
         }
     }
 
     fn is_stored(&self) -> bool {
-        let newest = self.kept.borrow();
+        let newest = self.states.borrow();
         match (newest.as_ref(), &self.last) {
             (Some(newest), Some(last)) => Arc::ptr_eq(last, newest),
             (newest, _) => newest.is_none(),
@@ -76,23 +84,23 @@ impl Keeper {
     }
 
     async fn store_newest(&mut self) {
-        let Some(serving) = self.kept.borrow_and_update().clone() else { return };
+        let Some(serving) = self.states.borrow_and_update().clone() else { return };
         if self.is_stored() {
             return;
         }
         let (store, newest) = (self.store.clone(), Arc::clone(&serving));
         match spawn_blocking(move || store.save(&newest)).await {
-            Ok(Ok(())) => (self.has_one, self.last) = (true, Some(serving)),
+            Ok(Ok(())) => (self.has_saved, self.last) = (true, Some(serving)),
             Ok(Err(error)) => tracing::error!(%error, "cannot store the serving state"),
             Err(error) => tracing::error!(%error, "cannot store the serving state"),
         }
     }
 
-    fn wait(&self) -> Duration {
+    fn save_delay(&self) -> Duration {
         // Fibonacci hashing: multiply by the golden ratio and take the top ten bits, which spreads consecutive IDs
         // evenly.
         let part = self.node_id.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 54;
-        self.after + self.spread * u32::try_from(part).unwrap_or(0) / 1024
+        self.delay + self.jitter * u32::try_from(part).unwrap_or(0) / 1024
     }
 }
 
@@ -105,60 +113,64 @@ mod tests {
     use tokio::time::Instant;
 
     fn serving(index: u64) -> Option<Arc<Serving>> {
-        Some(Arc::new(Serving::of(&State { index, ..State::default() })))
+        Some(Arc::new(Serving::from_state(&State { index, ..State::default() })))
     }
 
     /// Returns the log index of the state that is stored in a directory.
-    fn stored(folder: &Path) -> Option<u64> {
-        let loaded = Store::new(folder).load().unwrap();
+    fn stored(dir: &Path) -> Option<u64> {
+        let loaded = Store::new(dir).load().unwrap();
         loaded.map(|serving| serving.mark().revision.index)
     }
 
-    async fn until_stored(folder: &Path, index: u64) {
+    async fn until_stored(dir: &Path, index: u64) {
         let since = Instant::now();
-        while stored(folder) != Some(index) {
+        while stored(dir) != Some(index) {
             sleep(Duration::from_millis(5)).await;
             assert!(
                 since.elapsed() < gslb_slowdown::scaled(Duration::from_secs(20)),
                 "{:?}",
-                stored(folder)
+                stored(dir)
             );
         }
     }
 
     #[tokio::test]
-    async fn the_first_is_stored_at_once_a_burst_later_as_one_and_the_last_at_the_end() {
-        let folder = tempfile::tempdir().unwrap();
-        let kept = watch::Sender::new(None);
+    async fn saves_first_state_immediately_then_debounces() {
+        let dir = tempfile::tempdir().unwrap();
+        let states = watch::Sender::new(None);
         let (close, closed) = oneshot::channel::<()>();
-        let after = Duration::from_millis(400);
-        let keeper = Keeper::new(Store::new(folder.path()), kept.subscribe(), false, 1);
-        let keeper = Keeper { after, spread: Duration::ZERO, ..keeper };
-        let keeper = tokio::spawn(keeper.run(async { drop(closed.await) }));
-        kept.send_replace(serving(1));
-        until_stored(folder.path(), 1).await;
+        let delay = Duration::from_millis(400);
+        let saver = StateSaver::new(Store::new(dir.path()), states.subscribe(), false, 1);
+        let saver = StateSaver { delay, jitter: Duration::ZERO, ..saver };
+        let saver = tokio::spawn(saver.run(async { drop(closed.await) }));
+        states.send_replace(serving(1));
+        until_stored(dir.path(), 1).await;
         let began = Instant::now();
         for index in 2..=50 {
-            kept.send_replace(serving(index));
+            states.send_replace(serving(index));
             sleep(Duration::from_millis(1)).await;
-            let now = stored(folder.path());
-            assert!(now == Some(1) || began.elapsed() >= after, "{now:?} while changes come");
+            let index_on_disk = stored(dir.path());
+            assert!(
+                index_on_disk == Some(1) || began.elapsed() >= delay,
+                "{index_on_disk:?} while changes come"
+            );
         }
-        until_stored(folder.path(), 50).await;
-        assert!(began.elapsed() >= after, "{:?}", began.elapsed());
-        kept.send_replace(serving(51));
+        until_stored(dir.path(), 50).await;
+        assert!(began.elapsed() >= delay, "{:?}", began.elapsed());
+        states.send_replace(serving(51));
         close.send(()).unwrap();
-        keeper.await.unwrap();
-        assert_eq!(stored(folder.path()), Some(51), "at the end");
+        saver.await.unwrap();
+        assert_eq!(stored(dir.path()), Some(51), "at the end");
     }
 
     #[test]
-    fn observers_do_not_write_at_one_moment() {
-        let kept = watch::Sender::new(None).subscribe();
-        let of = |id| Keeper::new(Store::new(Path::new("/")), kept.clone(), true, id).wait();
-        let mut waits: Vec<Duration> = (1..=200).map(of).collect();
+    fn save_delay_differs_between_observers() {
+        let states = watch::Sender::new(None).subscribe();
+        let delay_of =
+            |id| StateSaver::new(Store::new(Path::new("/")), states.clone(), true, id).save_delay();
+        let mut waits: Vec<Duration> = (1..=200).map(delay_of).collect();
         waits.sort();
-        assert!(waits[0] >= AFTER && waits[199] < AFTER + SPREAD, "{waits:?}");
+        assert!(waits[0] >= SAVE_DELAY && waits[199] < SAVE_DELAY + SAVE_JITTER, "{waits:?}");
         waits.dedup();
         assert!(waits.len() > 150, "{waits:?}");
     }

@@ -37,11 +37,11 @@ pub use follower::FeedStatus;
 pub use observer_reports::ObserverReport;
 pub use place_file_store::PlaceFileStore;
 pub use places::{PLACE_FILE_BYTES_MAX, PlaceStore, stored_places};
-pub use signature_store::{SIGNATURE_BYTES, SignatureStore, Signed};
+pub use signature_store::{SIGNATURE_BYTES, SignatureStore, SignedDataHash};
 
-pub(crate) use broadcast::{FeedBroadcast, Probes, Standing};
-pub(crate) use dialer::{Caller, Dialer};
-pub(crate) use follower::{Follower, Following};
-pub(crate) use keeper::Keeper;
+pub(crate) use broadcast::{FeedBroadcast, FeederStatus, Probes};
+pub(crate) use dialer::{Dialer, SimulatedUpstream};
+pub(crate) use follower::{FeedProgress, Follower};
+pub(crate) use keeper::StateSaver;
 pub(crate) use routes::{FeedServer, router};
 pub(crate) use store::Store;

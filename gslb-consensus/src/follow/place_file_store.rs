@@ -12,7 +12,7 @@ use aws_lc_rs::digest::{Context, SHA256};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 
-use gslb_state::feed::{PlaceFile, Places};
+use gslb_state::feed::{GeoIpEdition, GeoIpFileInfo};
 
 pub(super) const PIECE_BYTES: usize = 256 << 10;
 
@@ -20,11 +20,11 @@ pub(super) const PIECE_BYTES: usize = 256 << 10;
 pub struct PlaceFileStore {
     /// The path of each file by hash, with a stamp that detects later modification.
     files: Mutex<BTreeMap<[u8; 32], (PathBuf, Stamp)>>,
-    places: watch::Sender<Places>,
+    places: watch::Sender<GeoIpEdition>,
 }
 
 impl PlaceFileStore {
-    pub fn places(&self) -> watch::Receiver<Places> {
+    pub fn places(&self) -> watch::Receiver<GeoIpEdition> {
         self.places.subscribe()
     }
 
@@ -33,13 +33,13 @@ impl PlaceFileStore {
         // Take the stamp before hashing, so that a write during hashing is detected later.
         let name = |path: &PathBuf| {
             let stamp = stamp(path)?;
-            name_of(path).map(|file| (file, (path.clone(), stamp)))
+            hash_file(path).map(|file| (file, (path.clone(), stamp)))
         };
-        let named: Vec<(PlaceFile, (PathBuf, Stamp))> =
+        let named: Vec<(GeoIpFileInfo, (PathBuf, Stamp))> =
             paths.iter().map(name).collect::<io::Result<_>>()?;
-        let known = named.iter().map(|(file, at)| (file.sha256, at.clone())).collect();
+        let known = named.iter().map(|(file, entry)| (file.sha256, entry.clone())).collect();
         *self.files.lock().ignore_poison() = known;
-        self.places.send_replace(Places {
+        self.places.send_replace(GeoIpEdition {
             edition: edition.to_owned(),
             label: label.to_owned(),
             files: named.into_iter().map(|(file, _)| file).collect(),
@@ -49,15 +49,15 @@ impl PlaceFileStore {
 
     pub(super) async fn read(&self, sha256: [u8; 32], from: u64) -> Result<Vec<u8>, String> {
         let known = self.files.lock().ignore_poison().get(&sha256).cloned();
-        let (path, was) =
+        let (path, expected_stamp) =
             known.ok_or_else(|| "this node does not have this GeoIP file".to_owned())?;
         let read = spawn_blocking(move || {
-            if stamp(&path)? != was {
+            if stamp(&path)? != expected_stamp {
                 return Err(io::Error::other(
                     "the GeoIP file was replaced on disk by a file that is not in use",
                 ));
             }
-            piece(&path, from)
+            read_piece(&path, from)
         });
         let read = read.await;
         read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
@@ -72,7 +72,7 @@ fn stamp(path: &Path) -> io::Result<Stamp> {
     Ok((found.len(), found.modified().ok()))
 }
 
-pub(super) fn piece(path: &Path, from: u64) -> io::Result<Vec<u8>> {
+pub(super) fn read_piece(path: &Path, from: u64) -> io::Result<Vec<u8>> {
     let mut file = File::open(path)?;
     file.seek(SeekFrom::Start(from))?;
     let mut bytes = Vec::new();
@@ -80,7 +80,7 @@ pub(super) fn piece(path: &Path, from: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-pub(super) fn name_of(path: &Path) -> io::Result<PlaceFile> {
+pub(super) fn hash_file(path: &Path) -> io::Result<GeoIpFileInfo> {
     let mut file = File::open(path)?;
     let mut hash = Context::new(&SHA256);
     let mut buffer = vec![0; PIECE_BYTES];
@@ -96,5 +96,5 @@ pub(super) fn name_of(path: &Path) -> io::Result<PlaceFile> {
     let mut sha256 = [0; 32];
     sha256.copy_from_slice(hash.finish().as_ref());
     let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
-    Ok(PlaceFile { sha256, bytes, name: name.unwrap_or_default() })
+    Ok(GeoIpFileInfo { sha256, bytes, name: name.unwrap_or_default() })
 }

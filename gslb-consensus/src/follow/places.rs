@@ -17,11 +17,11 @@ use futures::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
 use super::error::FollowError;
-use super::place_file_store::{PIECE_BYTES, name_of, piece};
+use super::place_file_store::{PIECE_BYTES, hash_file, read_piece};
 use gslb_identity::write_atomic;
 use gslb_model::digest::hex;
-use gslb_state::feed::PlaceFile;
-use gslb_state::places::PlaceData;
+use gslb_state::feed::GeoIpFileInfo;
+use gslb_state::places::GeoIpRollouts;
 
 /// Maximum size of a GeoIP file, in bytes.
 pub const PLACE_FILE_BYTES_MAX: u64 = 1 << 30;
@@ -37,12 +37,12 @@ pub struct PlaceStore {
 }
 
 /// A callback that requests a piece of a file from another node, given the file's hexadecimal hash and a byte offset.
-pub(crate) type AskPiece<'a> =
+pub(crate) type FetchPiece<'a> =
     &'a (dyn Fn(String, u64) -> BoxFuture<'static, Result<Bytes, FollowError>> + Send + Sync);
 
 /// Returns the paths of the GeoIP files that were last downloaded into this data directory.
 pub fn stored_places(data: &Path) -> Vec<PathBuf> {
-    PlaceStore::new(data).last()
+    PlaceStore::new(data).newest_paths()
 }
 
 impl PlaceStore {
@@ -50,7 +50,7 @@ impl PlaceStore {
         Self { root: data.join("places") }
     }
 
-    fn last(&self) -> Vec<PathBuf> {
+    fn newest_paths(&self) -> Vec<PathBuf> {
         let editions = self.editions();
         let newest = editions.first().map(Vec::as_slice).unwrap_or_default();
         newest.iter().map(|line| self.root.join(line)).filter(|path| path.exists()).collect()
@@ -58,10 +58,10 @@ impl PlaceStore {
 
     /// Reads a piece of a stored file, to send to another node.
     pub async fn read(&self, sha256: [u8; 32], from: u64) -> Result<Vec<u8>, String> {
-        let folder = self.root.join(hex(&sha256));
+        let dir = self.root.join(hex(&sha256));
         let read = move || {
-            let file = fs::read_dir(folder)?.next().ok_or(io::ErrorKind::NotFound)??;
-            piece(&file.path(), from)
+            let file = fs::read_dir(dir)?.next().ok_or(io::ErrorKind::NotFound)??;
+            read_piece(&file.path(), from)
         };
         let read = spawn_blocking(read).await.map_err(|error| error.to_string())?;
         read.map_err(|error| format!("this node does not have this GeoIP file: {error}"))
@@ -71,7 +71,7 @@ impl PlaceStore {
     ///
     /// # Errors
     /// Fails if the directory cannot be created.
-    pub fn folder(&self) -> io::Result<&Path> {
+    pub fn directory(&self) -> io::Result<&Path> {
         fs::create_dir_all(&self.root)?;
         Ok(&self.root)
     }
@@ -81,39 +81,40 @@ impl PlaceStore {
     ///
     /// # Errors
     /// Fails if the name is not a plain file name, or on an I/O error.
-    pub fn take(&self, written: &Path, name: &str) -> Result<PlaceFile, String> {
-        let named = name_of(written).map_err(|error| error.to_string())?;
-        let file = PlaceFile { name: name.to_owned(), ..named };
-        let target = self.root.join(line_of(&file)?);
-        take_in(written, &target, file.sha256).map_err(|error| error.to_string())?;
+    pub fn import(&self, written: &Path, name: &str) -> Result<GeoIpFileInfo, String> {
+        let named = hash_file(written).map_err(|error| error.to_string())?;
+        let file = GeoIpFileInfo { name: name.to_owned(), ..named };
+        let target = self.root.join(relative_path(&file)?);
+        verify_and_move(written, &target, file.sha256).map_err(|error| error.to_string())?;
         Ok(file)
     }
 
     /// Returns whether the store has a file of this hash, name and size, without reading it.
-    pub fn contains(&self, file: &PlaceFile) -> bool {
-        let metadata = line_of(file).ok().and_then(|line| fs::metadata(self.root.join(line)).ok());
+    pub fn contains(&self, file: &GeoIpFileInfo) -> bool {
+        let metadata =
+            relative_path(file).ok().and_then(|line| fs::metadata(self.root.join(line)).ok());
         metadata.is_some_and(|metadata| metadata.len() == file.bytes)
     }
 
     /// Verifies the hash of a file and opens it. Returns `None` if the file is missing or corrupt.
-    pub fn open(&self, file: &PlaceFile) -> Option<File> {
-        let path = self.root.join(line_of(file).ok()?);
+    pub fn open(&self, file: &GeoIpFileInfo) -> Option<File> {
+        let path = self.root.join(relative_path(file).ok()?);
         let opened = File::open(&path).ok()?;
-        (name_of(&path).ok()?.sha256 == file.sha256).then_some(opened)
+        (hash_file(&path).ok()?.sha256 == file.sha256).then_some(opened)
     }
 
     /// Adds a file from a backup.
     ///
     /// # Errors
     /// The name is invalid, the content does not match the hash, or the file cannot be written.
-    pub fn insert(&self, file: &PlaceFile, content: &mut dyn Read) -> io::Result<()> {
-        let target = self.root.join(line_of(file).map_err(io::Error::other)?);
-        let part = self.folder()?.join(format!("{}.part", hex(&file.sha256)));
+    pub fn insert(&self, file: &GeoIpFileInfo, content: &mut dyn Read) -> io::Result<()> {
+        let target = self.root.join(relative_path(file).map_err(io::Error::other)?);
+        let part = self.directory()?.join(format!("{}.part", hex(&file.sha256)));
         if let Err(error) = io::copy(content, &mut File::create(&part)?) {
             let _ = fs::remove_file(&part);
             return Err(error);
         }
-        if take_in(&part, &target, file.sha256)? {
+        if verify_and_move(&part, &target, file.sha256)? {
             return Ok(());
         }
         Err(io::Error::other(format!("the checksum of {} does not match", file.name)))
@@ -123,9 +124,9 @@ impl PlaceStore {
     ///
     /// # Errors
     /// The list of editions cannot be written.
-    pub fn adopt(&self, places: &PlaceData) -> io::Result<()> {
-        let is_stored = |files: &&[PlaceFile]| files.iter().all(|file| self.contains(file));
-        let lines = |files: &[PlaceFile]| files.iter().flat_map(line_of).collect();
+    pub fn adopt(&self, places: &GeoIpRollouts) -> io::Result<()> {
+        let is_stored = |files: &&[GeoIpFileInfo]| files.iter().all(|file| self.contains(file));
+        let lines = |files: &[GeoIpFileInfo]| files.iter().flat_map(relative_path).collect();
         let stored = places.file_sets().filter(is_stored).take(EDITIONS_KEPT);
         let editions: Vec<Vec<String>> = stored.map(lines).collect();
         if editions.is_empty() { Ok(()) } else { self.write_editions(&editions) }
@@ -137,10 +138,10 @@ impl PlaceStore {
     /// Fails if a download is incomplete. The partial file is kept, so that the next call can resume it.
     pub async fn fetch(
         &self,
-        files: &[PlaceFile],
-        ask: AskPiece<'_>,
+        files: &[GeoIpFileInfo],
+        fetch_piece: FetchPiece<'_>,
     ) -> Result<Vec<PathBuf>, String> {
-        let paths = self.download(files, ask).await?;
+        let paths = self.download(files, fetch_piece).await?;
         self.add_edition(files, Vec::new()).await?;
         Ok(paths)
     }
@@ -151,13 +152,13 @@ impl PlaceStore {
     /// A name is invalid, or the disk fails.
     pub async fn add_edition(
         &self,
-        files: &[PlaceFile],
-        needed: Vec<PlaceFile>,
+        files: &[GeoIpFileInfo],
+        needed: Vec<GeoIpFileInfo>,
     ) -> Result<(), String> {
-        let lines = files.iter().map(line_of).collect::<Result<_, _>>()?;
+        let lines = files.iter().map(relative_path).collect::<Result<_, _>>()?;
         let store = self.clone();
-        let kept = spawn_blocking(move || store.keep(lines, &needed)).await;
-        kept.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+        let result = spawn_blocking(move || store.record_edition_and_prune(lines, &needed)).await;
+        result.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
     }
 
     /// Downloads the files that are missing and returns all paths. Unlike [`Self::fetch`], it removes no older files.
@@ -166,15 +167,15 @@ impl PlaceStore {
     /// A file is incomplete.
     pub async fn download(
         &self,
-        files: &[PlaceFile],
-        ask: AskPiece<'_>,
+        files: &[GeoIpFileInfo],
+        fetch_piece: FetchPiece<'_>,
     ) -> Result<Vec<PathBuf>, String> {
         let mut paths = Vec::new();
         for file in files {
-            let line = line_of(file)?;
-            if !self.has(file).await {
-                let why = |error: FollowError| format!("{}: {error}", file.name);
-                self.fetch_one(file, &line, ask).await.map_err(why)?;
+            let line = relative_path(file)?;
+            if !self.has_verified(file).await {
+                let reason = |error: FollowError| format!("{}: {error}", file.name);
+                self.fetch_one(file, &line, fetch_piece).await.map_err(reason)?;
             }
             paths.push(self.root.join(line));
         }
@@ -182,16 +183,16 @@ impl PlaceStore {
     }
 
     /// Returns whether the file is stored and matches its hash.
-    async fn has(&self, file: &PlaceFile) -> bool {
+    async fn has_verified(&self, file: &GeoIpFileInfo) -> bool {
         let (store, file) = (self.clone(), file.clone());
         matches!(spawn_blocking(move || store.open(&file)).await, Ok(Some(_)))
     }
 
     async fn fetch_one(
         &self,
-        file: &PlaceFile,
+        file: &GeoIpFileInfo,
         line: &str,
-        ask: AskPiece<'_>,
+        fetch_piece: FetchPiece<'_>,
     ) -> Result<(), FollowError> {
         let lost = |error: io::Error| FollowError::Lost(error.to_string());
         fs::create_dir_all(&self.root).map_err(lost)?;
@@ -199,7 +200,7 @@ impl PlaceStore {
         let part = self.root.join(format!("{hash}.part"));
         let mut from = fs::metadata(&part).map_or(0, |meta| meta.len());
         while from < file.bytes {
-            let piece = ask(hash.clone(), from).await?;
+            let piece = fetch_piece(hash.clone(), from).await?;
             if piece.is_empty() || piece.len() > PIECE_BYTES {
                 break;
             }
@@ -208,19 +209,23 @@ impl PlaceStore {
             from += piece.len() as u64;
         }
         let (taken, target, wanted) = (part.clone(), self.root.join(line), file.sha256);
-        let done = spawn_blocking(move || take_in(&taken, &target, wanted)).await;
+        let done = spawn_blocking(move || verify_and_move(&taken, &target, wanted)).await;
         match done {
             Ok(Ok(true)) => Ok(()),
-            Ok(Ok(false)) => {
-                Err(FollowError::Unfit("the checksum of the download does not match".to_owned()))
-            }
+            Ok(Ok(false)) => Err(FollowError::Unsuitable(
+                "the checksum of the download does not match".to_owned(),
+            )),
             Ok(Err(error)) => Err(lost(error)),
             Err(error) => Err(FollowError::Lost(error.to_string())),
         }
     }
 
     /// Records the newest edition, and removes the files that are not in it, in the previous edition or in `needed`.
-    fn keep(&self, lines: Vec<String>, needed: &[PlaceFile]) -> io::Result<()> {
+    fn record_edition_and_prune(
+        &self,
+        lines: Vec<String>,
+        needed: &[GeoIpFileInfo],
+    ) -> io::Result<()> {
         let mut editions = self.editions();
         let previous = editions.concat();
         if editions.first() != Some(&lines) {
@@ -254,7 +259,7 @@ impl PlaceStore {
 
     fn write_editions(&self, editions: &[Vec<String>]) -> io::Result<()> {
         let text: Vec<String> = editions.iter().map(|lines| lines.join("\n")).collect();
-        write_atomic(&self.folder()?.join("editions"), text.join("\n\n").as_bytes(), 0o644)
+        write_atomic(&self.directory()?.join("editions"), text.join("\n\n").as_bytes(), 0o644)
     }
 
     /// Returns the relative file paths of each recorded edition, newest edition first.
@@ -266,7 +271,7 @@ impl PlaceStore {
 }
 
 /// Returns a file's path relative to the store: its hash as directory, then its display name.
-fn line_of(file: &PlaceFile) -> Result<String, String> {
+fn relative_path(file: &GeoIpFileInfo) -> Result<String, String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._- ".contains(c);
     let name = &file.name;
     if name.is_empty() || name.starts_with('.') || name.len() > 200 || !name.chars().all(is_plain) {
@@ -283,18 +288,18 @@ fn line_of(file: &PlaceFile) -> Result<String, String> {
 
 /// Moves a downloaded file to `target` if it has the wanted hash. Otherwise deletes the file, so that the download
 /// restarts, and returns `false`.
-fn take_in(part: &Path, target: &Path, wanted: [u8; 32]) -> io::Result<bool> {
+fn verify_and_move(part: &Path, target: &Path, wanted: [u8; 32]) -> io::Result<bool> {
     if !part.exists() {
         // An empty file has no pieces, so the download has not created it.
         fs::write(part, b"")?;
     }
-    if name_of(part)?.sha256 != wanted {
+    if hash_file(part)?.sha256 != wanted {
         fs::remove_file(part)?;
         return Ok(false);
     }
     File::open(part)?.sync_all()?;
-    if let Some(folder) = target.parent() {
-        fs::create_dir_all(folder)?;
+    if let Some(dir) = target.parent() {
+        fs::create_dir_all(dir)?;
     }
     fs::rename(part, target)?;
     Ok(true)
@@ -304,68 +309,71 @@ fn take_in(part: &Path, target: &Path, wanted: [u8; 32]) -> io::Result<bool> {
 mod tests {
     use super::*;
 
-    fn file(sha256: [u8; 32], name: &str) -> PlaceFile {
-        PlaceFile { sha256, bytes: 3, name: name.to_owned() }
+    fn file(sha256: [u8; 32], name: &str) -> GeoIpFileInfo {
+        GeoIpFileInfo { sha256, bytes: 3, name: name.to_owned() }
     }
 
     #[test]
-    fn names_that_could_lead_elsewhere_are_refused() {
+    fn unsafe_file_names_are_rejected() {
         for bad in ["", "../x", ".x", "a/b", "a\nb", "ä", &"x".repeat(201)] {
-            line_of(&file([1; 32], bad)).unwrap_err();
+            relative_path(&file([1; 32], bad)).unwrap_err();
         }
         assert!(
-            line_of(&file([1; 32], "GeoLite2-City.mmdb")).unwrap().ends_with("/GeoLite2-City.mmdb")
+            relative_path(&file([1; 32], "GeoLite2-City.mmdb"))
+                .unwrap()
+                .ends_with("/GeoLite2-City.mmdb")
         );
-        line_of(&PlaceFile { bytes: PLACE_FILE_BYTES_MAX + 1, ..file([1; 32], "a") }).unwrap_err();
+        relative_path(&GeoIpFileInfo { bytes: PLACE_FILE_BYTES_MAX + 1, ..file([1; 32], "a") })
+            .unwrap_err();
     }
 
     #[test]
-    fn the_last_two_editions_are_kept_and_what_is_not_of_their_hash_is_not_taken() {
+    fn keeps_two_editions_and_rejects_wrong_hash() {
         let dir = tempfile::tempdir().unwrap();
         let store = PlaceStore::new(dir.path());
         fs::create_dir_all(&store.root).unwrap();
-        assert!(store.last().is_empty());
+        assert!(store.newest_paths().is_empty());
         let mut lines = Vec::new();
         for text in ["one", "two", "six"] {
             let part = store.root.join("x.part");
             fs::write(&part, text).unwrap();
-            let named = name_of(&part).unwrap();
-            let line = line_of(&file(named.sha256, "city.mmdb")).unwrap();
-            assert!(!take_in(&part, &store.root.join(&line), [0; 32]).unwrap());
+            let named = hash_file(&part).unwrap();
+            let line = relative_path(&file(named.sha256, "city.mmdb")).unwrap();
+            assert!(!verify_and_move(&part, &store.root.join(&line), [0; 32]).unwrap());
             assert!(!part.exists(), "a file with the wrong hash is deleted");
             fs::write(&part, text).unwrap();
-            assert!(take_in(&part, &store.root.join(&line), named.sha256).unwrap());
-            store.keep(vec![line.clone()], &[]).unwrap();
-            assert_eq!(fs::read_to_string(&store.last()[0]).unwrap(), text);
+            assert!(verify_and_move(&part, &store.root.join(&line), named.sha256).unwrap());
+            store.record_edition_and_prune(vec![line.clone()], &[]).unwrap();
+            assert_eq!(fs::read_to_string(&store.newest_paths()[0]).unwrap(), text);
             lines.push(line);
         }
-        let there: Vec<bool> = lines.iter().map(|line| store.root.join(line).exists()).collect();
-        assert_eq!(there, [false, true, true]);
+        let exists: Vec<bool> = lines.iter().map(|line| store.root.join(line).exists()).collect();
+        assert_eq!(exists, [false, true, true]);
     }
 
     #[test]
-    fn an_uploaded_file_is_kept_until_its_rollout_is_overdue() {
+    fn upload_is_kept_until_rollout_is_overdue() {
         let dir = tempfile::tempdir().unwrap();
         let store = PlaceStore::new(dir.path());
-        let written = store.folder().unwrap().join("upload");
+        let written = store.directory().unwrap().join("upload");
         fs::write(&written, "new").unwrap();
-        let uploaded = store.take(&written, "city.mmdb").unwrap();
-        store.keep(vec!["other/city.mmdb".to_owned()], &[]).unwrap();
+        let uploaded = store.import(&written, "city.mmdb").unwrap();
+        store.record_edition_and_prune(vec!["other/city.mmdb".to_owned()], &[]).unwrap();
         assert!(store.contains(&uploaded));
         let directory = File::open(store.root.join(hex(&uploaded.sha256))).unwrap();
         directory.set_modified(std::time::SystemTime::now() - UPLOAD_LIFETIME).unwrap();
-        store.keep(vec!["other/city.mmdb".to_owned()], &[]).unwrap();
+        store.record_edition_and_prune(vec!["other/city.mmdb".to_owned()], &[]).unwrap();
         assert!(!store.contains(&uploaded));
     }
 
     #[tokio::test]
-    async fn needed_files_outlast_any_number_of_cancelled_rollouts() {
+    async fn needed_files_survive_cancelled_rollouts() {
         let dir = tempfile::tempdir().unwrap();
         let store = PlaceStore::new(dir.path());
         let files = ["previous", "active", "first", "second", "third"].map(|content| {
-            let written = store.folder().unwrap().join("upload");
+            let written = store.directory().unwrap().join("upload");
             fs::write(&written, content).unwrap();
-            store.take(&written, "city.mmdb").unwrap()
+            store.import(&written, "city.mmdb").unwrap()
         });
         for file in &files {
             store.add_edition(std::slice::from_ref(file), files[..2].to_vec()).await.unwrap();

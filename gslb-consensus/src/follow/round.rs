@@ -19,9 +19,9 @@ pub(super) struct Round {
 impl Round {
     pub(super) fn order(declared: &[String], members: &[String]) -> Vec<String> {
         let mut order: Vec<String> = Vec::new();
-        for one in declared.iter().chain(members) {
-            if !order.contains(one) {
-                order.push(one.clone());
+        for address in declared.iter().chain(members) {
+            if !order.contains(address) {
+                order.push(address.clone());
             }
         }
         order
@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_declared_come_first_and_pauses_grow_to_a_limit() {
+    fn configured_nodes_come_first_and_backoff_is_capped() {
         let text = |list: &[&str]| list.iter().map(|t| (*t).to_owned()).collect::<Vec<_>>();
         assert_eq!(
             Round::order(&text(&["b:1", "a:1"]), &text(&["a:1", "c:1"])),

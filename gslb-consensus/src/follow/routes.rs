@@ -24,17 +24,17 @@ use gslb_state::feed::{Mark, Versions};
 const REPORT_MAX_BYTES: usize = 8 << 20;
 
 /// Maximum size of one observer's report. Larger reports are dropped, because there may be hundreds of observers.
-const WORD_BYTES_MAX: usize = 256 << 10;
+const PAYLOAD_MAX_BYTES: usize = 256 << 10;
 
 /// The response header that carries the negotiated feed protocol version.
 pub(super) const VERSION_HEADER: &str = "x-gslb-feed";
 
 #[derive(Clone)]
 pub(crate) struct FeedServer {
-    pub(crate) hub: Arc<FeedBroadcast>,
+    pub(crate) broadcast: Arc<FeedBroadcast>,
     pub(crate) observer_reports: Arc<ObserverReports>,
     pub(crate) demands: Arc<ObserverReports>,
-    pub(crate) shelf: Arc<PlaceFileStore>,
+    pub(crate) geoip_files: Arc<PlaceFileStore>,
     pub(crate) signatures: Arc<SignatureStore>,
     pub(crate) cookies: Arc<watch::Sender<Bytes>>,
 }
@@ -55,14 +55,14 @@ pub(crate) fn router(server: FeedServer) -> Router {
 }
 
 #[derive(Deserialize)]
-struct Ask {
+struct FollowQuery {
     versions: String,
     revision: Option<String>,
     sum: Option<String>,
 }
 
-impl Ask {
-    fn have(&self) -> Option<Mark> {
+impl FollowQuery {
+    fn follower_mark(&self) -> Option<Mark> {
         let revision = self.revision.as_ref()?.parse().ok()?;
         let sum = self.sum.as_ref()?.parse().ok()?;
         Some(Mark { revision, sum, ..Mark::default() })
@@ -70,13 +70,13 @@ impl Ask {
 }
 
 /// A request from an observer that is recorded in the cluster state.
-struct Call {
+struct ObserverRequest {
     server: FeedServer,
     from: u64,
     body: Bytes,
 }
 
-impl FromRequest<FeedServer> for Call {
+impl FromRequest<FeedServer> for ObserverRequest {
     type Rejection = Response;
 
     async fn from_request(request: Request, server: &FeedServer) -> Result<Self, Response> {
@@ -94,85 +94,88 @@ fn admit(server: &FeedServer, peer: Option<&Peer>) -> Result<u64, Refusal> {
     let Some(Peer::Observer(id)) = peer else {
         return Err((StatusCode::FORBIDDEN, "only observers can follow the feed".to_owned()));
     };
-    if server.hub.standing().is_none() {
-        let why =
+    if server.broadcast.status().is_none() {
+        let reason =
             "this node has no data yet, or is too many hops away from a member: follow a member";
-        return Err((StatusCode::SERVICE_UNAVAILABLE, why.to_owned()));
+        return Err((StatusCode::SERVICE_UNAVAILABLE, reason.to_owned()));
     }
-    if server.hub.state().is_partial {
-        let why = "this observer has too little memory for the state: follow another node";
-        return Err((StatusCode::SERVICE_UNAVAILABLE, why.to_owned()));
+    if server.broadcast.state().is_partial {
+        let reason = "this observer has too little memory for the state: follow another node";
+        return Err((StatusCode::SERVICE_UNAVAILABLE, reason.to_owned()));
     }
-    if !server.hub.state().observers.contains_key(id) {
-        let why = format!("observer {id} does not exist in this cluster, or was removed");
-        return Err((StatusCode::FORBIDDEN, why));
+    if !server.broadcast.state().observers.contains_key(id) {
+        let reason = format!("observer {id} does not exist in this cluster, or was removed");
+        return Err((StatusCode::FORBIDDEN, reason));
     }
     Ok(*id)
 }
 
-async fn follow(Query(ask): Query<Ask>, call: Call) -> Result<Response, Refusal> {
-    let hub = call.server.hub;
-    let theirs: Versions = ask
+async fn follow(
+    Query(query): Query<FollowQuery>,
+    call: ObserverRequest,
+) -> Result<Response, Refusal> {
+    let broadcast = call.server.broadcast;
+    let theirs: Versions = query
         .versions
         .parse()
-        .map_err(|why: &str| (StatusCode::BAD_REQUEST, format!("`versions`: {why}")))?;
-    let ours = Versions::of(&hub.state());
-    let version = ours.agree(theirs).map_err(|why| (StatusCode::CONFLICT, why))?;
-    let joined = hub.join(ask.have()).await;
-    let body = Body::from_stream(stream(hub, call.from, version, joined));
+        .map_err(|reason: &str| (StatusCode::BAD_REQUEST, format!("`versions`: {reason}")))?;
+    let ours = Versions::for_state(&broadcast.state());
+    let version = ours.negotiate(theirs).map_err(|reason| (StatusCode::CONFLICT, reason))?;
+    let joined = broadcast.join(query.follower_mark()).await;
+    let body = Body::from_stream(stream(broadcast, call.from, version, joined));
     Ok(([(VERSION_HEADER, version.to_string())], body).into_response())
 }
 
 /// Receives the status reports of an observer and of the observers that it feeds.
-async fn report(call: Call) -> Result<(), Refusal> {
-    note(&call, &call.server.observer_reports)
+async fn report(call: ObserverRequest) -> Result<(), Refusal> {
+    record_reports(&call, &call.server.observer_reports)
 }
 
 /// Receives the query demand of an observer and of the observers that it feeds.
-async fn demand(call: Call) -> Result<(), Refusal> {
-    note(&call, &call.server.demands)
+async fn demand(call: ObserverRequest) -> Result<(), Refusal> {
+    record_reports(&call, &call.server.demands)
 }
 
 /// Stores the reports in a request, skipping unknown observers and oversized reports.
-fn note(call: &Call, of: &ObserverReports) -> Result<(), Refusal> {
+fn record_reports(call: &ObserverRequest, store: &ObserverReports) -> Result<(), Refusal> {
     let bad = |error: postcard::Error| (StatusCode::BAD_REQUEST, error.to_string());
     let observer_reports: Vec<ObserverReport> = postcard::from_bytes(&call.body).map_err(bad)?;
-    let state = call.server.hub.state();
+    let state = call.server.broadcast.state();
     let fits = |observer: &ObserverReport| {
-        state.observers.contains_key(&observer.id) && observer.said.len() <= WORD_BYTES_MAX
+        state.observers.contains_key(&observer.id) && observer.payload.len() <= PAYLOAD_MAX_BYTES
     };
-    of.note(observer_reports.into_iter().filter(fits).collect());
+    store.record(observer_reports.into_iter().filter(fits).collect());
     Ok(())
 }
 
 #[derive(Deserialize)]
-struct From {
+struct PieceQuery {
     #[serde(default)]
     from: u64,
 }
 
 async fn place(
     Path(sha256): Path<String>,
-    Query(ask): Query<From>,
-    call: Call,
+    Query(query): Query<PieceQuery>,
+    call: ObserverRequest,
 ) -> Result<Vec<u8>, Refusal> {
     let sha256 = unhex_hash(&sha256)
         .ok_or_else(|| (StatusCode::BAD_REQUEST, "expected 64 hexadecimal digits".to_owned()))?;
-    let piece = call.server.shelf.read(sha256, ask.from).await;
-    piece.map_err(|why| (StatusCode::NOT_FOUND, why))
+    let piece = call.server.geoip_files.read(sha256, query.from).await;
+    piece.map_err(|reason| (StatusCode::NOT_FOUND, reason))
 }
 
-async fn signed_zones(call: Call) -> Bytes {
+async fn signed_zones(call: ObserverRequest) -> Bytes {
     call.server.signatures.zones().borrow().clone()
 }
 
 /// Returns the DNS cookie secrets. All nodes must share them, because a client of an anycast address may reach any
 /// node.
-async fn cookie_secrets(call: Call) -> Bytes {
+async fn cookie_secrets(call: ObserverRequest) -> Bytes {
     call.server.cookies.borrow().clone()
 }
 
 /// Returns the stored signatures for the requested hashes. The node never signs data on request.
-async fn signatures(call: Call) -> Vec<u8> {
-    call.server.signatures.found(&call.body)
+async fn signatures(call: ObserverRequest) -> Vec<u8> {
+    call.server.signatures.export(&call.body)
 }

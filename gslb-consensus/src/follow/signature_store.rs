@@ -16,17 +16,17 @@ use gslb_model::digest::sha256;
 use tokio::sync::watch;
 
 /// Number of signatures that are kept in addition to the number that the signed zones need.
-const KEPT_MORE: usize = 10_000;
+const EXTRA_CAPACITY: usize = 10_000;
 
 /// Size of a signature in bytes, which is the same for all supported algorithms (RFC 6605, RFC 8080).
 pub const SIGNATURE_BYTES: usize = 64;
 
 /// The SHA-256 hash of signed data.
-pub type Signed = [u8; 32];
+pub type SignedDataHash = [u8; 32];
 
 #[derive(Debug, Default)]
 pub struct SignatureStore {
-    known: Mutex<Known>,
+    cache: Mutex<Generations>,
     /// Upper bound on the number of signatures that the signed zones need.
     needed: AtomicUsize,
     changes: AtomicU64,
@@ -36,28 +36,28 @@ pub struct SignatureStore {
 
 /// Two generations of cached signatures. When the current generation is full, it replaces the previous one.
 #[derive(Debug, Default)]
-struct Known {
-    now: HashMap<Signed, Arc<[u8]>>,
-    before: HashMap<Signed, Arc<[u8]>>,
+struct Generations {
+    current: HashMap<SignedDataHash, Arc<[u8]>>,
+    previous: HashMap<SignedDataHash, Arc<[u8]>>,
 }
 
 impl SignatureStore {
-    pub fn name(data: &[u8]) -> Signed {
+    pub fn hash_of(data: &[u8]) -> SignedDataHash {
         sha256(data)
     }
 
-    pub fn get(&self, signed: &Signed) -> Option<Arc<[u8]>> {
-        let mut known = self.lock();
-        if let Some(signature) = known.now.get(signed) {
+    pub fn get(&self, hash: &SignedDataHash) -> Option<Arc<[u8]>> {
+        let mut cache = self.lock();
+        if let Some(signature) = cache.current.get(hash) {
             return Some(Arc::clone(signature));
         }
-        let signature = known.before.remove(signed)?;
-        self.add(&mut known, *signed, &signature);
+        let signature = cache.previous.remove(hash)?;
+        self.add(&mut cache, *hash, &signature);
         Some(signature)
     }
 
-    pub fn put(&self, signed: Signed, signature: &Arc<[u8]>) {
-        self.add(&mut self.lock(), signed, signature);
+    pub fn put(&self, hash: SignedDataHash, signature: &Arc<[u8]>) {
+        self.add(&mut self.lock(), hash, signature);
         self.changes.fetch_add(1, Ordering::Relaxed);
     }
 
@@ -67,15 +67,15 @@ impl SignatureStore {
         self.changes.load(Ordering::Relaxed)
     }
 
-    fn add(&self, known: &mut Known, signed: Signed, signature: &Arc<[u8]>) {
+    fn add(&self, cache: &mut Generations, hash: SignedDataHash, signature: &Arc<[u8]>) {
         // A generation is large enough that all signatures used in one pass over the zones stay in the cache.
-        if known.now.len() >= self.needed.load(Ordering::Relaxed) + KEPT_MORE {
-            known.before = take(&mut known.now);
+        if cache.current.len() >= self.needed.load(Ordering::Relaxed) + EXTRA_CAPACITY {
+            cache.previous = take(&mut cache.current);
         }
-        known.now.insert(signed, Arc::clone(signature));
+        cache.current.insert(hash, Arc::clone(signature));
     }
 
-    pub fn need(&self, count: usize) {
+    pub fn set_needed(&self, count: usize) {
         self.needed.store(count, Ordering::Relaxed);
     }
 
@@ -84,20 +84,22 @@ impl SignatureStore {
     }
 
     pub fn set_zones(&self, zones: Bytes) {
-        self.zones.send_if_modified(|now| {
-            let is_new = *now != zones;
+        self.zones.send_if_modified(|current| {
+            let is_new = *current != zones;
             self.changes.fetch_add(u64::from(is_new), Ordering::Relaxed);
-            *now = zones;
+            *current = zones;
             is_new
         });
     }
 
     /// Looks up a list of concatenated hashes. Returns each hash that is found, followed by its signature.
-    pub fn found(&self, signed: &[u8]) -> Vec<u8> {
+    pub fn export(&self, hashes: &[u8]) -> Vec<u8> {
         let mut found = Vec::new();
-        for signed in signed.as_chunks().0 {
-            if let Some(signature) = self.get(signed).filter(|of| of.len() == SIGNATURE_BYTES) {
-                found.extend(signed);
+        for hash in hashes.as_chunks().0 {
+            if let Some(signature) =
+                self.get(hash).filter(|signature| signature.len() == SIGNATURE_BYTES)
+            {
+                found.extend(hash);
                 found.extend(signature.iter());
             }
         }
@@ -105,35 +107,36 @@ impl SignatureStore {
     }
 
     /// Adds the signatures from the output of [`Self::export`], and returns their number.
-    pub fn take_in(&self, found: &[u8]) -> usize {
-        let each = found.as_chunks::<{ 32 + SIGNATURE_BYTES }>().0;
-        for one in each {
-            if let Some((signed, signature)) = one.split_first_chunk() {
-                self.put(*signed, &signature.into());
+    pub fn import(&self, exported: &[u8]) -> usize {
+        let entries = exported.as_chunks::<{ 32 + SIGNATURE_BYTES }>().0;
+        for entry in entries {
+            if let Some((hash, signature)) = entry.split_first_chunk() {
+                self.put(*hash, &signature.into());
             }
         }
-        each.len()
+        entries.len()
     }
 
     /// Returns all stored signatures, in the format of [`Self::export`].
     pub fn all(&self) -> Vec<u8> {
-        let known = self.lock();
-        let mut all =
-            Vec::with_capacity((known.now.len() + known.before.len()) * (32 + SIGNATURE_BYTES));
-        for (signed, signature) in known.now.iter().chain(&known.before) {
-            all.extend_from_slice(signed);
+        let cache = self.lock();
+        let mut all = Vec::with_capacity(
+            (cache.current.len() + cache.previous.len()) * (32 + SIGNATURE_BYTES),
+        );
+        for (hash, signature) in cache.current.iter().chain(&cache.previous) {
+            all.extend_from_slice(hash);
             all.extend_from_slice(signature);
         }
         all
     }
 
     pub fn count(&self) -> usize {
-        let known = self.lock();
-        known.now.len() + known.before.len()
+        let cache = self.lock();
+        cache.current.len() + cache.previous.len()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().ignore_poison()
+    fn lock(&self) -> MutexGuard<'_, Generations> {
+        self.cache.lock().ignore_poison()
     }
 }
 
@@ -142,10 +145,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_that_is_needed_is_kept_and_goes_from_one_store_to_another() {
+    fn needed_signatures_are_kept_and_exported() {
         let (store, needed) = (SignatureStore::default(), 25_000_u32);
-        store.need(needed as usize);
-        let name = |number: u32| SignatureStore::name(&number.to_be_bytes());
+        store.set_needed(needed as usize);
+        let name = |number: u32| SignatureStore::hash_of(&number.to_be_bytes());
         for number in 0..needed {
             store.put(name(number), &[number as u8; SIGNATURE_BYTES].as_slice().into());
         }
@@ -155,10 +158,10 @@ mod tests {
         }
         assert!((0..needed).all(|number| store.get(&name(number)).is_some()));
         let other = SignatureStore::default();
-        let asked = [name(7), name(u32::MAX), name(8)].concat();
-        assert_eq!(other.take_in(&store.found(&asked)), 2);
+        let requested = [name(7), name(u32::MAX), name(8)].concat();
+        assert_eq!(other.import(&store.export(&requested)), 2);
         assert_eq!(other.get(&name(7)).unwrap()[..], [7; SIGNATURE_BYTES]);
         assert_eq!(other.get(&name(u32::MAX)), None);
-        assert_eq!(SignatureStore::default().take_in(&other.all()), 2);
+        assert_eq!(SignatureStore::default().import(&other.all()), 2);
     }
 }

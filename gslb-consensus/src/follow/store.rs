@@ -14,7 +14,7 @@ use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN, digest};
 
 use super::deaths::Deaths;
 use gslb_identity::write_atomic;
-use gslb_state::feed::{Assembly, Frame, Frames, Serving};
+use gslb_state::feed::{Assembly, Frame, FrameDecoder, Serving};
 
 /// The first bytes of the state file. The last character is the format version.
 const MAGIC: &[u8; 8] = b"GSLBSRV1";
@@ -61,11 +61,11 @@ impl Store {
         };
         match decode(&bytes) {
             Ok(serving) => Ok(Some(serving)),
-            Err(why) => {
+            Err(reason) => {
                 let aside = self.path.with_extension("damaged");
                 let (file, aside_text) = (self.path.display(), aside.display());
                 tracing::error!(
-                    %file, why, aside = %aside_text,
+                    %file, reason, aside = %aside_text,
                     "the stored state is damaged and was set aside: no DNS until a node in [observe] from is reached"
                 );
                 fs::rename(&self.path, &aside)?;
@@ -82,7 +82,7 @@ impl Store {
         let attempt = self.deaths.attempt();
         let bytes = encode(serving);
         drop(attempt);
-        self.deaths.forget();
+        self.deaths.reset();
         write_atomic(&self.path, &bytes, MODE)?;
         let _ = fs::remove_file(self.partial_path());
         Ok(())
@@ -99,16 +99,16 @@ fn read_partial(path: &Path) -> Option<Serving> {
     if magic != *MAGIC {
         return None;
     }
-    let (mut cutter, mut assembly) = (Frames::skipping_large(), Assembly::default());
+    let (mut decoder, mut assembly) = (FrameDecoder::skipping_large(), Assembly::default());
     assembly.skip_large(true);
     let (mut frames, mut hash) = (file.take(frame_bytes), Context::new(&SHA256));
     hash.update(MAGIC);
     let mut chunk = Vec::new();
     while (&mut frames).take(CHUNK_BYTES).read_to_end(&mut chunk).ok()? > 0 {
         hash.update(&chunk);
-        cutter.feed(&chunk);
+        decoder.feed(&chunk);
         chunk.clear();
-        while let Some(frame) = cutter.cut().ok()? {
+        while let Some(frame) = decoder.next_frame().ok()? {
             assembly.take(frame).ok()?;
         }
     }
@@ -125,8 +125,8 @@ fn encode(serving: &Serving) -> Vec<u8> {
 }
 
 fn decode(bytes: &[u8]) -> Result<Serving, String> {
-    let short = || "it is incomplete".to_owned();
-    let (content, hash) = bytes.split_last_chunk::<SHA256_OUTPUT_LEN>().ok_or_else(short)?;
+    let incomplete = || "it is incomplete".to_owned();
+    let (content, hash) = bytes.split_last_chunk::<SHA256_OUTPUT_LEN>().ok_or_else(incomplete)?;
     let Some(frames) = content.strip_prefix(MAGIC) else {
         return Err(match content.starts_with(b"GSLBSRV") {
             true => "it has the format of a newer version".to_owned(),
@@ -136,15 +136,15 @@ fn decode(bytes: &[u8]) -> Result<Serving, String> {
     if digest(&SHA256, content).as_ref() != hash {
         return Err("its checksum does not match".to_owned());
     }
-    let (mut cutter, mut assembly) = (Frames::default(), Assembly::default());
-    cutter.feed(frames);
-    while let Some(frame) = cutter.cut()? {
+    let (mut decoder, mut assembly) = (FrameDecoder::default(), Assembly::default());
+    decoder.feed(frames);
+    while let Some(frame) = decoder.next_frame()? {
         if !matches!(frame, Frame::Begin { .. } | Frame::Objects { .. } | Frame::Commit(_)) {
             return Err("its contents are not a state".to_owned());
         }
-        assembly.take(frame).map_err(|fault| fault.to_string())?;
+        assembly.take(frame).map_err(|error| error.to_string())?;
     }
-    assembly.serving().cloned().ok_or_else(short)
+    assembly.serving().cloned().ok_or_else(incomplete)
 }
 
 #[cfg(test)]
@@ -157,11 +157,11 @@ mod tests {
         let record = NodeRecord { name: "n1".into(), raft: "r:1".into(), api: "a:1".into() };
         let mut state = State { history: 2, index: 42, time_ms: 7, ..State::default() };
         Arc::make_mut(&mut state.nodes).insert(1, record);
-        Serving::of(&state)
+        Serving::from_state(&state)
     }
 
     #[test]
-    fn what_was_stored_is_read_and_every_flipped_bit_is_found() {
+    fn round_trip_and_corruption_detection() {
         let good = encode(&serving());
         assert_eq!(decode(&good).unwrap(), serving());
         for bit in 0..good.len() * 8 {
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_damaged_is_laid_aside_and_a_new_one_takes_its_place() {
+    fn corrupt_file_is_set_aside_and_replaced() {
         let dir = tempfile::tempdir().unwrap();
         let store = Store::new(dir.path());
         assert!(store.load().unwrap().is_none());
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn after_two_deaths_the_state_is_loaded_and_stored_as_partial() {
+    fn state_is_partial_after_two_crashes() {
         let dir = tempfile::tempdir().unwrap();
         let mut store = Store::new(dir.path()).counting_deaths();
         store.save(&serving()).unwrap();

@@ -9,33 +9,34 @@ use futures::Stream;
 use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
 
-use super::broadcast::{FeedBroadcast, Has, Joined, Told};
+use super::broadcast::{FeedBroadcast, FeedMessage, FollowerState, Joined};
 use gslb_state::feed::{PROBES, Versions};
 
-struct Line {
+struct FollowerStream {
     hub: Arc<FeedBroadcast>,
     observer: u64,
     version: u16,
     queue: VecDeque<Bytes>,
-    messages: broadcast::Receiver<Told>,
+    messages: broadcast::Receiver<FeedMessage>,
     /// The follower's state once it has received all messages sent so far.
-    has: Has,
+    follower_state: FollowerState,
 }
 
 /// Returns the feed stream for one follower. The stream ends when the observer is removed from the state, when this
 /// node can no longer feed, or when the state needs a newer feed protocol version.
 pub(super) fn stream(
-    hub: Arc<FeedBroadcast>,
+    broadcast: Arc<FeedBroadcast>,
     observer: u64,
     version: u16,
     joined: Joined,
 ) -> impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static {
     let queue = joined.queue(version);
-    let Joined { messages, has, .. } = joined;
-    let line = Line { hub, observer, version, queue, messages, has };
-    futures::stream::unfold(line, async |mut line| {
-        let bytes = line.next().await?;
-        Some((Ok(bytes), line))
+    let Joined { messages, follower_state, .. } = joined;
+    let connection =
+        FollowerStream { hub: broadcast, observer, version, queue, messages, follower_state };
+    futures::stream::unfold(connection, async |mut connection| {
+        let bytes = connection.next().await?;
+        Some((Ok(bytes), connection))
     })
 }
 
@@ -47,7 +48,7 @@ impl Joined {
     }
 }
 
-impl Line {
+impl FollowerStream {
     async fn next(&mut self) -> Option<Bytes> {
         loop {
             if let Some(bytes) = self.queue.pop_front() {
@@ -57,21 +58,25 @@ impl Line {
             // Heartbeats arrive every second, so these conditions are checked at least once per second.
             let state = self.hub.state();
             let is_recorded = state.observers.contains_key(&self.observer);
-            if !is_recorded || !Versions::of(&state).hold(self.version) || !self.hub.feeds() {
+            if !is_recorded
+                || !Versions::for_state(&state).contains(self.version)
+                || !self.hub.can_feed()
+            {
                 return None;
             }
             match received {
-                Ok(Told { since, .. }) if since > self.version => {}
-                Ok(Told { bytes, has, .. }) => {
-                    self.has = has.unwrap_or_else(|| self.has.clone());
+                Ok(FeedMessage { min_version, .. }) if min_version > self.version => {}
+                Ok(FeedMessage { bytes, follower_state, .. }) => {
+                    self.follower_state =
+                        follower_state.unwrap_or_else(|| self.follower_state.clone());
                     return Some(bytes);
                 }
                 Err(RecvError::Closed) => return None,
                 Err(RecvError::Lagged(missed)) => {
                     tracing::info!(observer = self.observer, missed, "a follower is too slow");
-                    let joined = self.hub.join_again(self.has.clone()).await;
+                    let joined = self.hub.rejoin(self.follower_state.clone()).await;
                     self.queue = joined.queue(self.version);
-                    (self.messages, self.has) = (joined.messages, joined.has);
+                    (self.messages, self.follower_state) = (joined.messages, joined.follower_state);
                 }
             }
         }

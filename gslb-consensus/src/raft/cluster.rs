@@ -19,9 +19,9 @@ use super::status::RaftStatus;
 use super::timers::Timers;
 use crate::raft::changes::large_config::is_large;
 use crate::raft::changes::propose::Origin;
-use crate::raft::disk::log::Folder;
+use crate::raft::disk::log::DataDir;
 use crate::raft::disk::space::SpaceLimits;
-use crate::raft::leader::transfer_target::Aside;
+use crate::raft::leader::transfer_target::TransferReason;
 use crate::raft::leader::wall_clock::WallClock;
 use crate::raft::transport::peer_client::PeerClient;
 use gslb_identity::Identity;
@@ -31,7 +31,7 @@ use gslb_state::{Command, NodeRecord, Proposal, Reply, State};
 /// A check that runs on the leader before a command is proposed. A command that it refuses is never committed.
 pub type Gate = Arc<dyn Fn(&State, &Proposal) -> Result<(), Reply> + Send + Sync>;
 
-const PROPOSE: Duration = Duration::from_secs(10);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 const THREADS: usize = 2;
 
@@ -97,20 +97,20 @@ impl Cluster {
     pub fn start(config: ClusterConfig, listener: TcpListener) -> Result<Self, StartError> {
         let address = listener.local_addr().map_err(StartError::System)?;
         listener.set_nonblocking(true).map_err(StartError::System)?;
-        let folder = Folder::open(&config.data_dir, &config.identity)?;
+        let data_dir = DataDir::open(&config.data_dir, &config.identity)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(THREADS)
             .thread_name("gslb-raft")
             .enable_all()
             .build()
             .map_err(StartError::System)?;
-        let core = Arc::new(new_core(&config, &folder, runtime.handle().clone(), None)?);
-        let (started, answer) = mpsc::channel();
+        let core = Arc::new(new_core(&config, &data_dir, runtime.handle().clone(), None)?);
+        let (started, start_result) = mpsc::channel();
         let (done, closed) = watch::channel(false);
         let closing = core.closing.clone();
         let tasks = Arc::clone(&core);
         runtime.spawn(async move {
-            match serve(&tasks, folder, listener, config.extra).await {
+            match serve(&tasks, data_dir, listener, config.extra).await {
                 Ok(mut running) => {
                     let _ = started.send(Ok(()));
                     while running.join_next().await.is_some() {}
@@ -120,7 +120,7 @@ impl Cluster {
             let _ = done.send(true);
         });
         let owner = Arc::new(Owner { runtime: Mutex::new(Some(runtime)), closing, closed });
-        match answer.recv() {
+        match start_result.recv() {
             Ok(Ok(())) => Ok(Self { core, owner, address }),
             Ok(Err(error)) => Err(error),
             Err(_) => Err(StartError::Raft("its first task stopped early".to_owned())),
@@ -133,10 +133,10 @@ impl Cluster {
     pub async fn shutdown(&self) {
         if !*self.owner.closing.borrow() {
             let core = Arc::clone(&self.core);
-            let aside = self.core.runtime.spawn(async move {
-                timeout(core.timers.election(), core.step_aside(Aside::Leaves)).await
+            let handover = self.core.runtime.spawn(async move {
+                timeout(core.timers.election(), core.step_down(TransferReason::Leaving)).await
             });
-            let _ = aside.await;
+            let _ = handover.await;
         }
         self.close().await;
     }
@@ -169,7 +169,7 @@ impl Cluster {
         proposal: impl Into<Proposal>,
         origin: Origin,
     ) -> Result<Reply, ProposeError> {
-        self.propose_within(proposal, origin, PROPOSE).await
+        self.propose_within(proposal, origin, PROPOSE_TIMEOUT).await
     }
 
     pub async fn propose_within(
@@ -179,15 +179,15 @@ impl Cluster {
         within: Duration,
     ) -> Result<Reply, ProposeError> {
         if *self.owner.closing.borrow() {
-            return Err(ProposeError::Stopped { why: "the node is stopping".to_owned() });
+            return Err(ProposeError::Stopped { reason: "the node is stopping".to_owned() });
         }
         let (core, proposal) = (Arc::clone(&self.core), proposal.into());
         // Limit only operator commands. Each kind of node report comes from a single task, and must get through even
         // during a flood of API calls.
-        let place = match origin.caller.is_operator() {
+        let permit = match origin.caller.is_operator() {
             false => None,
-            true => match Arc::clone(&core.places).try_acquire_owned() {
-                Ok(place) => Some(place),
+            true => match Arc::clone(&core.operator_permits).try_acquire_owned() {
+                Ok(permit) => Some(permit),
                 Err(_) => return Err(ProposeError::Busy),
             },
         };
@@ -199,10 +199,12 @@ impl Cluster {
                 }
                 _ => core.propose(proposal, origin, within).await,
             };
-            drop(place);
+            drop(permit);
             reply
         });
-        proposed.await.unwrap_or_else(|error| Err(ProposeError::Unknown { why: error.to_string() }))
+        proposed
+            .await
+            .unwrap_or_else(|error| Err(ProposeError::Unknown { reason: error.to_string() }))
     }
 
     pub fn status(&self) -> RaftStatus {

@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::test_cluster::{SOON, TestCluster, founded, has, shutdown, until, voters, write};
+use super::test_cluster::{
+    STEP_TIMEOUT, TestCluster, shutdown, until, voters, wait_for_index, wait_until_founded, write,
+};
 use super::*;
-use crate::raft::disk::log::Folder;
+use crate::raft::disk::log::DataDir;
 use crate::raft::transport::tests::large;
 use gslb_identity::{Authority, save_founders, save_members};
 use gslb_slowdown::scaled;
@@ -21,7 +23,7 @@ async fn pass_time(cluster: &Cluster, within: Duration) -> Result<Reply, Propose
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_added_at_once_does_not_take_the_founders_place() {
+async fn node_added_early_does_not_take_founder_id() {
     let lab = TestCluster::new();
     let one = lab.start(1);
     let reply = one.add_node(None, lab.record(2), Origin::new("test")).await.unwrap();
@@ -30,10 +32,10 @@ async fn a_node_that_is_added_at_once_does_not_take_the_founders_place() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_founder_alone_takes_writes_and_keeps_them_over_a_restart() {
+async fn single_founder_keeps_writes_across_restart() {
     let lab = TestCluster::new();
     let one = lab.start(1);
-    founded(&one).await;
+    wait_until_founded(&one).await;
     let index = write(&one).await;
     one.shutdown().await;
     // Read the state after shutdown, because the leader also writes entries on its own.
@@ -48,9 +50,9 @@ async fn a_founder_alone_takes_writes_and_keeps_them_over_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_write_through_a_follower_reaches_every_node() {
+async fn write_through_follower_reaches_every_node() {
     let lab = TestCluster::new();
-    let nodes = lab.three().await;
+    let nodes = lab.start_three().await;
     let origin = Origin::new("ann");
     let propose = || nodes[2].propose(Command::PassTime(PassTime {}), origin.clone());
     let reply = propose().await.unwrap();
@@ -58,7 +60,7 @@ async fn a_write_through_a_follower_reaches_every_node() {
     assert_eq!(propose().await.unwrap(), reply);
     let Reply::Done { revision, .. } = reply else { panic!("{reply:?}") };
     for node in &nodes {
-        has(node, revision.index).await;
+        wait_for_index(node, revision.index).await;
         assert!(node.linearizable().await.unwrap().index >= revision.index);
     }
     // The daemon's own routes receive the caller's identity.
@@ -68,26 +70,26 @@ async fn a_write_through_a_follower_reaches_every_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_others_go_on_without_the_leader_and_it_catches_up_when_it_is_back() {
+async fn cluster_survives_leader_loss_and_leader_catches_up() {
     let lab = TestCluster::new();
-    let [one, two, three] = lab.three().await;
+    let [one, two, three] = lab.start_three().await;
     let index = write(&one).await;
     one.close().await;
     let later = write(&two).await;
     assert!(later > index);
-    has(&three, later).await;
+    wait_for_index(&three, later).await;
     let one = lab.start(1);
     assert!(one.state().index >= index, "the committed state is available immediately");
-    has(&one, later).await;
+    wait_for_index(&one, later).await;
     let last = write(&one).await;
-    has(&two, last).await;
+    wait_for_index(&two, last).await;
     shutdown([one, two, three]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_lead_is_handed_over_and_a_removed_node_loses_its_vote() {
+async fn leader_transfer_and_voter_removal() {
     let lab = TestCluster::new();
-    let [one, two, three] = lab.three().await;
+    let [one, two, three] = lab.start_three().await;
     one.transfer_leader(2).await.unwrap();
     three.transfer_leader(9).await.unwrap_err();
     until(&three, "node 2 leads", |s, _| s.leader == Some(2)).await;
@@ -98,17 +100,17 @@ async fn the_lead_is_handed_over_and_a_removed_node_loses_its_vote() {
     })
     .await;
     let index = write(&three).await;
-    has(&one, index).await;
+    wait_for_index(&one, index).await;
     shutdown([one, two, three]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removed_node_is_refused_over_a_connection_that_it_has_still() {
+async fn removed_node_is_refused_on_existing_connection() {
     let lab = TestCluster::new();
-    let [one, two, three] = lab.three().await;
-    let ask = async |path: &str| two.peer(1).get(path).await.unwrap();
+    let [one, two, three] = lab.start_three().await;
+    let get = async |path: &str| two.peer(1).get(path).await.unwrap();
     let vote = async || two.peer(1).post("/raft/v1/vote", "no vote").await.unwrap();
-    assert_eq!(ask("/node/v1/who").await.0, 200);
+    assert_eq!(get("/node/v1/who").await.0, 200);
     assert_eq!(vote().await.0, 400, "the request is admitted");
     three.remove_node(2, Origin::new("test")).await.unwrap();
     until(&one, "node 2 is no member", |s, state| {
@@ -116,28 +118,28 @@ async fn a_removed_node_is_refused_over_a_connection_that_it_has_still() {
     })
     .await;
     // Use the same client, whose connection was opened before the removal.
-    for (status, body) in [ask("/node/v1/who").await, ask("/cluster/v1/clock").await, vote().await]
+    for (status, body) in [get("/node/v1/who").await, get("/cluster/v1/clock").await, vote().await]
     {
-        let why = String::from_utf8_lossy(&body).into_owned();
-        assert_eq!((status, why.as_str()), (403, "node 2 was removed from this cluster"));
+        let reason = String::from_utf8_lossy(&body).into_owned();
+        assert_eq!((status, reason.as_str()), (403, "node 2 was removed from this cluster"));
     }
     shutdown([one, two, three]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_cut_off_from_the_quorum_refuses_writes_and_keeps_its_state() {
+async fn node_without_quorum_refuses_writes_and_keeps_state() {
     let lab = TestCluster::new();
-    let [one, two, three] = lab.three().await;
+    let [one, two, three] = lab.start_three().await;
     let index = write(&one).await;
-    has(&three, index).await;
+    wait_for_index(&three, index).await;
     shutdown([one, two]).await;
-    let error = pass_time(&three, scaled(SOON)).await.unwrap_err();
+    let error = pass_time(&three, scaled(STEP_TIMEOUT)).await.unwrap_err();
     assert!(
         matches!(error, ProposeError::NoQuorum { .. } | ProposeError::Unknown { .. }),
         "{error:?}"
     );
     // The node has now detected the loss of the quorum, so it refuses immediately.
-    let error = pass_time(&three, scaled(SOON)).await.unwrap_err();
+    let error = pass_time(&three, scaled(STEP_TIMEOUT)).await.unwrap_err();
     assert!(matches!(error, ProposeError::NoQuorum { .. }), "{error:?}");
     assert!(three.linearizable().await.is_err());
     assert!(three.state().index >= index);
@@ -145,7 +147,7 @@ async fn a_node_cut_off_from_the_quorum_refuses_writes_and_keeps_its_state() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_late_joiner_comes_up_by_snapshot() {
+async fn late_joiner_catches_up_by_snapshot() {
     let lab = TestCluster::new();
     let one = lab.start(1);
     for _ in 0..20 {
@@ -156,7 +158,7 @@ async fn a_late_joiner_comes_up_by_snapshot() {
     let two = lab.start(2);
     one.add_node(Some(2), lab.record(2), Origin::new("test")).await.unwrap();
     until(&two, "it votes", |s, _| voters(s) == [1, 2]).await;
-    has(&two, index).await;
+    wait_for_index(&two, index).await;
     assert!(std::fs::read_dir(lab.data(2).join("snapshots")).unwrap().count() > 0);
     // The state received in the snapshot survives a restart.
     two.shutdown().await;
@@ -166,11 +168,12 @@ async fn a_late_joiner_comes_up_by_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_large_command_leaves_the_log_once_a_snapshot_holds_it() {
+async fn large_command_is_purged_after_snapshot() {
     let lab = TestCluster::new();
     let one = lab.start(1);
     write(&one).await;
-    let reply = one.propose_within(large(150), Origin::new("test"), scaled(SOON)).await.unwrap();
+    let reply =
+        one.propose_within(large(150), Origin::new("test"), scaled(STEP_TIMEOUT)).await.unwrap();
     let Reply::Done { revision, .. } = reply else { panic!("{reply:?}") };
     one.purged_for_test(revision.index).await;
     // The configuration survives a restart from the snapshot, and reaches a node that joins later.
@@ -181,17 +184,17 @@ async fn a_large_command_leaves_the_log_once_a_snapshot_holds_it() {
     write(&one).await;
     let two = lab.start(2);
     one.add_node(Some(2), lab.record(2), Origin::new("test")).await.unwrap();
-    has(&two, revision.index).await;
+    wait_for_index(&two, revision.index).await;
     assert_eq!(two.state().config, before.config);
     shutdown([one, two]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wiped_node_never_comes_back_under_its_number() {
+async fn wiped_node_cannot_rejoin_with_old_id() {
     let lab = TestCluster::new();
-    let [one, two, three] = lab.three().await;
+    let [one, two, three] = lab.start_three().await;
     let index = write(&one).await;
-    has(&three, index).await;
+    wait_for_index(&three, index).await;
     three.shutdown().await;
     let mut gone = one.peer(3).get("/node/v1/who").await.unwrap_err();
     if matches!(gone, PeerError::Unanswered(_)) {
@@ -203,27 +206,32 @@ async fn a_wiped_node_never_comes_back_under_its_number() {
     let three = lab.start(3);
     // The other nodes keep working, and replicate nothing to the wiped node.
     let index = write(&two).await;
-    has(&one, index).await;
+    wait_for_index(&one, index).await;
     assert_eq!(three.state().index, 0);
     assert_eq!(three.status().term, 0);
     let mut status = three.status_changes();
-    let told = timeout(
+    let detected = timeout(
         scaled(Duration::from_secs(20)),
         status.wait_for(|status| status.has_wrong_data_folder),
     );
-    drop(told.await.expect("the node detects that its data directory is not the expected one").unwrap());
+    drop(
+        detected
+            .await
+            .expect("the node detects that its data directory is not the expected one")
+            .unwrap(),
+    );
     assert!(!one.status().has_wrong_data_folder);
     shutdown([one, two, three]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_non_member_and_an_operator_may_not_speak_raft() {
+async fn non_members_and_operators_cannot_call_raft_routes() {
     let lab = TestCluster::new();
     let one = lab.start(1);
     let client = |authority: &Authority, name| {
-        let folder = lab.dir.path().join(name);
-        authority.issue_admin(name).unwrap().save(&folder).unwrap();
-        let admin = gslb_identity::AdminIdentity::load(&folder).unwrap();
+        let dir = lab.dir.path().join(name);
+        authority.issue_admin(name).unwrap().save(&dir).unwrap();
+        let admin = gslb_identity::AdminIdentity::load(&dir).unwrap();
         reqwest::Client::builder()
             .tls_backend_preconfigured(admin.client_config().unwrap())
             .resolve("n1.lab.gslb.internal", lab.address(1).parse().unwrap())
@@ -247,22 +255,22 @@ async fn a_non_member_and_an_operator_may_not_speak_raft() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_closed_node_leaves_port_and_folder_to_the_next() {
+async fn shutdown_releases_port_and_data_directory() {
     let lab = TestCluster::new();
     let one = lab.start(1);
-    assert!(matches!(Folder::open(&lab.data(1), &lab.identity(1)), Err(OpenError::Locked { .. })));
+    assert!(matches!(DataDir::open(&lab.data(1), &lab.identity(1)), Err(OpenError::Locked { .. })));
     one.shutdown().await;
     assert_eq!(one.status().role, Role::Stopped);
-    let error = pass_time(&one, scaled(SOON)).await.unwrap_err();
+    let error = pass_time(&one, scaled(STEP_TIMEOUT)).await.unwrap_err();
     assert!(matches!(error, ProposeError::Stopped { .. }), "{error:?}");
     lab.start(1).shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failed_disk_stops_raft_and_the_supervisor_starts_it_again() {
+async fn raft_restarts_after_disk_failure() {
     let lab = TestCluster::new();
     let one = lab.start(1);
-    founded(&one).await;
+    wait_until_founded(&one).await;
     let index = write(&one).await;
     one.fail_disk_for_test();
     // The node reports the halt only briefly, so watch for it during the write.
@@ -279,12 +287,13 @@ async fn a_failed_disk_stops_raft_and_the_supervisor_starts_it_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_that_is_not_known_stops_applying_and_is_never_skipped() {
+async fn unknown_command_halts_and_is_never_skipped() {
     let lab = TestCluster::new();
     let one = lab.start(1);
     let index = write(&one).await;
     one.poison_for_test();
-    let halted = |s: &RaftStatus| s.halted.as_ref().is_some_and(|why| why.contains("upgraded"));
+    let halted =
+        |s: &RaftStatus| s.halted.as_ref().is_some_and(|reason| reason.contains("upgraded"));
     until(&one, "the node reports that Raft halted", |s, _| halted(s)).await;
     let error = pass_time(&one, Duration::from_secs(1)).await.unwrap_err();
     assert!(matches!(error, ProposeError::Stopped { .. }), "{error:?}");
@@ -298,14 +307,14 @@ async fn a_command_that_is_not_known_stops_applying_and_is_never_skipped() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_the_gate_refuses_is_never_committed() {
+async fn command_refused_by_gate_is_not_committed() {
     let lab = TestCluster::new();
     let gate: Gate = Arc::new(|_, proposal| match &proposal.command {
         Command::AddNode(_) => Err(Reply::refused(RefusalCode::Invalid, "not here")),
         _ => Ok(()),
     });
     let one = lab.start_with(1, Some(gate)).unwrap();
-    founded(&one).await;
+    wait_until_founded(&one).await;
     let index = write(&one).await;
     let reply = one.add_node(None, lab.record(2), Origin::new("x")).await.unwrap();
     assert!(matches!(reply, Reply::Refused { code: RefusalCode::Invalid, .. }), "{reply:?}");
@@ -314,18 +323,20 @@ async fn what_the_gate_refuses_is_never_committed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_founder_whose_data_is_gone_begins_no_second_cluster() {
+async fn founder_with_lost_data_refuses_to_start() {
     let lab = TestCluster::new();
     lab.start(1).shutdown().await;
     std::fs::remove_dir_all(lab.data(1)).unwrap();
-    let Err(error) = lab.start_with(1, None) else { panic!("the founder started a second cluster") };
+    let Err(error) = lab.start_with(1, None) else {
+        panic!("the founder started a second cluster")
+    };
     assert!(matches!(error, StartError::Open(OpenError::Missing { .. })), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_moved_is_found_again() {
+async fn node_is_reachable_after_address_change() {
     let mut lab = TestCluster::new();
-    let [one, two, three] = lab.three().await;
+    let [one, two, three] = lab.start_three().await;
     three.shutdown().await;
     lab.ports[3] = lab.ports[0];
     lab.advertised[3] = lab.ports[3];
@@ -336,24 +347,24 @@ async fn a_node_that_moved_is_found_again() {
     })
     .await;
     let index = write(&three).await;
-    has(&one, index).await;
+    wait_for_index(&one, index).await;
     let index = write(&one).await;
-    has(&three, index).await;
+    wait_for_index(&three, index).await;
     shutdown([one, two, three]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn new_nodes_whose_ports_were_changed_before_they_were_taken_in_tell_the_others() {
+async fn initial_members_announce_changed_ports() {
     let mut lab = TestCluster::new();
     let known = |id| {
         let NodeRecord { name, raft, api } = lab.record(id);
         KnownNode { id, name, raft, api }
     };
     let first: Vec<KnownNode> = (1..=3).map(known).collect();
-    let folder = |id: u64| lab.dir.path().join(format!("identity-{id}"));
-    save_founders(&first, &folder(1)).unwrap();
+    let dir = |id: u64| lab.dir.path().join(format!("identity-{id}"));
+    save_founders(&first, &dir(1)).unwrap();
     for id in [2, 3] {
-        save_members(&first, &folder(id)).unwrap();
+        save_members(&first, &dir(id)).unwrap();
     }
     for (id, free) in [(2, 0), (3, 4)] {
         lab.ports[id] = lab.ports[free];
@@ -371,15 +382,15 @@ async fn new_nodes_whose_ports_were_changed_before_they_were_taken_in_tell_the_o
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_ends_hands_over_first() {
+async fn leader_transfers_leadership_on_shutdown() {
     let lab = TestCluster::new();
-    let [mut one, two, three] = lab.three().await;
+    let [mut one, two, three] = lab.start_three().await;
     // Retry, because on a busy machine the leader may not see the other voters as healthy, and they then hold a normal
     // election.
-    for again in 1.. {
+    for attempt in 1.. {
         let index = write(&one).await;
-        has(&two, index).await;
-        has(&three, index).await;
+        wait_for_index(&two, index).await;
+        wait_for_index(&three, index).await;
         until(&one, "it leads", |s, _| s.role == Role::Leader).await;
         let term = one.status().term;
         one.shutdown().await;
@@ -388,7 +399,7 @@ async fn a_leader_that_ends_hands_over_first() {
         if two.status().term == term + 1 {
             break;
         }
-        assert!(again < 5, "the handover never completed in one term");
+        assert!(attempt < 5, "the handover never completed in one term");
         one = lab.start(1);
         until(&one, "it is back", |s, _| s.leader.is_some()).await;
         two.transfer_leader(1).await.unwrap();
@@ -400,9 +411,9 @@ async fn a_leader_that_ends_hands_over_first() {
 const FAR_MS: i64 = 400 * 86_400_000;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_whose_clock_is_400_days_off_expires_nothing_and_hands_over() {
+async fn leader_with_skewed_clock_expires_nothing_and_steps_down() {
     let lab = TestCluster::new();
-    let [one, two, three] = lab.three().await;
+    let [one, two, three] = lab.start_three().await;
     write(&one).await;
     let begun = one.state().time_ms;
     assert!(begun > 0);
@@ -417,31 +428,31 @@ async fn a_leader_whose_clock_is_400_days_off_expires_nothing_and_hands_over() {
         }
         lab.ahead_ms[1].store(far, Ordering::Relaxed);
         write(&one).await;
-        let agreed = one.state().time_ms;
-        assert!((begun..begun + 600_000).contains(&agreed), "{begun} {agreed}");
+        let cluster_time_ms = one.state().time_ms;
+        assert!((begun..begun + 600_000).contains(&cluster_time_ms), "{begun} {cluster_time_ms}");
         until(&two, "another leads", |s, _| s.leader.is_some_and(|id| id != 1)).await;
-        let told = |s: &RaftStatus| s.clocks_apart_s.get(&1).copied();
+        let reported_skew = |s: &RaftStatus| s.clocks_apart_s.get(&1).copied();
         until_any(&[&two, &three], "the new leader reports the skewed clock", |s| {
-            told(s).is_some_and(|s| (s - far / 1_000).abs() < 600)
+            reported_skew(s).is_some_and(|s| (s - far / 1_000).abs() < 600)
         })
         .await;
         // When the node becomes leader again, it uses the other nodes' time from its first command on. It may step down
         // again before the transfer is observed, so ignore the result.
         let _ = two.transfer_leader(1).await;
         write(&one).await;
-        let agreed = three.linearizable().await.unwrap().time_ms;
-        assert!((begun..begun + 600_000).contains(&agreed), "{begun} {agreed}");
+        let cluster_time_ms = three.linearizable().await.unwrap().time_ms;
+        assert!((begun..begun + 600_000).contains(&cluster_time_ms), "{begun} {cluster_time_ms}");
         until(&two, "another leads again", |s, _| s.leader.is_some_and(|id| id != 1)).await;
     }
     shutdown([one, two, three]).await;
 }
 
-async fn until_any(nodes: &[&Cluster], what: &str, done: impl Fn(&RaftStatus) -> bool) {
+async fn until_any(nodes: &[&Cluster], condition: &str, done: impl Fn(&RaftStatus) -> bool) {
     let mut changes = nodes[0].status_changes();
-    let waited = timeout(scaled(SOON), async {
+    let waited = timeout(scaled(STEP_TIMEOUT), async {
         while !nodes.iter().any(|node| done(&node.status())) {
             let _ = timeout(Duration::from_millis(100), changes.changed()).await;
         }
     });
-    assert!(waited.await.is_ok(), "not in time: {what}");
+    assert!(waited.await.is_ok(), "not in time: {condition}");
 }

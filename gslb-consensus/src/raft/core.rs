@@ -20,7 +20,7 @@ use super::types::{Raft, TypeConfig};
 use super::view::View;
 use crate::follow::FeedServer;
 use crate::raft::disk::log::LogStore;
-use crate::raft::disk::snapshots::SnapshotFolder;
+use crate::raft::disk::snapshots::SnapshotDir;
 use crate::raft::disk::space::SpaceLimits;
 use crate::raft::disk::write_latency::Stopwatch;
 use crate::raft::leader::agreed_time::Timekeeper;
@@ -49,9 +49,9 @@ pub(crate) struct Core {
     pub(crate) api: String,
     pub(crate) site: String,
     pub(crate) view: Arc<View>,
-    pub(crate) book: Arc<AddressBook>,
+    pub(crate) addresses: Arc<AddressBook>,
     pub(crate) messenger: Arc<Messenger>,
-    pub(crate) snapshots: Arc<SnapshotFolder>,
+    pub(crate) snapshots: Arc<SnapshotDir>,
     pub(crate) gate: Option<Gate>,
     pub(crate) runtime: tokio::runtime::Handle,
     pub(crate) closing: watch::Sender<bool>,
@@ -60,35 +60,35 @@ pub(crate) struct Core {
     pub(crate) started: Instant,
     pub(crate) time: Timekeeper,
     /// Lock held while raising the cluster's format generation.
-    pub(crate) raising: tokio::sync::Mutex<()>,
+    pub(crate) generation_lock: tokio::sync::Mutex<()>,
     /// Whether the other nodes expect this node to have a different data directory.
     pub(crate) wrong_data_folder: AtomicBool,
     /// The ID of the last removed node that contacted this node, and the time of that contact.
-    pub(crate) stray: Mutex<Option<(u64, Instant)>>,
-    pub(crate) lost: Arc<LostEntries>,
+    pub(crate) last_stray: Mutex<Option<(u64, Instant)>>,
+    pub(crate) lost_entries: Arc<LostEntries>,
     /// The feed to followers, and the reports received from them.
     pub(crate) feed_server: FeedServer,
     /// Observer-specific state. `None` on a member.
     pub(crate) observer: Option<ObserverPart>,
     pub(crate) store: Mutex<Option<LogStore>>,
     /// Limits the number of concurrent operator commands. The node's own commands need no permit.
-    pub(crate) places: Arc<Semaphore>,
+    pub(crate) operator_permits: Arc<Semaphore>,
     pub(crate) receiving: Semaphore,
     /// Permit for sending a snapshot.
     pub(crate) sending: Arc<Semaphore>,
     /// Permit for staging a configuration in chunks.
     pub(crate) staging: Semaphore,
     /// The last chunked configuration for which this node ran a trial.
-    pub(crate) tried: Mutex<Option<PutStaged>>,
+    pub(crate) last_tried: Mutex<Option<PutStaged>>,
     /// Time of the last confirmed quorum, as one plus the ms since `started`. 0 if there has been no quorum yet.
-    pub(crate) heard: AtomicU64,
+    pub(crate) last_quorum_ms: AtomicU64,
     /// Number of log entries between snapshots, which is also the number of entries kept for lagging nodes.
     pub(crate) log_entries: u64,
     pub(crate) fault_injector: Option<Arc<dyn FaultInjector>>,
 }
 
 /// How long a removed node is reported in the status after its last message.
-const STRAY: Duration = Duration::from_secs(60);
+const STRAY_REPORT_DURATION: Duration = Duration::from_secs(60);
 
 impl Core {
     pub(crate) fn raft(&self) -> Option<Raft> {
@@ -114,7 +114,7 @@ impl Core {
     }
 
     /// Returns the time since a member last responded to this leader, or `None` if the member has never responded.
-    pub(crate) fn silence(metrics: &Metrics, id: u64) -> Option<Duration> {
+    pub(crate) fn time_since_response(metrics: &Metrics, id: u64) -> Option<Duration> {
         metrics.heartbeat.as_ref()?.get(&id)?.as_ref().map(|at| at.elapsed())
     }
 
@@ -130,18 +130,18 @@ impl Core {
 
     pub(crate) fn learn_addresses(&self, state: &State) {
         for (id, record) in state.nodes.iter().filter(|(id, _)| **id != self.identity.node_id) {
-            self.book.set(*id, &record.raft);
+            self.addresses.set(*id, &record.raft);
         }
     }
 
-    pub(crate) fn hear_leader(&self) {
-        self.hear_quorum(Duration::ZERO);
+    pub(crate) fn record_leader_contact(&self) {
+        self.record_quorum(Duration::ZERO);
     }
 
     /// Records that a quorum was confirmed `age` ago.
-    fn hear_quorum(&self, age: Duration) {
-        let at = ms(self.started.elapsed().saturating_sub(age)).saturating_add(1);
-        self.heard.fetch_max(at, Ordering::Relaxed);
+    fn record_quorum(&self, age: Duration) {
+        let confirmed_ms = ms(self.started.elapsed().saturating_sub(age)).saturating_add(1);
+        self.last_quorum_ms.fetch_max(confirmed_ms, Ordering::Relaxed);
     }
 
     pub(crate) fn set_wrong_data_folder(&self, is_wrong: bool) {
@@ -151,16 +151,16 @@ impl Core {
     }
 
     /// Records that a node that is no longer a member has contacted this node.
-    pub(crate) fn meet_stray(&self, id: u64) {
-        let mut stray = self.stray.lock().ignore_poison();
+    pub(crate) fn record_stray(&self, id: u64) {
+        let mut stray = self.last_stray.lock().ignore_poison();
         *stray = Some((id, Instant::now()));
     }
 
     /// Returns the ID of a node that recently contacted this node, although it was removed or belongs to the cluster
     /// from before a restore.
     fn stray(&self) -> Option<u64> {
-        let stray = *self.stray.lock().ignore_poison();
-        stray.filter(|(_, at)| at.elapsed() < STRAY).map(|(id, _)| id)
+        let stray = *self.last_stray.lock().ignore_poison();
+        stray.filter(|(_, at)| at.elapsed() < STRAY_REPORT_DURATION).map(|(id, _)| id)
     }
 
     /// Returns the time since a quorum was last confirmed, or `None` if there has been no quorum since startup. A
@@ -180,10 +180,10 @@ impl Core {
             is_alone.then_some(Duration::ZERO).or(acked)
         };
         if let Some(age) = self.read_metrics(as_leader).flatten() {
-            self.hear_quorum(age);
+            self.record_quorum(age);
             return Some(age);
         }
-        match self.heard.load(Ordering::Relaxed) {
+        match self.last_quorum_ms.load(Ordering::Relaxed) {
             0 => None,
             at => Some(self.started.elapsed().saturating_sub(Duration::from_millis(at - 1))),
         }
@@ -191,7 +191,7 @@ impl Core {
 
     /// Returns whether this node has been without a quorum for longer than an election takes.
     pub(crate) fn has_lost_quorum(&self) -> bool {
-        self.lacks_quorum_for(self.timers.patience())
+        self.lacks_quorum_for(self.timers.quorum_timeout())
     }
 
     /// Returns whether Raft is running and has been without a quorum for longer than `time`.
@@ -204,7 +204,7 @@ impl Core {
         let stopped = RaftStatus::stopped(self.identity.node_id);
         let mut status = match self.read_metrics(Self::status_of) {
             _ if self.observer.is_some() => RaftStatus { role: Role::Observer, ..stopped },
-            Some(status) => RaftStatus { clocks_apart_s: self.time.apart_s(), ..status },
+            Some(status) => RaftStatus { clocks_apart_s: self.time.skew_s(), ..status },
             None => stopped,
         };
         status.applied_index = self.view.applied().unwrap_or(0);
@@ -213,7 +213,7 @@ impl Core {
         status.space = *self.space.borrow();
         status.has_wrong_data_folder = self.wrong_data_folder.load(Ordering::Relaxed);
         status.stray = self.stray();
-        status.lost_entries = self.lost.recent();
+        status.lost_entries = self.lost_entries.recent();
         status.disk = self.disk.read(Instant::now());
         status
     }
@@ -247,14 +247,14 @@ impl Core {
 
     /// Publishes the status, unless only ages and timings have changed.
     pub(crate) fn refresh_status(&self) {
-        let now = self.status_now();
-        self.status.send_if_modified(|shown| {
+        let current = self.status_now();
+        self.status.send_if_modified(|published| {
             // The number of free bytes changes constantly, so compare only the resulting disk space level.
-            let space = Space { free_bytes: shown.space.free_bytes, ..now.space };
-            let (quorum_age_ms, disk) = (shown.quorum_age_ms, shown.disk);
-            let same = RaftStatus { quorum_age_ms, space, disk, ..now.clone() } == **shown;
+            let space = Space { free_bytes: published.space.free_bytes, ..current.space };
+            let (quorum_age_ms, disk) = (published.quorum_age_ms, published.disk);
+            let same = RaftStatus { quorum_age_ms, space, disk, ..current.clone() } == **published;
             if !same {
-                *shown = Arc::new(now);
+                *published = Arc::new(current);
             }
             !same
         });

@@ -21,8 +21,8 @@ impl fmt::Display for StartError {
             Self::Open(error) => error.fmt(f),
             Self::Identity(error) => error.fmt(f),
             Self::System(error) => write!(f, "the operating system refused: {error}"),
-            Self::Raft(why) => write!(f, "Raft did not start: {why}"),
-            Self::Halted(why) => write!(f, "cannot apply the log: {why}"),
+            Self::Raft(reason) => write!(f, "Raft did not start: {reason}"),
+            Self::Halted(reason) => write!(f, "cannot apply the log: {reason}"),
         }
     }
 }
@@ -50,15 +50,15 @@ pub enum ProposeError {
     /// The command was sent, but no reply arrived. It may or may not take effect.
     ///
     /// Retrying with the same origin is safe, because the command takes effect at most once.
-    Unknown { why: String },
+    Unknown { reason: String },
     /// Raft is not running on this node.
-    Stopped { why: String },
+    Stopped { reason: String },
     /// This node is an observer, and the command had no effect. Changes must be sent to the APIs in `members`.
     Observer { members: Vec<String> },
     /// This node has too many commands in progress. The command had no effect.
     Busy,
     /// The leader's version does not support the command. The command had no effect.
-    Unsupported { why: String },
+    Unsupported { reason: String },
 }
 
 impl fmt::Display for ProposeError {
@@ -72,15 +72,17 @@ impl fmt::Display for ProposeError {
             }
             Self::NoQuorum { leader: None } => write!(f, "this node is cut off from the quorum"),
             Self::NoLeader => write!(f, "no leader was found in time; nothing has changed"),
-            Self::Unknown { why } => {
-                write!(f, "no answer; the change may or may not take effect: {why}")
+            Self::Unknown { reason } => {
+                write!(f, "no answer; the change may or may not take effect: {reason}")
             }
-            Self::Stopped { why } => write!(f, "Raft is not running on this node: {why}"),
+            Self::Stopped { reason } => write!(f, "Raft is not running on this node: {reason}"),
             Self::Observer { members } => {
                 write!(f, "this node is an observer: changes go to {}", members.join(", "))
             }
             Self::Busy => write!(f, "too many changes in progress; nothing has changed"),
-            Self::Unsupported { why } => write!(f, "the leader does not know the command: {why}"),
+            Self::Unsupported { reason } => {
+                write!(f, "the leader does not know the command: {reason}")
+            }
         }
     }
 }
@@ -91,7 +93,7 @@ impl std::error::Error for ProposeError {}
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReadError {
     /// No leader confirmed the commit index in time.
-    NoLeader { why: String },
+    NoLeader { reason: String },
     /// Raft is not running on this node.
     Stopped,
 }
@@ -99,7 +101,9 @@ pub enum ReadError {
 impl fmt::Display for ReadError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NoLeader { why } => write!(f, "no leader confirmed the newest state: {why}"),
+            Self::NoLeader { reason } => {
+                write!(f, "no leader confirmed the newest state: {reason}")
+            }
             Self::Stopped => write!(f, "Raft is not running on this node"),
         }
     }
@@ -120,7 +124,7 @@ impl fmt::Display for TransferError {
         match self {
             Self::NoVoter(id) => write!(f, "node {id} is not a voter"),
             Self::NoLeader => write!(f, "no leader is known"),
-            Self::Failed(why) => write!(f, "leadership was not transferred: {why}"),
+            Self::Failed(reason) => write!(f, "leadership was not transferred: {reason}"),
         }
     }
 }
@@ -142,10 +146,10 @@ pub enum PeerError {
 impl fmt::Display for PeerError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unreachable(why) => write!(f, "unreachable: {why}"),
-            Self::Refused(why) => write!(f, "connection refused: {why}"),
-            Self::Distrusted(why) => write!(f, "certificate problem: {why}"),
-            Self::Unanswered(why) => write!(f, "no answer: {why}"),
+            Self::Unreachable(reason) => write!(f, "unreachable: {reason}"),
+            Self::Refused(reason) => write!(f, "connection refused: {reason}"),
+            Self::Distrusted(reason) => write!(f, "certificate problem: {reason}"),
+            Self::Unanswered(reason) => write!(f, "no answer: {reason}"),
         }
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::time::timeout;
 
-use super::test_cluster::founded;
+use super::test_cluster::wait_until_founded;
 use super::*;
 use crate::follow::PlaceFileStore;
 use crate::raft::disk::tests::identity;
@@ -18,7 +18,7 @@ use gslb_slowdown::scaled;
 use gslb_state::command::{PutConfig, RemoveNode};
 use gslb_state::{Command, ObserverRecord, Reply, State};
 
-const LONG: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A cluster with one member, to which tests add observers.
 struct TestCluster {
@@ -28,8 +28,13 @@ struct TestCluster {
 }
 
 fn start(dir: &Path, name: &str, identity: Identity, from: Vec<String>) -> Cluster {
-    let shelf = Arc::new(PlaceFileStore::default());
-    start_with(dir, name, identity, FeedConfig { from, shelf, ..FeedConfig::default() })
+    let geoip_files = Arc::new(PlaceFileStore::default());
+    start_with(
+        dir,
+        name,
+        identity,
+        FeedConfig { upstreams: from, geoip_files, ..FeedConfig::default() },
+    )
 }
 
 fn start_with(dir: &Path, name: &str, identity: Identity, feed: FeedConfig) -> Cluster {
@@ -60,21 +65,21 @@ impl TestCluster {
         one.save(&dir.path().join("id-1")).unwrap();
         let one = Identity::load(&dir.path().join("id-1")).unwrap();
         let one = start(dir.path(), "one", one, Vec::new());
-        founded(&one).await;
+        wait_until_founded(&one).await;
         Self { dir, authority, one }
     }
 
     async fn observer(&self, name: &str) -> Identity {
         let record = ObserverRecord { name: name.to_owned(), ..ObserverRecord::default() };
-        let reply = self.done(Command::AddObserver(record)).await;
+        let reply = self.commit(Command::AddObserver(record)).await;
         let Reply::Done { id: Some(id), .. } = reply else { panic!("{reply:?}") };
-        let folder = self.dir.path().join(format!("id-{name}"));
+        let identity_dir = self.dir.path().join(format!("id-{name}"));
         let hosts = ["127.0.0.1".to_owned()];
-        self.authority.issue_observer(id, name, &hosts).unwrap().save(&folder).unwrap();
-        Identity::load(&folder).unwrap()
+        self.authority.issue_observer(id, name, &hosts).unwrap().save(&identity_dir).unwrap();
+        Identity::load(&identity_dir).unwrap()
     }
 
-    async fn done(&self, command: Command) -> Reply {
+    async fn commit(&self, command: Command) -> Reply {
         let reply = self.one.propose(command, Origin::new("test")).await.unwrap();
         assert!(matches!(reply, Reply::Done { .. }), "{reply:?}");
         reply
@@ -84,7 +89,7 @@ impl TestCluster {
         let text = format!("[[regions]]\nid = {region:?}\n");
         let config = gslb_model::document::read(&text, None, &|_| Err(String::new())).unwrap();
         let config = Arc::new(config);
-        self.done(Command::PutConfig(PutConfig::new(config))).await;
+        self.commit(Command::PutConfig(PutConfig::new(config))).await;
         State::clone(&self.one.state())
     }
 
@@ -94,13 +99,19 @@ impl TestCluster {
 }
 
 /// Waits until an observer has received the given state of a member.
-async fn has(observer: &Cluster, state: &State) {
+async fn wait_for_state(observer: &Cluster, state: &State) {
     let mut states = observer.watch();
-    let at = state.revision();
-    let there = timeout(scaled(LONG), states.wait_for(|now| now.revision() == at)).await;
-    let now = observer.state();
-    assert!(there.is_ok(), "at {}, wanted {at}: {:?}", now.revision(), observer.feed_status());
-    assert_eq!((&now.config, &now.serials), (&state.config, &state.serials));
+    let revision = state.revision();
+    let reached =
+        timeout(scaled(TIMEOUT), states.wait_for(|current| current.revision() == revision)).await;
+    let current = observer.state();
+    assert!(
+        reached.is_ok(),
+        "at {}, wanted {revision}: {:?}",
+        current.revision(),
+        observer.feed_status()
+    );
+    assert_eq!((&current.config, &current.serials), (&state.config, &state.serials));
 }
 
 /// Waits until an observer's feed fails with an error that contains `reason`.
@@ -115,29 +126,31 @@ async fn until_refused(observer: &Cluster, reason: &str) -> FeedStatus {
             let _ = timeout(Duration::from_millis(50), changes.changed()).await;
         }
     };
-    timeout(scaled(LONG), refused).await.unwrap_or_else(|_| panic!("{:?}", observer.feed_status()))
+    timeout(scaled(TIMEOUT), refused)
+        .await
+        .unwrap_or_else(|_| panic!("{:?}", observer.feed_status()))
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_observer_and_one_behind_it_follow_and_a_third_is_too_far() {
+async fn feed_reaches_two_hops_but_not_three() {
     let lab = TestCluster::new().await;
     let (near, far, third) =
         (lab.observer("near").await, lab.observer("far").await, lab.observer("third").await);
     let near = lab.start_observer("near", near, &lab.one);
-    near.is_fed().await;
+    near.wait_until_fed().await;
     let far = lab.start_observer("far", far, &near);
-    far.is_fed().await;
-    let names = |of: &Cluster| -> Vec<String> {
-        of.feed_status().unwrap().path.into_iter().map(|station| station.name).collect()
+    far.wait_until_fed().await;
+    let names = |observer: &Cluster| -> Vec<String> {
+        observer.feed_status().unwrap().path.into_iter().map(|station| station.name).collect()
     };
-    has(&near, &lab.put("eu").await).await;
-    has(&far, &lab.put("us").await).await;
+    wait_for_state(&near, &lab.put("eu").await).await;
+    wait_for_state(&far, &lab.put("us").await).await;
     assert_eq!((names(&near), names(&far)), (vec!["n1".into()], vec!["n1".into(), "near".into()]));
     assert!(far.status().quorum_age_ms.unwrap() < 5_000);
     assert_eq!(far.status().role, Role::Observer);
 
     // An observer receives neither sessions nor audit records, and refuses writes and linearizable reads.
-    assert!(near.state().sessions.seen(1, 1).is_none() && near.state().audit.count == 0);
+    assert!(near.state().sessions.cached_reply(1, 1).is_none() && near.state().audit.count == 0);
     let refused = near.propose(Command::RemoveNode(RemoveNode { id: 1 }), Origin::new("x")).await;
     assert!(matches!(refused, Err(ProposeError::Observer { .. })), "{refused:?}");
     near.linearizable().await.unwrap_err();
@@ -149,27 +162,27 @@ async fn an_observer_and_one_behind_it_follow_and_a_third_is_too_far() {
     // The reports of a downstream observer reach the member through the relay.
     far.report(Arc::from(b"far says".as_slice())).await.unwrap();
     near.report(Arc::from(b"near says".as_slice())).await.unwrap();
-    let said: Vec<Vec<u8>> =
-        lab.one.observer_reports().iter().map(|observer| observer.said.to_vec()).collect();
-    assert_eq!(said, [b"near says".to_vec(), b"far says".to_vec()]);
+    let payloads: Vec<Vec<u8>> =
+        lab.one.observer_reports().iter().map(|observer| observer.payload.to_vec()).collect();
+    assert_eq!(payloads, [b"near says".to_vec(), b"far says".to_vec()]);
     assert_eq!(lab.one.observer_demands(), []);
-    far.tell_demand(Arc::from(b"far is asked".as_slice())).await.unwrap();
-    near.tell_demand(Arc::from(b"near is asked".as_slice())).await.unwrap();
-    let said: Vec<Vec<u8>> =
-        lab.one.observer_demands().iter().map(|observer| observer.said.to_vec()).collect();
-    assert_eq!(said, [b"near is asked".to_vec(), b"far is asked".to_vec()]);
+    far.report_demand(Arc::from(b"far is asked".as_slice())).await.unwrap();
+    near.report_demand(Arc::from(b"near is asked".as_slice())).await.unwrap();
+    let payloads: Vec<Vec<u8>> =
+        lab.one.observer_demands().iter().map(|observer| observer.payload.to_vec()).collect();
+    assert_eq!(payloads, [b"near is asked".to_vec(), b"far is asked".to_vec()]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removed_observer_is_cut_off_and_a_non_member_is_refused() {
+async fn removed_observer_is_disconnected() {
     let lab = TestCluster::new().await;
     let gone = lab.observer("gone").await;
     let id = gone.node_id;
     let gone = lab.start_observer("gone", gone, &lab.one);
-    gone.is_fed().await;
+    gone.wait_until_fed().await;
     let before = lab.put("eu").await;
-    has(&gone, &before).await;
-    lab.done(Command::RemoveNode(RemoveNode { id })).await;
+    wait_for_state(&gone, &before).await;
+    lab.commit(Command::RemoveNode(RemoveNode { id })).await;
     lab.put("us").await;
     assert_eq!(until_refused(&gone, "was removed").await.upstream, None);
     assert_eq!(gone.state().config, before.config, "the observer keeps its last state");
@@ -182,19 +195,19 @@ async fn a_removed_observer_is_cut_off_and_a_non_member_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cold_start_with_nobody_reachable_serves_what_was_stored() {
+async fn cold_start_without_upstream_serves_stored_state() {
     let lab = TestCluster::new().await;
     let cold = lab.observer("cold").await;
     let first = lab.start_observer("cold", cold, &lab.one);
-    first.is_fed().await;
+    first.wait_until_fed().await;
     let state = lab.put("eu").await;
-    has(&first, &state).await;
+    wait_for_state(&first, &state).await;
     first.shutdown().await;
     let from = lab.one.raft_address().to_string();
     lab.one.shutdown().await;
     let again = Identity::load(&lab.dir.path().join("id-cold")).unwrap();
     let again = start(lab.dir.path(), "cold", again, vec![from]);
-    has(&again, &state).await;
+    wait_for_state(&again, &state).await;
     assert_eq!(again.status().quorum_age_ms, None, "no upstream node was reached");
     again.shutdown().await;
     // A corrupt state file is set aside, and the observer starts without a state.
@@ -209,39 +222,39 @@ async fn a_cold_start_with_nobody_reachable_serves_what_was_stored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn place_files_come_by_their_hash_through_a_relay_and_go_on_where_they_stopped() {
+async fn geoip_download_through_relay_resumes() {
     let lab = TestCluster::new().await;
     let (near, far) = (lab.observer("near").await, lab.observer("far").await);
     let content: Vec<u8> = (0..700_000_u32).map(|n| (n % 251) as u8).collect();
     let file = lab.dir.path().join("city.mmdb");
     std::fs::write(&file, &content).unwrap();
-    let shelf = Arc::new(PlaceFileStore::default());
+    let geoip_files = Arc::new(PlaceFileStore::default());
     let from = vec![lab.one.raft_address().to_string()];
     let near = start_with(
         lab.dir.path(),
         "near",
         near,
-        FeedConfig { from, shelf: shelf.clone(), ..FeedConfig::default() },
+        FeedConfig { upstreams: from, geoip_files: geoip_files.clone(), ..FeedConfig::default() },
     );
-    shelf.offer("edition", "label", &[file]).unwrap();
+    geoip_files.offer("edition", "label", &[file]).unwrap();
     let far = lab.start_observer("far", far, &near);
     let mut places = far.fed_places().unwrap();
     let told =
-        timeout(scaled(LONG), places.wait_for(|places| !places.files.is_empty())).await.unwrap();
+        timeout(scaled(TIMEOUT), places.wait_for(|places| !places.files.is_empty())).await.unwrap();
     let files = told.unwrap().files.clone();
-    far.is_fed().await;
+    far.wait_until_fed().await;
     // A partial file already exists, so the download resumes at its end.
     let hash: String = files[0].sha256.iter().map(|byte| format!("{byte:02x}")).collect();
-    let folder = lab.dir.path().join("far/places");
-    std::fs::create_dir_all(&folder).unwrap();
-    std::fs::write(folder.join(format!("{hash}.part")), &content[..300_000]).unwrap();
+    let places_dir = lab.dir.path().join("far/places");
+    std::fs::create_dir_all(&places_dir).unwrap();
+    std::fs::write(places_dir.join(format!("{hash}.part")), &content[..300_000]).unwrap();
     let paths: Vec<PathBuf> = far.fetch_places(files.clone()).await.unwrap();
     assert_eq!(std::fs::read(&paths[0]).unwrap(), content);
     assert_eq!(crate::follow::stored_places(&lab.dir.path().join("far")), paths);
     // The hash check detects a wrong partial file, and the next download starts from scratch.
     std::fs::remove_file(&paths[0]).unwrap();
-    std::fs::write(folder.join(format!("{hash}.part")), vec![7; 300_000]).unwrap();
-    let why = far.fetch_places(files.clone()).await.unwrap_err();
-    assert!(why.contains("checksum"), "{why}");
+    std::fs::write(places_dir.join(format!("{hash}.part")), vec![7; 300_000]).unwrap();
+    let reason = far.fetch_places(files.clone()).await.unwrap_err();
+    assert!(reason.contains("checksum"), "{reason}");
     far.fetch_places(files).await.unwrap();
 }

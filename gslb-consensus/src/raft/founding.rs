@@ -14,7 +14,7 @@ use reqwest::{Method, StatusCode};
 use crate::raft::core::{Core, Metrics};
 use crate::raft::transport::client::Lane;
 
-const HELLO: Duration = Duration::from_secs(2);
+const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Path of the hello request. The request body is the sender's data directory UUID.
 pub(in crate::raft) const PATH: &str = "/cluster/v1/hello";
@@ -22,22 +22,24 @@ pub(in crate::raft) const PATH: &str = "/cluster/v1/hello";
 impl Core {
     /// Returns whether another initial member knows this node with a different data directory, or has seen it removed.
     pub(in crate::raft) async fn has_begun_elsewhere(&self) -> bool {
-        let others = self.identity.founders.iter().filter(|of| of.id != self.identity.node_id);
-        let answers = join_all(others.map(|of| self.say_hello(of.id, &of.raft))).await;
+        let others =
+            self.identity.founders.iter().filter(|member| member.id != self.identity.node_id);
+        let answers = join_all(others.map(|member| self.send_hello(member.id, &member.raft))).await;
         let refuses =
             |status: &StatusCode| matches!(*status, StatusCode::CONFLICT | StatusCode::FORBIDDEN);
         answers.iter().flatten().any(|(status, _)| refuses(status))
     }
 
     /// Requests a node's data directory UUID. The node refuses if it knows this node with a different data directory.
-    pub(in crate::raft) async fn say_hello(
+    pub(in crate::raft) async fn send_hello(
         &self,
         id: u64,
         address: &str,
     ) -> Result<(StatusCode, String), String> {
-        self.book.set(id, address);
+        self.addresses.set(id, address);
         let own = self.data_uuid.clone();
-        let answer = self.messenger.call(Lane::Log, Method::GET, PATH, id, own, HELLO).await;
+        let answer =
+            self.messenger.call(Lane::Log, Method::GET, PATH, id, own, HELLO_TIMEOUT).await;
         let (status, body) = answer.map_err(|error| error.to_string())?;
         if status == StatusCode::CONFLICT {
             self.set_wrong_data_folder(true);
@@ -48,7 +50,7 @@ impl Core {
 
 /// Returns whether the membership lists a node with a data UUID other than `data_uuid`. Older versions send an empty
 /// UUID, which never conflicts.
-pub(in crate::raft) fn is_known_otherwise(metrics: &Metrics, id: u64, folder: &str) -> bool {
+pub(in crate::raft) fn has_other_data_uuid(metrics: &Metrics, id: u64, data_uuid: &str) -> bool {
     let mut nodes = metrics.membership_config.nodes();
-    !folder.is_empty() && nodes.any(|(known, dial)| *known == id && dial.data_uuid != folder)
+    !data_uuid.is_empty() && nodes.any(|(known, dial)| *known == id && dial.data_uuid != data_uuid)
 }

@@ -13,23 +13,23 @@ use super::simulation::FaultInjector;
 use super::types::{LogData, LogId, Outcome, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 use super::view::View;
 use crate::background::{in_background, in_low_priority, in_place};
-use crate::raft::disk::snapshots::{SnapshotFile, SnapshotFolder, check_owner};
+use crate::raft::disk::snapshots::{SnapshotDir, SnapshotFile, check_owner};
 use gslb_state::{Command, Envelope, State};
 
 /// Command size in bytes from which applying the command may take more than a millisecond.
-const HEAVY: usize = 64 << 10;
+const HEAVY_COMMAND_BYTES: usize = 64 << 10;
 
 /// Time in ms above which applying an entry is logged as slow.
 const SLOW_APPLY_MS: u128 = 100;
 
-type Newest = Arc<Mutex<Option<Snapshot>>>;
+type NewestSnapshot = Arc<Mutex<Option<Snapshot>>>;
 
 pub(crate) struct StateMachine {
     state: State,
     /// The last applied log ID, and the membership at that point.
     meta: SnapshotMeta,
-    snapshots: Arc<SnapshotFolder>,
-    newest: Newest,
+    snapshots: Arc<SnapshotDir>,
+    newest: NewestSnapshot,
     view: Arc<View>,
     closing: watch::Receiver<bool>,
     fault_injector: Option<Arc<dyn FaultInjector>>,
@@ -38,7 +38,7 @@ pub(crate) struct StateMachine {
 impl StateMachine {
     /// Loads the newest snapshot. openraft then applies the log up to the commit index.
     pub(crate) fn open(
-        snapshots: Arc<SnapshotFolder>,
+        snapshots: Arc<SnapshotDir>,
         view: Arc<View>,
         closing: watch::Receiver<bool>,
     ) -> io::Result<Self> {
@@ -53,7 +53,7 @@ impl StateMachine {
             fault_injector: None,
         };
         if let Some((meta, state, file)) = found {
-            machine.take_over(meta, state, file);
+            machine.load_snapshot(meta, state, file);
         }
         machine.publish();
         Ok(machine)
@@ -77,7 +77,7 @@ impl StateMachine {
     }
 
     /// Replaces the current state with that of a snapshot.
-    fn take_over(&mut self, meta: SnapshotMeta, state: State, snapshot: SnapshotFile) {
+    fn load_snapshot(&mut self, meta: SnapshotMeta, state: State, snapshot: SnapshotFile) {
         (self.meta, self.state) = (meta.clone(), state);
         let newest = Some(Snapshot { meta, snapshot });
         *self.newest.lock().ignore_poison() = newest;
@@ -92,15 +92,15 @@ impl StateMachine {
     /// Skipping the command would make this node silently diverge from the others. The rest of Raft keeps running, so
     /// the node still votes and stores entries.
     async fn apply_command(&mut self, log_id: LogId, proposal: &LogData) -> io::Result<Outcome> {
-        let envelope = match aside(proposal.0.len(), || Envelope::decode(&proposal.0)) {
+        let envelope = match run_by_weight(proposal.0.len(), || Envelope::decode(&proposal.0)) {
             Ok(envelope) => envelope,
             Err(unknown) => {
-                let why = format!("entry {}: {unknown}", log_id.index);
-                tracing::error!(%why, "this version cannot apply a command that the cluster has committed: upgrade this node");
+                let reason = format!("entry {}: {unknown}", log_id.index);
+                tracing::error!(%reason, "this version cannot apply a command that the cluster has committed: upgrade this node");
                 self.publish();
-                self.view.set_halted(Some(why.clone()));
+                self.view.set_halted(Some(reason.clone()));
                 let _ = self.closing.wait_for(|closing| *closing).await;
-                return Err(io::Error::new(io::ErrorKind::Unsupported, why));
+                return Err(io::Error::new(io::ErrorKind::Unsupported, reason));
             }
         };
         self.view.count_unsaved(proposal.0.len());
@@ -115,8 +115,9 @@ impl StateMachine {
             _ => None,
         };
         let began = tokio::time::Instant::now();
-        let reply =
-            aside(weight, || self.state.apply_prepared(log_id.index, &envelope, prepared.as_ref()));
+        let reply = run_by_weight(weight, || {
+            self.state.apply_prepared(log_id.index, &envelope, prepared.as_ref())
+        });
         let (index, ms) = (log_id.index, began.elapsed().as_millis());
         if ms > SLOW_APPLY_MS {
             tracing::info!(
@@ -127,7 +128,7 @@ impl StateMachine {
             );
         }
         if let Some(fault_injector) = &self.fault_injector {
-            fault_injector.spoil(&mut self.state);
+            fault_injector.corrupt(&mut self.state);
         }
         Ok(Outcome(Some(reply)))
     }
@@ -192,14 +193,14 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let (file, state) = in_background(move || {
             let (found, state) = snapshot.read()?;
             if found != wanted {
-                let why = "the received snapshot is not the announced one";
-                return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+                let reason = "the received snapshot is not the announced one";
+                return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
             }
             Ok((snapshots.adopt(&wanted, &snapshot)?, state))
         })
         .await?;
-        self.take_over(meta.clone(), state, file);
-        self.view.saved();
+        self.load_snapshot(meta.clone(), state, file);
+        self.view.reset_unsaved();
         self.publish();
         Ok(())
     }
@@ -211,16 +212,16 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
 /// Runs work on `weight` bytes. For heavy work, first moves this thread's other tasks to another worker, because they
 /// include the heartbeats.
-fn aside<T>(weight: usize, work: impl FnOnce() -> T) -> T {
-    if weight < HEAVY { work() } else { in_place(work) }
+fn run_by_weight<T>(weight: usize, work: impl FnOnce() -> T) -> T {
+    if weight < HEAVY_COMMAND_BYTES { work() } else { in_place(work) }
 }
 
 /// Writes one snapshot from a copy of the state, so that the state machine can keep applying entries.
 pub(crate) struct Builder {
     meta: SnapshotMeta,
     state: State,
-    snapshots: Arc<SnapshotFolder>,
-    newest: Newest,
+    snapshots: Arc<SnapshotDir>,
+    newest: NewestSnapshot,
     view: Arc<View>,
 }
 
@@ -230,12 +231,13 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let (snapshots, meta, state) =
             (Arc::clone(&self.snapshots), self.meta.clone(), self.state.clone());
-        self.view.saved();
+        self.view.reset_unsaved();
         let file = in_low_priority(move || snapshots.write(&meta, &state)).await??;
         let built = Snapshot { meta: self.meta.clone(), snapshot: file };
         let mut newest = self.newest.lock().ignore_poison();
         // A snapshot that was installed in the meantime may be newer.
-        if newest.as_ref().is_none_or(|of| of.meta.last_log_id <= built.meta.last_log_id) {
+        if newest.as_ref().is_none_or(|current| current.meta.last_log_id <= built.meta.last_log_id)
+        {
             *newest = Some(built.clone());
         }
         Ok(built)

@@ -54,7 +54,7 @@ pub use crate::follow::FeedStatus;
 pub use changes::propose::Origin;
 pub use cluster::{Cluster, ClusterConfig, Gate};
 pub use disk::log::{
-    DataReport, FileReport, NOT_OF_RAFT, OpenError, Verdict, is_in_use, verify_data,
+    DataReport, FileReport, NON_RAFT_ENTRIES, OpenError, Verdict, is_in_use, verify_data,
 };
 pub use disk::restore::{Restore, RestoreError, Restored, restore};
 pub use disk::space::{SpaceLimits, free_bytes};

@@ -17,26 +17,27 @@ use super::core::Core;
 use super::errors::StartError;
 use crate::background::in_place;
 use crate::follow::{
-    Caller, Dialer, FeedBroadcast, FeedServer, FeedStatus, FollowError, Follower, Following,
-    Keeper, ObserverReport, PlaceFileStore, PlaceStore, Probes, SignatureStore, Standing, Store,
+    Dialer, FeedBroadcast, FeedProgress, FeedServer, FeedStatus, FeederStatus, FollowError,
+    Follower, ObserverReport, PlaceFileStore, PlaceStore, Probes, SignatureStore,
+    SimulatedUpstream, StateSaver, Store,
 };
-use crate::raft::disk::log::{Folder, OpenError};
+use crate::raft::disk::log::{DataDir, OpenError};
 use crate::raft::disk::space_keeper;
 use crate::raft::leader::wall_clock::ms;
 use gslb_model::EndpointId;
-use gslb_state::feed::{Assembly, PlaceFile, Places, Station};
+use gslb_state::feed::{Assembly, FeedHop, GeoIpEdition, GeoIpFileInfo};
 use gslb_state::{Revision, State};
 
 /// Maximum length of the feed path, including this node, for which this node still feeds others.
 const FED_HOPS_MAX: usize = 2;
 
-const FETCH: Duration = Duration::from_secs(10);
+const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug, Default)]
 pub struct FeedConfig {
     /// The `host:port` addresses of the cluster listeners that an observer follows, in order of preference.
-    pub from: Vec<String>,
-    pub shelf: Arc<PlaceFileStore>,
+    pub upstreams: Vec<String>,
+    pub geoip_files: Arc<PlaceFileStore>,
     pub signatures: Arc<SignatureStore>,
     /// The DNS cookie secrets, in an encoding that the daemon defines.
     pub cookies: Arc<watch::Sender<Bytes>>,
@@ -47,9 +48,9 @@ pub struct FeedConfig {
 
 pub(crate) struct ObserverPart {
     dialer: Arc<Dialer>,
-    from: Vec<String>,
-    following: Arc<watch::Sender<Following>>,
-    places: watch::Sender<Places>,
+    upstreams: Vec<String>,
+    progress: Arc<watch::Sender<FeedProgress>>,
+    places: watch::Sender<GeoIpEdition>,
     probes: watch::Sender<(Revision, Probes)>,
     store: Store,
     place_store: PlaceStore,
@@ -58,23 +59,26 @@ pub(crate) struct ObserverPart {
 impl ObserverPart {
     /// Returns the time since the upstream node last confirmed a quorum.
     pub(super) fn quorum_age(&self) -> Option<Duration> {
-        self.following.borrow().quorum_age()
+        self.progress.borrow().quorum_age()
     }
 }
 
 /// Builds the feed server and, on an observer, the observer's state. `simulated` replaces the network in a simulation.
-pub(super) fn parts(
+pub(super) fn build_feed_parts(
     config: &ClusterConfig,
-    caller: Option<Arc<dyn Caller>>,
+    simulated: Option<Arc<dyn SimulatedUpstream>>,
 ) -> Result<(FeedServer, Option<ObserverPart>), StartError> {
-    let (identity, shelf) = (&config.identity, Arc::clone(&config.feed.shelf));
-    let hub =
-        FeedBroadcast::new(&identity.cluster_uuid, shelf.places(), config.feed.probes.subscribe());
+    let (identity, geoip_files) = (&config.identity, Arc::clone(&config.feed.geoip_files));
+    let broadcast = FeedBroadcast::new(
+        &identity.cluster_uuid,
+        geoip_files.places(),
+        config.feed.probes.subscribe(),
+    );
     let feed_server = FeedServer {
-        hub,
+        broadcast,
         observer_reports: Arc::default(),
         demands: Arc::default(),
-        shelf,
+        geoip_files,
         signatures: Arc::clone(&config.feed.signatures),
         cookies: Arc::clone(&config.feed.cookies),
     };
@@ -82,18 +86,18 @@ pub(super) fn parts(
         return Ok((feed_server, None));
     }
     if config.data_dir.join("data.toml").exists() {
-        let why = "it contains the log of a member, but this node is an observer".to_owned();
-        let folder = config.data_dir.clone();
-        return Err(StartError::Open(OpenError::Foreign { folder, why }));
+        let reason = "it contains the log of a member, but this node is an observer".to_owned();
+        let dir = config.data_dir.clone();
+        return Err(StartError::Open(OpenError::Foreign { dir, reason }));
     }
-    let dialer = match caller {
-        Some(caller) => Dialer::simulated(caller),
+    let dialer = match simulated {
+        Some(upstream) => Dialer::simulated(upstream),
         None => Dialer::new(identity)?,
     };
     let part = ObserverPart {
         dialer: Arc::new(dialer),
-        from: config.feed.from.clone(),
-        following: Arc::default(),
+        upstreams: config.feed.upstreams.clone(),
+        progress: Arc::default(),
         places: watch::Sender::default(),
         probes: watch::Sender::default(),
         store: Store::new(&config.data_dir),
@@ -103,38 +107,40 @@ pub(super) fn parts(
 }
 
 impl Core {
-    pub(super) fn stand_for_feed(self: &Arc<Self>) {
+    pub(super) fn register_feeder_status(self: &Arc<Self>) {
         let core = Arc::downgrade(self);
-        self.feed_server.hub.stand(Arc::new(move || core.upgrade()?.standing()));
+        self.feed_server
+            .broadcast
+            .set_status_source(Arc::new(move || core.upgrade()?.feeder_status()));
     }
 
-    fn standing(&self) -> Option<Standing> {
-        let own = Station { id: self.identity.node_id, name: self.identity.name.clone() };
+    fn feeder_status(&self) -> Option<FeederStatus> {
+        let own = FeedHop { id: self.identity.node_id, name: self.identity.name.clone() };
         let (age, mut path) = match &self.observer {
             None => (self.quorum_age(), Vec::new()),
             Some(part) => {
-                let now = part.following.borrow();
+                let current = part.progress.borrow();
                 // The distance to a member is unknown until the first heartbeat arrives.
-                now.status.path.first()?;
-                (now.quorum_age(), now.status.path.clone())
+                current.status.path.first()?;
+                (current.quorum_age(), current.status.path.clone())
             }
         };
         path.push(own);
         let feeds = path.len() <= FED_HOPS_MAX && self.view.state().index > 0;
-        feeds.then(|| Standing { quorum_age_ms: age.map(ms), path })
+        feeds.then(|| FeederStatus { quorum_age_ms: age.map(ms), path })
     }
 
     pub(super) async fn feed(self: Arc<Self>) {
-        let hub = Arc::clone(&self.feed_server.hub);
+        let broadcast = Arc::clone(&self.feed_server.broadcast);
         tokio::select! {
-            () = hub.run(self.view.watch_state()) => {}
+            () = broadcast.run(self.view.watch_state()) => {}
             () = self.closed() => {}
         }
     }
 
     pub(super) fn start_observing(
         self: &Arc<Self>,
-        folder: Folder,
+        data_dir: DataDir,
     ) -> Result<JoinSet<()>, StartError> {
         let mut tasks = JoinSet::new();
         let Some(part) = &self.observer else { return Ok(tasks) };
@@ -143,35 +149,35 @@ impl Core {
         if let Some(serving) = &stored {
             tracing::info!(revision = %serving.mark().revision, "loaded the stored serving state");
             self.learn_addresses(serving.state());
-            self.view.show(Arc::new(serving.state().clone()));
+            self.view.publish_from_feed(Arc::new(serving.state().clone()));
         }
-        let kept = watch::Sender::new(None);
+        let to_store = watch::Sender::new(None);
         let states = watch::Sender::new(self.view.state());
         let id = self.identity.node_id;
         let deaths = store.deaths.clone();
-        let keeper = Keeper::new(store, kept.subscribe(), stored.is_some(), id);
+        let saver = StateSaver::new(store, to_store.subscribe(), stored.is_some(), id);
         let (core, at_stop) = (Arc::clone(self), deaths.clone());
         tasks.spawn(async move {
-            keeper.run(core.closed()).await;
+            saver.run(core.closed()).await;
             // Reset the crash count on a clean shutdown, so that the observer retries the full state, perhaps with more
             // memory.
-            at_stop.forget();
+            at_stop.reset();
             // Release the lock on the data directory last.
-            drop(folder);
+            drop(data_dir);
         });
-        tasks.spawn(Arc::clone(self).show(states.subscribe()));
+        tasks.spawn(Arc::clone(self).publish_fed_states(states.subscribe()));
         let follower = Follower {
             identity: Arc::clone(&self.identity),
             dialer: Arc::clone(&part.dialer),
-            from: part.from.clone(),
+            upstreams: part.upstreams.clone(),
             assembly: stored.map_or_else(Assembly::default, Assembly::from),
             deaths,
             states,
-            kept,
-            following: Arc::clone(&part.following),
+            to_store,
+            progress: Arc::clone(&part.progress),
             places: part.places.clone(),
             probes: part.probes.clone(),
-            told: BTreeMap::new(),
+            logged_failures: BTreeMap::new(),
         };
         let core = Arc::clone(self);
         tasks.spawn(async move {
@@ -185,7 +191,7 @@ impl Core {
         Ok(tasks)
     }
 
-    async fn show(self: Arc<Self>, mut states: watch::Receiver<Arc<State>>) {
+    async fn publish_fed_states(self: Arc<Self>, mut states: watch::Receiver<Arc<State>>) {
         loop {
             tokio::select! {
                 changed = states.changed() => if changed.is_err() { return },
@@ -193,10 +199,10 @@ impl Core {
             }
             let mut state = Arc::clone(&states.borrow_and_update());
             if let Some(fault_injector) = &self.fault_injector {
-                fault_injector.spoil(Arc::make_mut(&mut state));
+                fault_injector.corrupt(Arc::make_mut(&mut state));
             }
             self.learn_addresses(&state);
-            self.view.show(state);
+            self.view.publish_from_feed(state);
             self.refresh_status();
         }
     }
@@ -208,11 +214,11 @@ impl Cluster {
     }
 
     pub fn feed_status(&self) -> Option<FeedStatus> {
-        self.core.observer.as_ref().map(|part| part.following.borrow().status())
+        self.core.observer.as_ref().map(|part| part.progress.borrow().status())
     }
 
     pub fn followers(&self) -> usize {
-        self.core.feed_server.hub.followers()
+        self.core.feed_server.broadcast.followers()
     }
 
     /// Returns the latest reports of the observers that this node feeds, directly or through relays.
@@ -225,16 +231,16 @@ impl Cluster {
     }
 
     /// Waits until this observer is following an upstream node.
-    pub async fn is_fed(&self) {
+    pub async fn wait_until_fed(&self) {
         if let Some(part) = &self.core.observer {
-            let mut following = part.following.subscribe();
-            let _ = following.wait_for(|now| now.status.upstream.is_some()).await;
+            let mut progress = part.progress.subscribe();
+            let _ = progress.wait_for(|current| current.status.upstream.is_some()).await;
         }
     }
 
     /// Sends this observer's report upstream, together with the reports of the observers that it feeds.
-    pub async fn report(&self, said: Arc<[u8]>) -> Result<(), FollowError> {
-        self.tell("/feed/v1/report", self.observer_reports(), said).await
+    pub async fn report(&self, payload: Arc<[u8]>) -> Result<(), FollowError> {
+        self.send_reports("/feed/v1/report", self.observer_reports(), payload).await
     }
 
     /// Returns the query demand reported by the observers that this node feeds, directly or through relays.
@@ -243,26 +249,34 @@ impl Cluster {
     }
 
     /// Stores the demand that observers reported to other members, so that it survives the loss of those members.
-    pub fn remember_demands(&self, told: Vec<ObserverReport>) {
+    pub fn remember_demands(&self, reports: Vec<ObserverReport>) {
         let state = self.state();
-        let of_observer = |observer: &ObserverReport| state.observers.contains_key(&observer.id);
-        self.core.feed_server.demands.note(told.into_iter().filter(of_observer).collect());
+        let is_known_observer =
+            |observer: &ObserverReport| state.observers.contains_key(&observer.id);
+        self.core
+            .feed_server
+            .demands
+            .record(reports.into_iter().filter(is_known_observer).collect());
     }
 
     /// Sends this observer's query demand upstream, together with the demand of the observers that it feeds.
-    pub async fn tell_demand(&self, said: Arc<[u8]>) -> Result<(), FollowError> {
-        self.tell("/feed/v1/demand", self.observer_demands(), said).await
+    pub async fn report_demand(&self, payload: Arc<[u8]>) -> Result<(), FollowError> {
+        self.send_reports("/feed/v1/demand", self.observer_demands(), payload).await
     }
 
-    async fn tell(
+    async fn send_reports(
         &self,
         path: &'static str,
         mut observer_reports: Vec<ObserverReport>,
-        said: Arc<[u8]>,
+        payload: Arc<[u8]>,
     ) -> Result<(), FollowError> {
         let (part, upstream) = self.upstream()?;
         let dialer = Arc::clone(&part.dialer);
-        observer_reports.push(ObserverReport { id: self.core.identity.node_id, age_ms: 0, said });
+        observer_reports.push(ObserverReport {
+            id: self.core.identity.node_id,
+            age_ms: 0,
+            payload,
+        });
         let lost = |error: &dyn std::fmt::Display| FollowError::Lost(error.to_string());
         let body = postcard::to_stdvec(&observer_reports).map_err(|error| lost(&error))?;
         let sent = self.core.runtime.spawn(async move {
@@ -272,7 +286,7 @@ impl Cluster {
     }
 
     /// Returns a receiver for the GeoIP edition that the upstream node uses. `None` on a member.
-    pub fn fed_places(&self) -> Option<watch::Receiver<Places>> {
+    pub fn fed_places(&self) -> Option<watch::Receiver<GeoIpEdition>> {
         self.core.observer.as_ref().map(|part| part.places.subscribe())
     }
 
@@ -287,10 +301,10 @@ impl Cluster {
     /// # Errors
     /// Fails if there is no upstream node, or if a download is incomplete. A partial file is kept, so that the next
     /// call can resume it.
-    pub async fn fetch_places(&self, files: Vec<PlaceFile>) -> Result<Vec<PathBuf>, String> {
+    pub async fn fetch_places(&self, files: Vec<GeoIpFileInfo>) -> Result<Vec<PathBuf>, String> {
         let (part, upstream) = self.upstream().map_err(|error| error.to_string())?;
         let (dialer, store) = (Arc::clone(&part.dialer), part.place_store.clone());
-        let ask = move |hash: String, from: u64| {
+        let fetch_piece = move |hash: String, from: u64| {
             let (dialer, upstream) = (Arc::clone(&dialer), upstream.clone());
             let path = format!("/feed/v1/place/{hash}?from={from}");
             async move {
@@ -299,7 +313,8 @@ impl Cluster {
             }
             .boxed()
         };
-        let fetched = self.core.runtime.spawn(async move { store.fetch(&files, &ask).await });
+        let fetched =
+            self.core.runtime.spawn(async move { store.fetch(&files, &fetch_piece).await });
         fetched.await.map_err(|error| error.to_string())?
     }
 
@@ -326,21 +341,21 @@ impl Cluster {
         path: &'static str,
         body: Vec<u8>,
     ) -> Result<Bytes, String> {
-        let (part, at) = self.upstream().map_err(|error| error.to_string())?;
+        let (part, upstream) = self.upstream().map_err(|error| error.to_string())?;
         let dialer = Arc::clone(&part.dialer);
         let fetched = self.core.runtime.spawn(async move {
-            let answer = dialer.call(&at, method, path, body.into()).await;
+            let answer = dialer.call(&upstream, method, path, body.into()).await;
             let answer = answer.map_err(|error| error.to_string())?;
-            let whole = timeout(FETCH, answer.bytes()).await;
-            whole.map_err(|_| "timed out".to_owned())?.map_err(|error| error.to_string())
+            let bytes = timeout(FETCH_TIMEOUT, answer.bytes()).await;
+            bytes.map_err(|_| "timed out".to_owned())?.map_err(|error| error.to_string())
         });
         fetched.await.map_err(|error| error.to_string())?
     }
 
     fn upstream(&self) -> Result<(&ObserverPart, String), FollowError> {
-        let nobody = || FollowError::Lost("not connected to any node".to_owned());
-        let part = self.core.observer.as_ref().ok_or_else(nobody)?;
-        let upstream = part.following.borrow().status.upstream.clone();
-        upstream.map(|at| (part, at)).ok_or_else(nobody)
+        let not_connected = || FollowError::Lost("not connected to any node".to_owned());
+        let part = self.core.observer.as_ref().ok_or_else(not_connected)?;
+        let upstream = part.progress.borrow().status.upstream.clone();
+        upstream.map(|address| (part, address)).ok_or_else(not_connected)
     }
 }

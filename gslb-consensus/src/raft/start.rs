@@ -20,8 +20,8 @@ use super::simulation::World;
 use super::status::RaftStatus;
 use super::supervisor::{Running, supervise};
 use super::timers::SNAPSHOT_ENTRIES;
-use crate::raft::disk::log::Folder;
-use crate::raft::disk::snapshots::SnapshotFolder;
+use crate::raft::disk::log::DataDir;
+use crate::raft::disk::snapshots::SnapshotDir;
 use crate::raft::disk::space_keeper;
 use crate::raft::disk::write_latency::Stopwatch;
 use crate::raft::leader;
@@ -38,39 +38,39 @@ use gslb_model::limits::PROPOSALS_MAX;
 use gslb_state::nodes::Space;
 
 /// Maximum number of snapshots received concurrently: one from the leader, and briefly one from the previous leader.
-const RECEIVING: usize = 2;
+const MAX_INCOMING_SNAPSHOTS: usize = 2;
 
 /// Builds the state that the Raft tasks share. `world` is the node's environment in a simulation.
 pub(super) fn new_core(
     config: &ClusterConfig,
-    folder: &Folder,
+    data_dir: &DataDir,
     runtime: tokio::runtime::Handle,
     world: Option<World>,
 ) -> Result<Core, StartError> {
-    let book = Arc::new(AddressBook::default());
-    let caller = world.as_ref().map(World::caller);
+    let addresses = Arc::new(AddressBook::default());
+    let simulated = world.as_ref().map(World::upstream);
     let (messenger, log_entries, fault_injector) = match world {
         Some(World { post, log_entries, fault_injector, .. }) => {
             (Messenger::Simulated(post), log_entries, fault_injector)
         }
-        None => (Messenger::new(&config.identity, &book, config.timers)?, None, None),
+        None => (Messenger::new(&config.identity, &addresses, config.timers)?, None, None),
     };
-    let (feed_server, observer) = observer::parts(config, caller)?;
-    let snapshots = SnapshotFolder::open(folder.snapshots()).map_err(StartError::System)?;
+    let (feed_server, observer) = observer::build_feed_parts(config, simulated)?;
+    let snapshots = SnapshotDir::open(data_dir.snapshots()).map_err(StartError::System)?;
     Ok(Core {
         identity: Arc::clone(&config.identity),
         timers: config.timers,
-        data_uuid: folder.data_uuid().to_owned(),
+        data_uuid: data_dir.data_uuid().to_owned(),
         data_dir: config.data_dir.clone(),
         space_limits: config.space,
-        space: watch::Sender::new(config.space.look(&config.data_dir, Space::default())),
+        space: watch::Sender::new(config.space.measure(&config.data_dir, Space::default())),
         disk: Arc::new(Stopwatch::new(config.timers.heartbeat() / 2)),
         advertise: config.advertise.clone(),
         peers: config.peers.clone(),
         api: config.api.clone(),
         site: config.site.clone(),
         view: Arc::default(),
-        book,
+        addresses,
         messenger: Arc::new(messenger),
         snapshots: Arc::new(snapshots),
         gate: config.gate.clone(),
@@ -80,19 +80,19 @@ pub(super) fn new_core(
         status: watch::Sender::new(Arc::new(RaftStatus::stopped(config.identity.node_id))),
         started: Instant::now(),
         time: Timekeeper::new(config.clock.clone()),
-        raising: tokio::sync::Mutex::new(()),
+        generation_lock: tokio::sync::Mutex::new(()),
         wrong_data_folder: AtomicBool::new(false),
-        stray: Mutex::default(),
-        lost: Arc::default(),
+        last_stray: Mutex::default(),
+        lost_entries: Arc::default(),
         feed_server,
         observer,
         store: Mutex::default(),
-        places: Arc::new(Semaphore::new(PROPOSALS_MAX)),
-        receiving: Semaphore::new(RECEIVING),
+        operator_permits: Arc::new(Semaphore::new(PROPOSALS_MAX)),
+        receiving: Semaphore::new(MAX_INCOMING_SNAPSHOTS),
         sending: Arc::new(Semaphore::new(1)),
         staging: Semaphore::new(1),
-        tried: Mutex::default(),
-        heard: AtomicU64::new(0),
+        last_tried: Mutex::default(),
+        last_quorum_ms: AtomicU64::new(0),
         log_entries: log_entries.unwrap_or(SNAPSHOT_ENTRIES),
         fault_injector,
     })
@@ -100,7 +100,7 @@ pub(super) fn new_core(
 
 pub(super) async fn serve(
     core: &Arc<Core>,
-    folder: Folder,
+    data_dir: DataDir,
     listener: TcpListener,
     extra: Router,
 ) -> Result<JoinSet<()>, StartError> {
@@ -111,44 +111,44 @@ pub(super) async fn serve(
         router: routes::router(Arc::clone(core), extra),
         closing: core.closing.subscribe(),
     };
-    let mut tasks = start_tasks(core, folder).await?;
+    let mut tasks = start_tasks(core, data_dir).await?;
     tasks.spawn(listener.run());
     Ok(tasks)
 }
 
 /// Runs a task until the node shuts down. If the task panics, logs an error and restarts it.
-async fn lasting<F>(core: Arc<Core>, run: fn(Arc<Core>) -> F)
+async fn restart_on_panic<F>(core: Arc<Core>, run: fn(Arc<Core>) -> F)
 where
     F: Future<Output = ()>,
 {
     while AssertUnwindSafe(run(Arc::clone(&core))).catch_unwind().await.is_err() {
         tracing::error!("a Raft background task panicked and is restarted");
-        core.rest(Duration::from_secs(1)).await;
+        core.sleep_unless_closed(Duration::from_secs(1)).await;
     }
 }
 
 /// Starts Raft and its background tasks. On an observer, starts the feed tasks instead.
 pub(super) async fn start_tasks(
     core: &Arc<Core>,
-    folder: Folder,
+    data_dir: DataDir,
 ) -> Result<JoinSet<()>, StartError> {
-    core.stand_for_feed();
+    core.register_feeder_status();
     if core.observer.is_some() {
-        return core.start_observing(folder);
+        return core.start_observing(data_dir);
     }
-    let running = match Running::start(core, &folder).await {
+    let running = match Running::start(core, &data_dir).await {
         Ok(running) => Some(running),
         Err(StartError::Halted(_)) => None,
         Err(error) => return Err(error),
     };
     let mut tasks = JoinSet::new();
-    tasks.spawn(supervise(Arc::clone(core), folder, running));
-    tasks.spawn(lasting(Arc::clone(core), leader::tasks::run));
-    tasks.spawn(lasting(Arc::clone(core), search::run));
-    tasks.spawn(lasting(Arc::clone(core), space_keeper::run));
-    tasks.spawn(lasting(Arc::clone(core), membership::run));
-    tasks.spawn(lasting(Arc::clone(core), clock_check::run));
-    tasks.spawn(lasting(Arc::clone(core), format_upgrade::run));
+    tasks.spawn(supervise(Arc::clone(core), data_dir, running));
+    tasks.spawn(restart_on_panic(Arc::clone(core), leader::tasks::run));
+    tasks.spawn(restart_on_panic(Arc::clone(core), search::run));
+    tasks.spawn(restart_on_panic(Arc::clone(core), space_keeper::run));
+    tasks.spawn(restart_on_panic(Arc::clone(core), membership::run));
+    tasks.spawn(restart_on_panic(Arc::clone(core), clock_check::run));
+    tasks.spawn(restart_on_panic(Arc::clone(core), format_upgrade::run));
     tasks.spawn(Arc::clone(core).feed());
     Ok(tasks)
 }

@@ -24,7 +24,7 @@ use super::machine::StateMachine;
 use super::timers::SNAPSHOT_BYTES;
 use super::types::{Dial, Raft};
 use crate::background::in_place;
-use crate::raft::disk::log::{Folder, LogStore, OpenError};
+use crate::raft::disk::log::{DataDir, LogStore, OpenError};
 use crate::raft::disk::log_age::LogAge;
 use crate::raft::transport::network::Network;
 use gslb_state::nodes::{Space, SpaceLevel};
@@ -32,9 +32,9 @@ use gslb_state::nodes::{Space, SpaceLevel};
 /// Minimum and maximum delay before Raft is restarted.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
-const STOP: Duration = Duration::from_secs(5);
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-const AGE_ROUND: Duration = Duration::from_secs(30);
+const LOG_AGE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 pub(crate) struct Running {
     raft: Raft,
@@ -43,13 +43,14 @@ pub(crate) struct Running {
 
 impl Running {
     /// Opens the log and the state machine, and starts Raft. All committed entries have been applied when this returns.
-    pub(crate) async fn start(core: &Core, folder: &Folder) -> Result<Self, StartError> {
+    pub(crate) async fn start(core: &Core, data_dir: &DataDir) -> Result<Self, StartError> {
         // redb may panic on a corrupt file.
         let panicked = |_| StartError::Raft("it panicked".to_owned());
-        let open = AssertUnwindSafe(|| LogStore::open(folder, &core.disk));
+        let open = AssertUnwindSafe(|| LogStore::open(data_dir, &core.disk));
         let store = in_place(|| std::panic::catch_unwind(open)).map_err(panicked)??;
         core.set_store(Some(store.clone()));
-        let started = AssertUnwindSafe(Self::start_on(core, folder, store.clone())).catch_unwind();
+        let started =
+            AssertUnwindSafe(Self::start_on(core, data_dir, store.clone())).catch_unwind();
         match started.await.unwrap_or_else(|panic| Err(panicked(panic))) {
             Ok(raft) => Ok(Self { raft, store }),
             Err(error) => {
@@ -62,7 +63,7 @@ impl Running {
 
     async fn start_on(
         core: &Core,
-        folder: &Folder,
+        data_dir: &DataDir,
         mut store: LogStore,
     ) -> Result<Raft, StartError> {
         let raft_error = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
@@ -73,26 +74,26 @@ impl Running {
             .with_fault_injector(core.fault_injector.clone());
         machine
             .check_owner(core.identity.node_id, &core.data_uuid)
-            .map_err(|why| OpenError::Foreign { folder: folder.snapshots(), why })?;
+            .map_err(|reason| OpenError::Foreign { dir: data_dir.snapshots(), reason })?;
         let purged = store.get_log_state().await.map_err(StartError::System)?.last_purged_log_id;
         if machine.applied() < purged {
-            let why = "no intact snapshot contains the entries that were purged from the log";
-            let path = folder.snapshots();
-            return Err(OpenError::Damaged { path, why: why.to_owned() }.into());
+            let reason = "no intact snapshot contains the entries that were purged from the log";
+            let path = data_dir.snapshots();
+            return Err(OpenError::Damaged { path, reason: reason.to_owned() }.into());
         }
         let config = core.timers.openraft(&core.identity.cluster, core.log_entries);
         let config = config.validate().map_err(|error| raft_error(&error))?;
         let network = Network {
             own_id: core.identity.node_id,
-            patience: core.timers.election(),
+            append_timeout: core.timers.election(),
             messenger: Arc::clone(&core.messenger),
             sending: Arc::clone(&core.sending),
-            book: Arc::clone(&core.book),
-            lost: Arc::clone(&core.lost),
+            addresses: Arc::clone(&core.addresses),
+            lost_entries: Arc::clone(&core.lost_entries),
         };
-        let found = store.is_new() && core.identity.founder;
-        if found && (core.identity.has_founded() || core.has_begun_elsewhere().await) {
-            return Err(OpenError::Missing { path: folder.log_path() }.into());
+        let should_initialize = store.is_new() && core.identity.founder;
+        if should_initialize && (core.identity.has_founded() || core.has_begun_elsewhere().await) {
+            return Err(OpenError::Missing { path: data_dir.log_path() }.into());
         }
         let id = core.identity.node_id;
         core.view.set_halted(None);
@@ -106,7 +107,7 @@ impl Running {
                 return Err(StartError::Halted(core.view.halted().unwrap_or_default()));
             }
         };
-        if found {
+        if should_initialize {
             let dial = Dial { raft: core.advertise.clone(), data_uuid: core.data_uuid.clone() };
             raft.initialize(BTreeMap::from([(id, dial)]))
                 .await
@@ -129,7 +130,7 @@ impl Running {
     ///
     /// The log is held in memory, and Raft keeps thousands of entries for lagging followers. That is cheap only for
     /// small entries. If they are large, sending the snapshot costs no more than sending the entries.
-    async fn forget_large_entries(&self, snapshot: Option<u64>) {
+    async fn purge_large_entries(&self, snapshot: Option<u64>) {
         if let Some(upto) = snapshot
             && self.store.command_bytes(upto) > SNAPSHOT_BYTES
         {
@@ -138,13 +139,13 @@ impl Running {
     }
 
     async fn stop(self) {
-        let _ = timeout(STOP, self.raft.shutdown()).await;
+        let _ = timeout(STOP_TIMEOUT, self.raft.shutdown()).await;
         in_place(|| self.store.close());
     }
 }
 
 /// Supervises Raft until the node shuts down, then releases the log and the data directory.
-pub(crate) async fn supervise(core: Arc<Core>, mut folder: Folder, first: Option<Running>) {
+pub(crate) async fn supervise(core: Arc<Core>, mut data_dir: DataDir, first: Option<Running>) {
     let Some(mut running) = first else {
         // Raft halted on an unsupported command, which only an upgrade can fix. Until then, the node answers from the
         // last applied state.
@@ -155,35 +156,35 @@ pub(crate) async fn supervise(core: Arc<Core>, mut folder: Folder, first: Option
     loop {
         core.raft.send_replace(Some(running.raft.clone()));
         core.refresh_status();
-        let failure = watch_over(&core, &running).await;
+        let failure = monitor(&core, &running).await;
         core.raft.send_replace(None);
         core.set_store(None);
         running.stop().await;
-        let Some(why) = failure else { break };
-        tracing::error!(%why, "Raft has stopped on this node and will be restarted");
-        core.view.set_halted(Some(why));
+        let Some(reason) = failure else { break };
+        tracing::error!(%reason, "Raft has stopped on this node and will be restarted");
+        core.view.set_halted(Some(reason));
         core.refresh_status();
-        match start_again(&core, &mut folder).await {
-            Some(again) => running = again,
+        match restart(&core, &mut data_dir).await {
+            Some(restarted) => running = restarted,
             None => break,
         }
     }
     core.refresh_status();
-    drop(folder);
+    drop(data_dir);
 }
 
 /// Restarts Raft, retrying with backoff until it runs. Returns `None` if the node shuts down first.
-async fn start_again(core: &Core, folder: &mut Folder) -> Option<Running> {
+async fn restart(core: &Core, data_dir: &mut DataDir) -> Option<Running> {
     let mut pause = BACKOFF.0;
     loop {
-        core.room().await;
-        core.rest(pause).await;
+        core.wait_for_space().await;
+        core.sleep_unless_closed(pause).await;
         if *core.closing.borrow() {
             return None;
         }
-        let refreshed = in_place(|| folder.refresh(&core.identity));
+        let refreshed = in_place(|| data_dir.refresh(&core.identity));
         let started = match refreshed {
-            Ok(()) => Running::start(core, folder).await,
+            Ok(()) => Running::start(core, data_dir).await,
             Err(error) => Err(error.into()),
         };
         match started {
@@ -200,7 +201,7 @@ async fn start_again(core: &Core, folder: &mut Folder) -> Option<Running> {
 
 /// Publishes status changes and triggers snapshots while Raft runs. Returns the reason why Raft failed, or `None` if
 /// the node shuts down.
-async fn watch_over(core: &Core, running: &Running) -> Option<String> {
+async fn monitor(core: &Core, running: &Running) -> Option<String> {
     let raft = &running.raft;
     let mut metrics = raft.metrics();
     let mut snapshot = None;
@@ -208,7 +209,7 @@ async fn watch_over(core: &Core, running: &Running) -> Option<String> {
     let mut applied = core.view.watch_applied();
     let mut halted = core.view.watch_halted();
     let mut space = core.space.subscribe();
-    let mut look = interval(AGE_ROUND);
+    let mut age_check = interval(LOG_AGE_CHECK_INTERVAL);
     loop {
         tokio::select! {
             changed = metrics.changed() => {
@@ -222,8 +223,8 @@ async fn watch_over(core: &Core, running: &Running) -> Option<String> {
                 let newest = metrics.borrow_watched().snapshot.map(|id| id.index);
                 if newest != snapshot {
                     snapshot = newest;
-                    age.note(newest, Instant::now());
-                    running.forget_large_entries(newest).await;
+                    age.update(newest, Instant::now());
+                    running.purge_large_entries(newest).await;
                 }
             }
             _ = applied.changed() => {
@@ -231,11 +232,11 @@ async fn watch_over(core: &Core, running: &Running) -> Option<String> {
                 // be obsolete.
                 let staged = core.view.state().staged.bytes() as u64;
                 if core.view.unsaved_bytes() > SNAPSHOT_BYTES + staged {
-                    core.view.saved();
+                    core.view.reset_unsaved();
                     let _ = raft.trigger().snapshot().await;
                 }
             }
-            _ = look.tick() => {
+            _ = age_check.tick() => {
                 if let Some(purge) = age.due(core.view.applied(), Instant::now()) {
                     let _ = raft.trigger().snapshot().await;
                     if let Some(upto) = purge {

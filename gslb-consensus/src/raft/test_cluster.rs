@@ -20,7 +20,7 @@ use gslb_state::command::PassTime;
 use gslb_state::{Command, Generation, NodeRecord, Reply, State};
 
 /// Timeout for any step of a test, long enough for a busy machine.
-pub(super) const SOON: Duration = Duration::from_secs(30);
+pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct TestCluster {
     pub(super) dir: TempDir,
@@ -46,10 +46,10 @@ impl TestCluster {
         static LABS: AtomicU8 = AtomicU8::new(1);
         let [_, _, high, low] = std::process::id().to_be_bytes();
         let host = Ipv4Addr::new(127, 1 + high % 128, low, LABS.fetch_add(1, Ordering::Relaxed));
-        let held: Vec<TcpListener> =
+        let listeners: Vec<TcpListener> =
             (0..5).map(|_| TcpListener::bind((host, 0)).unwrap()).collect();
         let ports: Vec<u16> =
-            held.iter().map(|socket| socket.local_addr().unwrap().port()).collect();
+            listeners.iter().map(|socket| socket.local_addr().unwrap().port()).collect();
         let ahead_ms = (0..5).map(|_| Arc::default()).collect();
         let (advertised, short, full) = (ports.clone(), Vec::new(), Vec::new());
         Self { dir, authority, host, ports, advertised, short, full, ahead_ms }
@@ -106,7 +106,7 @@ impl TestCluster {
 
     fn clock(&self, id: u64) -> WallClock {
         let (system, ahead) = (WallClock::system(), Arc::clone(&self.ahead_ms[id as usize]));
-        WallClock::of(move || system.ms().saturating_add_signed(ahead.load(Ordering::Relaxed)))
+        WallClock::from_fn(move || system.ms().saturating_add_signed(ahead.load(Ordering::Relaxed)))
     }
 
     pub(super) fn start(&self, id: u64) -> Cluster {
@@ -121,7 +121,7 @@ impl TestCluster {
         }
     }
 
-    pub(super) async fn three(&self) -> [Cluster; 3] {
+    pub(super) async fn start_three(&self) -> [Cluster; 3] {
         let one = self.start(1);
         let (two, three) = (self.start(2), self.start(3));
         until(&one, "the founder leads and is recorded", |s, state| {
@@ -140,7 +140,10 @@ impl TestCluster {
                 matches!(&configs[..], [all] if all.len() == 3)
             };
             let raft = cluster.core.raft().unwrap();
-            raft.wait(Some(scaled(SOON))).metrics(is_over, "the change to be over").await.unwrap();
+            raft.wait(Some(scaled(STEP_TIMEOUT)))
+                .metrics(is_over, "the change to be over")
+                .await
+                .unwrap();
         }
         [one, two, three]
     }
@@ -152,12 +155,12 @@ pub(super) fn voters(status: &RaftStatus) -> Vec<u64> {
 
 pub(super) async fn until(
     cluster: &Cluster,
-    what: &str,
+    condition: &str,
     done: impl Fn(&RaftStatus, &State) -> bool,
 ) {
     let mut status = cluster.status_changes();
     let mut state = cluster.watch();
-    let waited = timeout(scaled(SOON), async {
+    let waited = timeout(scaled(STEP_TIMEOUT), async {
         loop {
             if done(&cluster.status(), &state.borrow_and_update().clone()) {
                 return;
@@ -168,14 +171,14 @@ pub(super) async fn until(
             }
         }
     });
-    assert!(waited.await.is_ok(), "not in time: {what}: {:?}", cluster.status());
+    assert!(waited.await.is_ok(), "not in time: {condition}: {:?}", cluster.status());
 }
 
 /// Commits a small change and returns its log index. Retries after a refusal, as a real client would, because an
 /// election on a busy machine can outlast the node's own timeout.
 pub(super) async fn write(cluster: &Cluster) -> u64 {
     let mut status = cluster.status_changes();
-    let written = timeout(scaled(SOON), async {
+    let written = timeout(scaled(STEP_TIMEOUT), async {
         loop {
             match cluster.propose(Command::PassTime(PassTime {}), Origin::new("test")).await {
                 Ok(Reply::Done { revision, .. }) => return revision.index,
@@ -192,7 +195,7 @@ pub(super) async fn write(cluster: &Cluster) -> u64 {
 }
 
 /// Returns a state that contains nodes with the given IDs.
-pub(super) fn knowing(ids: impl IntoIterator<Item = u64>) -> State {
+pub(super) fn state_with_nodes(ids: impl IntoIterator<Item = u64>) -> State {
     let record = |id: u64| {
         let (name, raft) = (format!("n{id}"), format!("n{id}:1"));
         (id, NodeRecord { name, raft, api: String::new() })
@@ -207,13 +210,13 @@ pub(super) async fn shutdown(nodes: impl IntoIterator<Item = Cluster>) {
 }
 
 /// Waits until a founder has committed all of its own startup commands.
-pub(super) async fn founded(cluster: &Cluster) {
+pub(super) async fn wait_until_founded(cluster: &Cluster) {
     until(cluster, "the founder is recorded", |_, state| {
         !state.nodes.is_empty() && state.generation == Generation::NEWEST
     })
     .await;
 }
 
-pub(super) async fn has(cluster: &Cluster, index: u64) {
+pub(super) async fn wait_for_index(cluster: &Cluster, index: u64) {
     until(cluster, "the write arrived", |_, state| state.index >= index).await;
 }

@@ -46,12 +46,12 @@ impl Timers {
     }
 
     /// Returns the timeout for reading another node's clock.
-    pub(crate) fn clock_reading(self) -> Duration {
+    pub(crate) fn clock_read_timeout(self) -> Duration {
         Duration::from_millis(self.ms().0 * 2)
     }
 
     /// Returns the time after which a node has either read the other clocks or given up.
-    pub fn clocks_read(self) -> Duration {
+    pub fn clock_check_duration(self) -> Duration {
         Duration::from_millis(self.ms().0 * 2 + 200)
     }
 
@@ -93,7 +93,7 @@ impl Timers {
     ///
     /// A node campaigns after at most two maximum election timeouts. After a split vote, it campaigns again after at
     /// most one more.
-    pub fn patience(self) -> Duration {
+    pub fn quorum_timeout(self) -> Duration {
         Duration::from_millis(self.ms().2 * 4)
     }
 
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn every_profile_is_one_that_openraft_accepts() {
+    fn openraft_accepts_every_profile() {
         for timers in [Timers::Region, Timers::Continent, Timers::Global, Timers::Patient] {
             timers.openraft("c", SNAPSHOT_ENTRIES).validate().unwrap();
         }

@@ -36,7 +36,7 @@ impl View {
         self.applied.send_replace(applied);
     }
 
-    pub(crate) fn show(&self, state: Arc<State>) {
+    pub(crate) fn publish_from_feed(&self, state: Arc<State>) {
         let applied = Some(state.index);
         self.state.send_replace(state);
         self.applied.send_replace(applied);
@@ -59,10 +59,10 @@ impl View {
     }
 
     /// Records the reason why applying has stopped, or clears it with `None`.
-    pub(crate) fn set_halted(&self, why: Option<String>) {
+    pub(crate) fn set_halted(&self, reason: Option<String>) {
         self.halted.send_if_modified(|halted| {
-            let changed = *halted != why;
-            *halted = why;
+            let changed = *halted != reason;
+            *halted = reason;
             changed
         });
     }
@@ -89,7 +89,7 @@ impl View {
     }
 
     /// Resets the count of unsaved bytes, because a snapshot covers everything applied so far.
-    pub(crate) fn saved(&self) {
+    pub(crate) fn reset_unsaved(&self) {
         self.unsaved_bytes.store(0, Ordering::Relaxed);
     }
 }

@@ -59,13 +59,13 @@ impl Writer {
         File::open(self.dir())?.sync_all()?;
         let Some(first_line) = start.line else { return Ok(()) };
         let path = read::path(self.dir(), start.file);
-        let mut kept = line::head().into_bytes();
+        let mut remaining = line::head().into_bytes();
         // Copy the lines without parsing them, so that `verify` still detects altered records.
         for line in fs::read(&path)?.split_inclusive(|byte| *byte == b'\n').skip(first_line - 1) {
-            kept.extend_from_slice(line);
+            remaining.extend_from_slice(line);
         }
-        write_atomic(&path, &kept, 0o600)?;
-        self.has_shrunk(start.file, kept.len() as u64);
+        write_atomic(&path, &remaining, 0o600)?;
+        self.on_shrunk(start.file, remaining.len() as u64);
         Ok(())
     }
 }

@@ -39,7 +39,7 @@ async fn expired_records_are_deleted_and_the_chain_continues() {
 }
 
 #[tokio::test]
-async fn a_file_is_not_rewritten_for_a_few_expired_records() {
+async fn few_expired_records_do_not_trigger_rewrite() {
     let (dir, own) = trail(&chain(100).0, 8 << 20);
     for (cutoff, first) in [(0, 1), (9, 1), (10, 11)] {
         own.delete_expired(through(cutoff)).await.unwrap();
@@ -48,7 +48,7 @@ async fn a_file_is_not_rewritten_for_a_few_expired_records() {
 }
 
 #[tokio::test]
-async fn deleting_one_record_more_than_expired_is_detected_and_repaired() {
+async fn excess_deletion_is_detected_and_repaired() {
     let (all, audit) = chain(1_600);
     let (_dir, other) = trail(&all, 50_000);
     for (cutoff, allowed) in [(through(500), 500), (aged(500), 499)] {
@@ -61,7 +61,7 @@ async fn deleting_one_record_more_than_expired_is_detected_and_repaired() {
 }
 
 #[tokio::test]
-async fn a_backdated_record_cannot_justify_a_deletion() {
+async fn backdated_record_cannot_justify_deletion() {
     let (mut all, audit) = chain(1_600);
     let mut forged = AuditEntry { at_ms: 0, ..AuditEntry::clone(&all[550]) };
     all[550] = Arc::new(forged.clone());
@@ -77,7 +77,7 @@ async fn a_backdated_record_cannot_justify_a_deletion() {
 }
 
 #[tokio::test]
-async fn a_new_or_returning_node_fetches_the_retained_records() {
+async fn new_or_returning_node_fetches_retained_records() {
     let (all, audit) = chain(1_600);
     for cutoff in [through(300), aged(301)] {
         let (_dir, other) = trail(&all, 8 << 20);
@@ -94,14 +94,14 @@ async fn a_new_or_returning_node_fetches_the_retained_records() {
 }
 
 #[tokio::test]
-async fn the_record_from_which_a_restore_continued_is_kept_until_the_restore_expires() {
+async fn restore_fork_point_is_kept_until_restore_expires() {
     let (all, _) = chain(60);
     let mut restored = chain(20).1;
     for at_ms in 1_000..1_010 {
         restored.add(AuditEntry { history: 1, at_ms, ..AuditEntry::default() });
     }
-    let held: Vec<_> = all.iter().chain(restored.after(20)).cloned().collect();
-    let (dir, own) = trail(&held, 8 << 20);
+    let stored: Vec<_> = all.iter().chain(restored.after(20)).cloned().collect();
+    let (dir, own) = trail(&stored, 8 << 20);
     for (before_ms, first) in [(60, 20), (1_005, 25)] {
         own.delete_expired(Cutoff { before_ms, ..aged(0) }).await.unwrap();
         let verdict = Trail::verify_files(dir.path()).unwrap();
@@ -110,7 +110,7 @@ async fn the_record_from_which_a_restore_continued_is_kept_until_the_restore_exp
 }
 
 #[test]
-fn a_restore_moves_files_aside_that_start_after_the_backup() {
+fn restore_moves_newer_files_aside() {
     let (all, _) = chain(1_300);
     let backup: Audit = chain(1_100).1;
     for (deleted, is_moved) in [(100, false), (101, true)] {

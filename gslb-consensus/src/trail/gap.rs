@@ -18,7 +18,7 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 /// Maximum plausible number of records in a gap. A larger jump indicates a forged record number.
-pub(super) const LACK_MAX: u64 = 10_000_000;
+pub(super) const MAX_GAP_RECORDS: u64 = 10_000_000;
 
 pub(super) const PAGE_RECORDS: usize = 500;
 
@@ -55,7 +55,7 @@ pub enum FillError {
 impl fmt::Display for FillError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Forged(why) => write!(f, "the records do not belong to the chain: {why}"),
+            Self::Forged(reason) => write!(f, "the records do not belong to the chain: {reason}"),
             Self::File(error) => error.fmt(f),
         }
     }
@@ -78,10 +78,10 @@ pub(super) fn find(dir: &Path, cutoff: Cutoff) -> io::Result<Vec<Gap>> {
             let Ok(entry) = record else { continue };
             // After a restore, the chain continues from an earlier record. That is not a gap.
             let (number, before, history) = last.unwrap_or((0, AuditHash::default(), 0));
-            let lacks = entry.number.saturating_sub(number + 1);
+            let missing = entry.number.saturating_sub(number + 1);
             // If a retention limit is set, any number of earlier records may have expired.
-            let is_plausible = lacks < LACK_MAX || cutoff.is_set();
-            let is_gap = lacks > 0 && is_plausible && entry.history >= history;
+            let is_plausible = missing < MAX_GAP_RECORDS || cutoff.is_set();
+            let is_gap = missing > 0 && is_plausible && entry.history >= history;
             if (is_gap || !found.is_empty()) && cutoff.allows_start_at(&entry) {
                 found.clear();
             } else if is_gap && entry.hash == entry.computed_hash() {
@@ -98,9 +98,9 @@ pub(super) fn find(dir: &Path, cutoff: Cutoff) -> io::Result<Vec<Gap>> {
 impl Gap {
     /// Parses a page that ends with the gap's last record, and verifies every record against the hash chain.
     pub(super) fn check(&self, page: &[u8]) -> Result<Vec<AuditEntry>, FillError> {
-        let forged = |why: String| Err(FillError::Forged(why));
+        let forged = |reason: String| Err(FillError::Forged(reason));
         let read = read::lines(page).into_iter().map(|(line, record)| {
-            record.map_err(|why| FillError::Forged(format!("line {line}: {why}")))
+            record.map_err(|reason| FillError::Forged(format!("line {line}: {reason}")))
         });
         let entries = read.collect::<Result<Vec<AuditEntry>, _>>()?;
         let (mut number, mut hash) = (self.last, self.hash);

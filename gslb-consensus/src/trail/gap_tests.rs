@@ -61,7 +61,7 @@ pub(super) fn numbers(dir: &Path) -> Vec<u64> {
 }
 
 #[tokio::test]
-async fn what_is_missing_is_fetched_from_a_trail_that_has_it_and_every_link_holds() {
+async fn gaps_are_filled_from_complete_trail() {
     let (all, audit) = chain(1_600);
     let (_whole, other) = trail(&all, 100_000);
     let parts = |ranges: &[(usize, usize)]| -> Vec<Arc<AuditEntry>> {
@@ -76,32 +76,32 @@ async fn what_is_missing_is_fetched_from_a_trail_that_has_it_and_every_link_hold
         &[(300, 350), (900, 1_600)],
         &[(1_500, 1_600)],
     ] {
-        let held = parts(ranges);
-        let both = [trail(&held, 60_000), trail(&held, 1 << 20), in_one_file(&held)];
+        let stored = parts(ranges);
+        let both = [trail(&stored, 60_000), trail(&stored, 1 << 20), in_one_file(&stored)];
         for (number, (dir, own)) in both.into_iter().enumerate() {
-            let what = format!("{ranges:?} as {number}");
-            assert!(!own.gaps(Cutoff::default()).await.unwrap().is_empty(), "{what}");
-            assert!(fill(&own, &other, Cutoff::default()).await >= 2, "{what}: pages are bounded");
-            assert_eq!(own.gaps(Cutoff::default()).await.unwrap(), [], "{what}");
-            assert!(numbers(dir.path()).into_iter().eq(1..=1_600), "{what}");
+            let case = format!("{ranges:?} as {number}");
+            assert!(!own.gaps(Cutoff::default()).await.unwrap().is_empty(), "{case}");
+            assert!(fill(&own, &other, Cutoff::default()).await >= 2, "{case}: pages are bounded");
+            assert_eq!(own.gaps(Cutoff::default()).await.unwrap(), [], "{case}");
+            assert!(numbers(dir.path()).into_iter().eq(1..=1_600), "{case}");
             let verdict = checked(dir.path(), &audit);
-            assert_eq!((verdict.broken, verdict.records), (None, 1_600), "{what}");
+            assert_eq!((verdict.broken, verdict.records), (None, 1_600), "{case}");
             // New records can still be appended after the gaps are filled.
             let mut later = audit.clone();
             grow(&mut later, 3);
             own.append_for_test(&entries(&later));
             let verdict = checked(dir.path(), &later);
-            assert_eq!((verdict.broken, verdict.records), (None, 1_603), "{what}");
+            assert_eq!((verdict.broken, verdict.records), (None, 1_603), "{case}");
         }
     }
 }
 
 #[tokio::test]
-async fn a_forged_record_is_refused_wherever_it_stands_and_nothing_is_written() {
+async fn forged_page_is_refused_and_not_written() {
     let (all, _) = chain(300);
     let (_whole, other) = trail(&all, 1 << 20);
-    let held: Vec<_> = all[..20].iter().chain(&all[120..]).cloned().collect();
-    let (dir, own) = trail(&held, 1 << 20);
+    let stored: Vec<_> = all[..20].iter().chain(&all[120..]).cloned().collect();
+    let (dir, own) = trail(&stored, 1 << 20);
     let open = own.gaps(Cutoff::default()).await.unwrap().remove(0);
     assert_eq!(open.to_string(), "records 21 to 120");
     let page = other.page(open.first..=open.last, open.hash).await.unwrap();
@@ -114,16 +114,16 @@ async fn a_forged_record_is_refused_wherever_it_stands_and_nothing_is_written() 
     let lower = 120 - good.len() as u64 + 1;
     assert_eq!(lower, 21, "this gap is one page");
     let mut forgeries: Vec<(&str, Vec<AuditEntry>)> = vec![("nothing", Vec::new())];
-    for at in [0, 40, good.len() - 1] {
+    for position in [0, 40, good.len() - 1] {
         let changes: [fn(&mut AuditEntry); 3] =
             [|e| e.actor.push('x'), |e| e.previous[0] ^= 1, |e| e.number += 1];
         for change in changes {
             let mut forged = good.clone();
-            change(&mut forged[at]);
+            change(&mut forged[position]);
             forgeries.push(("changed", forged.clone()));
             // Also forge a matching hash, and relink all later records to the forged record.
-            for next in at..forged.len() {
-                if next > at {
+            for next in position..forged.len() {
+                if next > position {
                     forged[next].previous = forged[next - 1].hash;
                 }
                 forged[next].hash = forged[next].computed_hash();
@@ -135,9 +135,9 @@ async fn a_forged_record_is_refused_wherever_it_stands_and_nothing_is_written() 
     forgeries.push(("too few above", good[..50].to_vec()));
     forgeries.push(("more than is missing", [&[AuditEntry::clone(&all[19])], &good[..]].concat()));
     let before = numbers(dir.path());
-    for (what, forged) in forgeries {
+    for (case, forged) in forgeries {
         let refused = own.fill(open.clone(), written(&forged)).await;
-        assert!(matches!(refused, Err(FillError::Forged(_))), "{what}: {refused:?}");
+        assert!(matches!(refused, Err(FillError::Forged(_))), "{case}: {refused:?}");
     }
     for garbage in [&b"no record\n"[..], &page[..page.len() / 2], b""] {
         let refused = own.fill(open.clone(), garbage.to_vec()).await;
@@ -149,7 +149,7 @@ async fn a_forged_record_is_refused_wherever_it_stands_and_nothing_is_written() 
 }
 
 #[tokio::test]
-async fn records_that_do_not_meet_what_is_here_are_refused() {
+async fn page_must_link_to_local_records() {
     let (all, _) = chain(300);
     let (_whole, other) = trail(&all, 1 << 20);
     // The records before the gap are a separate, forged chain.
@@ -157,8 +157,8 @@ async fn records_that_do_not_meet_what_is_here_are_refused() {
     (0..20).for_each(|index| {
         foreign.add(AuditEntry { index, actor: "eve".to_owned(), ..AuditEntry::default() });
     });
-    let held: Vec<_> = entries(&foreign).into_iter().chain(all[120..].to_vec()).collect();
-    let (_dir, own) = in_one_file(&held);
+    let stored: Vec<_> = entries(&foreign).into_iter().chain(all[120..].to_vec()).collect();
+    let (_dir, own) = in_one_file(&stored);
     let open = own.gaps(Cutoff::default()).await.unwrap().remove(0);
     let page = other.page(open.first..=open.last, open.hash).await.unwrap();
     let refused = own.fill(open, page).await.unwrap_err().to_string();
@@ -166,7 +166,7 @@ async fn records_that_do_not_meet_what_is_here_are_refused() {
 }
 
 #[tokio::test]
-async fn a_node_gives_only_the_record_that_is_meant_and_what_leads_up_to_it() {
+async fn page_requires_matching_number_and_hash() {
     let (all, _) = chain(40);
     let (_dir, own) = trail(&all, 1 << 20);
     let mut other = all[9].hash;
@@ -175,12 +175,13 @@ async fn a_node_gives_only_the_record_that_is_meant_and_what_leads_up_to_it() {
     assert!(own.page(1..=11, all[9].hash).await.unwrap().is_empty());
     assert!(own.page(1..=99, all[9].hash).await.unwrap().is_empty());
     let page = own.page(1..=10, all[9].hash).await.unwrap();
-    let given: Vec<u64> = read::lines(&page).into_iter().map(|(_, r)| r.unwrap().number).collect();
-    assert!(given.into_iter().eq(1..=10));
+    let returned: Vec<u64> =
+        read::lines(&page).into_iter().map(|(_, r)| r.unwrap().number).collect();
+    assert!(returned.into_iter().eq(1..=10));
 }
 
 #[tokio::test]
-async fn what_a_restore_gave_up_is_passed_over() {
+async fn page_skips_records_abandoned_by_restore() {
     let (all, mut audit) = chain(30);
     // A restored cluster continues the chain after record 20.
     audit.entries.truncate(20);
@@ -189,19 +190,19 @@ async fn what_a_restore_gave_up_is_passed_over() {
         audit.add(AuditEntry { history: 1, index, ..AuditEntry::default() });
     }
     let later: Vec<_> = audit.after(20).cloned().collect();
-    let held: Vec<_> = all.iter().chain(&later).cloned().collect();
-    let (_dir, own) = in_one_file(&held);
+    let stored: Vec<_> = all.iter().chain(&later).cloned().collect();
+    let (_dir, own) = in_one_file(&stored);
     assert_eq!(own.gaps(Cutoff::default()).await.unwrap(), []);
     let page = own.page(1..=30, audit.head).await.unwrap();
-    let given = read::lines(&page).into_iter().map(|(_, record)| record.unwrap());
-    assert!(given.eq(audit.entries.iter().map(|entry| AuditEntry::clone(entry))));
+    let returned = read::lines(&page).into_iter().map(|(_, record)| record.unwrap());
+    assert!(returned.eq(audit.entries.iter().map(|entry| AuditEntry::clone(entry))));
 }
 
 #[test]
-fn a_split_that_a_crash_cut_short_is_ended_at_the_next_start() {
+fn interrupted_split_is_completed_on_open() {
     let (all, _) = chain(30);
-    let held: Vec<_> = all[..10].iter().chain(&all[20..]).cloned().collect();
-    let (whole, _) = in_one_file(&held);
+    let stored: Vec<_> = all[..10].iter().chain(&all[20..]).cloned().collect();
+    let (whole, _) = in_one_file(&stored);
     let path = read::path(whole.path(), 1);
     let text = fs::read_to_string(&path).unwrap();
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
@@ -227,7 +228,7 @@ fn a_split_that_a_crash_cut_short_is_ended_at_the_next_start() {
 }
 
 #[test]
-fn files_that_moved_up_only_in_part_are_in_order_still() {
+fn partly_renumbered_files_stay_in_order() {
     let (all, _) = chain(300);
     let (dir, _) = trail(&all[100..], 5_000);
     let files = read::files(dir.path()).unwrap();

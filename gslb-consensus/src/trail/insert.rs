@@ -19,7 +19,7 @@ use std::io;
 use std::path::Path;
 
 /// Amount added to file numbers to make room for inserted files.
-const ROOM: u64 = 10_000;
+const RENUMBER_OFFSET: u64 = 10_000;
 
 /// The extension that older releases gave to incomplete files. Such files are deleted after a crash.
 const OLD_PART: &str = "part";
@@ -31,8 +31,8 @@ impl Writer {
     /// Writes records into the newest part of a gap, and returns the number of the new file.
     pub(super) fn insert(&mut self, gap: &Gap, entries: &[AuditEntry]) -> io::Result<u64> {
         // The records after the gap must start a file, so split the file otherwise. Line 1 is the header.
-        let at = if gap.line > 2 { self.split(gap.file, gap.line)? } else { gap.file };
-        let number = self.free_below(at)?;
+        let next_file = if gap.line > 2 { self.split(gap.file, gap.line)? } else { gap.file };
+        let number = self.free_below(next_file)?;
         let mut text = line::head();
         for entry in entries {
             text.push_str(&line::write(entry).map_err(io::Error::other)?);
@@ -42,18 +42,19 @@ impl Writer {
     }
 
     /// Returns a free file number directly below `next_file`. Renumbers the later files if there is none.
-    fn free_below(&mut self, at: u64) -> io::Result<u64> {
+    fn free_below(&mut self, next_file: u64) -> io::Result<u64> {
         let files = read::files(self.dir())?;
-        let below = files.iter().map(|(number, _)| *number).filter(|number| *number < at).max();
-        if at - below.unwrap_or(0) > 1 {
-            return Ok(at - 1);
+        let below =
+            files.iter().map(|(number, _)| *number).filter(|number| *number < next_file).max();
+        if next_file - below.unwrap_or(0) > 1 {
+            return Ok(next_file - 1);
         }
-        for (number, path) in files.iter().rev().take_while(|(number, _)| *number >= at) {
-            fs::rename(path, read::path(self.dir(), number + ROOM))?;
-            self.has_moved(*number, number + ROOM);
+        for (number, path) in files.iter().rev().take_while(|(number, _)| *number >= next_file) {
+            fs::rename(path, read::path(self.dir(), number + RENUMBER_OFFSET))?;
+            self.on_renumbered(*number, number + RENUMBER_OFFSET);
         }
         File::open(self.dir())?.sync_all()?;
-        Ok(at + ROOM - 1)
+        Ok(next_file + RENUMBER_OFFSET - 1)
     }
 
     /// Moves the lines from `line` onwards into a new file, and returns that file's number.
@@ -61,17 +62,17 @@ impl Writer {
         let next = read::files(self.dir())?.into_iter().map(|(number, _)| number);
         let tail = match next.filter(|number| *number > file).min() {
             Some(next) => self.free_below(next)?,
-            None => file + ROOM,
+            None => file + RENUMBER_OFFSET,
         };
         let bytes = fs::read(read::path(self.dir(), file))?;
         let mut ends = (1..).zip(&bytes).filter(|(_, byte)| **byte == b'\n').map(|(end, _)| end);
         // Cut at the end of the preceding line. Line numbers start at 1.
         let cut = ends.nth(line - 2).unwrap_or(bytes.len());
-        let behind = bytes.get(cut..).unwrap_or_default();
-        let text = line::head() + &String::from_utf8_lossy(behind);
+        let tail_bytes = bytes.get(cut..).unwrap_or_default();
+        let text = line::head() + &String::from_utf8_lossy(tail_bytes);
         self.put(tail, &text, TAIL)?;
         finish(self.dir())?;
-        self.has_split(file, cut as u64, tail, text.len() as u64);
+        self.on_split(file, cut as u64, tail, text.len() as u64);
         Ok(tail)
     }
 
@@ -87,7 +88,7 @@ pub(super) fn finish(dir: &Path) -> io::Result<()> {
         let path = entry?.path();
         match path.extension().and_then(|extension| extension.to_str()) {
             Some("tmp" | OLD_PART) => fs::remove_file(&path)?,
-            Some(TAIL) => cut_off(dir, &path)?,
+            Some(TAIL) => finish_split(dir, &path)?,
             _ => {}
         }
     }
@@ -95,7 +96,7 @@ pub(super) fn finish(dir: &Path) -> io::Result<()> {
 }
 
 /// Removes the copied tail from the preceding file, and gives the copy its final name.
-fn cut_off(dir: &Path, tail: &Path) -> io::Result<()> {
+fn finish_split(dir: &Path, tail: &Path) -> io::Result<()> {
     let number = tail.file_stem().and_then(|stem| stem.to_str()?.parse::<u64>().ok());
     let (Some(number), Some(first)) = (number, read::first(tail)?) else {
         return fs::remove_file(tail);
@@ -115,12 +116,12 @@ fn cut_off(dir: &Path, tail: &Path) -> io::Result<()> {
 }
 
 fn position(bytes: &[u8], line: &[u8]) -> Option<usize> {
-    let mut at = 0;
-    for one in bytes.split_inclusive(|byte| *byte == b'\n') {
-        if one == line {
-            return Some(at);
+    let mut offset = 0;
+    for candidate in bytes.split_inclusive(|byte| *byte == b'\n') {
+        if candidate == line {
+            return Some(offset);
         }
-        at += one.len();
+        offset += candidate.len();
     }
     None
 }

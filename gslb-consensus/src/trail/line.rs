@@ -53,7 +53,7 @@ pub(super) fn write(entry: &AuditEntry) -> Result<String, String> {
         at_ms: entry.at_ms,
         who: entry.actor.clone(),
         role: entry.role.clone(),
-        proof: proof_word(entry.caller.proof).to_owned(),
+        proof: proof_name(entry.caller.proof).to_owned(),
         certificate: entry.caller.certificate.clone(),
         from: entry.caller.from.clone(),
         change: entry.change.clone(),
@@ -71,7 +71,8 @@ pub(super) fn write(entry: &AuditEntry) -> Result<String, String> {
 pub(super) fn read(text: &str) -> Result<AuditEntry, String> {
     let line: Line =
         serde_json::from_str(text).map_err(|error| format!("the line is not a record: {error}"))?;
-    let revision: Revision = line.revision.parse().map_err(|why| format!("revision: {why}"))?;
+    let revision: Revision =
+        line.revision.parse().map_err(|reason| format!("revision: {reason}"))?;
     let hash =
         |field: &str, text: &str| unhex_hash(text).ok_or_else(|| format!("{field}: not a SHA-256"));
     Ok(AuditEntry {
@@ -103,10 +104,10 @@ const PROOFS: [(Proof, &str); 4] = [
     (Proof::Token, "token"),
 ];
 
-fn proof_word(proof: Proof) -> &'static str {
-    PROOFS.iter().find(|(known, _)| *known == proof).map_or("node", |(_, word)| word)
+fn proof_name(proof: Proof) -> &'static str {
+    PROOFS.iter().find(|(known, _)| *known == proof).map_or("node", |(_, name)| name)
 }
 
-fn proof(word: &str) -> Option<Proof> {
-    PROOFS.iter().find(|(_, known)| *known == word).map(|(proof, _)| *proof)
+fn proof(name: &str) -> Option<Proof> {
+    PROOFS.iter().find(|(_, known)| *known == name).map(|(proof, _)| *proof)
 }

@@ -29,11 +29,11 @@ pub(super) fn path(dir: &Path, number: u64) -> PathBuf {
 }
 
 /// A line number, with the record on that line or a parse error.
-pub(super) type Numbered = (usize, Result<AuditEntry, String>);
+pub(super) type NumberedRecord = (usize, Result<AuditEntry, String>);
 
 /// Parses every complete line of a file after the header. An unterminated last line is ignored, because it is still
 /// being written.
-pub(super) fn records(path: &Path) -> io::Result<Vec<Numbered>> {
+pub(super) fn records(path: &Path) -> io::Result<Vec<NumberedRecord>> {
     Ok(lines(&fs::read(path)?))
 }
 
@@ -44,7 +44,7 @@ pub(super) fn first(path: &Path) -> io::Result<Option<AuditEntry>> {
 }
 
 /// Like [`records`], but parses the bytes of a file.
-pub(super) fn lines(bytes: &[u8]) -> Vec<Numbered> {
+pub(super) fn lines(bytes: &[u8]) -> Vec<NumberedRecord> {
     // Invalid UTF-8 only makes the affected line fail to parse.
     let text = String::from_utf8_lossy(bytes);
     let Some(whole) = text.rfind('\n').and_then(|end| text.get(..end)) else {
@@ -53,9 +53,9 @@ pub(super) fn lines(bytes: &[u8]) -> Vec<Numbered> {
     let mut lines = (1..).zip(whole.split('\n'));
     let mut found = Vec::new();
     if let Some((number, head)) = lines.next()
-        && let Err(why) = line::check_head(head)
+        && let Err(reason) = line::check_head(head)
     {
-        found.push((number, Err(why)));
+        found.push((number, Err(reason)));
     }
     found.extend(lines.map(|(number, text)| (number, line::read(text))));
     found

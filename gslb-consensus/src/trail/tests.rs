@@ -25,7 +25,7 @@ pub(super) fn entries(audit: &Audit) -> Vec<Arc<AuditEntry>> {
     audit.entries.iter().cloned().collect()
 }
 
-pub(super) fn checked(dir: &Path, audit: &Audit) -> gslb_state::trail::Verdict {
+pub(super) fn checked(dir: &Path, audit: &Audit) -> gslb_state::trail::TrailVerification {
     verify::verify(dir, audit, &Cutoff::default()).unwrap()
 }
 
@@ -40,7 +40,7 @@ fn written(records: u64, file_bytes: u64) -> (TempDir, Audit) {
 }
 
 #[test]
-fn what_is_written_is_read_again_over_many_files() {
+fn records_round_trip_across_files() {
     let (dir, audit) = written(40, 2_000);
     let files = read::files(dir.path()).unwrap();
     assert!(files.len() > 3, "{files:?}");
@@ -56,7 +56,7 @@ fn what_is_written_is_read_again_over_many_files() {
 }
 
 #[test]
-fn a_record_is_written_once_however_often_it_comes() {
+fn repeated_records_are_written_once() {
     let (dir, mut audit) = written(5, 1 << 20);
     for _ in 0..3 {
         let mut writer = Writer::open(dir.path().to_path_buf()).unwrap();
@@ -69,7 +69,7 @@ fn a_record_is_written_once_however_often_it_comes() {
 }
 
 #[test]
-fn a_line_that_a_crash_cut_is_written_again() {
+fn truncated_line_is_rewritten() {
     let (dir, audit) = written(5, 1 << 20);
     let path = read::path(dir.path(), 1);
     let whole = fs::read(&path).unwrap();
@@ -84,7 +84,7 @@ fn a_line_that_a_crash_cut_is_written_again() {
 }
 
 #[test]
-fn every_byte_that_is_changed_in_a_record_is_found() {
+fn any_changed_byte_is_detected() {
     let (dir, audit) = written(3, 1 << 20);
     let path = read::path(dir.path(), 1);
     let good = fs::read(&path).unwrap();
@@ -97,7 +97,7 @@ fn every_byte_that_is_changed_in_a_record_is_found() {
 }
 
 #[test]
-fn the_first_broken_record_is_named_with_its_line() {
+fn first_broken_record_is_located() {
     let (dir, audit) = written(5, 1 << 20);
     let path = read::path(dir.path(), 1);
     let text = fs::read_to_string(&path).unwrap();
@@ -108,7 +108,7 @@ fn the_first_broken_record_is_named_with_its_line() {
 }
 
 #[test]
-fn a_record_or_a_file_that_is_missing_is_found() {
+fn missing_record_or_file_is_detected() {
     let (dir, audit) = written(40, 2_000);
     let path = read::path(dir.path(), 2);
     let text = fs::read_to_string(&path).unwrap();
@@ -124,7 +124,7 @@ fn a_record_or_a_file_that_is_missing_is_found() {
 }
 
 #[test]
-fn the_state_and_the_files_must_tell_the_same() {
+fn mismatch_between_state_and_files_is_detected() {
     let (dir, audit) = written(5, 1 << 20);
     let mut more = audit.clone();
     grow(&mut more, 1);
@@ -139,7 +139,7 @@ fn the_state_and_the_files_must_tell_the_same() {
 }
 
 #[test]
-fn a_restored_cluster_goes_on_behind_an_earlier_record() {
+fn restore_continues_from_earlier_record() {
     let (dir, audit) = written(5, 1 << 20);
     let mut restored = Audit::default();
     grow(&mut restored, 3);
@@ -150,18 +150,21 @@ fn a_restored_cluster_goes_on_behind_an_earlier_record() {
     let verdict = checked(dir.path(), &restored);
     assert_eq!((verdict.broken, verdict.records, verdict.last), (None, 6, 4));
     let broken = checked(dir.path(), &audit).broken;
-    assert!(broken.is_some(), "the state from before the restore has records that the files abandoned");
+    assert!(
+        broken.is_some(),
+        "the state from before the restore has records that the files abandoned"
+    );
 }
 
 #[test]
-fn a_node_that_joined_late_begins_with_what_it_was_given() {
+fn late_joiner_starts_at_oldest_record_in_state() {
     let (dir, audit) = written(1_200, 8 << 20);
     let verdict = checked(dir.path(), &audit);
     assert_eq!((verdict.broken, verdict.first, verdict.last), (None, 201, 1_200));
 }
 
 #[tokio::test]
-async fn a_trail_follows_the_state_and_a_check_waits_for_it() {
+async fn verify_waits_for_trail_to_catch_up() {
     let dir = tempfile::tempdir().unwrap();
     let trail = Trail::open(&dir.path().join("audit")).unwrap();
     let mut state = State::default();
@@ -179,21 +182,21 @@ async fn a_trail_follows_the_state_and_a_check_waits_for_it() {
 }
 
 #[test]
-fn what_the_disk_did_not_take_is_written_when_it_does() {
+fn records_are_written_after_disk_recovers() {
     let dir = tempfile::tempdir().unwrap();
-    let folder = dir.path().join("audit");
-    let mut writer = Writer::open(folder.clone()).unwrap();
+    let audit_dir = dir.path().join("audit");
+    let mut writer = Writer::open(audit_dir.clone()).unwrap();
     // Replace the directory with a file, so that writes fail even for root.
-    fs::remove_dir(&folder).unwrap();
-    fs::write(&folder, "").unwrap();
+    fs::remove_dir(&audit_dir).unwrap();
+    fs::write(&audit_dir, "").unwrap();
     let mut audit = Audit::default();
     grow(&mut audit, 2);
     for _ in 0..2 {
         assert!(writer.append(&entries(&audit)).is_err());
     }
-    fs::remove_file(&folder).unwrap();
+    fs::remove_file(&audit_dir).unwrap();
     grow(&mut audit, 1);
     writer.append(&entries(&audit)).unwrap();
-    let verdict = checked(&folder, &audit);
+    let verdict = checked(&audit_dir, &audit);
     assert_eq!((verdict.broken, verdict.records), (None, 3));
 }

@@ -4,7 +4,7 @@ use super::gap::{self, FillError, Gap};
 use super::verify::verify;
 use super::{expire, read, writer::Writer};
 use gslb_state::audit_retention::Cutoff;
-use gslb_state::trail::Verdict;
+use gslb_state::trail::TrailVerification;
 use gslb_state::{Audit, AuditEntry, AuditHash, State};
 use gslb_sync::IgnorePoison;
 use std::ops::RangeInclusive;
@@ -18,10 +18,10 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 /// Delay before a failed write of audit records is retried.
-const AGAIN: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// How long verification waits for the files to catch up with the state.
-const CATCH_UP: Duration = Duration::from_secs(5);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum number of records that are queued while writes fail. Older records are dropped, which leaves a gap in the
 /// files.
@@ -37,7 +37,7 @@ pub struct Trail {
     /// Number of times that records were written after a gap.
     gaps: watch::Sender<u64>,
     /// Lock that readers hold while reading the files, so that no file is renumbered in the meantime.
-    order: Arc<RwLock<()>>,
+    renumbering: Arc<RwLock<()>>,
 }
 
 impl Trail {
@@ -45,7 +45,7 @@ impl Trail {
         let writer = Writer::open(dir.to_path_buf())?;
         let (dir, writer) = (dir.to_path_buf(), Arc::new(Mutex::new(writer)));
         let (written, gaps) = (watch::Sender::new(0), watch::Sender::new(0));
-        Ok(Self { dir, writer, written, gaps, order: Arc::default() })
+        Ok(Self { dir, writer, written, gaps, renumbering: Arc::default() })
     }
 
     fn writer(&self) -> MutexGuard<'_, Writer> {
@@ -57,7 +57,7 @@ impl Trail {
         &self,
         work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
-        let (dir, order) = (self.dir.clone(), Arc::clone(&self.order));
+        let (dir, order) = (self.dir.clone(), Arc::clone(&self.renumbering));
         let read = move || {
             let _order = order.read().ignore_poison();
             work(&dir)
@@ -71,15 +71,15 @@ impl Trail {
     pub async fn follow(self, mut states: watch::Receiver<Arc<State>>) {
         let (records, arriving) = channel();
         // The writer task ends when the channel's sender is dropped.
-        drop(spawn_blocking(move || self.write_what_arrives(&arriving)));
+        drop(spawn_blocking(move || self.write_incoming(&arriving)));
         let mut seen = (0, 0, 0);
         loop {
             let audit = Arc::clone(&states.borrow_and_update().audit);
             for entry in audit.after(0).cloned() {
-                if entry.place() <= seen {
+                if entry.sort_key() <= seen {
                     continue;
                 }
-                seen = entry.place();
+                seen = entry.sort_key();
                 if records.send(entry).is_err() {
                     return;
                 }
@@ -91,7 +91,7 @@ impl Trail {
     }
 
     /// Writes incoming records in batches. After a failed write, the records stay queued and are retried.
-    fn write_what_arrives(&self, arriving: &Receiver<Arc<AuditEntry>>) {
+    fn write_incoming(&self, arriving: &Receiver<Arc<AuditEntry>>) {
         let mut waiting: Vec<Arc<AuditEntry>> = Vec::new();
         let mut failing = false;
         loop {
@@ -101,7 +101,7 @@ impl Trail {
                     Err(_) => return,
                 }
             } else {
-                match arriving.recv_timeout(AGAIN) {
+                match arriving.recv_timeout(RETRY_DELAY) {
                     Ok(entry) => (Some(entry), false),
                     Err(error) => (None, error == RecvTimeoutError::Disconnected),
                 }
@@ -139,11 +139,11 @@ impl Trail {
         let Some(newest) = audit.after(0).last() else { return };
         let holds = || self.writer().holds(newest);
         let mut written = self.written.subscribe();
-        let _ = timeout(CATCH_UP, written.wait_for(|_| holds())).await;
+        let _ = timeout(CATCH_UP_TIMEOUT, written.wait_for(|_| holds())).await;
     }
 
     /// Recomputes every hash and link, in the files and in the state, and compares them.
-    pub async fn verify(&self, audit: Arc<Audit>, cutoff: Cutoff) -> io::Result<Verdict> {
+    pub async fn verify(&self, audit: Arc<Audit>, cutoff: Cutoff) -> io::Result<TrailVerification> {
         self.caught_up(&audit).await;
         self.read(move |dir| verify(dir, &audit, &cutoff)).await
     }
@@ -159,7 +159,7 @@ impl Trail {
         };
         let trail = self.clone();
         let delete = move || {
-            let _order = trail.order.write().ignore_poison();
+            let _order = trail.renumbering.write().ignore_poison();
             trail.writer().delete_before(&start)
         };
         spawn_blocking(delete).await.map_err(io::Error::other)?
@@ -192,7 +192,7 @@ impl Trail {
 
     /// Verifies the hash chain of the files in a directory without a state, whether or not a node is using the
     /// directory.
-    pub fn verify_files(dir: &Path) -> io::Result<Verdict> {
+    pub fn verify_files(dir: &Path) -> io::Result<TrailVerification> {
         verify(dir, &Audit::default(), &Cutoff::default())
     }
 
@@ -225,7 +225,7 @@ impl Trail {
         let trail = self.clone();
         let fill = move || {
             let entries = gap.check(&page)?;
-            let _order = trail.order.write().ignore_poison();
+            let _order = trail.renumbering.write().ignore_poison();
             let file = trail.writer().insert(&gap, &entries)?;
             Ok(gap.without(&entries, file))
         };

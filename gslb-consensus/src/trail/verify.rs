@@ -1,31 +1,31 @@
 //! Verifies the audit trail's hash chain in the state and in the files, and compares the two.
 
-use super::gap::LACK_MAX;
+use super::gap::MAX_GAP_RECORDS;
 use super::read;
 use gslb_model::digest::hex;
 use gslb_state::audit_retention::Cutoff;
-use gslb_state::trail::{Broken, Verdict};
+use gslb_state::trail::{Broken, TrailVerification};
 use gslb_state::{Audit, AuditEntry, AuditHash};
 use std::io;
 use std::path::Path;
 
 /// Verifies the audit records in the files and in the state. The files must contain every record that the state holds.
-pub(super) fn verify(dir: &Path, audit: &Audit, cutoff: &Cutoff) -> io::Result<Verdict> {
-    let mut verdict = Verdict { head: hex(&audit.head), ..Verdict::default() };
+pub(super) fn verify(dir: &Path, audit: &Audit, cutoff: &Cutoff) -> io::Result<TrailVerification> {
+    let mut verdict = TrailVerification { head: hex(&audit.head), ..TrailVerification::default() };
     let mut chain = Chain::default();
     for (_, path) in read::files(dir)? {
         verdict.files += 1;
         for (line, record) in read::records(&path)? {
-            let place = || format!("{}, line {line}", path.display());
+            let location = || format!("{}, line {line}", path.display());
             match record {
-                Err(why) => note(&mut verdict, 0, place(), why),
+                Err(reason) => record_error(&mut verdict, 0, location(), reason),
                 Ok(entry) => {
                     if verdict.records == 0 && cutoff.allows_start_at(&entry) {
                         verdict.expired = entry.number.saturating_sub(1);
                     }
                     verdict.records += 1;
-                    if let Err((number, why)) = chain.add(&entry) {
-                        note(&mut verdict, number, place(), why);
+                    if let Err((number, reason)) = chain.add(&entry) {
+                        record_error(&mut verdict, number, location(), reason);
                     }
                 }
             }
@@ -33,24 +33,24 @@ pub(super) fn verify(dir: &Path, audit: &Audit, cutoff: &Cutoff) -> io::Result<V
     }
     verdict.first = chain.first;
     verdict.last = chain.last.map_or(0, |(number, _)| number);
-    if let Err((number, why)) = audit.verify() {
-        note(&mut verdict, number, "the state".to_owned(), why);
+    if let Err((number, reason)) = audit.verify() {
+        record_error(&mut verdict, number, "the state".to_owned(), reason);
     }
     for entry in audit.after(0) {
         verdict.in_state += 1;
-        let why = match chain.hash_of(entry.number) {
+        let reason = match chain.hash_of(entry.number) {
             Some(hash) if *hash == entry.hash => continue,
             Some(_) => "the files and the state have different records",
             None => "it is in the state, but not in the files",
         };
-        note(&mut verdict, entry.number, "the state".to_owned(), why.to_owned());
+        record_error(&mut verdict, entry.number, "the state".to_owned(), reason.to_owned());
     }
     Ok(verdict)
 }
 
 /// Records an error in the result, unless an earlier error is already recorded.
-fn note(verdict: &mut Verdict, number: u64, place: String, why: String) {
-    verdict.broken.get_or_insert(Broken { number, place, why });
+fn record_error(verdict: &mut TrailVerification, number: u64, location: String, reason: String) {
+    verdict.broken.get_or_insert(Broken { number, place: location, why: reason });
 }
 
 #[derive(Default)]
@@ -78,11 +78,11 @@ impl Chain {
             self.first = entry.number;
         }
         // Continue the chain after a broken record too, so that only the broken record itself is reported.
-        let at = usize::try_from(entry.number.saturating_sub(self.first)).unwrap_or(usize::MAX);
-        self.hashes.truncate(at);
+        let index = usize::try_from(entry.number.saturating_sub(self.first)).unwrap_or(usize::MAX);
+        self.hashes.truncate(index);
         // Fill the positions of missing records with a zero hash, which matches no real record.
-        if (at.saturating_sub(self.hashes.len()) as u64) < LACK_MAX {
-            self.hashes.resize(at, AuditHash::default());
+        if (index.saturating_sub(self.hashes.len()) as u64) < MAX_GAP_RECORDS {
+            self.hashes.resize(index, AuditHash::default());
         }
         self.hashes.push(entry.hash);
         self.last = Some((entry.number, entry.hash));
@@ -91,7 +91,7 @@ impl Chain {
     }
 
     fn hash_of(&self, number: u64) -> Option<&AuditHash> {
-        let at = usize::try_from(number.checked_sub(self.first)?).ok()?;
-        self.hashes.get(at)
+        let index = usize::try_from(number.checked_sub(self.first)?).ok()?;
+        self.hashes.get(index)
     }
 }

@@ -1,7 +1,7 @@
 //! Appends audit records to the files, writing each record exactly once.
 
 use super::{insert, line, read};
-use gslb_identity::{create_new, create_private_folder};
+use gslb_identity::{create_new, create_private_dir};
 use gslb_state::{AuditEntry, AuditHash};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -26,7 +26,7 @@ pub(super) struct Writer {
 impl Writer {
     /// Opens the audit directory, and removes a line that a crash left incomplete at the end of the newest file.
     pub(super) fn open(dir: PathBuf) -> io::Result<Self> {
-        create_private_folder(&dir)?;
+        create_private_dir(&dir)?;
         insert::finish(&dir)?;
         let mut writer =
             Self { dir, file: None, newest_file: 0, last: None, file_bytes: FILE_BYTES, gaps: 0 };
@@ -38,7 +38,7 @@ impl Writer {
             let records = read::records(&path)?;
             let newest = records.iter().rev().find_map(|(_, record)| record.as_ref().ok());
             if let Some(entry) = newest {
-                writer.last = Some((entry.place(), entry.hash));
+                writer.last = Some((entry.sort_key(), entry.hash));
                 break;
             }
         }
@@ -60,7 +60,7 @@ impl Writer {
     }
 
     /// Updates the writer after a file was renumbered.
-    pub(super) fn has_moved(&mut self, from: u64, to: u64) {
+    pub(super) fn on_renumbered(&mut self, from: u64, to: u64) {
         if let Some((number, _)) = self.file.as_mut().filter(|(number, _)| *number == from) {
             *number = to;
         }
@@ -69,24 +69,28 @@ impl Writer {
 
     /// Updates the writer after file `from` was cut at `cut` bytes, and its tail became a new file with the given
     /// number and length.
-    pub(super) fn has_split(&mut self, from: u64, cut: u64, tail: u64, length: u64) {
-        if let Some((number, own)) = self.file.as_mut().filter(|(number, _)| *number == from) {
+    pub(super) fn on_split(&mut self, from: u64, cut: u64, tail: u64, length: u64) {
+        if let Some((number, current_length)) =
+            self.file.as_mut().filter(|(number, _)| *number == from)
+        {
             // Only the newest file is appended to. That is the tail, unless a later file exists.
-            (*number, *own) = if tail > self.newest_file { (tail, length) } else { (from, cut) };
+            (*number, *current_length) =
+                if tail > self.newest_file { (tail, length) } else { (from, cut) };
         }
         self.newest_file = self.newest_file.max(tail);
     }
 
     /// Updates the length of a file whose first records were deleted.
-    pub(super) fn has_shrunk(&mut self, file: u64, length: u64) {
-        if let Some((_, own)) = self.file.as_mut().filter(|(number, _)| *number == file) {
-            *own = length;
+    pub(super) fn on_shrunk(&mut self, file: u64, length: u64) {
+        if let Some((_, current_length)) = self.file.as_mut().filter(|(number, _)| *number == file)
+        {
+            *current_length = length;
         }
     }
 
     /// Returns whether the files contain this record or a later record.
     pub(super) fn holds(&self, entry: &AuditEntry) -> bool {
-        self.last.is_some_and(|(place, _)| place >= entry.place())
+        self.last.is_some_and(|(position, _)| position >= entry.sort_key())
     }
 
     /// Appends the records that are not yet in the files, and syncs them to disk.
@@ -97,9 +101,9 @@ impl Writer {
         if done.is_err() {
             // The file may now end with an incomplete line.
             match Self::open(self.dir.clone()) {
-                Ok(again) => {
+                Ok(reopened) => {
                     let (file_bytes, gaps) = (self.file_bytes, self.gaps);
-                    *self = Self { file_bytes, gaps, ..again };
+                    *self = Self { file_bytes, gaps, ..reopened };
                 }
                 // Never append after an incomplete line. Make the next record start a new file.
                 Err(_) => self.file = None,
@@ -126,7 +130,7 @@ impl Writer {
                 follows && length + (text.len() as u64) < self.file_bytes
             }) {
                 text.push_str(&line::write(entry).map_err(io::Error::other)?);
-                last = Some((entry.place(), entry.hash));
+                last = Some((entry.sort_key(), entry.hash));
             }
             let path = read::path(&self.dir, number);
             let mut file = OpenOptions::new().append(true).open(path)?;
@@ -146,7 +150,7 @@ impl Writer {
     }
 
     fn begin_file(&mut self) -> io::Result<(u64, u64)> {
-        create_private_folder(&self.dir)?;
+        create_private_dir(&self.dir)?;
         let number = self.newest_file + 1;
         let head = line::head();
         let mut file = create_new(&read::path(&self.dir, number), 0o600)?;

@@ -5,8 +5,8 @@ use crate::audit_retention::AuditRetention;
 use crate::dnssec::SignedZones;
 use crate::history::{AppliedConfigs, Inverses};
 use crate::latency::Latency;
-use crate::places::PlaceData;
-use crate::records::SingleRecords;
+use crate::places::GeoIpRollouts;
+use crate::records::DynamicRecords;
 use crate::secondaries::{Secondaries, TransferDigests};
 use crate::secondary_zones::SecondaryZones;
 use crate::traffic::slow_start::SlowStarts;
@@ -93,7 +93,7 @@ pub struct State {
     #[serde(skip)]
     pub latency: Arc<Latency>,
     #[serde(skip)]
-    pub places: Arc<PlaceData>,
+    pub places: Arc<GeoIpRollouts>,
     /// Resolved addresses of endpoints that are configured by host name.
     #[serde(skip)]
     pub hosts: Arc<Hosts>,
@@ -103,7 +103,7 @@ pub struct State {
     pub server_shares: Arc<BTreeMap<EndpointId, u8>>,
     /// Dynamic records, which are set outside the traffic file.
     #[serde(skip)]
-    pub single_records: Arc<SingleRecords>,
+    pub dynamic_records: Arc<DynamicRecords>,
     /// TSIG keys with which clients sign DNS updates.
     #[serde(skip)]
     pub tsig_keys: Arc<TsigKeys>,
@@ -128,7 +128,7 @@ impl State {
     /// Returns whether `id` belonged to a node or observer that has been removed. Its certificate may still be valid
     /// but must not be accepted.
     pub fn has_removed(&self, id: u64) -> bool {
-        let is_given = !self.nodes.is_empty() && id <= self.last_node_id;
-        is_given && !self.nodes.contains_key(&id) && !self.observers.contains_key(&id)
+        let was_assigned = !self.nodes.is_empty() && id <= self.last_node_id;
+        was_assigned && !self.nodes.contains_key(&id) && !self.observers.contains_key(&id)
     }
 }

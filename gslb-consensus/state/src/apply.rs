@@ -24,31 +24,31 @@ impl State {
     ) -> Reply {
         self.index = index;
         self.time_ms = self.time_ms.max(envelope.stamp_ms);
-        self.end_what_has_expired(envelope.caller.is_some());
-        if let Some(reply) = self.sessions.seen(envelope.client, envelope.seq) {
+        self.process_expiries(envelope.caller.is_some());
+        if let Some(reply) = self.sessions.cached_reply(envelope.client, envelope.seq) {
             return reply.clone();
         }
         let prepared = prepared.and_then(|prepared| prepared.resolved(self, &envelope.proposal));
-        let whole = match prepared
+        let resolved_envelope = match prepared
             .map_or_else(|| self.resolved(&envelope.proposal), |ready| Ok(Some(ready)))
         {
             Ok(None) => None,
             Ok(Some(proposal)) => Some(Envelope { proposal, ..envelope.clone() }),
             // Do not cache a refusal that a retry could overcome.
             Err(refused) if is_not_staged(&refused) => return refused,
-            Err(refused) => return self.settle(index, envelope, refused),
+            Err(refused) => return self.finish_command(index, envelope, refused),
         };
-        let resolved = whole.as_ref().unwrap_or(envelope);
+        let resolved = resolved_envelope.as_ref().unwrap_or(envelope);
         let reply = match self.role_for(resolved) {
             Ok(role) => {
-                let reply = self.apply_allowed(resolved, role, &envelope.proposal);
+                let reply = self.apply_authorized(resolved, role, &envelope.proposal);
                 self.advance_drills();
-                self.judge_drills();
+                self.evaluate_drills();
                 reply
             }
             Err(refused) => refused,
         };
-        self.settle(index, envelope, reply)
+        self.finish_command(index, envelope, reply)
     }
 
     /// Resolves a command that refers to staged chunks or to an earlier revision into the actual change. Returns `None`
@@ -57,8 +57,8 @@ impl State {
         Ok(match &proposal.command {
             // Staged configurations and rollbacks with these conditions are refused later, when they are applied.
             _ if proposal.expect.is_some() || proposal.override_safety.is_some() => None,
-            Command::PutStaged(put) => Some(Command::PutConfig(self.put_together(put)?).into()),
-            Command::Revert(revert) => Some(self.reverted(revert)?),
+            Command::PutStaged(put) => Some(Command::PutConfig(self.resolve_staged(put)?).into()),
+            Command::Revert(revert) => Some(self.resolve_revert(revert)?),
             _ => None,
         })
     }
@@ -67,12 +67,12 @@ impl State {
     ///
     /// # Errors
     /// Returns the refusal. The caller's rights are not checked; see [`State::authorize`].
-    pub fn tried(&self, proposal: impl Into<Proposal>) -> Result<Self, Reply> {
-        self.tried_by("", proposal)
+    pub fn dry_run(&self, proposal: impl Into<Proposal>) -> Result<Self, Reply> {
+        self.dry_run_as("", proposal)
     }
 
     /// Like `dry_run`, but attributes the command to `actor`.
-    pub fn tried_by(&self, actor: &str, proposal: impl Into<Proposal>) -> Result<Self, Reply> {
+    pub fn dry_run_as(&self, actor: &str, proposal: impl Into<Proposal>) -> Result<Self, Reply> {
         let mut copy = self.clone();
         let envelope = Envelope {
             client: 0,
@@ -90,12 +90,12 @@ impl State {
     }
 
     /// Releases the command's chunks and caches its reply, so that a retry gets the same reply.
-    fn settle(&mut self, index: u64, envelope: &Envelope, reply: Reply) -> Reply {
+    fn finish_command(&mut self, index: u64, envelope: &Envelope, reply: Reply) -> Reply {
         match &envelope.proposal.command {
             Command::StageChunk(_) => return reply,
-            Command::PutStaged(put) => self.let_go(&put.chunks),
-            Command::PutMeasured(put) => self.let_go(&put.chunks),
-            Command::PutTransfer(put) => self.let_go(&put.chunks),
+            Command::PutStaged(put) => self.release_chunks(&put.chunks),
+            Command::PutMeasured(put) => self.release_chunks(&put.chunks),
+            Command::PutTransfer(put) => self.release_chunks(&put.chunks),
             _ => {}
         }
         Arc::make_mut(&mut self.sessions).store(
@@ -109,25 +109,25 @@ impl State {
 
     /// Applies an authorized command and adds it to the audit trail. `sent` is the proposal as it was before
     /// resolution.
-    fn apply_allowed(&mut self, envelope: &Envelope, role: String, sent: &Proposal) -> Reply {
+    fn apply_authorized(&mut self, envelope: &Envelope, role: String, sent: &Proposal) -> Reply {
         let proposal = &envelope.proposal;
         let before = proposal.command.is_audited().then(|| self.clone());
-        let done = self.respect_drills(envelope).and_then(|()| {
-            let id = proposal.apply(self, Sender::of(envelope))?;
+        let result = self.check_drill_conflict(envelope).and_then(|()| {
+            let id = proposal.apply(self, Sender::from_envelope(envelope))?;
             if let Some(before) = &before {
-                self.follow_command(before, &proposal.command);
-                self.judge_rules(before, proposal)?;
-                self.judge_what_is_left(before, proposal)?;
-                self.check_others_are_in(proposal)?;
+                self.reconcile_after_command(before, &proposal.command);
+                self.check_safety_rules(before, proposal)?;
+                self.check_remaining_regions(before, proposal)?;
+                self.check_other_regions(proposal)?;
                 self.check_other_sites(proposal)?;
             }
             Ok(id)
         });
-        match done {
+        match result {
             Ok(id) => {
                 if let Some(before) = before {
-                    self.keep_inverse(&before, proposal, &envelope.actor);
-                    self.take_down(&before, envelope, role, sent);
+                    self.record_inverse(&before, proposal, &envelope.actor);
+                    self.audit_command(&before, envelope, role, sent);
                 }
                 Reply::Done { revision: self.revision(), id }
             }
@@ -143,11 +143,11 @@ impl State {
     }
 
     /// Refuses a command that would interfere with a running drill. With a safety override, aborts the drill instead.
-    fn respect_drills(&mut self, envelope: &Envelope) -> Result<(), Reply> {
+    fn check_drill_conflict(&mut self, envelope: &Envelope) -> Result<(), Reply> {
         let Proposal { command, override_safety, .. } = &envelope.proposal;
-        let Some(drill) = self.disturbed_drill(command) else { return Ok(()) };
+        let Some(drill) = self.conflicting_drill(command) else { return Ok(()) };
         if override_safety.is_some() {
-            self.overrule_drill(command, &envelope.actor);
+            self.abort_conflicting_drill(command, &envelope.actor);
             return Ok(());
         }
         let (id, scope) = (drill.id, drill.scope());
@@ -172,7 +172,7 @@ impl State {
     }
 
     /// Adds an accepted command to the audit trail.
-    fn take_down(&mut self, before: &Self, envelope: &Envelope, role: String, sent: &Proposal) {
+    fn audit_command(&mut self, before: &Self, envelope: &Envelope, role: String, sent: &Proposal) {
         let proposal = &envelope.proposal;
         let mut entry = AuditEntry {
             history: self.history,

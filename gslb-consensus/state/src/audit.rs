@@ -18,7 +18,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// Prefix of the hash input of a record. The number is the version of the canonical encoding.
-const CANONICAL: &[u8] = b"gslb audit 1";
+const HASH_PREFIX: &[u8] = b"gslb audit 1";
 
 /// SHA-256 hash that covers a record and all earlier records.
 pub type AuditHash = [u8; 32];
@@ -63,7 +63,7 @@ impl AuditEntry {
             (&self.change, &self.reason, &self.before, &self.after),
         );
         let mut context = Context::new(&SHA256);
-        context.update(CANONICAL);
+        context.update(HASH_PREFIX);
         context.update(&self.previous);
         context.update(&crate::command::codec::append(&body, Vec::new()));
         let mut hash = [0; 32];
@@ -76,7 +76,7 @@ impl AuditEntry {
     }
 
     /// Returns a key that orders all records, even across cluster restores.
-    pub fn place(&self) -> (u32, u64, u64) {
+    pub fn sort_key(&self) -> (u32, u64, u64) {
         (self.history, self.index, self.number)
     }
 }
@@ -85,8 +85,8 @@ impl Audit {
     /// Appends a record to the chain, evicting the oldest record if the state holds too many.
     pub fn add(&mut self, mut entry: AuditEntry) {
         let long = [&mut entry.before, &mut entry.after, &mut entry.reason, &mut entry.change];
-        long.into_iter().for_each(|text| cut(text, AUDIT_TEXT_MAX));
-        cut(&mut entry.actor, AUDIT_TEXT_MAX);
+        long.into_iter().for_each(|text| truncate_text(text, AUDIT_TEXT_MAX));
+        truncate_text(&mut entry.actor, AUDIT_TEXT_MAX);
         self.count += 1;
         entry.number = self.count;
         entry.previous = self.head;
@@ -133,7 +133,7 @@ impl Audit {
 impl AuditEntry {
     /// Checks the record's own hash and its link to the previous record.
     pub fn check_link(&self, before: Option<(u64, AuditHash)>) -> Result<(), (u64, String)> {
-        let broken = |why: String| Err((self.number, why));
+        let broken = |reason: String| Err((self.number, reason));
         if self.hash != self.computed_hash() {
             return broken("its content does not fit its hash".to_owned());
         }
@@ -154,14 +154,14 @@ impl AuditEntry {
 
 impl State {
     /// Adds an action of the cluster itself to the audit trail, with the current revision and time.
-    pub(super) fn tell_act(&mut self, act: AuditEntry) {
+    pub(super) fn audit_action(&mut self, action: AuditEntry) {
         let (history, index, at_ms) = (self.history, self.index, self.time_ms);
-        Arc::make_mut(&mut self.audit).add(AuditEntry { history, index, at_ms, ..act });
+        Arc::make_mut(&mut self.audit).add(AuditEntry { history, index, at_ms, ..action });
     }
 }
 
 /// Builds the audit record for an action of the cluster itself, such as an expiry.
-pub(super) fn own_act(change: String, before: String) -> AuditEntry {
+pub(super) fn cluster_action(change: String, before: String) -> AuditEntry {
     AuditEntry {
         actor: "cluster".to_owned(),
         caller: Caller { proof: Proof::Node, ..Caller::default() },
@@ -173,15 +173,15 @@ pub(super) fn own_act(change: String, before: String) -> AuditEntry {
 }
 
 /// Appends an item, then drops the oldest items until at most `max_len` remain.
-pub(super) fn push_newest<T>(items: &mut VecDeque<T>, newest: T, most: usize) {
+pub(super) fn push_newest<T>(items: &mut VecDeque<T>, newest: T, max_len: usize) {
     items.push_back(newest);
-    while items.len() > most {
+    while items.len() > max_len {
         items.pop_front();
     }
 }
 
 /// Truncates `text` to `max` bytes at a character boundary and marks the truncation with "...".
-pub(super) fn cut(text: &mut String, max: usize) {
+pub(super) fn truncate_text(text: &mut String, max: usize) {
     if text.len() > max {
         let mut end = max.saturating_sub(3);
         while !text.is_char_boundary(end) {
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_keeps_its_golden_hash() {
+    fn record_hash_matches_golden() {
         let audit = audit(1);
         let hex: String = audit.head.iter().map(|b| format!("{b:02x}")).collect();
         assert_eq!(hex, GOLDEN);
@@ -216,7 +216,7 @@ mod tests {
     const GOLDEN: &str = "5fdf131c8aa92d62c37332a29b1a2f50852c1431db0ec513c84c5844e29ceede";
 
     #[test]
-    fn the_newest_are_kept_and_the_chain_goes_on() {
+    fn chain_continues_when_old_records_are_evicted() {
         let audit = audit(AUDIT_MAX as u64 + 3);
         assert_eq!(audit.entries.len(), AUDIT_MAX);
         assert_eq!(audit.entries.front().unwrap().number, 4);
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_changed_in_a_record_is_found() {
+    fn modified_record_is_detected() {
         let changes: [fn(&mut AuditEntry); 8] = [
             |e| e.actor.push('x'),
             |e| e.reason.push('x'),
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_is_left_out_or_made_anew_is_found() {
+    fn removed_or_rehashed_record_is_detected() {
         let mut shorter = audit(5);
         shorter.entries.remove(2);
         assert_eq!(shorter.verify().unwrap_err().0, 4);
@@ -268,7 +268,11 @@ mod tests {
         let mut audit = Audit::default();
         let before = "ä".repeat(AUDIT_TEXT_MAX);
         audit.add(AuditEntry { before, ..AuditEntry::default() });
-        let kept = &audit.entries[0].before;
-        assert!(kept.len() <= AUDIT_TEXT_MAX && kept.ends_with("..."), "{}", kept.len());
+        let truncated = &audit.entries[0].before;
+        assert!(
+            truncated.len() <= AUDIT_TEXT_MAX && truncated.ends_with("..."),
+            "{}",
+            truncated.len()
+        );
     }
 }

@@ -4,7 +4,7 @@
 //! remaining records are still linked to the head of the chain in the state, and the oldest of them proves by its number
 //! or time that all records before it had expired.
 
-use crate::command::change::{Change, Sender, both};
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{AuditEntry, Generation, Reply, State};
 use gslb_model::document::units::format_ms;
 use gslb_model::limits::AUDIT_MAX;
@@ -106,7 +106,7 @@ impl Change for SetAuditRetention {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.audit_retention.limits.to_string())
+        describe_both(before, after, |state| state.audit_retention.limits.to_string())
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn the_cutoff_follows_the_limits_and_never_moves_back() {
+    fn cutoff_tracks_limits_and_never_moves_back() {
         let mut bench = Bench::empty(Generation::NEWEST);
         Arc::make_mut(&mut bench.state.audit).count = 4_999;
         assert!(!bench.state.audit_cutoff().is_set());
@@ -163,7 +163,7 @@ mod tests {
     #[test]
     fn only_a_new_cluster_gets_the_default_limits() {
         let limits = |state: State, to| {
-            let raised = state.tried(Command::SetGeneration(SetGeneration { to })).unwrap();
+            let raised = state.dry_run(Command::SetGeneration(SetGeneration { to })).unwrap();
             raised.audit_retention.limits
         };
         let (new, newest) = (State::default, Generation::NEWEST);
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn the_command_and_the_state_format_need_generation_15() {
+    fn retention_requires_generation_15() {
         let command = set(Some(1_000), None);
         assert_eq!((command.kind(), command.generation()), (200, Generation::FIFTEENTH));
         assert_eq!(command.append_to(Vec::new()), b"\x01\xe8\x07\x00\x01x");
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_state_without_retention_goes_back_to_the_previous_format() {
+    fn format_downgrade_requires_unset_retention() {
         let mut state = State { generation: Generation::FIFTEENTH, ..State::default() };
         let previous = state.clone().in_previous_format_if_lossless();
         assert_eq!(previous.generation, Generation::FOURTEENTH);

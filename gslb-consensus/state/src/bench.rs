@@ -6,7 +6,7 @@ use crate::drill::StartDrill;
 use crate::safety::SetRule;
 use crate::{
     Caller, Command, EndpointState, Envelope, Generation, Grant, NodeRecord, OverrideKind,
-    OverrideTarget, Proof, Proposal, RefusalCode, Reply, Report, State, Why,
+    OverrideTarget, Proof, Proposal, RefusalCode, Reply, Report, State, StateSource,
 };
 use gslb_model::{Config, document};
 use std::sync::Arc;
@@ -106,10 +106,10 @@ impl Bench {
         &mut self,
         proposal: impl Into<Proposal>,
         code: RefusalCode,
-        why: &str,
+        expected: &str,
     ) {
         let (got, message) = self.refused(proposal);
-        assert!(got == code && message.contains(why), "{got}: {message}");
+        assert!(got == code && message.contains(expected), "{got}: {message}");
     }
 
     pub(crate) fn put(&mut self, text: &str) {
@@ -122,7 +122,7 @@ impl Bench {
     }
 
     /// Returns the newest audit record.
-    pub(crate) fn audited(&self) -> &AuditEntry {
+    pub(crate) fn last_audit_entry(&self) -> &AuditEntry {
         self.state.audit.entries.back().unwrap()
     }
 
@@ -134,14 +134,14 @@ impl Bench {
         self.done(Command::ReportHealth(Report { node, incarnation: 1, seq, changes }));
     }
 
-    pub(crate) fn state_of(&self, endpoint: &str) -> (EndpointState, Why) {
+    pub(crate) fn state_of(&self, endpoint: &str) -> (EndpointState, StateSource) {
         let (pool, endpoint) = self.state.config.endpoint(&endpoint.parse().unwrap()).unwrap();
         self.state.endpoint_state(pool, endpoint)
     }
 
     /// Returns the share of its traffic that `region` keeps in pool `web`, per mille.
-    pub(crate) fn kept(&self, region: &str) -> u16 {
-        self.state.kept(&"web".parse().unwrap(), &region.parse().unwrap())
+    pub(crate) fn kept_share(&self, region: &str) -> u16 {
+        self.state.kept_share(&"web".parse().unwrap(), &region.parse().unwrap())
     }
 }
 
@@ -151,7 +151,7 @@ pub(crate) fn record(name: &str) -> NodeRecord {
 
 pub(crate) fn read(text: &str) -> Arc<Config> {
     let config = document::read(text, None, &|_| Err(String::new()));
-    Arc::new(config.unwrap_or_else(|faults| panic!("{faults}")))
+    Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")))
 }
 
 pub(crate) fn put(text: &str) -> Command {
@@ -175,7 +175,7 @@ pub(crate) fn endpoint(id: &str) -> OverrideTarget {
     OverrideTarget::Endpoint(id.parse().unwrap())
 }
 
-pub(crate) fn say(
+pub(crate) fn set_override(
     target: OverrideTarget,
     kind: OverrideKind,
     for_ms: impl Into<Option<u64>>,
@@ -186,7 +186,7 @@ pub(crate) fn say(
 
 /// Builds a command that drains `target` for one minute.
 pub(crate) fn drain(target: OverrideTarget) -> Command {
-    say(target, OverrideKind::Drain, 60_000)
+    set_override(target, OverrideKind::Drain, 60_000)
 }
 
 pub(crate) fn clear(target: OverrideTarget) -> Command {

@@ -15,7 +15,7 @@
 //! downgraded only until the generation is raised.
 
 use super::command::UnknownFormat;
-use super::command::change::{Change, InLog, Sender, both};
+use super::command::change::{Change, InLog, Sender, describe_both};
 use super::command::codec::from_bytes;
 use super::{Reply, State};
 use gslb_model::{Config, check};
@@ -59,8 +59,8 @@ impl Generation {
     }
 
     /// Returns the first generation that supports all settings in `config`.
-    pub(super) fn of_config(config: &Config) -> Self {
-        Self(check::since(config))
+    pub(super) fn for_config(config: &Config) -> Self {
+        Self(check::required_generation(config))
     }
 }
 
@@ -104,7 +104,7 @@ impl InLog for SetGeneration {
         }
         let (to, newest) = (set.to, Generation::NEWEST);
         Err(UnknownFormat {
-            what: format!(
+            message: format!(
                 "the cluster goes on in generation {to}, this version reads up to {newest}"
             ),
         })
@@ -117,7 +117,7 @@ impl Change for SetGeneration {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| format!("generation {}", state.generation))
+        describe_both(before, after, |state| format!("generation {}", state.generation))
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -130,7 +130,7 @@ impl Change for SetGeneration {
         state.generation = self.to;
         // Compute the disputed endpoints, which generation 1 did not track.
         let health = Arc::clone(&state.health);
-        health.votes.keys().for_each(|endpoint| state.follow_dispute(endpoint));
+        health.votes.keys().for_each(|endpoint| state.update_dispute(endpoint));
         Ok(None)
     }
 }

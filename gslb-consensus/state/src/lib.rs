@@ -65,7 +65,7 @@ pub use audit::{Audit, AuditEntry, AuditHash};
 pub use audit_text::Removal;
 pub use caller::{Caller, Proof};
 pub use command::{Command, Envelope, LastChange, Proposal, Sessions, UnknownFormat};
-pub use config::{ChunkBytes, ChunkName, CutConfig, PreparedConfig, Replacement, Staged};
+pub use config::{ChunkBytes, ChunkName, ChunkedConfig, PreparedConfig, Replacement, Staged};
 pub use drill::{Drill, Drills};
 pub use generation::Generation;
 pub use health::{
@@ -80,10 +80,10 @@ pub use reply::{RefusalCode, Reply};
 pub use revision::Revision;
 pub use safety::SafetyRule;
 pub use shared_map::{Differing, SharedMap};
-pub use snapshot::RestoreAct;
+pub use snapshot::RestoreDetails;
 pub use traffic::{
     AwaitingFailback, Dial, EndpointState, Override, OverrideKind, OverrideTarget, RegionInPool,
-    Resume, RuntimeWeight, SetLoadShedding, SlowStart, Weights, Why,
+    Resume, RuntimeWeight, SetLoadShedding, SlowStart, StateSource, Weights,
 };
 
 #[cfg(test)]

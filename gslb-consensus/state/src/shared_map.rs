@@ -12,7 +12,7 @@ use std::fmt;
 use std::sync::Arc;
 
 /// Maximum number of entries in a piece of the map. A change copies one piece and a pointer for each other piece.
-const PIECE: usize = if cfg!(test) { 4 } else { 512 };
+const PIECE_LEN_MAX: usize = if cfg!(test) { 4 } else { 512 };
 
 /// A sorted, non-empty run of entries.
 type Piece<K, V> = Arc<Vec<(K, V)>>;
@@ -32,7 +32,7 @@ pub struct Differing<'m, K, V> {
 
 /// The position of an entry, or the position at which it would be inserted.
 #[derive(Clone, Copy, Default)]
-struct Place {
+struct Position {
     piece: usize,
     entry: usize,
 }
@@ -80,7 +80,7 @@ impl<K, V> SharedMap<K, V> {
     /// Returns the last entry whose key satisfies `is_before`. The predicate must be true for a prefix of the keys and
     /// false for the rest.
     pub fn last_where(&self, is_before: impl Fn(&K) -> bool) -> Option<&(K, V)> {
-        let Place { piece, entry } = self.behind(is_before);
+        let Position { piece, entry } = self.position_after(is_before);
         self.pieces.get(piece)?.get(entry.checked_sub(1)?)
     }
 
@@ -89,33 +89,34 @@ impl<K, V> SharedMap<K, V> {
         &self,
         is_before: F,
     ) -> impl Iterator<Item = &(K, V)> + use<'_, K, V, F> {
-        let Place { piece, entry } = self.behind(is_before);
+        let Position { piece, entry } = self.position_after(is_before);
         let pieces = self.pieces.get(piece..).unwrap_or_default();
         pieces.iter().flat_map(|piece| piece.iter()).skip(entry)
     }
 
     /// Counts the entries whose keys satisfy `is_before`, without visiting them.
     pub fn count_before(&self, is_before: impl Fn(&K) -> bool) -> usize {
-        let Place { piece, entry } = self.behind(is_before);
+        let Position { piece, entry } = self.position_after(is_before);
         self.pieces.iter().take(piece).map(|entries| entries.len()).sum::<usize>() + entry
     }
 
     /// Returns the position just after the last entry whose key satisfies `is_before`, within that entry's piece.
-    fn behind(&self, is_before: impl Fn(&K) -> bool) -> Place {
-        let begins_before = |of: &Piece<K, V>| of.first().is_some_and(|(key, _)| is_before(key));
+    fn position_after(&self, is_before: impl Fn(&K) -> bool) -> Position {
+        let begins_before =
+            |entries: &Piece<K, V>| entries.first().is_some_and(|(key, _)| is_before(key));
         let piece = self.pieces.partition_point(begins_before).saturating_sub(1);
         let entries = self.pieces.get(piece).map_or(&[][..], |entries| entries.as_slice());
-        Place { piece, entry: entries.partition_point(|(key, _)| is_before(key)) }
+        Position { piece, entry: entries.partition_point(|(key, _)| is_before(key)) }
     }
 
-    fn at(&self, Place { piece, entry }: Place) -> Option<&(K, V)> {
+    fn at(&self, Position { piece, entry }: Position) -> Option<&(K, V)> {
         self.pieces.get(piece)?.get(entry)
     }
 
-    fn step(&self, place: &mut Place) {
-        place.entry += 1;
-        if self.at(*place).is_none() {
-            *place = Place { piece: place.piece + 1, entry: 0 };
+    fn step(&self, position: &mut Position) {
+        position.entry += 1;
+        if self.at(*position).is_none() {
+            *position = Position { piece: position.piece + 1, entry: 0 };
         }
     }
 }
@@ -123,7 +124,7 @@ impl<K, V> SharedMap<K, V> {
 impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     /// Inserts an entry and returns the key's previous value, if any.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
-        let Place { piece, entry } = self.behind(|known| *known <= key);
+        let Position { piece, entry } = self.position_after(|known| *known <= key);
         let pieces = Arc::make_mut(&mut self.pieces);
         if pieces.is_empty() {
             pieces.push(Arc::default());
@@ -134,8 +135,8 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
             return Some(std::mem::replace(known, value));
         }
         entries.insert(entry, (key, value));
-        if entries.len() > PIECE {
-            let half = entries.split_off(PIECE / 2);
+        if entries.len() > PIECE_LEN_MAX {
+            let half = entries.split_off(PIECE_LEN_MAX / 2);
             entries.shrink_to_fit();
             pieces.insert(piece + 1, Arc::new(half));
         }
@@ -148,14 +149,16 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         K: Borrow<Q>,
     {
         self.get(key)?;
-        let Place { piece, entry } = self.behind(|known| known.borrow() <= key);
+        let Position { piece, entry } = self.position_after(|known| known.borrow() <= key);
         let pieces = Arc::make_mut(&mut self.pieces);
         let next = pieces.get(piece + 1).cloned();
         let entries = Arc::make_mut(pieces.get_mut(piece)?);
         let (_, value) = entries.remove(entry - 1);
         if entries.is_empty() {
             pieces.remove(piece);
-        } else if let Some(next) = next.filter(|next| entries.len() + next.len() <= PIECE / 2) {
+        } else if let Some(next) =
+            next.filter(|next| entries.len() + next.len() <= PIECE_LEN_MAX / 2)
+        {
             entries.extend(next.iter().cloned());
             pieces.remove(piece + 1);
         }
@@ -167,15 +170,15 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
 impl<K: Ord, V: PartialEq> SharedMap<K, V> {
     /// Returns the entries that differ between this map and `new`, in key order. Shared pieces are skipped.
     pub fn differing<'m>(&'m self, new: &'m Self) -> impl Iterator<Item = Differing<'m, K, V>> {
-        let (mut here, mut there) = (Place::default(), Place::default());
+        let (mut here, mut there) = (Position::default(), Position::default());
         std::iter::from_fn(move || {
             loop {
                 let (own, other) = (self.pieces.get(here.piece), new.pieces.get(there.piece));
                 if own.zip(other).is_some_and(|(own, other)| Arc::ptr_eq(own, other))
                     && here.entry == there.entry
                 {
-                    here = Place { piece: here.piece + 1, entry: 0 };
-                    there = Place { piece: there.piece + 1, entry: 0 };
+                    here = Position { piece: here.piece + 1, entry: 0 };
+                    there = Position { piece: there.piece + 1, entry: 0 };
                     continue;
                 }
                 let (before, after) = (self.at(here), new.at(there));
@@ -188,7 +191,7 @@ impl<K: Ord, V: PartialEq> SharedMap<K, V> {
                 let before = before.filter(|_| order.is_le()).inspect(|_| self.step(&mut here));
                 let after = after.filter(|_| order.is_ge()).inspect(|_| new.step(&mut there));
                 let (key, _) = before.or(after)?;
-                let (old, new) = (before.map(|(_, of)| of), after.map(|(_, of)| of));
+                let (old, new) = (before.map(|(_, value)| value), after.map(|(_, value)| value));
                 if old != new {
                     return Some(Differing { key, old, new });
                 }

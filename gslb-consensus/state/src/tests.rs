@@ -2,9 +2,11 @@
 
 use super::{
     Command, EndpointState, Envelope, Generation, OverrideKind, Proposal, RefusalCode, Reply,
-    Report, Revision, State, Why,
+    Report, Revision, State, StateSource,
 };
-use crate::bench::{Bench, clear, drain, endpoint, in_pool, put, read, record, region, say, weigh};
+use crate::bench::{
+    Bench, clear, drain, endpoint, in_pool, put, read, record, region, set_override, weigh,
+};
 use crate::command::{ExpireProbingNode, PassTime, PutConfig, PutNode, RemoveNode};
 
 const DOCUMENT: &str = r#"
@@ -43,7 +45,7 @@ impl Bench {
 }
 
 #[test]
-fn a_strict_majority_of_live_votes_decides_and_a_tie_keeps_what_was() {
+fn majority_decides_and_tie_keeps_previous_health() {
     // Each case has the votes in order of arrival and whether the endpoint is up after each vote.
     for (votes, expected) in [
         (vec![(1, false)], vec![false]),
@@ -65,7 +67,7 @@ fn a_strict_majority_of_live_votes_decides_and_a_tie_keeps_what_was() {
 }
 
 #[test]
-fn a_silent_probing_node_no_longer_counts_unless_it_has_spoken_since() {
+fn silent_node_expires_unless_it_reported_since() {
     let mut bench = cluster();
     bench.report(1, 1, true);
     bench.report(2, 1, false);
@@ -83,7 +85,7 @@ fn a_silent_probing_node_no_longer_counts_unless_it_has_spoken_since() {
 }
 
 #[test]
-fn a_runtime_weight_survives_an_apply_until_the_file_changes_it_or_it_is_cleared() {
+fn runtime_weight_lasts_until_cleared_or_reconfigured() {
     let mut bench = cluster();
     bench.done(weigh("fra", Some(7)));
     bench.put(&DOCUMENT.replace("port = 80", "port = 81"));
@@ -97,12 +99,12 @@ fn a_runtime_weight_survives_an_apply_until_the_file_changes_it_or_it_is_cleared
 }
 
 #[test]
-fn overrides_end_by_agreed_time_and_an_endpoints_own_goes_first() {
+fn overrides_expire_and_endpoint_override_wins() {
     let mut bench = cluster();
     let (region, endpoint) = (region("fra"), endpoint("f1"));
-    bench.done(say(region.clone(), OverrideKind::ForceDown, 1_000));
+    bench.done(set_override(region.clone(), OverrideKind::ForceDown, 1_000));
     assert_eq!(bench.state_of("f1").0, EndpointState::ForcedDown);
-    bench.done(say(endpoint.clone(), OverrideKind::Drain, None));
+    bench.done(set_override(endpoint.clone(), OverrideKind::Drain, None));
     assert_eq!(bench.state_of("f1").0, EndpointState::Drained);
     bench.done(clear(endpoint));
     bench.pass(999);
@@ -110,33 +112,41 @@ fn overrides_end_by_agreed_time_and_an_endpoints_own_goes_first() {
     bench.pass(1);
     assert_eq!(bench.state_of("f1").0, EndpointState::Up);
     assert_eq!(bench.state.next_expiry(), None);
-    let too_long = say(region, OverrideKind::Drain, 73 * 3_600_000);
+    let too_long = set_override(region, OverrideKind::Drain, 73 * 3_600_000);
     assert_eq!(bench.refused(too_long).0, RefusalCode::Invalid);
 }
 
 #[test]
-fn the_override_that_is_about_less_goes_first_unless_a_wider_one_takes_out_what_it_forces_up() {
+fn narrower_override_wins_unless_it_forces_up() {
     let mut bench = cluster();
     let (region, in_pool, endpoint) = (region("fra"), in_pool("web", "fra"), endpoint("f1"));
     for (target, kind, expected) in [
-        (&region, OverrideKind::ForceDown, (EndpointState::ForcedDown, Why::RegionOverride)),
-        (&in_pool, OverrideKind::Drain, (EndpointState::Drained, Why::PoolOverride)),
-        (&endpoint, OverrideKind::ForceUp, (EndpointState::Drained, Why::PoolOverride)),
-        (&endpoint, OverrideKind::ForceDown, (EndpointState::ForcedDown, Why::OwnOverride)),
-        (&endpoint, OverrideKind::Drain, (EndpointState::Drained, Why::OwnOverride)),
-        (&region, OverrideKind::ForceUp, (EndpointState::Drained, Why::OwnOverride)),
-        (&in_pool, OverrideKind::ForceUp, (EndpointState::Drained, Why::OwnOverride)),
-        (&endpoint, OverrideKind::ForceUp, (EndpointState::Up, Why::OwnOverride)),
-        (&region, OverrideKind::ForceDown, (EndpointState::ForcedDown, Why::RegionOverride)),
-        (&in_pool, OverrideKind::Drain, (EndpointState::Drained, Why::PoolOverride)),
+        (
+            &region,
+            OverrideKind::ForceDown,
+            (EndpointState::ForcedDown, StateSource::RegionOverride),
+        ),
+        (&in_pool, OverrideKind::Drain, (EndpointState::Drained, StateSource::PoolOverride)),
+        (&endpoint, OverrideKind::ForceUp, (EndpointState::Drained, StateSource::PoolOverride)),
+        (&endpoint, OverrideKind::ForceDown, (EndpointState::ForcedDown, StateSource::OwnOverride)),
+        (&endpoint, OverrideKind::Drain, (EndpointState::Drained, StateSource::OwnOverride)),
+        (&region, OverrideKind::ForceUp, (EndpointState::Drained, StateSource::OwnOverride)),
+        (&in_pool, OverrideKind::ForceUp, (EndpointState::Drained, StateSource::OwnOverride)),
+        (&endpoint, OverrideKind::ForceUp, (EndpointState::Up, StateSource::OwnOverride)),
+        (
+            &region,
+            OverrideKind::ForceDown,
+            (EndpointState::ForcedDown, StateSource::RegionOverride),
+        ),
+        (&in_pool, OverrideKind::Drain, (EndpointState::Drained, StateSource::PoolOverride)),
     ] {
-        bench.done(say(target.clone(), kind, None));
+        bench.done(set_override(target.clone(), kind, None));
         assert_eq!(bench.state_of("f1"), expected);
     }
     for (target, expected) in [
-        (endpoint, (EndpointState::Drained, Why::PoolOverride)),
-        (in_pool.clone(), (EndpointState::ForcedDown, Why::RegionOverride)),
-        (region, (EndpointState::Up, Why::NoVerdictYet)),
+        (endpoint, (EndpointState::Drained, StateSource::PoolOverride)),
+        (in_pool.clone(), (EndpointState::ForcedDown, StateSource::RegionOverride)),
+        (region, (EndpointState::Up, StateSource::NoVerdictYet)),
     ] {
         bench.done(clear(target));
         assert_eq!(bench.state_of("f1"), expected);
@@ -150,7 +160,7 @@ fn the_override_that_is_about_less_goes_first_unless_a_wider_one_takes_out_what_
 }
 
 #[test]
-fn agreed_time_never_goes_back() {
+fn cluster_time_never_decreases() {
     let mut bench = cluster();
     bench.now_ms = 5;
     bench.done(Command::PassTime(PassTime {}));
@@ -158,7 +168,7 @@ fn agreed_time_never_goes_back() {
 }
 
 #[test]
-fn the_serial_moves_with_zone_data_only() {
+fn serial_changes_only_with_zone_data() {
     let mut bench = cluster();
     let serial = |bench: &Bench| bench.state.serials.values().next().copied();
     assert_eq!(serial(&bench), Some(10));
@@ -166,7 +176,11 @@ fn the_serial_moves_with_zone_data_only() {
     bench.report(1, 1, false);
     assert_eq!(serial(&bench), Some(10));
     bench.put(&DOCUMENT.replace("ns1 60 A 192.0.2.53", "ns1 60 A 192.0.2.54"));
-    assert_eq!(serial(&bench), Some(11), "the serial in the file is unchanged, so the served serial is incremented");
+    assert_eq!(
+        serial(&bench),
+        Some(11),
+        "the serial in the file is unchanged, so the served serial is incremented"
+    );
     bench.put(&DOCUMENT.replace("hostmaster 10", "hostmaster 2026112300"));
     assert_eq!(serial(&bench), Some(2_026_112_300));
     bench.put(&DOCUMENT.replace("hostmaster 10", "hostmaster 5"));
@@ -174,7 +188,7 @@ fn the_serial_moves_with_zone_data_only() {
 }
 
 #[test]
-fn a_retry_is_answered_as_before_and_applies_once() {
+fn retry_returns_cached_reply_and_applies_once() {
     let mut bench = cluster();
     let (actor, proposal) = ("ann".to_owned(), weigh("fra", 5).into());
     let envelope = Envelope { client: 99, seq: 1, actor, caller: None, stamp_ms: 1, proposal };
@@ -185,7 +199,7 @@ fn a_retry_is_answered_as_before_and_applies_once() {
 }
 
 #[test]
-fn a_configuration_seen_before_another_change_is_refused() {
+fn config_with_stale_index_is_refused() {
     let mut bench = cluster();
     let seen = bench.state.config_index;
     let config = read(&DOCUMENT.replace("port = 80", "port = 81"));
@@ -198,7 +212,7 @@ fn a_configuration_seen_before_another_change_is_refused() {
 }
 
 #[test]
-fn what_a_new_configuration_does_not_hold_is_forgotten() {
+fn config_change_drops_obsolete_votes_and_health() {
     let mut bench = cluster();
     bench.report(1, 1, false);
     bench.put(&DOCUMENT.replace("192.0.2.1\"", "192.0.2.9\""));
@@ -213,7 +227,7 @@ fn what_a_new_configuration_does_not_hold_is_forgotten() {
 }
 
 #[test]
-fn node_ids_are_never_given_again() {
+fn node_ids_are_never_reused() {
     let mut bench = cluster();
     bench.done(Command::RemoveNode(RemoveNode { id: 5 }));
     let put = PutNode { id: 5, record: record("n6") };
@@ -222,7 +236,7 @@ fn node_ids_are_never_given_again() {
 }
 
 #[test]
-fn a_state_comes_back_from_its_bytes() {
+fn state_round_trips_through_snapshot() {
     let mut bench = cluster();
     bench.report(1, 1, false);
     bench.done(weigh("fra", Some(5)));
@@ -236,10 +250,10 @@ fn a_state_comes_back_from_its_bytes() {
 }
 
 #[test]
-fn what_compares_applies_only_to_what_was_seen_and_objects_are_compared_alone() {
+fn preconditions_are_checked_per_object() {
     let mut bench = cluster();
     let weigh = |weight: Option<u16>| weigh("fra", weight);
-    let drain = |for_ms: Option<u64>| say(region("iad"), OverrideKind::Drain, for_ms);
+    let drain = |for_ms: Option<u64>| set_override(region("iad"), OverrideKind::Drain, for_ms);
     let if_seen = |seen: Option<Revision>, command: Command| Proposal {
         expect: Some(seen.into()),
         ..command.into()

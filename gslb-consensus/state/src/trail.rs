@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 /// The result of verifying a node's audit trail.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Verdict {
+pub struct TrailVerification {
     /// Number of records in the files.
     pub records: u64,
     /// Number of files.

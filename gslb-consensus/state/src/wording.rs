@@ -31,18 +31,18 @@ mod tests {
     use crate::{Command, DesiredRole, Generation, Proposal, SetLoadShedding};
 
     #[test]
-    fn a_text_is_in_the_words_that_all_members_use() {
-        let why = "x";
-        let told = |generation| worded!(generation, "now {why}", "before {why}");
-        assert_eq!(told(Generation::THIRTEENTH), "now x");
-        assert_eq!(told(Generation::SECOND), "before x");
+    fn worded_selects_text_by_generation() {
+        let reason = "x";
+        let text = |generation| worded!(generation, "now {reason}", "before {reason}");
+        assert_eq!(text(Generation::THIRTEENTH), "now x");
+        assert_eq!(text(Generation::SECOND), "before x");
     }
 
     #[test]
-    fn summaries_are_as_the_members_of_each_generation_word_them() {
+    fn summaries_match_each_generations_wording() {
         let over = overriding("INC-1", drain(region("fra")));
         let kept = [("fra".parse().unwrap(), 405)].into();
-        let shed = SetLoadShedding { kept, why: String::new() };
+        let shed = SetLoadShedding { kept, reason: String::new() };
         let shed = Proposal::from(Command::SetLoadShedding(shed));
         let both = |generation| [&over, &shed].map(|command| command.summary_in(generation));
         let before = ["drain region fra, overruling safety", "for their capacity fra keeps 40.5 %"];
@@ -52,9 +52,10 @@ mod tests {
     }
 
     #[test]
-    fn conditions_are_as_the_members_of_each_generation_word_them() {
+    fn role_descriptions_match_each_generations_wording() {
         let standby = DesiredRole { learner: true, drained: true, replaced_by: Some(4) };
-        let both = |generation| [standby, DesiredRole::default()].map(|of| of.in_words(generation));
+        let both =
+            |generation| [standby, DesiredRole::default()].map(|role| role.describe(generation));
         let before = ["stands by, drained, replaced by node 4", "votes"];
         assert_eq!(both(Generation::SECOND), before);
         let now = ["standby, drained, replaced by node 4", "voter"];

@@ -8,7 +8,7 @@
 pub const REMOVED_HEADER: &str = "gslb-removed";
 
 /// The start of the first line of an exported traffic file. The revision of the exported configuration follows.
-pub const EXPORTED: &str = "# exported from configuration ";
+pub const EXPORT_HEADER_PREFIX: &str = "# exported from configuration ";
 
 /// The header in which a console passes on the address of its user, and of the proxy that the user came through, if
 /// any.
@@ -47,4 +47,4 @@ pub use zones::*;
 
 // Types that the replicated state defines and the API reuses.
 pub use gslb_state::nodes::{DiskPace, Space, SpaceLevel};
-pub use gslb_state::trail::{Broken, Verdict};
+pub use gslb_state::trail::{Broken, TrailVerification};

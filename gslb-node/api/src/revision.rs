@@ -4,10 +4,13 @@ use gslb_state::Revision;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serializer};
 
-pub(super) fn serialize<S: Serializer>(revision: &Revision, to: S) -> Result<S::Ok, S::Error> {
-    to.collect_str(revision)
+pub(super) fn serialize<S: Serializer>(
+    revision: &Revision,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(revision)
 }
 
-pub(super) fn deserialize<'d, D: Deserializer<'d>>(from: D) -> Result<Revision, D::Error> {
-    String::deserialize(from)?.parse().map_err(D::Error::custom)
+pub(super) fn deserialize<'d, D: Deserializer<'d>>(deserializer: D) -> Result<Revision, D::Error> {
+    String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
 }

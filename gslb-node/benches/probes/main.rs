@@ -18,7 +18,7 @@
 )]
 
 use gslb_model::document;
-use gslb_node::hosts::{Found, HostNames};
+use gslb_node::hosts::{HostNames, LookupResult};
 use gslb_node::probe::{Board, Heartbeats, Measures, Outlets, ProbeRates, Scheduler};
 use gslb_state::{Hosts, State};
 use gslb_test_traffic::TrafficFile;
@@ -40,11 +40,11 @@ const ENDPOINTS: (usize, usize) = (10_000, 250);
 const TIMES: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(60));
 
 /// Limits on CPU usage, in percent of one core, and on memory, in MiB.
-const MOST: (f64, f64) = (30.0, 300.0);
+const LIMITS: (f64, f64) = (30.0, 300.0);
 
 fn main() -> ExitCode {
-    let words: Vec<String> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
-    match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
+    let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
+    match args.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
         [] => measure(false, false),
         ["--names"] => measure(false, true),
         ["--check"] => measure(true, false),
@@ -138,10 +138,10 @@ fn traffic(port: u16, by_name: bool) -> String {
     let mut file = TrafficFile::default();
     file.region("here");
     file.monitor("http", "http").path("/health").interval("10s");
-    let (all, each) = ENDPOINTS;
-    for pool in 0..all / each {
+    let (total, per_pool) = ENDPOINTS;
+    for pool in 0..total / per_pool {
         file.pool(format!("p{pool}")).monitor("http");
-        for number in pool * each..(pool + 1) * each {
+        for number in pool * per_pool..(pool + 1) * per_pool {
             let low = number % 250 + 1;
             let host = match by_name && number % 2 == 1 {
                 true => format!("e{number}.hosts.example"),
@@ -155,7 +155,7 @@ fn traffic(port: u16, by_name: bool) -> String {
     file.finish()
 }
 
-fn measure(is_held: bool, by_name: bool) -> ExitCode {
+fn measure(enforce_limits: bool, by_name: bool) -> ExitCode {
     let (_server, port, dns) = start_server();
     let config = document::read(&traffic(port, by_name), None, &|_| Err(String::new())).unwrap();
     // Like a node, use only a few threads for all work other than answering DNS queries.
@@ -177,15 +177,15 @@ fn measure(is_held: bool, by_name: bool) -> ExitCode {
     runtime.block_on(async {
         let mut state = State { config: Arc::new(config), ..State::default() };
         if by_name {
-            state.hosts = Arc::new(found(&state, dns).await);
+            state.hosts = Arc::new(resolve_hosts(&state, dns).await);
         }
-        scheduler.follow(&state);
-        pass(TIMES.0).await;
+        scheduler.reconcile(&state);
+        wait(TIMES.0).await;
     });
-    let up = board.all().values().filter(|held| held.up).count();
+    let up = board.all().values().filter(|verdict| verdict.up).count();
     let count = || (passed.load(Ordering::Relaxed), failed.load(Ordering::Relaxed));
     let (before, start, cpu) = (count(), Instant::now(), cpu_ticks());
-    runtime.block_on(pass(TIMES.1));
+    runtime.block_on(wait(TIMES.1));
     let (after, seconds) = (count(), start.elapsed().as_secs_f64());
     // A clock tick is 1/100 s on every Linux system that gslb-node runs on.
     let percent = (cpu_ticks() - cpu) as f64 / seconds;
@@ -196,34 +196,36 @@ fn measure(is_held: bool, by_name: bool) -> ExitCode {
         ENDPOINTS.0,
         (probes + failures) as f64 / seconds
     );
-    println!("CPU {percent:.1} % of a core, at most {:.0}", MOST.0);
-    println!("memory {memory:.0} MiB at the peak, at most {:.0}", MOST.1);
-    let is_well = up == ENDPOINTS.0 && failures == 0 && percent <= MOST.0 && memory <= MOST.1;
-    if is_held && !is_well { ExitCode::FAILURE } else { ExitCode::SUCCESS }
+    println!("CPU {percent:.1} % of a core, at most {:.0}", LIMITS.0);
+    println!("memory {memory:.0} MiB at the peak, at most {:.0}", LIMITS.1);
+    let meets_limits =
+        up == ENDPOINTS.0 && failures == 0 && percent <= LIMITS.0 && memory <= LIMITS.1;
+    if enforce_limits && !meets_limits { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }
 
 /// Starts resolving the endpoints' host names, and returns their addresses once all names have resolved.
-async fn found(state: &State, dns: u16) -> Hosts {
+async fn resolve_hosts(state: &State, dns: u16) -> Hosts {
     let names = Arc::new(HostNames::default());
     let (sender, states) = watch::channel(Arc::new(state.clone()));
     let server = format!("127.0.0.1:{dns}").parse().unwrap();
     let following = Arc::clone(&names);
     tokio::spawn(async move {
-        gslb_node::hosts::follow(following, states, vec![server]).await;
+        gslb_node::hosts::run_lookups(following, states, vec![server]).await;
         drop(sender);
     });
     loop {
-        pass(Duration::from_millis(100)).await;
+        wait(Duration::from_millis(100)).await;
         let found = names.found();
-        if found.len() == ENDPOINTS.0 / 2 && found.values().all(|of| !of.now.is_empty()) {
-            let addresses = |(name, of): (_, Found)| (name, of.now.into_iter().collect());
+        if found.len() == ENDPOINTS.0 / 2 && found.values().all(|host| !host.now.is_empty()) {
+            let addresses =
+                |(name, host): (_, LookupResult)| (name, host.now.into_iter().collect());
             return found.into_iter().map(addresses).collect();
         }
     }
 }
 
 /// Waits for `time` while the probes run.
-async fn pass(time: Duration) {
+async fn wait(time: Duration) {
     let _ = tokio::time::timeout(time, std::future::pending::<()>()).await;
 }
 

@@ -18,5 +18,5 @@ mod meter;
 mod sys;
 
 pub use cost::{Cost, Share};
-pub use memory::{Room, memory_limit, room};
+pub use memory::{MemoryHeadroom, memory_headroom, memory_limit};
 pub use meter::{Limits, Measured, Stop, is_measuring, memory_in_use, run};

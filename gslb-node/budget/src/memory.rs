@@ -74,12 +74,12 @@ impl Usage {
 
 /// One memory limit of this process, and the memory that counts against it.
 #[derive(Clone, Copy, Debug)]
-pub struct Room {
+pub struct MemoryHeadroom {
     limit_bytes: u64,
     used_bytes: u64,
 }
 
-impl Room {
+impl MemoryHeadroom {
     fn reserved_bytes(self) -> u64 {
         (self.limit_bytes / 100 * RESERVED_PERCENT).max(RESERVED_MIN_BYTES)
     }
@@ -89,7 +89,7 @@ impl Room {
     }
 }
 
-impl fmt::Display for Room {
+impl fmt::Display for MemoryHeadroom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [limit, used, reserved] = [self.limit_bytes, self.used_bytes, self.reserved_bytes()]
             .map(|bytes| bytes as f64 / f64::from(1 << 20));
@@ -98,25 +98,25 @@ impl fmt::Display for Room {
 }
 
 /// Returns the memory limit that this process is closest to reaching, with the current usage.
-pub fn room() -> Room {
+pub fn memory_headroom() -> MemoryHeadroom {
     let usage = Usage::now();
-    let below = |limit_bytes, used_bytes| Room { limit_bytes, used_bytes };
-    let rlimit = |resource, used| Some(below(getrlimit(resource).current?, used));
+    let with_limit = |limit_bytes, used_bytes| MemoryHeadroom { limit_bytes, used_bytes };
+    let rlimit = |resource, used| Some(with_limit(getrlimit(resource).current?, used));
     let available = meminfo(&read_file("/proc/meminfo".as_ref()), "MemAvailable:");
-    let rooms = [
-        available.map(|free| below(free + usage.anonymous, usage.anonymous)),
+    let candidates = [
+        available.map(|free| with_limit(free + usage.anonymous, usage.anonymous)),
         tightest_cgroup(&read_file)
-            .map(|cgroup| below(cgroup.limit, cgroup.used(&read_file).max(usage.anonymous))),
+            .map(|cgroup| with_limit(cgroup.limit, cgroup.used(&read_file).max(usage.anonymous))),
         rlimit(Resource::Data, usage.data),
         rlimit(Resource::As, usage.address_space),
     ];
-    let tightest = rooms.into_iter().flatten().min_by_key(|room| room.free_bytes());
-    tightest.unwrap_or(Room { limit_bytes: u64::MAX, used_bytes: 0 })
+    let tightest = candidates.into_iter().flatten().min_by_key(|room| room.free_bytes());
+    tightest.unwrap_or(MemoryHeadroom { limit_bytes: u64::MAX, used_bytes: 0 })
 }
 
 /// Returns how many more bytes this process can allocate without coming close to any limit.
 pub(crate) fn headroom() -> u64 {
-    room().free_bytes()
+    memory_headroom().free_bytes()
 }
 
 /// Returns the number that follows `key` at the start of a line.
@@ -176,7 +176,7 @@ fn tightest_cgroup(read: Read<'_>) -> Option<Cgroup> {
 mod tests {
     use super::*;
 
-    fn limit_and_use(files: &[(&str, &str)]) -> Option<(u64, u64)> {
+    fn limit_and_usage(files: &[(&str, &str)]) -> Option<(u64, u64)> {
         let read = |path: &Path| {
             let file = files.iter().find(|(name, _)| Path::new(name) == path);
             file.map(|(_, text)| (*text).to_owned()).unwrap_or_default()
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limit_of_a_parent_cgroup_counts_in_version_2() {
+    fn cgroup_v2_parent_limit_applies() {
         let files = [
             ("/proc/self/cgroup", "0::/system.slice/gslb-node.service\n"),
             ("/sys/fs/cgroup/system.slice/gslb-node.service/memory.max", "max\n"),
@@ -193,36 +193,37 @@ mod tests {
             ("/sys/fs/cgroup/system.slice/memory.max", "5000\n"),
             ("/sys/fs/cgroup/system.slice/memory.stat", "anon 700\nfile 4000\nshmem 30\n"),
         ];
-        assert_eq!(limit_and_use(&files), Some((5_000, 730)));
-        assert_eq!(limit_and_use(&files[..3]), Some((9_000, 0)));
-        assert_eq!(limit_and_use(&files[..2]), None);
+        assert_eq!(limit_and_usage(&files), Some((5_000, 730)));
+        assert_eq!(limit_and_usage(&files[..3]), Some((9_000, 0)));
+        assert_eq!(limit_and_usage(&files[..2]), None);
     }
 
     #[test]
-    fn a_container_finds_its_version_1_limit_at_the_mount_point() {
+    fn cgroup_v1_limit_found_at_mount_point() {
         let files = [
             ("/proc/self/cgroup", "5:cpu,cpuacct:/docker/ab\n4:memory:/docker/ab\n0::/\n"),
             ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "4096\n"),
             ("/sys/fs/cgroup/memory/memory.stat", "rss 1\ntotal_rss 100\n"),
         ];
-        assert_eq!(limit_and_use(&files), Some((4_096, 100)));
+        assert_eq!(limit_and_usage(&files), Some((4_096, 100)));
     }
 
     #[test]
-    fn this_process_has_a_limit_and_is_below_it() {
+    fn process_is_below_its_memory_limit() {
         let limit = memory_limit().unwrap();
         assert!((1..limit).contains(&Usage::now().anonymous));
         assert!((1..limit).contains(&headroom()));
     }
 
     #[test]
-    fn a_tenth_of_a_limit_is_reserved_and_at_least_24_mib() {
+    fn reserves_ten_percent_or_24_mib() {
         const MIB: u64 = 1 << 20;
-        let free = |limit_bytes, used_bytes| Room { limit_bytes, used_bytes }.free_bytes();
+        let free =
+            |limit_bytes, used_bytes| MemoryHeadroom { limit_bytes, used_bytes }.free_bytes();
         assert_eq!((free(24 * MIB, 0), free(24 * MIB + 1, 0)), (0, 1));
         assert_eq!((free(100 * MIB, 76 * MIB), free(100 * MIB, 76 * MIB - 1)), (0, 1));
         assert_eq!(free(1_000 * MIB, 100 * MIB), 800 * MIB);
-        let room = Room { limit_bytes: 100 * MIB, used_bytes: 60 * MIB };
+        let room = MemoryHeadroom { limit_bytes: 100 * MIB, used_bytes: 60 * MIB };
         assert_eq!(room.to_string(), "limit 100.0 MiB, 60.0 MiB used, 24.0 MiB reserved");
     }
 

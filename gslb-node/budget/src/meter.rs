@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn work_at_the_memory_limit_passes_and_one_byte_more_does_not() {
+    fn memory_limit_is_exact() {
         let measured = run(memory(MIB), block);
         assert_eq!((measured.cost.peak_bytes, measured.cost.retained_bytes), (MIB, MIB));
         assert!(measured.result.is_ok());
@@ -248,23 +248,23 @@ mod tests {
 
     #[test]
     fn endless_growth_is_stopped_freed_and_attributed() {
-        let held = Arc::new(());
+        let guard = Arc::new(());
         let measured: Measured<()> = run(memory(8 * MIB), || {
             checkpoint::begin("zone", &"small");
-            let mut blocks = vec![(block(), Arc::clone(&held))];
+            let mut blocks = vec![(block(), Arc::clone(&guard))];
             checkpoint::begin("pool", &"large");
             loop {
-                blocks.push((block(), Arc::clone(&held)));
+                blocks.push((block(), Arc::clone(&guard)));
                 checkpoint::step();
             }
         });
-        assert_eq!((measured.result, Arc::strong_count(&held)), (Err(Stop::MemoryLimit), 1));
+        assert_eq!((measured.result, Arc::strong_count(&guard)), (Err(Stop::MemoryLimit), 1));
         let mib = |object: &str| measured.cost.objects[object].bytes >> 20;
         assert_eq!((mib("zone small"), mib("pool large")), (1, 7));
     }
 
     #[test]
-    fn an_endless_loop_is_stopped_even_if_it_catches_the_unwinding() {
+    fn cpu_limit_applies_when_unwind_is_caught() {
         let limits = Limits { cpu: Duration::from_millis(5), ..Limits::NONE };
         let endless = || loop {
             checkpoint::step();
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn an_allocation_that_the_process_cannot_afford_is_never_made() {
+    fn oversized_reservation_stops_before_allocating() {
         let measured = run(Limits::NONE, || {
             checkpoint::reserve(crate::memory_limit().unwrap());
             panic!("the work was not stopped");

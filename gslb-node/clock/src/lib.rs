@@ -21,8 +21,8 @@ pub fn unix_ms() -> u64 {
 }
 
 /// Returns a timer that ticks immediately and then once per `period`.
-pub fn ticks(every: Duration) -> Interval {
-    let mut ticks = interval(every);
+pub fn ticks(period: Duration) -> Interval {
+    let mut ticks = interval(period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks
 }

@@ -59,12 +59,12 @@ pub(crate) fn name(text: &str) -> Vec<u8> {
 
 pub(crate) fn state(configuration: &str) -> State {
     let config = document::read(&format!("{configuration}{ZONE}"), None, &|_| Err(String::new()));
-    let config = config.unwrap_or_else(|faults| panic!("{faults}"));
+    let config = config.unwrap_or_else(|errors| panic!("{errors}"));
     State { config: Arc::new(config), ..State::default() }
 }
 
 /// Sets the committed probe verdict of these endpoints to up or down.
-pub(crate) fn agree(state: &mut State, endpoints: &[&str], up: bool) {
+pub(crate) fn set_health(state: &mut State, endpoints: &[&str], up: bool) {
     let agreed = &mut Arc::make_mut(&mut state.health).agreed;
     agreed.extend(endpoints.iter().map(|id| (id.parse().unwrap(), Health { up, since_ms: 1 })));
 }
@@ -73,21 +73,21 @@ pub(crate) fn agree(state: &mut State, endpoints: &[&str], up: bool) {
 pub(crate) fn with_override(state: &State, region: &str, kind: OverrideKind) -> State {
     let (target, reason) = (state.override_target(region).unwrap(), "test".into());
     let set = SetOverride { target, kind, reason, for_ms: Some(60_000) };
-    state.tried(Command::SetOverride(set)).unwrap()
+    state.dry_run(Command::SetOverride(set)).unwrap()
 }
 
 /// Explains the IPv4 answer that a client gets for a name. Returns `None` if no steered name matches.
 pub(crate) fn explained(
     state: &State,
-    places: &Arc<PlaceTable>,
+    geoip: &Arc<PlaceTable>,
     name: &str,
     client: &str,
 ) -> Option<Explanation> {
     let asker = Asker::Source(client.parse().unwrap());
-    explain(state, places, &name.parse().unwrap(), asker, Kind::V4, Lookup::OwnTable)
+    explain(state, geoip, &name.parse().unwrap(), asker, Kind::V4, Lookup::OwnTable)
 }
 
 /// Returns a sampled A query.
-pub(crate) fn asked(name: u64, client: &str) -> SampledQuery {
-    SampledQuery { name, client: ClientPrefix::of(client.parse().unwrap()), qtype: 1 }
+pub(crate) fn sampled_a_query(name: u64, client: &str) -> SampledQuery {
+    SampledQuery { name, client: ClientPrefix::from_address(client.parse().unwrap()), qtype: 1 }
 }

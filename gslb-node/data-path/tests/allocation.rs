@@ -23,7 +23,7 @@ mod signed_world;
 mod world;
 
 use ask::{Ask, Engine};
-use gslb_data_path::answer::{Verdict, answer};
+use gslb_data_path::answer::{Disposition, answer};
 use gslb_data_path::wire::code::rtype;
 use gslb_model::limits::REGIONS_MAX;
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -65,7 +65,7 @@ fn no_query_of_any_kind_allocates() {
 }
 
 #[test]
-fn ranking_the_most_regions_for_a_query_does_not_allocate() {
+fn ranking_maximum_regions_does_not_allocate() {
     let mut queries = Vec::new();
     for (name, _) in ranked_world::RANKED {
         let query = ask::ask(&format!("{name}.z.example"), rtype::A).opt(1232, 0, 0x80);
@@ -79,7 +79,7 @@ fn ranking_the_most_regions_for_a_query_does_not_allocate() {
 
 fn assert_no_allocation(mut engine: Engine, kinds: Vec<(&str, Ask)>) {
     let mut buffer = vec![0; 65_535];
-    for (what, query) in kinds {
+    for (kind, query) in kinds {
         let query = query.bytes();
         for tcp in [false, true] {
             engine.meta.tcp = tcp;
@@ -92,12 +92,14 @@ fn assert_no_allocation(mut engine: Engine, kinds: Vec<(&str, Ask)>) {
                 query.len(),
                 &engine.meta,
             );
-            assert_eq!(ALLOCATIONS.get(), before, "{what}, {verdict:?}");
+            assert_eq!(ALLOCATIONS.get(), before, "{kind}, {verdict:?}");
             let expected = matches!(
-                (what, verdict),
-                ("slow", Verdict::Slow) | ("response", Verdict::Drop) | (_, Verdict::Send(_))
+                (kind, verdict),
+                ("slow", Disposition::Slow)
+                    | ("response", Disposition::Drop)
+                    | (_, Disposition::Send(_))
             );
-            assert!(expected, "{what}: {verdict:?}");
+            assert!(expected, "{kind}: {verdict:?}");
         }
     }
 }

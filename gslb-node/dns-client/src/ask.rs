@@ -11,31 +11,31 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 /// The timeout of one attempt.
-const WITHIN: Duration = Duration::from_secs(2);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of attempts per query, which allows for one lost packet.
-const TRIES: usize = 2;
+const ATTEMPTS: usize = 2;
 /// The advertised EDNS UDP payload size, in bytes. It avoids fragmentation on nearly every path, and the nodes use the
 /// same value.
-pub const PAYLOAD: u16 = 1232;
+pub const UDP_PAYLOAD_SIZE: u16 = 1232;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Wanted {
+pub enum QueryMode {
     /// A non-recursive query for the server's own data.
-    Own,
+    Authoritative,
     Signed,
     /// A recursive query (RD bit set).
-    Resolved,
+    Recursive,
 }
 
-pub async fn ask(
+pub async fn lookup(
     server: SocketAddr,
     name: &Name,
     rtype: RecordType,
-    wanted: Wanted,
+    mode: QueryMode,
 ) -> Result<Message, QueryError> {
-    let query = query(name, rtype, wanted);
-    let answer = match ask_over_udp(server, &query).await {
-        Ok(answer) if answer.metadata.truncation => ask_over_tcp(server, &query).await,
+    let query = query(name, rtype, mode);
+    let answer = match exchange_udp(server, &query).await {
+        Ok(answer) if answer.metadata.truncation => exchange_tcp(server, &query).await,
         answer => answer,
     };
     answer.map_err(|error| {
@@ -48,22 +48,22 @@ pub async fn ask(
 }
 
 /// Builds a query message. The message ID is set when the query is sent.
-pub fn query(name: &Name, rtype: RecordType, wanted: Wanted) -> Message {
+pub fn query(name: &Name, rtype: RecordType, mode: QueryMode) -> Message {
     let mut query = Message::new(0, MessageType::Query, OpCode::Query);
-    query.metadata.recursion_desired = wanted == Wanted::Resolved;
+    query.metadata.recursion_desired = mode == QueryMode::Recursive;
     query.add_query(Query::query(name.clone(), rtype));
     let mut edns = Edns::new();
-    edns.set_max_payload(PAYLOAD);
-    edns.set_dnssec_ok(wanted == Wanted::Signed);
+    edns.set_max_payload(UDP_PAYLOAD_SIZE);
+    edns.set_dnssec_ok(mode == QueryMode::Signed);
     query.edns = Some(edns);
     query
 }
 
-pub async fn ask_over_udp(server: SocketAddr, query: &Message) -> io::Result<Message> {
+pub async fn exchange_udp(server: SocketAddr, query: &Message) -> io::Result<Message> {
     with_retry(query, |bytes| async move { over_udp(server, &bytes).await }).await
 }
 
-pub async fn ask_over_tcp(server: SocketAddr, query: &Message) -> io::Result<Message> {
+pub async fn exchange_tcp(server: SocketAddr, query: &Message) -> io::Result<Message> {
     with_retry(query, |bytes| async move { over_tcp(server, &bytes).await }).await
 }
 
@@ -75,7 +75,7 @@ async fn with_retry<F: Future<Output = io::Result<Vec<u8>>>>(
     query.metadata.id = random_id().map_err(io::Error::other)?;
     let bytes = query.to_vec().map_err(io::Error::other)?;
     let mut answer = send(bytes.clone()).await;
-    for _ in 1..TRIES {
+    for _ in 1..ATTEMPTS {
         if answer.is_err() {
             answer = send(bytes.clone()).await;
         }
@@ -96,9 +96,9 @@ pub fn is_truncated(answer: &[u8]) -> bool {
 /// Sends a query once over UDP and waits for the matching response.
 pub async fn over_udp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
     // Ignore responses that do not match the query: they are stray or forged (RFC 5452 9.1).
-    let accept = |answer: &[u8]| fits(answer, query).then(|| answer.to_vec());
+    let accept = |answer: &[u8]| matches_query(answer, query).then(|| answer.to_vec());
     let exchange = transport::over_udp(server, query, usize::from(u16::MAX), accept);
-    timeout(WITHIN, exchange).await.map_err(|_| silence("no answer"))?
+    timeout(ATTEMPT_TIMEOUT, exchange).await.map_err(|_| timeout_error("no answer"))?
 }
 
 /// Sends a query once over TCP and reads the response.
@@ -106,16 +106,16 @@ pub async fn over_tcp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
     let exchange = async {
         let answer = transport::over_tcp(server, query).await?;
         let stray = || io::Error::other("the answer does not match the question");
-        if fits(&answer, query) { Ok(answer) } else { Err(stray()) }
+        if matches_query(&answer, query) { Ok(answer) } else { Err(stray()) }
     };
-    timeout(WITHIN, exchange).await.map_err(|_| silence("no answer over TCP"))?
+    timeout(ATTEMPT_TIMEOUT, exchange).await.map_err(|_| timeout_error("no answer over TCP"))?
 }
 
-fn silence(what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::TimedOut, what)
+fn timeout_error(message: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::TimedOut, message)
 }
 
-fn fits(answer: &[u8], query: &[u8]) -> bool {
+fn matches_query(answer: &[u8], query: &[u8]) -> bool {
     let question = |message| Reader::new(message)?.question();
     answer.get(..2) == query.get(..2)
         && answer.get(2).is_some_and(|flags| flags & header::QR != 0)
@@ -123,7 +123,7 @@ fn fits(answer: &[u8], query: &[u8]) -> bool {
 }
 
 /// Returns the name of the response's RCODE, or `None` for NOERROR.
-pub fn refusal(answer: &Message) -> Option<String> {
+pub fn error_rcode(answer: &Message) -> Option<String> {
     match answer.metadata.response_code {
         ResponseCode::NoError => None,
         code => Some(format!("{code}")),

@@ -1,7 +1,7 @@
 //! Finds the servers of the parent zone and queries them for the delegation.
 
 use crate::QueryError;
-use crate::ask::{Wanted, ask, refusal};
+use crate::ask::{QueryMode, error_rcode, lookup};
 use futures::future::join_all;
 use gslb_model::DnsName;
 use hickory_proto::op::ResponseCode;
@@ -58,20 +58,19 @@ pub async fn ds_at_parent(
 /// Finds the parent zone of `zone` and the addresses of its servers, using the system resolver.
 pub async fn find(zone: &Name) -> Result<(Name, Vec<SocketAddr>), QueryError> {
     let resolver = resolver()?;
-    let mut above = zone.base_name();
+    let mut parent = zone.base_name();
     loop {
-        let answer =
-            ask(resolver, &above, RecordType::NS, Wanted::Resolved).await.map_err(|error| {
-                QueryError {
-                    message: format!("resolver {resolver}: {error}; use --parent ADDRESS"),
-                    kind: error.kind,
-                }
+        let answer = lookup(resolver, &parent, RecordType::NS, QueryMode::Recursive)
+            .await
+            .map_err(|error| QueryError {
+                message: format!("resolver {resolver}: {error}; use --parent ADDRESS"),
+                kind: error.kind,
             })?;
         // NXDOMAIN is not an error: a private name may have no public parent, so continue upwards.
         let exists = answer.metadata.response_code != ResponseCode::NXDomain;
-        if let Some(refusal) = refusal(&answer).filter(|_| exists) {
+        if let Some(refusal) = error_rcode(&answer).filter(|_| exists) {
             return Err(format!(
-                "resolver {resolver} answers {refusal} for {above}; use --parent ADDRESS"
+                "resolver {resolver} answers {refusal} for {parent}; use --parent ADDRESS"
             )
             .into());
         }
@@ -84,18 +83,18 @@ pub async fn find(zone: &Name) -> Result<(Name, Vec<SocketAddr>), QueryError> {
             }
             if servers.is_empty() {
                 return Err(format!(
-                    "the servers of {above} have no addresses; use --parent ADDRESS"
+                    "the servers of {parent} have no addresses; use --parent ADDRESS"
                 )
                 .into());
             }
-            return Ok((above, servers));
+            return Ok((parent, servers));
         }
-        if above.is_root() {
+        if parent.is_root() {
             return Err(
                 format!("cannot find the parent zone of {zone}; use --parent ADDRESS").into()
             );
         }
-        above = above.base_name();
+        parent = parent.base_name();
     }
 }
 
@@ -119,7 +118,7 @@ pub async fn addresses_of(host: &Name) -> Vec<IpAddr> {
 async fn addresses(resolver: SocketAddr, host: &Name) -> Vec<IpAddr> {
     let mut found = Vec::new();
     for rtype in [RecordType::A, RecordType::AAAA] {
-        if let Ok(answer) = ask(resolver, host, rtype, Wanted::Resolved).await {
+        if let Ok(answer) = lookup(resolver, host, rtype, QueryMode::Recursive).await {
             found.extend(answer.answers.iter().filter_map(address));
         }
     }
@@ -128,8 +127,8 @@ async fn addresses(resolver: SocketAddr, host: &Name) -> Vec<IpAddr> {
 
 /// Queries one server of the parent zone for the NS, glue and DS records of `zone`.
 pub async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryError> {
-    let answer = ask(server, zone, RecordType::NS, Wanted::Own).await?;
-    if let Some(refusal) = refusal(&answer) {
+    let answer = lookup(server, zone, RecordType::NS, QueryMode::Authoritative).await?;
+    if let Some(refusal) = error_rcode(&answer) {
         return Err(format!("it answers {refusal} for {zone}").into());
     }
     // The NS records are in the authority section of a referral, or in the answer section if the server also hosts the
@@ -142,7 +141,7 @@ pub async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryEr
             glue.entry(record.name.to_lowercase()).or_default().insert(ip);
         }
     }
-    let ds = ask(server, zone, RecordType::DS, Wanted::Own).await?;
+    let ds = lookup(server, zone, RecordType::DS, QueryMode::Authoritative).await?;
     if ds.authorities.iter().any(|r| r.record_type() == RecordType::SOA && r.name == *zone) {
         return Err(format!("it answers for {zone} alone, not for its parent zone").into());
     }

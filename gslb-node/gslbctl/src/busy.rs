@@ -12,21 +12,21 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 
 /// The time that one request may still spend waiting for busy nodes.
-pub(super) struct Patience {
-    until: Instant,
+pub(super) struct RetryBudget {
+    deadline: Instant,
 }
 
-impl Patience {
+impl RetryBudget {
     /// Creates the retry budget for a new request.
     pub(super) fn new() -> Self {
-        Self { until: Instant::now() + WAIT_MAX }
+        Self { deadline: Instant::now() + WAIT_MAX }
     }
 
     /// Sleeps for the delay that the node requested, and reports the wait on a terminal. Returns `false` without
     /// sleeping if the delay exceeds the remaining budget.
     pub(super) async fn wait(&self, server: &str, pause: Duration, output: Option<Output>) -> bool {
         let pause = pause.max(PAUSE_MIN);
-        if Instant::now() + pause > self.until {
+        if Instant::now() + pause > self.deadline {
             return false;
         }
         if let Some(output) = output {
@@ -49,20 +49,20 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_request_waits_as_it_is_told_and_not_for_ever() {
-        let (patience, start) = (Patience::new(), Instant::now());
+    async fn retry_waits_are_bounded() {
+        let (budget, start) = (RetryBudget::new(), Instant::now());
         let mut waits = 0;
-        while patience.wait("a", Duration::from_secs(7), None).await {
+        while budget.wait("a", Duration::from_secs(7), None).await {
             waits += 1;
         }
         assert_eq!((waits, start.elapsed()), (8, Duration::from_secs(56)));
-        assert!(!patience.wait("a", Duration::from_secs(u32::MAX.into()), None).await);
-        assert!(patience.wait("a", Duration::ZERO, None).await, "the remaining budget can be used");
+        assert!(!budget.wait("a", Duration::from_secs(u32::MAX.into()), None).await);
+        assert!(budget.wait("a", Duration::ZERO, None).await, "the remaining budget can be used");
         assert!(start.elapsed() > Duration::from_secs(56), "every retry has a minimum delay");
     }
 
     #[test]
-    fn the_pause_is_read_in_seconds() {
+    fn retry_after_is_parsed_as_seconds() {
         let read = |text: &str| {
             let mut headers = HeaderMap::new();
             headers.insert(RETRY_AFTER, text.parse().unwrap());

@@ -21,7 +21,7 @@ use crate::replay::Replay;
 use crate::rule::RuleCommand;
 use crate::secondary::SecondaryCommand;
 use crate::shell::{Api, Completions, Man};
-use crate::show::status_check::Verdict;
+use crate::show::status_check::CheckResult;
 use crate::show::{audit, events, explain, health, queries, status};
 use crate::snapshot::{Restore, SnapshotCommand};
 use crate::top::Top;
@@ -143,12 +143,12 @@ commands! {
 pub fn run(args: Vec<OsString>, restore: Option<Restore>) -> ExitCode {
     let cli = match Cli::try_parse_from(&args) {
         Ok(cli) => cli,
-        Err(error) => return refuse(&args, &error),
+        Err(error) => return report_parse_error(&args, &error),
     };
     let output = Output::new(cli.json, cli.wide);
-    let session = Session { context: cli.context, output, typed: args, restore };
+    let session = Session { context: cli.context, output, args, restore };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let done = match runtime {
+    let result = match runtime {
         // Box the future, so that the commands are not compiled once for each runtime flavor.
         Ok(runtime) => {
             let run = Box::pin(cli.command.run(&session));
@@ -156,7 +156,7 @@ pub fn run(args: Vec<OsString>, restore: Option<Restore>) -> ExitCode {
         }
         Err(error) => Err(CtlError::File(format!("cannot start the event loop: {error}"))),
     };
-    done.map_or_else(
+    result.map_or_else(
         |error| {
             output.error(&error);
             ExitCode::from(error.exit_code())
@@ -166,13 +166,13 @@ pub fn run(args: Vec<OsString>, restore: Option<Restore>) -> ExitCode {
 }
 
 /// Prints help, the version or a usage error, and returns the exit code.
-fn refuse(args: &[OsString], error: &clap::Error) -> ExitCode {
+fn report_parse_error(args: &[OsString], error: &clap::Error) -> ExitCode {
     let has = |word: &str| error.use_stderr() && args.iter().any(|arg| arg == word);
     let usage = CtlError::Usage(error.to_string().trim_end().to_owned());
     // Monitoring tools read exit code 2 as "critical", so `status --check` reports usage errors as "unknown".
     if has("status") && has("--check") {
-        let told = Verdict::unknown(&usage).tell(Output::new(has("--json"), false));
-        return told.map_or_else(|error| error.exit_code().into(), |()| ExitCode::SUCCESS);
+        let result = CheckResult::unknown(&usage).print(Output::new(has("--json"), false));
+        return result.map_or_else(|error| error.exit_code().into(), |()| ExitCode::SUCCESS);
     }
     if has("--json") {
         Output::new(true, false).error(&usage);
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn the_command_tree_is_sound_and_every_command_has_examples() {
+    fn command_tree_is_valid_and_has_examples() {
         Cli::command().debug_assert();
         let mut open = vec![Cli::command()];
         while let Some(command) = open.pop() {
@@ -209,10 +209,10 @@ mod tests {
     }
 
     #[test]
-    fn an_override_has_either_an_end_or_says_that_it_has_none() {
+    fn override_requires_duration_or_permanent() {
         assert!(parse("gslbctl drain fra --for 2h --reason x").is_ok());
         assert!(parse("gslbctl force fra up --permanent --reason x").is_ok());
-        for (line, why) in [
+        for (line, reason) in [
             ("gslbctl drain fra --reason x", "--for <TIME>"),
             ("gslbctl drain fra --for 2h --permanent --reason x", "cannot be used with"),
             ("gslbctl drain fra --for 2h", "--reason <REASON>"),
@@ -221,12 +221,12 @@ mod tests {
             ("gslbctl force fra sideways --for 2h --reason x", "possible values: up, down"),
         ] {
             let error = parse(line).unwrap_err();
-            assert!(error.contains(why), "{line}: {error}");
+            assert!(error.contains(reason), "{line}: {error}");
         }
     }
 
     #[test]
-    fn each_thing_is_ended_by_every_word_that_people_try() {
+    fn clear_aliases_are_accepted() {
         for line in [
             "clear fra",
             "undrain fra",
@@ -253,18 +253,18 @@ mod tests {
     }
 
     #[test]
-    fn what_is_typed_is_sent_as_every_version_reads_it() {
-        let typed =
+    fn arguments_are_normalized_for_all_versions() {
+        let args =
             ["gslbctl", "drain", " FRA ", "--pool", "WEB", "--for", "1h 30 min", "--reason", "x"];
-        let Command::Drain(drain) = Cli::try_parse_from(typed).unwrap().command else { panic!() };
+        let Command::Drain(drain) = Cli::try_parse_from(args).unwrap().command else { panic!() };
         let (target, pool) = (drain.target.target, drain.target.pool.unwrap());
         assert_eq!((target.as_str(), pool.as_str()), ("fra", "web"));
         assert_eq!(drain.over.lasts.as_deref(), Some("90m"));
         assert!(parse("gslbctl force fra DOWN --for 1h --reason x").is_ok());
-        let typed =
+        let args =
             "gslbctl drill schedule add w fra --for 1h --window someday --reason x".split(' ');
         let more = ["--at", "Tuesday 9:00", "--abort-if", "Share(IAD) > 0.6"];
-        let cli = Cli::try_parse_from(typed.chain(more)).unwrap();
+        let cli = Cli::try_parse_from(args.chain(more)).unwrap();
         let Command::Drill(DrillCommand::Schedule(ScheduleCommand::Add(add))) = cli.command else {
             panic!()
         };
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn a_weight_is_given_or_cleared_and_within_bounds() {
+    fn set_weight_requires_valid_weight_or_clear() {
         for line in ["set-weight fra 0", "set-weight fra 1000", "set-weight fra --clear --pool web"]
         {
             assert!(parse(&format!("gslbctl {line}")).is_ok(), "{line}");
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_of_the_whole_stand_before_or_behind_the_command() {
+    fn global_flags_may_follow_the_command() {
         let cli = parse("gslbctl status --json --context a.toml").unwrap();
         assert!(cli.json && cli.context.unwrap().ends_with("a.toml"));
         let cli = parse("gslbctl zone check-delegation example.com --parent 192.0.2.1").unwrap();

@@ -1,7 +1,7 @@
 //! The HTTP client for the cluster's API. Any node can handle a request; if a node does not respond, the client tries
 //! the next node.
 
-use crate::busy::{Patience, retry_after};
+use crate::busy::{RetryBudget, retry_after};
 use crate::change::route;
 use crate::context::Context;
 use crate::print::Output;
@@ -10,7 +10,7 @@ use gslb_api::{
     ChangeRequest, ErrorBody, ErrorCode, PERSON_HEADER, REMOVED_HEADER, ReadParams, StatusReply,
 };
 use gslb_identity::crypto::random;
-use gslb_identity::tls_trouble;
+use gslb_identity::explain_tls_error;
 use gslb_sync::IgnorePoison;
 use jiff::fmt::rfc2822::DateTimeParser;
 use reqwest::{Method, RequestBuilder, Response, Url};
@@ -21,23 +21,23 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// Connect timeout, after which the client tries the next node.
-const CONNECT_WITHIN: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Default request timeout. It is longer than the time for which the cluster retries internally.
-pub(super) const WITHIN: Duration = Duration::from_secs(15);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// The timeout of a large change, which includes its trial.
-const LARGE_WITHIN: Duration = Duration::from_secs(180);
+const LARGE_CHANGE_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// The timeout for transferring a file of up to a gigabyte.
-const FILE_WITHIN: Duration = Duration::from_secs(1_800);
+const FILE_TIMEOUT: Duration = Duration::from_secs(1_800);
 /// A download fails if no data arrives for this long.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The timeout of a status request to one node. It is short enough to try another node before a console page must
 /// report that no node responds.
-pub(super) const STATUS_WITHIN: Duration = Duration::from_millis(2_500);
+pub(super) const STATUS_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// The HTTP status which means that the outcome of a change is unknown.
-const UNKNOWN: u16 = 504;
+const STATUS_UNKNOWN_OUTCOME: u16 = 504;
 
 /// An authenticated API client that fails over between nodes and gives each change a unique ID.
 pub struct Client {
@@ -45,11 +45,11 @@ pub struct Client {
     servers: Vec<String>,
     /// Index in `servers` of the node that responded last. That node is tried first, which avoids waiting for a dead
     /// node twice.
-    first: AtomicUsize,
+    preferred: AtomicUsize,
     /// Bearer token, sent instead of a client certificate.
     token: Option<String>,
     /// In a team console, the IP address of the browser that requested the current change.
-    person: Arc<Mutex<Option<String>>>,
+    user_address: Arc<Mutex<Option<String>>>,
     /// The output on which waits for a busy node are reported.
     output: Option<Output>,
 }
@@ -57,37 +57,37 @@ pub struct Client {
 /// The content type and bytes of a request body, if there is a body.
 type Payload = Option<(&'static str, Vec<u8>)>;
 
-fn in_json(body: &impl Serialize) -> Result<Payload> {
-    let body = serde_json::to_vec(body).map_err(|error| CtlError::Answer(error.to_string()))?;
+fn json_payload(body: &impl Serialize) -> Result<Payload> {
+    let body = serde_json::to_vec(body).map_err(|error| CtlError::Response(error.to_string()))?;
     Ok(Some(("application/json", body)))
 }
 
 fn change_timeout(change: &ChangeRequest) -> Duration {
-    if change.overrides_budget().is_some() { LARGE_WITHIN } else { WITHIN }
+    if change.overrides_budget().is_some() { LARGE_CHANGE_TIMEOUT } else { REQUEST_TIMEOUT }
 }
 
 impl Client {
     pub fn new(context: &Context) -> Result<Self> {
         if context.servers().is_empty() {
             let path = context.path().display();
-            let what = "lists no servers yet: create the first node with `gslbctl node add`";
-            return Err(CtlError::Context(format!("{path} {what}")));
+            let hint = "lists no servers yet: create the first node with `gslbctl node add`";
+            return Err(CtlError::Context(format!("{path} {hint}")));
         }
         let http = reqwest::Client::builder()
             .tls_backend_preconfigured(context.tls()?)
-            .connect_timeout(CONNECT_WITHIN)
+            .connect_timeout(CONNECT_TIMEOUT)
             // A request would fail if it were sent just as the node closes the idle connection.
-            .pool_idle_timeout(gslb_listener::HEADER_WITHIN / 2)
+            .pool_idle_timeout(gslb_listener::HEADER_TIMEOUT / 2)
             .redirect(reqwest::redirect::Policy::none())
             .no_proxy()
             .https_only(true)
             .build()
             .map_err(|error| {
-                CtlError::Context(format!("TLS cannot be set up: {}", chain(&error)))
+                CtlError::Context(format!("TLS cannot be set up: {}", root_cause(&error)))
             })?;
         let (servers, token) = (context.servers().to_vec(), context.token()?);
         let (first, person) = (AtomicUsize::new(0), Arc::default());
-        Ok(Self { http, servers, first, token, person, output: None })
+        Ok(Self { http, servers, preferred: first, token, user_address: person, output: None })
     }
 
     pub fn with_token(self, token: &str) -> Self {
@@ -95,47 +95,47 @@ impl Client {
     }
 
     /// Returns a client that reports on the terminal when it waits for a busy node.
-    pub fn telling(self, output: Output) -> Self {
+    pub fn with_progress(self, output: Output) -> Self {
         Self { output: Some(output), ..self }
     }
 
     /// Returns the shared slot for the IP address of the console user on whose behalf changes are sent.
-    pub(super) fn person(&self) -> Arc<Mutex<Option<String>>> {
-        Arc::clone(&self.person)
+    pub(super) fn user_address(&self) -> Arc<Mutex<Option<String>>> {
+        Arc::clone(&self.user_address)
     }
 
     /// Fetches the cluster status, skipping nodes that respond slowly.
     pub(super) async fn status(&self) -> Result<StatusReply> {
-        self.get_within("/v1/status", &ReadParams::default(), STATUS_WITHIN).await
+        self.get_with_timeout("/v1/status", &ReadParams::default(), STATUS_TIMEOUT).await
     }
 
     /// Returns a node's clock in whole seconds since the Unix epoch, or `None` if the response has no valid `Date`
     /// header.
     pub(super) async fn clock_s(&self) -> Result<Option<i64>> {
-        let answer = self.send(Method::GET, "/v1/whoami", &(), &None, WITHIN).await?;
-        let date = answer.headers().get("date").and_then(|date| date.to_str().ok());
+        let response = self.send(Method::GET, "/v1/whoami", &(), &None, REQUEST_TIMEOUT).await?;
+        let date = response.headers().get("date").and_then(|date| date.to_str().ok());
         let time = date.and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
         Ok(time.map(|time| time.as_second()))
     }
 
     pub async fn get<T: DeserializeOwned>(&self, path: &str, params: &impl Serialize) -> Result<T> {
-        self.get_within(path, params, WITHIN).await
+        self.get_with_timeout(path, params, REQUEST_TIMEOUT).await
     }
 
     /// Like `get`, but with a custom timeout.
-    pub async fn get_within<T: DeserializeOwned>(
+    pub async fn get_with_timeout<T: DeserializeOwned>(
         &self,
         path: &str,
         params: &impl Serialize,
-        within: Duration,
+        timeout: Duration,
     ) -> Result<T> {
-        let answer = self.send(Method::GET, path, params, &None, within).await?;
-        json(answer).await
+        let response = self.send(Method::GET, path, params, &None, timeout).await?;
+        json(response).await
     }
 
     pub async fn get_text(&self, path: &str, params: &impl Serialize) -> Result<String> {
-        let answer = self.send(Method::GET, path, params, &None, WITHIN).await?;
-        answer.text().await.map_err(|error| CtlError::Answer(chain(&error)))
+        let response = self.send(Method::GET, path, params, &None, REQUEST_TIMEOUT).await?;
+        response.text().await.map_err(|error| CtlError::Response(root_cause(&error)))
     }
 
     /// Passes a response of any size to `write`, chunk by chunk.
@@ -145,12 +145,12 @@ impl Client {
         params: &impl Serialize,
         mut write: impl FnMut(&[u8]) -> Result<()>,
     ) -> Result<()> {
-        let failed = |reason| CtlError::Answer(format!("the download was interrupted: {reason}"));
-        let mut response = self.send(Method::GET, path, params, &None, FILE_WITHIN).await?;
+        let failed = |reason| CtlError::Response(format!("the download was interrupted: {reason}"));
+        let mut response = self.send(Method::GET, path, params, &None, FILE_TIMEOUT).await?;
         loop {
             let chunk = tokio::time::timeout(CHUNK_TIMEOUT, response.chunk()).await;
             let chunk = chunk.map_err(|_| failed(ConnectError::TimedOut))?;
-            match chunk.map_err(|error| failed(why(&error)))? {
+            match chunk.map_err(|error| failed(connect_error(&error)))? {
                 Some(chunk) => write(&chunk)?,
                 None => return Ok(()),
             }
@@ -159,21 +159,21 @@ impl Client {
 
     pub async fn change<T: DeserializeOwned>(&self, change: &ChangeRequest) -> Result<T> {
         let (method, path, fields) = route(change)?;
-        let answer = if method == Method::DELETE {
-            self.send(method, &path, &fields, &None, WITHIN).await?
+        let response = if method == Method::DELETE {
+            self.send(method, &path, &fields, &None, REQUEST_TIMEOUT).await?
         } else {
-            self.send(method, &path, &(), &in_json(&fields)?, change_timeout(change)).await?
+            self.send(method, &path, &(), &json_payload(&fields)?, change_timeout(change)).await?
         };
-        json(answer).await
+        json(response).await
     }
 
     pub(crate) async fn plan<T: DeserializeOwned>(&self, change: &ChangeRequest) -> Result<T> {
-        let (body, within) = (in_json(change)?, change_timeout(change));
-        json(self.send(Method::POST, "/v1/plan", &(), &body, within).await?).await
+        let (body, timeout) = (json_payload(change)?, change_timeout(change));
+        json(self.send(Method::POST, "/v1/plan", &(), &body, timeout).await?).await
     }
 
     pub async fn post<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T> {
-        json(self.send(Method::POST, path, &(), &in_json(body)?, WITHIN).await?).await
+        json(self.send(Method::POST, path, &(), &json_payload(body)?, REQUEST_TIMEOUT).await?).await
     }
 
     /// Sends a POST request without a body. Uses the long timeout, because the request activates a stored configuration
@@ -183,11 +183,11 @@ impl Client {
         path: &str,
         params: &impl Serialize,
     ) -> Result<T> {
-        json(self.send(Method::POST, path, params, &None, LARGE_WITHIN).await?).await
+        json(self.send(Method::POST, path, params, &None, LARGE_CHANGE_TIMEOUT).await?).await
     }
 
     pub async fn put<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T> {
-        json(self.send(Method::PUT, path, &(), &in_json(body)?, WITHIN).await?).await
+        json(self.send(Method::PUT, path, &(), &json_payload(body)?, REQUEST_TIMEOUT).await?).await
     }
 
     /// Sends file contents in a POST request, with the timeout for large files.
@@ -198,13 +198,13 @@ impl Client {
         bytes: Vec<u8>,
     ) -> Result<T> {
         let payload = Some(("application/octet-stream", bytes));
-        json(self.send(Method::POST, path, params, &payload, FILE_WITHIN).await?).await
+        json(self.send(Method::POST, path, params, &payload, FILE_TIMEOUT).await?).await
     }
 
     /// Sends file contents in a PUT request, with the timeout for large files.
     pub async fn put_file<T: DeserializeOwned>(&self, path: &str, bytes: Vec<u8>) -> Result<T> {
         let payload = Some(("application/octet-stream", bytes));
-        json(self.send(Method::PUT, path, &(), &payload, FILE_WITHIN).await?).await
+        json(self.send(Method::PUT, path, &(), &payload, FILE_TIMEOUT).await?).await
     }
 
     pub async fn put_toml<T: DeserializeOwned>(
@@ -214,7 +214,7 @@ impl Client {
         text: String,
     ) -> Result<T> {
         let payload = Some(("application/toml", text.into_bytes()));
-        json(self.send(Method::PUT, path, params, &payload, LARGE_WITHIN).await?).await
+        json(self.send(Method::PUT, path, params, &payload, LARGE_CHANGE_TIMEOUT).await?).await
     }
 
     /// Sends a request to the first node that accepts it, and retries while nodes are busy. All attempts carry the same
@@ -225,41 +225,41 @@ impl Client {
         path: &str,
         params: &impl Serialize,
         payload: &Payload,
-        within: Duration,
+        timeout: Duration,
     ) -> Result<Response> {
-        let changes = method != Method::GET;
-        let id = changes.then(change_id).transpose()?;
+        let is_change = method != Method::GET;
+        let id = is_change.then(change_id).transpose()?;
         let query = query(params)?;
-        let (mut failed, patience) = (Failed::default(), Patience::new());
+        let (mut failed, budget) = (Failures::default(), RetryBudget::new());
         // A node that was removed from the cluster has stale state. Its response is used only if no other node
         // responds.
-        let (mut servers, mut removed) = (self.in_order(), None);
+        let (mut servers, mut removed) = (self.servers_in_order(), None);
         let mut is_last_resort = false;
         loop {
             let mut busy: Option<(&str, Duration)> = None;
             for server in std::mem::take(&mut servers) {
                 let request = self.http.request(method.clone(), url(server, path, &query)?);
-                let request = self.fill(request.timeout(within), id, payload);
-                let answer = match request.send().await {
-                    Ok(answer) if is_of_removed(&answer) && !is_last_resort => {
+                let request = self.add_headers_and_body(request.timeout(timeout), id, payload);
+                let response = match request.send().await {
+                    Ok(response) if is_from_removed_node(&response) && !is_last_resort => {
                         removed = removed.or(Some(server));
                         continue;
                     }
-                    Ok(answer) if answer.status().is_success() => {
-                        let at = self.servers.iter().position(|of| of == server);
-                        self.first.store(at.unwrap_or_default(), Ordering::Relaxed);
-                        return Ok(answer);
+                    Ok(response) if response.status().is_success() => {
+                        let index = self.servers.iter().position(|candidate| candidate == server);
+                        self.preferred.store(index.unwrap_or_default(), Ordering::Relaxed);
+                        return Ok(response);
                     }
-                    Ok(answer) => answer,
+                    Ok(response) => response,
                     Err(error) => {
-                        failed.miss(server, &error, changes);
+                        failed.record_transport_error(server, &error, is_change);
                         continue;
                     }
                 };
-                let pause = retry_after(answer.headers());
-                let (status, body) = refusal(server, answer).await;
+                let pause = retry_after(response.headers());
+                let (status, body) = refusal(server, response).await;
                 // The caller is rate limited, and the next node would limit the caller too.
-                let is_caller = body.code == ErrorCode::TooManyRequests;
+                let is_rate_limited = body.code == ErrorCode::TooManyRequests;
                 match (status, pause) {
                     (429 | 503, Some(pause)) => {
                         busy = busy.filter(|(_, least)| *least <= pause).or(Some((server, pause)));
@@ -269,14 +269,14 @@ impl Client {
                     (503 | 504, _) => {}
                     _ => return Err(CtlError::Refused { status, body }),
                 }
-                failed.refuse(status, body);
-                if is_caller {
+                failed.record_refusal(status, body);
+                if is_rate_limited {
                     break;
                 }
             }
             match busy {
-                Some((server, pause)) if patience.wait(server, pause, self.output).await => {
-                    (servers, is_last_resort) = (self.in_order(), false);
+                Some((server, pause)) if budget.wait(server, pause, self.output).await => {
+                    (servers, is_last_resort) = (self.servers_in_order(), false);
                 }
                 _ if !is_last_resort && failed.refused.is_none() && removed.is_some() => {
                     (servers, is_last_resort) = (removed.into_iter().collect(), true);
@@ -287,12 +287,12 @@ impl Client {
     }
 
     /// Returns the servers in the order to try, starting with the server that responded last.
-    fn in_order(&self) -> Vec<&String> {
-        let (before, from) = self.servers.split_at(self.first.load(Ordering::Relaxed));
+    fn servers_in_order(&self) -> Vec<&String> {
+        let (before, from) = self.servers.split_at(self.preferred.load(Ordering::Relaxed));
         from.iter().chain(before).collect()
     }
 
-    fn fill(
+    fn add_headers_and_body(
         &self,
         mut request: RequestBuilder,
         id: Option<u128>,
@@ -301,7 +301,7 @@ impl Client {
         if let Some(id) = id {
             request = request.header("gslb-client", format!("{id:032x}")).header("gslb-seq", 1);
         }
-        if let Some(person) = &*self.person.lock().ignore_poison() {
+        if let Some(person) = &*self.user_address.lock().ignore_poison() {
             request = request.header(PERSON_HEADER, person);
         }
         if let Some(token) = &self.token {
@@ -324,29 +324,32 @@ fn change_id() -> Result<u128> {
 
 /// The failures collected while trying the nodes in turn.
 #[derive(Default)]
-struct Failed {
+struct Failures {
     tried: Vec<(String, ConnectError)>,
     refused: Option<(u16, ErrorBody)>,
 }
 
-impl Failed {
+impl Failures {
     /// Records an error response. An earlier "unknown outcome" is kept, because the change may have been applied
     /// despite later refusals.
-    fn refuse(&mut self, status: u16, body: ErrorBody) {
-        if self.refused.as_ref().is_none_or(|(before, _)| *before != UNKNOWN) {
+    fn record_refusal(&mut self, status: u16, body: ErrorBody) {
+        if self.refused.as_ref().is_none_or(|(before, _)| *before != STATUS_UNKNOWN_OUTCOME) {
             self.refused = Some((status, body));
         }
     }
 
-    fn miss(&mut self, server: &str, error: &reqwest::Error, changes: bool) {
-        self.tried.push((server.to_owned(), why(error)));
-        if changes && !error.is_connect() {
+    fn record_transport_error(&mut self, server: &str, error: &reqwest::Error, is_change: bool) {
+        self.tried.push((server.to_owned(), connect_error(error)));
+        if is_change && !error.is_connect() {
             let message = format!(
                 "{server} received the request but did not answer ({}): the change may or may not \
                  have been made. Check gslbctl audit before you try again",
-                why(error)
+                connect_error(error)
             );
-            self.refuse(UNKNOWN, ErrorBody::new(ErrorCode::UnknownOutcome, message));
+            self.record_refusal(
+                STATUS_UNKNOWN_OUTCOME,
+                ErrorBody::new(ErrorCode::UnknownOutcome, message),
+            );
         }
     }
 
@@ -358,14 +361,14 @@ impl Failed {
     }
 }
 
-fn is_of_removed(answer: &Response) -> bool {
-    answer.headers().contains_key(REMOVED_HEADER)
+fn is_from_removed_node(response: &Response) -> bool {
+    response.headers().contains_key(REMOVED_HEADER)
 }
 
 /// Returns the HTTP status and error body of an unsuccessful response.
-async fn refusal(server: &str, answer: Response) -> (u16, ErrorBody) {
-    let status = answer.status().as_u16();
-    let text = answer.text().await.unwrap_or_default();
+async fn refusal(server: &str, response: Response) -> (u16, ErrorBody) {
+    let status = response.status().as_u16();
+    let text = response.text().await.unwrap_or_default();
     let body = serde_json::from_str::<ErrorBody>(&text).unwrap_or_else(|_| {
         ErrorBody::new(ErrorCode::Answer, format!("{server} answered {status}: {}", text.trim()))
     });
@@ -374,7 +377,7 @@ async fn refusal(server: &str, answer: Response) -> (u16, ErrorBody) {
 
 /// Converts `params` to query string pairs, omitting null fields.
 fn query(params: &impl Serialize) -> Result<Vec<(String, String)>> {
-    let value = serde_json::to_value(params).map_err(|e| CtlError::Answer(e.to_string()))?;
+    let value = serde_json::to_value(params).map_err(|e| CtlError::Response(e.to_string()))?;
     let text = |value: &serde_json::Value| match value {
         serde_json::Value::String(text) => text.clone(),
         other => other.to_string(),
@@ -401,26 +404,26 @@ fn url(server: &str, path: &str, query: &[(String, String)]) -> Result<Url> {
     Ok(url)
 }
 
-async fn json<T: DeserializeOwned>(answer: Response) -> Result<T> {
-    let url = answer.url().clone();
-    let bytes = answer.bytes().await.map_err(|error| CtlError::Answer(chain(&error)))?;
+async fn json<T: DeserializeOwned>(response: Response) -> Result<T> {
+    let url = response.url().clone();
+    let bytes = response.bytes().await.map_err(|error| CtlError::Response(root_cause(&error)))?;
     serde_json::from_slice(&bytes).map_err(|error| {
-        let what = "do the node and this gslbctl have different versions?";
-        CtlError::Answer(format!("cannot read the answer from {url}: {error}; {what}"))
+        let hint = "do the node and this gslbctl have different versions?";
+        CtlError::Response(format!("cannot read the answer from {url}: {error}; {hint}"))
     })
 }
 
 /// Classifies a transport error as a TLS error, a timeout or another failure.
-fn why(error: &reqwest::Error) -> ConnectError {
-    match tls_trouble(error) {
+fn connect_error(error: &reqwest::Error) -> ConnectError {
+    match explain_tls_error(error) {
         Some(trouble) => ConnectError::Tls(trouble),
         None if error.is_timeout() => ConnectError::TimedOut,
-        None => ConnectError::Other(chain(error)),
+        None => ConnectError::Other(root_cause(error)),
     }
 }
 
 /// Returns the message of the innermost source of `error`.
-fn chain(error: &dyn std::error::Error) -> String {
+fn root_cause(error: &dyn std::error::Error) -> String {
     let mut innermost = error;
     while let Some(source) = innermost.source() {
         innermost = source;
@@ -434,18 +437,18 @@ mod tests {
     use gslb_api::ConfigParams;
 
     #[test]
-    fn an_unknown_outcome_is_not_covered_by_a_later_refusal() {
+    fn later_refusal_does_not_hide_unknown_outcome() {
         let body = |code: &str| ErrorBody::new(code.into(), "");
-        let mut failed = Failed::default();
-        failed.refuse(503, body("no_leader"));
-        failed.refuse(504, body("unknown_outcome"));
-        failed.refuse(503, body("no_quorum"));
+        let mut failed = Failures::default();
+        failed.record_refusal(503, body("no_leader"));
+        failed.record_refusal(504, body("unknown_outcome"));
+        failed.record_refusal(503, body("no_quorum"));
         assert_eq!(failed.into_error().body().code, ErrorCode::UnknownOutcome);
-        assert_eq!(Failed::default().into_error().body().code, ErrorCode::Unreachable);
+        assert_eq!(Failures::default().into_error().body().code, ErrorCode::Unreachable);
     }
 
     #[test]
-    fn a_path_and_its_parameters_are_escaped() {
+    fn path_and_parameters_are_escaped() {
         let params = ConfigParams {
             expect: Some("1.42 &".to_owned()),
             dry_run: true,

@@ -4,12 +4,12 @@ use crate::{CtlError, Result};
 use std::fmt::Display;
 use std::io::{BufRead, IsTerminal, Write};
 
-pub(super) fn somebody_is_there() -> bool {
+pub(super) fn is_interactive() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
-pub(super) fn confirm(what: &impl Display) -> Result<()> {
-    let _ = write!(std::io::stderr(), "{what}\nContinue? [y/N] ");
+pub(super) fn confirm(warning: &impl Display) -> Result<()> {
+    let _ = write!(std::io::stderr(), "{warning}\nContinue? [y/N] ");
     let mut answer = String::new();
     let read = std::io::stdin().lock().read_line(&mut answer);
     read.map_err(|error| CtlError::File(format!("standard input: {error}")))?;

@@ -1,8 +1,8 @@
 //! The context file, which selects the cluster and the certificate or token to authenticate with.
 
 use crate::{CtlError, Result};
-use gslb_identity::{Validity, create_new, create_private_folder};
-use gslb_model::document::input::text_of;
+use gslb_identity::{Validity, create_new, create_private_dir};
+use gslb_model::document::input::decode_text;
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 pub const FILE_NAME: &str = "ctl.toml";
 
 /// The header comment of the context files that `gslbctl` writes.
-const HEAD: &str = "\
+const HEADER: &str = "\
 # Context file of gslbctl. `servers` are tried in order. Log in with `certificate` and `key`, or with
 # the bearer token in the file `token`, for which GSLBCTL_TOKEN can stand in.
 # Paths are relative to this file. gslbctl --context FILE, or GSLBCTL_CONTEXT, or ~/.config/gslb/ctl.toml
@@ -44,12 +44,12 @@ impl Context {
     /// Creates an operator's context file in the directory that holds their certificate. The new context lists no
     /// servers.
     pub fn create(dir: &Path) -> Result<Self> {
-        let who = if dir.join("user.pem").exists() { "user" } else { "admin" };
-        let own = |ending: &str| Some(PathBuf::from(format!("{who}.{ending}")));
+        let stem = if dir.join("user.pem").exists() { "user" } else { "admin" };
+        let file = |extension: &str| Some(PathBuf::from(format!("{stem}.{extension}")));
         let fields = Fields {
             ca: "ca.pem".into(),
-            certificate: own("pem"),
-            key: own("key"),
+            certificate: file("pem"),
+            key: file("key"),
             ..Fields::default()
         };
         let context = Self { path: dir.join(FILE_NAME), fields };
@@ -59,19 +59,19 @@ impl Context {
 
     /// Creates the directory for a bearer token, with the token (mode 0600), the CA certificate and a context file.
     pub fn for_token(&self, out: &Path, token: &str) -> Result<()> {
-        let fault = |path: &Path, error: std::io::Error| {
+        let write_error = |path: &Path, error: std::io::Error| {
             CtlError::File(format!("cannot write {}: {error}", path.display()))
         };
-        create_private_folder(out).map_err(|e| fault(out, e))?;
+        create_private_dir(out).map_err(|e| write_error(out, e))?;
         let ca = self.resolve(&self.fields.ca);
-        let known = fs::read(&ca).map_err(|error| self.fault("ca", &ca, error))?;
+        let ca_pem = fs::read(&ca).map_err(|error| self.field_error("ca", &ca, error))?;
         let path = out.join("token");
         // Never overwrite an existing token, because it could not be recovered.
         let file = create_new(&path, 0o600);
         let written = file.and_then(|mut file| writeln!(file, "{token}"));
-        written.map_err(|error| fault(&path, error))?;
+        written.map_err(|error| write_error(&path, error))?;
         let path = out.join("ca.pem");
-        fs::write(&path, known).map_err(|error| fault(&path, error))?;
+        fs::write(&path, ca_pem).map_err(|error| write_error(&path, error))?;
         let fields = Fields {
             servers: self.fields.servers.clone(),
             ca: "ca.pem".into(),
@@ -86,19 +86,20 @@ impl Context {
         if let Some(path) = given {
             return Ok(path.to_path_buf());
         }
-        let folder = |key: &str| std::env::var_os(key).filter(|v| !v.is_empty()).map(PathBuf::from);
+        let env_dir =
+            |key: &str| std::env::var_os(key).filter(|v| !v.is_empty()).map(PathBuf::from);
         let config =
-            folder("XDG_CONFIG_HOME").or_else(|| folder("HOME").map(|h| h.join(".config")));
+            env_dir("XDG_CONFIG_HOME").or_else(|| env_dir("HOME").map(|h| h.join(".config")));
         config.map(|c| c.join("gslb").join(FILE_NAME)).ok_or_else(|| {
-            let what = "no context file: use --context FILE or set GSLBCTL_CONTEXT";
-            CtlError::Context(what.to_owned())
+            let message = "no context file: use --context FILE or set GSLBCTL_CONTEXT";
+            CtlError::Context(message.to_owned())
         })
     }
 
     /// Reads a context file.
     pub fn load(path: &Path) -> Result<Self> {
         let shown = path.display();
-        let text = fs::read(path).map(text_of).map_err(|error| {
+        let text = fs::read(path).map(decode_text).map_err(|error| {
             let hint =
                 "`gslbctl cluster init` creates one; select it with --context FILE or GSLBCTL_CONTEXT";
             CtlError::Context(format!("cannot read the context file {shown}: {error}. {hint}"))
@@ -112,21 +113,21 @@ impl Context {
         })?;
         for server in &fields.servers {
             if !is_server(server) {
-                let what = "expected https://HOST:PORT, such as https://10.0.0.1:8053";
-                return Err(CtlError::Context(format!("{shown}: servers: {server:?}: {what}")));
+                let message = "expected https://HOST:PORT, such as https://10.0.0.1:8053";
+                return Err(CtlError::Context(format!("{shown}: servers: {server:?}: {message}")));
             }
         }
         let by_certificate = fields.certificate.is_some() && fields.key.is_some();
         let neither = fields.certificate.is_none() && fields.key.is_none();
         if by_certificate == fields.token.is_some() || (!by_certificate && !neither) {
-            let what = "no credentials: set `certificate` and `key`, or `token`";
-            return Err(CtlError::Context(format!("{shown}: {what}")));
+            let message = "no credentials: set `certificate` and `key`, or `token`";
+            return Err(CtlError::Context(format!("{shown}: {message}")));
         }
         Ok(Self { path: path.to_path_buf(), fields })
     }
 
     /// Returns a copy of the context that lists only `server`.
-    pub(super) fn only(&self, server: &str) -> Self {
+    pub(super) fn with_only_server(&self, server: &str) -> Self {
         let fields = Fields { servers: vec![server.to_owned()], ..self.fields.clone() };
         Self { path: self.path.clone(), fields }
     }
@@ -145,7 +146,8 @@ impl Context {
             return Ok(Some(given.trim().to_owned()));
         }
         let path = self.resolve(path);
-        let text = fs::read(&path).map(text_of).map_err(|e| self.fault("token", &path, e))?;
+        let text =
+            fs::read(&path).map(decode_text).map_err(|e| self.field_error("token", &path, e))?;
         Ok(Some(text.trim().to_owned()))
     }
 
@@ -175,9 +177,9 @@ impl Context {
     }
 
     /// Returns the CA certificates that verify the nodes, as PEM.
-    pub(super) fn authorities(&self) -> Result<String> {
+    pub(super) fn ca_pem(&self) -> Result<String> {
         let path = self.resolve(&self.fields.ca);
-        fs::read_to_string(&path).map_err(|error| self.fault("ca", &path, error))
+        fs::read_to_string(&path).map_err(|error| self.field_error("ca", &path, error))
     }
 
     /// Returns the URLs of the nodes, in the order in which they are tried.
@@ -190,7 +192,7 @@ impl Context {
     }
 
     /// Returns the directory of the context file, which is the cluster directory or a user's directory.
-    pub(super) fn folder(&self) -> PathBuf {
+    pub(super) fn dir(&self) -> PathBuf {
         self.path.parent().map_or_else(PathBuf::new, Path::to_path_buf)
     }
 
@@ -199,7 +201,7 @@ impl Context {
         let mut roots = RootCertStore::empty();
         // The file has two CA certificates during a CA rotation.
         for ca in self.certificates("ca", &self.fields.ca)? {
-            roots.add(ca).map_err(|e| self.fault("ca", &self.resolve(&self.fields.ca), e))?;
+            roots.add(ca).map_err(|e| self.field_error("ca", &self.resolve(&self.fields.ca), e))?;
         }
         let provider = gslb_identity::crypto::provider();
         let config = ClientConfig::builder_with_provider(provider)
@@ -211,10 +213,10 @@ impl Context {
         };
         let chain = self.certificates("certificate", certificate)?;
         let key_path = self.resolve(key);
-        let key =
-            PrivateKeyDer::from_pem_file(&key_path).map_err(|e| self.fault("key", &key_path, e))?;
+        let key = PrivateKeyDer::from_pem_file(&key_path)
+            .map_err(|e| self.field_error("key", &key_path, e))?;
         config.with_client_auth_cert(chain, key).map_err(|e| {
-            self.fault("key", &key_path, format!("it does not match the certificate: {e}"))
+            self.field_error("key", &key_path, format!("it does not match the certificate: {e}"))
         })
     }
 
@@ -222,7 +224,10 @@ impl Context {
     pub(super) fn validity(&self) -> Result<Validity> {
         let own = self.fields.certificate.as_ref();
         let own = own.map(|path| self.certificates("certificate", path)).transpose()?;
-        Ok(Validity::of(&own.unwrap_or_default(), &self.certificates("ca", &self.fields.ca)?)?)
+        Ok(Validity::from_chain(
+            &own.unwrap_or_default(),
+            &self.certificates("ca", &self.fields.ca)?,
+        )?)
     }
 
     /// Reads all certificates from a PEM file. Fails if the file contains none.
@@ -231,10 +236,10 @@ impl Context {
         let all = CertificateDer::pem_file_iter(&path).and_then(Iterator::collect);
         match all {
             Ok(all) if Vec::is_empty(&all) => {
-                Err(self.fault(field, &path, "it contains no certificate"))
+                Err(self.field_error(field, &path, "it contains no certificate"))
             }
             Ok(all) => Ok(all),
-            Err(error) => Err(self.fault(field, &path, error)),
+            Err(error) => Err(self.field_error(field, &path, error)),
         }
     }
 
@@ -242,21 +247,21 @@ impl Context {
         self.path.parent().unwrap_or(Path::new(".")).join(path)
     }
 
-    fn fault(&self, field: &str, path: &Path, error: impl std::fmt::Display) -> CtlError {
+    fn field_error(&self, field: &str, path: &Path, error: impl std::fmt::Display) -> CtlError {
         let (own, path) = (self.path.display(), path.display());
         CtlError::Context(format!("{own}: {field}: cannot use {path}: {error}"))
     }
 
     fn save(&self) -> Result<()> {
         let shown = self.path.display();
-        let fault = |error: &dyn std::fmt::Display| {
+        let write_error = |error: &dyn std::fmt::Display| {
             CtlError::File(format!("cannot write the context file {shown}: {error}"))
         };
-        let text = toml::to_string(&self.fields).map_err(|error| fault(&error))?;
+        let text = toml::to_string(&self.fields).map_err(|error| write_error(&error))?;
         // Write a temporary file and rename it, so that readers never see a partial file.
-        let beside = self.path.with_extension("toml.tmp");
-        fs::write(&beside, format!("{HEAD}{text}")).map_err(|error| fault(&error))?;
-        fs::rename(&beside, &self.path).map_err(|error| fault(&error))
+        let temporary = self.path.with_extension("toml.tmp");
+        fs::write(&temporary, format!("{HEADER}{text}")).map_err(|error| write_error(&error))?;
+        fs::rename(&temporary, &self.path).map_err(|error| write_error(&error))
     }
 }
 
@@ -274,14 +279,14 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join(FILE_NAME);
         fs::write(&path, text).unwrap();
-        let folder = format!("{}/", dir.path().display());
-        Context::load(&path).map_err(|error| error.to_string().replace(&folder, ""))
+        let prefix = format!("{}/", dir.path().display());
+        Context::load(&path).map_err(|error| error.to_string().replace(&prefix, ""))
     }
 
     const REST: &str = "ca = \"ca.pem\"\ncertificate = \"admin.pem\"\nkey = \"admin.key\"\n";
 
     #[test]
-    fn a_broken_context_is_named_with_its_line() {
+    fn invalid_context_error_includes_line() {
         let unknown = load(&format!("servers = []\n{REST}color = 1\n")).unwrap_err();
         assert!(unknown.starts_with("ctl.toml:5: unknown field `color`"), "{unknown}");
         let server = load(&format!("servers = [\"10.0.0.1:8053\"]\n{REST}")).unwrap_err();
@@ -292,14 +297,14 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_certificate_is_named_with_the_field_that_asks_for_it() {
+    fn missing_certificate_error_names_the_field() {
         let context = load(&format!("servers = []\n{REST}")).unwrap();
         let error = context.tls().unwrap_err().to_string();
         assert!(error.contains("ca: cannot use") && error.contains("ca.pem"), "{error}");
     }
 
     #[test]
-    fn a_context_names_a_certificate_or_a_token_and_never_both() {
+    fn context_requires_either_certificate_or_token() {
         let head = "servers = []\nca = \"ca.pem\"\n";
         assert!(load(&format!("{head}token = \"token\"\n")).is_ok());
         for rest in ["", "key = \"k\"\n", "token = \"t\"\nkey = \"k\"\n"] {
@@ -310,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn the_folder_of_a_token_is_for_its_owner_and_is_never_written_twice() {
+    fn token_file_is_private_and_never_overwritten() {
         use std::os::unix::fs::PermissionsExt;
         let dir = tempfile::tempdir().unwrap();
         let mut context = Context::create(dir.path()).unwrap();
@@ -328,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_again_and_a_server_stands_once() {
+    fn servers_are_saved_without_duplicates() {
         let dir = tempfile::tempdir().unwrap();
         let mut context = Context::create(dir.path()).unwrap();
         context.add_server("10.0.0.1:8053").unwrap();
@@ -338,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_is_dropped_leaves_others() {
+    fn dropping_a_server_keeps_a_current_one() {
         let dir = tempfile::tempdir().unwrap();
         let mut context = Context::create(dir.path()).unwrap();
         for api in ["10.0.0.1:8053", "10.0.0.2:8053"] {

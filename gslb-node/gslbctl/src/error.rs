@@ -1,16 +1,16 @@
 //! The errors of `gslbctl` commands, and their exit codes.
 
-use crate::print::dated;
+use crate::print::format_timestamps;
 use gslb_api::{ErrorBody, ErrorCode};
 use gslb_identity::{IdentityError, TlsTrouble};
 use gslb_model::Fault;
-use gslb_model::fault::lines;
-use gslb_model::limits::FAULTS_MAX;
+use gslb_model::error::lines;
+use gslb_model::limits::DIAGNOSTICS_MAX;
 use gslb_state::Revision;
 use std::fmt;
 
 /// The recovery advice for a committed change that the nodes do not serve.
-pub(crate) const WAY_BACK: &str = "If it kills a node twice, that node restarts without it and gslbctl status \
+pub(crate) const ROLLBACK_ADVICE: &str = "If it kills a node twice, that node restarts without it and gslbctl status \
     reports this. To go back: gslbctl undo for a traffic file, gslbctl dnssec disable ZONE --force for keys, \
     gslbctl geo rollback for GeoIP files";
 
@@ -26,7 +26,7 @@ pub enum CtlError {
     /// A local file cannot be read or written.
     File(String),
     /// A traffic file is invalid; nothing was sent.
-    Faults(Vec<Fault>),
+    InvalidConfig(Vec<Fault>),
     /// No node could be reached. Holds each server with its connection error.
     Unreachable(Vec<(String, ConnectError)>),
     /// A change is committed, but no node answered until the wait for it timed out.
@@ -34,15 +34,15 @@ pub enum CtlError {
     /// A node refused the request or failed to carry it out.
     Refused { status: u16, body: ErrorBody },
     /// A node sent a response that this version cannot use.
-    Answer(String),
+    Response(String),
     /// A certificate or key could not be created or read.
     Identity(IdentityError),
     /// The user declined the confirmation prompt.
     Declined,
     /// The failure has already been printed; only the exit code remains to be set.
-    Told,
+    AlreadyReported,
     /// A child process ran the command, printed its own error, and exited with this code.
-    Ended(u8),
+    ChildExited(u8),
 }
 
 /// The reason why a request got no response from a node.
@@ -73,8 +73,8 @@ impl fmt::Display for ConnectError {
 impl CtlError {
     pub fn exit_code(&self) -> u8 {
         match self {
-            Self::Usage(_) | Self::Context(_) | Self::Faults(_) => 2,
-            Self::Ended(code) => *code,
+            Self::Usage(_) | Self::Context(_) | Self::InvalidConfig(_) => 2,
+            Self::ChildExited(code) => *code,
             _ => 1,
         }
     }
@@ -90,11 +90,12 @@ impl CtlError {
     }
 
     /// Returns a one-line summary of the error.
-    pub(super) fn in_short(&self) -> String {
+    pub(super) fn summary(&self) -> String {
         if let Self::Unreachable(tried) = self {
-            let mut why: Vec<String> = tried.iter().map(|(_, why)| why.to_string()).collect();
-            why.dedup();
-            return format!("no node answers ({})", why.join(", "));
+            let mut reason: Vec<String> =
+                tried.iter().map(|(_, reason)| reason.to_string()).collect();
+            reason.dedup();
+            return format!("no node answers ({})", reason.join(", "));
         }
         self.to_string().lines().next().unwrap_or_default().to_owned()
     }
@@ -105,19 +106,19 @@ impl CtlError {
             Self::Usage(_) => ErrorCode::Usage,
             Self::Context(_) => ErrorCode::Context,
             Self::File(_) => ErrorCode::File,
-            Self::Faults(_) => ErrorCode::Invalid,
+            Self::InvalidConfig(_) => ErrorCode::Invalid,
             Self::Unreachable(_) => ErrorCode::Unreachable,
             Self::Unconfirmed { cause, .. } => {
                 return ErrorBody { message: self.to_string(), ..cause.body() };
             }
             Self::Refused { body, .. } => return body.clone(),
-            Self::Answer(_) => ErrorCode::Answer,
+            Self::Response(_) => ErrorCode::Answer,
             Self::Identity(_) => ErrorCode::Identity,
             Self::Declined => ErrorCode::Declined,
-            Self::Told | Self::Ended(_) => ErrorCode::Failed,
+            Self::AlreadyReported | Self::ChildExited(_) => ErrorCode::Failed,
         };
         let (message, faults) = match self {
-            Self::Faults(faults) => (count(faults.len()), faults.clone()),
+            Self::InvalidConfig(faults) => (describe_error_count(faults.len()), faults.clone()),
             other => (other.to_string(), Vec::new()),
         };
         ErrorBody { faults, ..ErrorBody::new(code, message) }
@@ -125,10 +126,10 @@ impl CtlError {
 }
 
 /// Formats the number of errors that prevented a file from being sent.
-fn count(faults: usize) -> String {
+fn describe_error_count(faults: usize) -> String {
     match faults {
         1 => "1 error; nothing was changed".to_owned(),
-        n if n >= FAULTS_MAX => format!("{n} errors or more; nothing was changed"),
+        n if n >= DIAGNOSTICS_MAX => format!("{n} errors or more; nothing was changed"),
         n => format!("{n} errors; nothing was changed"),
     }
 }
@@ -136,26 +137,29 @@ fn count(faults: usize) -> String {
 impl fmt::Display for CtlError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Usage(what) | Self::Context(what) | Self::File(what) | Self::Answer(what) => {
-                f.write_str(what)
-            }
-            Self::Faults(faults) => {
+            Self::Usage(message)
+            | Self::Context(message)
+            | Self::File(message)
+            | Self::Response(message) => f.write_str(message),
+            Self::InvalidConfig(faults) => {
                 lines(faults).iter().try_for_each(|line| writeln!(f, "{line}"))?;
-                f.write_str(&count(faults.len()))
+                f.write_str(&describe_error_count(faults.len()))
             }
             Self::Unreachable(tried) => {
                 f.write_str("cannot reach any node:")?;
-                tried.iter().try_for_each(|(server, why)| write!(f, "\n  {server}: {why}"))?;
+                tried
+                    .iter()
+                    .try_for_each(|(server, reason)| write!(f, "\n  {server}: {reason}"))?;
                 f.write_str("\nIs the node running, and is `servers` in the context file right?")
             }
             Self::Unconfirmed { revision, cause } => write!(
                 f,
-                "the change was committed as revision {revision}, but the wait for it timed out: {}\n{WAY_BACK}",
-                cause.in_short()
+                "the change was committed as revision {revision}, but the wait for it timed out: {}\n{ROLLBACK_ADVICE}",
+                cause.summary()
             ),
             Self::Refused { body, .. } => {
                 lines(&body.faults).iter().try_for_each(|line| writeln!(f, "{line}"))?;
-                f.write_str(&dated(&body.message))?;
+                f.write_str(&format_timestamps(&body.message))?;
                 match body.leader.as_ref().and_then(|l| l.name.as_ref().zip(l.api.as_ref())) {
                     Some((name, api)) => write!(f, "\nThe last known leader is {name} ({api})."),
                     None => Ok(()),
@@ -163,7 +167,7 @@ impl fmt::Display for CtlError {
             }
             Self::Identity(error) => error.fmt(f),
             Self::Declined => f.write_str("nothing was changed"),
-            Self::Told | Self::Ended(_) => f.write_str("failed"),
+            Self::AlreadyReported | Self::ChildExited(_) => f.write_str("failed"),
         }
     }
 }

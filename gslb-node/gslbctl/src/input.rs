@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn input_is_read_up_to_the_limit_and_no_further() {
+    fn input_is_read_up_to_the_limit() {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, "abc").unwrap();
         assert_eq!(read_file(file.path(), 3).unwrap(), b"abc");

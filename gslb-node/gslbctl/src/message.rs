@@ -4,7 +4,7 @@ use geo::Prefix;
 use gslb_data_path::wire::code::{option, rcode, rtype};
 use gslb_data_path::wire::last_opt::LastOpt;
 use gslb_data_path::wire::{header, records};
-use gslb_dns_client::ask::PAYLOAD;
+use gslb_dns_client::ask::UDP_PAYLOAD_SIZE;
 use gslb_model::zone::write::presentation;
 use gslb_model::{DnsName, RecordRef};
 use std::net::IpAddr;
@@ -15,7 +15,7 @@ pub(crate) fn query(id: u16, name: &DnsName, qtype: u16, subnet: Option<Prefix>)
     if let Some(additionals) = message.get_mut(header::LENGTH - 1) {
         *additionals = 1;
     }
-    let [high, low] = PAYLOAD.to_be_bytes();
+    let [high, low] = UDP_PAYLOAD_SIZE.to_be_bytes();
     message.extend_from_slice(&[0, 0, rtype::OPT as u8, high, low, 0, 0, 0, 0, 0, 0]);
     if let Some(subnet) = subnet {
         let mut data = match subnet.address() {
@@ -30,7 +30,7 @@ pub(crate) fn query(id: u16, name: &DnsName, qtype: u16, subnet: Option<Prefix>)
 
 /// Returns the data of a message's ECS option, if it has one.
 pub(crate) fn subnet_option(message: &[u8]) -> Option<&[u8]> {
-    let found = LastOpt::of(message)?.options(message).find(|(code, _)| *code == option::SUBNET);
+    let found = LastOpt::find(message)?.options(message).find(|(code, _)| *code == option::SUBNET);
     found.map(|(_, data)| data)
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct Record {
 }
 
 impl Record {
-    pub(crate) fn in_words(&self, is_referral: bool) -> String {
+    pub(crate) fn describe(&self, is_referral: bool) -> String {
         match self.rtype {
             _ if is_referral => format!("delegated to {}", self.data),
             rtype::CNAME => format!("CNAME {}", self.data),
@@ -95,12 +95,12 @@ impl Answer {
     }
 }
 
-pub(crate) fn code_word(code: u16) -> String {
+pub(crate) fn rcode_name(code: u16) -> String {
     let words = ["NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "YXDOMAIN"];
     words.get(usize::from(code)).map_or_else(|| format!("RCODE{code}"), |word| (*word).to_owned())
 }
 
 /// Describes an answer that has no records: "no records" for NOERROR, and otherwise the name of the RCODE.
-pub(crate) fn without_records(code: u16) -> String {
-    if code == rcode::NOERROR { "no records".to_owned() } else { code_word(code) }
+pub(crate) fn describe_empty_answer(code: u16) -> String {
+    if code == rcode::NOERROR { "no records".to_owned() } else { rcode_name(code) }
 }

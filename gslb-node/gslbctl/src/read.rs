@@ -31,20 +31,20 @@ impl Read {
 }
 
 /// The age, in ms, above which a result is reported as stale.
-const OLD_MS: u64 = 10_000;
+const STALE_AFTER_MS: u64 = 10_000;
 
 /// Prints a warning below a result if the result is stale. With `--wide`, always prints the result's revision and age
 /// instead.
-pub(crate) fn tell_age(o: Output, revision: Revision, read: &ReadLabel) {
-    let is_old = read.age_ms.is_none_or(|age| age > OLD_MS);
+pub(crate) fn print_staleness(o: Output, revision: Revision, read: &ReadLabel) {
+    let is_stale = read.age_ms.is_none_or(|age| age > STALE_AFTER_MS);
     match read.consistency {
-        _ if o.wide() => o.say(Tone::Faint, &label(revision, read)),
-        Consistency::Local if is_old => {
+        _ if o.wide() => o.paragraph(Tone::Faint, &label(revision, read)),
+        Consistency::Local if is_stale => {
             let since = read
                 .age_ms
                 .map_or_else(|| "since it started".to_owned(), |age| format!("for {}", span(age)));
-            let what = "the node that answered has had no quorum";
-            o.say(Tone::Warn, &format!("! {what} {since}: this may be outdated"));
+            let message = "the node that answered has had no quorum";
+            o.paragraph(Tone::Warn, &format!("! {message} {since}: this may be outdated"));
         }
         Consistency::Local | Consistency::Linearizable => {}
     }
@@ -71,20 +71,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_old_is_told_unasked() {
-        let told = |consistency, age_ms| {
+    fn only_stale_results_get_a_warning() {
+        let printed = |consistency, age_ms| {
             let (o, page) = Output::on_page(None);
-            tell_age(o, Revision::default(), &ReadLabel { consistency, age_ms });
+            print_staleness(o, Revision::default(), &ReadLabel { consistency, age_ms });
             page.take()
         };
-        assert_eq!(told(Consistency::Local, Some(OLD_MS)), "");
-        assert_eq!(told(Consistency::Linearizable, None), "");
-        assert!(told(Consistency::Local, Some(90_000)).contains("no quorum for 1m 30s"));
-        assert!(told(Consistency::Local, None).contains("no quorum since it started"));
+        assert_eq!(printed(Consistency::Local, Some(STALE_AFTER_MS)), "");
+        assert_eq!(printed(Consistency::Linearizable, None), "");
+        assert!(printed(Consistency::Local, Some(90_000)).contains("no quorum for 1m 30s"));
+        assert!(printed(Consistency::Local, None).contains("no quorum since it started"));
     }
 
     #[test]
-    fn a_label_tells_revision_consistency_and_age() {
+    fn label_shows_revision_consistency_and_age() {
         let line = |consistency, age_ms| {
             label("1.42".parse().unwrap(), &ReadLabel { consistency, age_ms })
         };

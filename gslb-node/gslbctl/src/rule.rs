@@ -2,7 +2,7 @@
 
 use crate::change::{Expect, Preview};
 use crate::print::{Table, utc};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::values::canonical;
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -66,7 +66,7 @@ pub struct Add {
 
 impl Add {
     async fn run(self, session: &Session) -> Result<()> {
-        let Ok(rule) = canonical::<Rule>(&typed(&self.rule)?);
+        let Ok(rule) = canonical::<Rule>(&to_api_form(&self.rule)?);
         let rule =
             RuleRequest { name: self.name, rule, reason: self.reason, expect: self.expect.expect };
         session.set(&ChangeRequest::Rule(rule), self.preview, "").await
@@ -112,22 +112,22 @@ pub struct List {
 impl List {
     async fn run(self, session: &Session) -> Result<()> {
         let mut reply: RulesReply = session.client()?.get("/v1/rules", &self.read.params()).await?;
-        reply.rules.iter_mut().for_each(|of| of.text = shown(&of.rule));
+        reply.rules.iter_mut().for_each(|rule| rule.text = to_display_form(&rule.rule));
         session.output.show(&reply, |o| {
-            let heads = ["RULE", "SAYS", "WHO", "WHY"];
-            let mut table = Table::new(&heads).or_say("no safety rules");
-            for of in &reply.rules {
-                table.row(&[&of.name, &of.text, &of.owner, &of.reason]);
+            let headings = ["RULE", "SAYS", "WHO", "WHY"];
+            let mut table = Table::new(&headings).if_empty("no safety rules");
+            for rule in &reply.rules {
+                table.row(&[&rule.name, &rule.text, &rule.owner, &rule.reason]);
             }
             o.table(&table);
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }
 
 /// Converts the dates of a one-time freeze to ms since the Unix epoch, as the API expects. Other rules are returned
 /// unchanged.
-fn typed(rule: &str) -> Result<String> {
+fn to_api_form(rule: &str) -> Result<String> {
     let (word, rest) = rule.trim().split_once(' ').unwrap_or((rule, ""));
     let once = rest.split_once('/').filter(|_| word.eq_ignore_ascii_case("freeze"));
     let Some((from, until)) = once else { return Ok(rule.to_owned()) };
@@ -136,9 +136,9 @@ fn typed(rule: &str) -> Result<String> {
         if text.bytes().all(|b| b.is_ascii_digit()) {
             return Ok(text.to_owned());
         }
-        let moment = text.parse::<Timestamp>().map_err(|why| {
+        let moment = text.parse::<Timestamp>().map_err(|reason| {
             CtlError::Usage(format!(
-                "{text:?}: expected a date and time, such as 2026-12-20T00:00Z: {why}"
+                "{text:?}: expected a date and time, such as 2026-12-20T00:00Z: {reason}"
             ))
         });
         moment.map(|moment| moment.as_millisecond().to_string())
@@ -147,7 +147,7 @@ fn typed(rule: &str) -> Result<String> {
 }
 
 /// Formats a rule for display, with the times of a one-time freeze in UTC.
-fn shown(rule: &str) -> String {
+fn to_display_form(rule: &str) -> String {
     let once = rule.strip_prefix("freeze ").and_then(|rest| rest.split_once('/'));
     let moments = once.and_then(|(from, until)| Some((from.parse().ok()?, until.parse().ok()?)));
     match moments {
@@ -161,14 +161,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_freeze_is_typed_in_dates_and_shown_in_utc() {
-        let sent = typed("freeze 2026-12-20T00:00Z/2027-01-02T06:00+01:00").unwrap();
+    fn freeze_dates_convert_to_ms_and_back() {
+        let sent = to_api_form("freeze 2026-12-20T00:00Z/2027-01-02T06:00+01:00").unwrap();
         assert_eq!(sent, "freeze 1797724800000/1798866000000");
-        assert_eq!(shown(&sent), "freeze 2026-12-20 00:00:00Z / 2027-01-02 05:00:00Z");
-        assert_eq!(typed("freeze 5/6").unwrap(), "freeze 5/6");
+        assert_eq!(to_display_form(&sent), "freeze 2026-12-20 00:00:00Z / 2027-01-02 05:00:00Z");
+        assert_eq!(to_api_form("freeze 5/6").unwrap(), "freeze 5/6");
         for same in ["freeze fri 16:00-mon 06:00 +01:00", "at-least 2 of fra,iad"] {
-            assert_eq!((typed(same).unwrap(), shown(same)), (same.to_owned(), same.to_owned()));
+            assert_eq!(
+                (to_api_form(same).unwrap(), to_display_form(same)),
+                (same.to_owned(), same.to_owned())
+            );
         }
-        assert!(typed("freeze tomorrow/never").is_err());
+        assert!(to_api_form("freeze tomorrow/never").is_err());
     }
 }

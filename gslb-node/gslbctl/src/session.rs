@@ -12,7 +12,7 @@ pub struct Session {
     pub context: Option<PathBuf>,
     pub output: Output,
     /// The command-line arguments, starting with the binary name.
-    pub typed: Vec<OsString>,
+    pub args: Vec<OsString>,
     /// The function that restores a backup in this process. If `None`, the `gslb-node` binary is run instead.
     pub restore: Option<Restore>,
 }
@@ -28,23 +28,23 @@ impl Session {
 
     pub(crate) fn connect(&self) -> Result<(Context, Client)> {
         let context = self.context()?;
-        let client = Client::new(&context)?.telling(self.output);
+        let client = Client::new(&context)?.with_progress(self.output);
         Ok((context, client))
     }
 
     /// Returns a client for the context given with `--context`, or else for the context in the cluster directory `dir`.
     pub(crate) fn client_in(&self, dir: &Path) -> Result<Client> {
-        if self.context.is_some() { self.client() } else { self.in_folder(dir).client() }
+        if self.context.is_some() { self.client() } else { self.in_dir(dir).client() }
     }
 
     /// Returns a session that uses the context file in the cluster directory `dir`.
-    pub(crate) fn in_folder(&self, dir: &Path) -> Self {
+    pub(crate) fn in_dir(&self, dir: &Path) -> Self {
         let context = Some(dir.join(FILE_NAME));
-        Self { context, output: self.output, typed: Vec::new(), restore: None }
+        Self { context, output: self.output, args: Vec::new(), restore: None }
     }
 
     /// Returns the cluster directory: `dir` if given, and otherwise the directory of the context file.
-    pub(crate) fn folder(&self, dir: Option<PathBuf>) -> Result<PathBuf> {
+    pub(crate) fn cluster_dir(&self, dir: Option<PathBuf>) -> Result<PathBuf> {
         if let Some(dir) = dir {
             return Ok(dir);
         }

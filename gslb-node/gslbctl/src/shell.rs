@@ -55,10 +55,10 @@ pub struct Man {
 impl Man {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let dir = &self.dir;
-        let made = std::fs::create_dir_all(dir)
+        let result = std::fs::create_dir_all(dir)
             .and_then(|()| clap_mangen::generate_to(Cli::command(), dir));
         let shown = dir.display();
-        made.map_err(|error| {
+        result.map_err(|error| {
             CtlError::File(format!("cannot write the man pages to {shown}: {error}"))
         })?;
         session.output.show(&serde_json::json!({ "dir": dir }), |o| {

@@ -6,19 +6,19 @@ use std::collections::HashMap;
 use std::sync::LazyLock;
 
 static CONTINENTS: LazyLock<HashMap<Country, Continent>> = LazyLock::new(|| {
-    geo::country::all().iter().filter_map(|of| of.country.zip(of.continent)).collect()
+    geo::country::all().iter().filter_map(|info| info.country.zip(info.continent)).collect()
 });
 
 /// A group of clients that a rule matches. A network takes precedence over an AS, and an AS over a location.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Clients {
-    Place(Selector),
+    Location(Selector),
     Asn(u32),
     Network(Prefix),
 }
 
 impl Clients {
-    pub(crate) const ALL: Self = Self::Place(Selector::Anywhere);
+    pub(crate) const ALL: Self = Self::Location(Selector::Anywhere);
 
     /// Parses an address or a prefix, ignoring bits beyond the prefix length. A /0 prefix is treated like any other
     /// network.
@@ -45,23 +45,23 @@ impl Clients {
     }
 
     /// Returns the location data that all clients in this group have in common.
-    pub(crate) fn place(&self) -> Place {
-        let of = |country: &Country| Place {
+    pub(crate) fn common_location(&self) -> Place {
+        let for_country = |country: &Country| Place {
             continent: CONTINENTS.get(country).copied(),
             country: Some(*country),
             ..Place::default()
         };
         match self {
-            Self::Place(Selector::Anywhere) | Self::Network(_) => Place::default(),
-            Self::Place(Selector::Continent(continent)) => {
+            Self::Location(Selector::Anywhere) | Self::Network(_) => Place::default(),
+            Self::Location(Selector::Continent(continent)) => {
                 Place { continent: Some(*continent), ..Place::default() }
             }
-            Self::Place(Selector::Country(country)) => of(country),
-            Self::Place(Selector::Subdivision(country, part)) => {
-                Place { subdivision: Some(*part), ..of(country) }
+            Self::Location(Selector::Country(country)) => for_country(country),
+            Self::Location(Selector::Subdivision(country, subdivision)) => {
+                Place { subdivision: Some(*subdivision), ..for_country(country) }
             }
-            Self::Place(Selector::City(country, city)) => {
-                Place { city: Some(city.as_str().into()), ..of(country) }
+            Self::Location(Selector::City(country, city)) => {
+                Place { city: Some(city.as_str().into()), ..for_country(country) }
             }
             Self::Asn(asn) => Place { asn: Some(*asn), ..Place::default() },
         }
@@ -69,28 +69,28 @@ impl Clients {
 
     /// Returns the location that encloses this location. Returns `None` for networks, for AS numbers, and for a city,
     /// whose subdivision is not known here.
-    pub(crate) fn wider(&self) -> Option<Self> {
+    pub(crate) fn enclosing_location(&self) -> Option<Self> {
         match self {
-            Self::Place(Selector::City(..)) | Self::Asn(_) | Self::Network(_) => None,
-            Self::Place(_) => self.and_wider().nth(1),
+            Self::Location(Selector::City(..)) | Self::Asn(_) | Self::Network(_) => None,
+            Self::Location(_) => self.ancestors().nth(1),
         }
     }
 
     /// Returns this group of clients followed by every group that is known to contain it, narrowest first.
-    pub(crate) fn and_wider(&self) -> impl Iterator<Item = Self> {
+    pub(crate) fn ancestors(&self) -> impl Iterator<Item = Self> {
         std::iter::successors(Some(self.clone()), |clients| match clients {
             Self::Network(prefix) if prefix.length() > 1 => {
                 Prefix::containing(prefix.address(), prefix.length() - 1).map(Self::Network)
             }
-            Self::Place(Selector::Subdivision(country, _) | Selector::City(country, _)) => {
-                Some(Self::Place(Selector::Country(*country)))
+            Self::Location(Selector::Subdivision(country, _) | Selector::City(country, _)) => {
+                Some(Self::Location(Selector::Country(*country)))
             }
-            Self::Place(Selector::Country(country)) => {
+            Self::Location(Selector::Country(country)) => {
                 let continent = CONTINENTS.get(country).copied();
-                Some(Self::Place(continent.map_or(Selector::Anywhere, Selector::Continent)))
+                Some(Self::Location(continent.map_or(Selector::Anywhere, Selector::Continent)))
             }
-            Self::Place(Selector::Anywhere) => None,
-            Self::Place(Selector::Continent(_)) | Self::Asn(_) | Self::Network(_) => {
+            Self::Location(Selector::Anywhere) => None,
+            Self::Location(Selector::Continent(_)) | Self::Asn(_) | Self::Network(_) => {
                 Some(Self::ALL)
             }
         })
@@ -99,13 +99,13 @@ impl Clients {
     /// Returns a name for the region that serves these clients.
     pub(crate) fn label(&self) -> String {
         match self {
-            Self::Place(Selector::Anywhere) => "default".to_owned(),
-            Self::Place(Selector::Continent(continent)) => {
+            Self::Location(Selector::Anywhere) => "default".to_owned(),
+            Self::Location(Selector::Continent(continent)) => {
                 format!("{continent:?}").replace("hAmerica", "h-America")
             }
-            Self::Place(Selector::Country(country)) => country.to_string(),
-            Self::Place(Selector::Subdivision(country, part)) => format!("{country}-{part}"),
-            Self::Place(Selector::City(country, city)) => format!("{country}-{city}"),
+            Self::Location(Selector::Country(country)) => country.to_string(),
+            Self::Location(Selector::Subdivision(country, part)) => format!("{country}-{part}"),
+            Self::Location(Selector::City(country, city)) => format!("{country}-{city}"),
             Self::Asn(asn) => format!("as{asn}"),
             Self::Network(_) => "network".to_owned(),
         }

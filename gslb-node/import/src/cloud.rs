@@ -15,7 +15,7 @@ pub struct CloudRegion {
 }
 
 static ALL: LazyLock<Vec<CloudRegion>> =
-    LazyLock::new(|| include_str!("../data/regions.csv").lines().filter_map(row).collect());
+    LazyLock::new(|| include_str!("../data/regions.csv").lines().filter_map(parse_row).collect());
 
 /// Airport codes with their cities. Operators often name their sites after the nearest airport.
 const AIRPORTS: &str = "ams Amsterdam,arn Stockholm,atl Atlanta,bom Mumbai,cdg Paris,cpt Cape Town,den Denver,dfw Dallas,\
@@ -24,7 +24,7 @@ const AIRPORTS: &str = "ams Amsterdam,arn Stockholm,atl Atlanta,bom Mumbai,cdg P
     muc Munich,mxp Milan,nrt Tokyo,nyc New York,ord Chicago,phx Phoenix,sea Seattle,sfo San Francisco,sjc San Jose,\
     tyo Tokyo,yul Montreal,yyz Toronto,zrh Zurich";
 
-fn row(line: &'static str) -> Option<CloudRegion> {
+fn parse_row(line: &'static str) -> Option<CloudRegion> {
     let cells: Vec<&str> = line.split(',').collect();
     let [provider, code, city, country, lat, lon] = cells[..] else { return None };
     let location = Point::from_degrees(lat.parse().ok()?, lon.parse().ok()?)?;
@@ -40,20 +40,24 @@ pub fn all() -> &'static [CloudRegion] {
 /// Two-letter region codes must be prefixed with their provider, because they look like country codes.
 pub fn find(name: &str) -> Option<&'static CloudRegion> {
     static KEYS: LazyLock<Vec<[String; 3]>> = LazyLock::new(|| {
-        let keys = |of: &CloudRegion| {
-            let code = if of.code.len() > 2 { letters(of.code) } else { String::new() };
-            [code, letters(&format!("{}{}", of.provider, of.code)), letters(of.city)]
+        let keys = |region: &CloudRegion| {
+            let code = if region.code.len() > 2 { normalize(region.code) } else { String::new() };
+            [
+                code,
+                normalize(&format!("{}{}", region.provider, region.code)),
+                normalize(region.city),
+            ]
         };
         all().iter().map(keys).collect()
     });
-    let name = letters(name);
+    let name = normalize(name);
     let mut airports = AIRPORTS.split(',').filter_map(|pair| pair.split_once(' '));
-    let name = airports.find(|(code, _)| *code == name).map_or(name, |(_, city)| letters(city));
-    let at = KEYS.iter().position(|keys| !name.is_empty() && keys.contains(&name))?;
-    all().get(at)
+    let name = airports.find(|(code, _)| *code == name).map_or(name, |(_, city)| normalize(city));
+    let index = KEYS.iter().position(|keys| !name.is_empty() && keys.contains(&name))?;
+    all().get(index)
 }
 
-fn letters(text: &str) -> String {
+fn normalize(text: &str) -> String {
     slug(text).replace(['-', '_', '.'], "")
 }
 
@@ -62,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn regions_are_found_as_people_call_them() {
+    fn finds_regions_by_common_names() {
         assert_eq!(all().len(), include_str!("../data/regions.csv").lines().count() - 1);
         let city = |name| find(name).map(|found| found.city);
         for name in ["eu-central-1", "EU_CENTRAL_1", "Germany West Central", "equinix:FR", "fra"] {

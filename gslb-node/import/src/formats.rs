@@ -6,7 +6,7 @@ use gslb_model::{Fault, Faults};
 #[derive(Debug)]
 pub struct Format {
     /// Name of the format on the command line.
-    pub word: &'static str,
+    pub name: &'static str,
     /// Name of the product or service, as its vendor spells it.
     pub product: &'static str,
     /// Description of the input files, for the help text.
@@ -16,49 +16,49 @@ pub struct Format {
 
 pub const FORMATS: &[Format] = &[
     Format {
-        word: "route53",
+        name: "route53",
         product: "Route 53",
         files: "list-resource-record-sets and list-health-checks as JSON, or cli53 exports",
         read: crate::route53::read,
     },
     Format {
-        word: "table",
+        name: "table",
         product: "a table",
         files: "CSV with a row for each name and address",
         read: crate::table::read,
     },
     Format {
-        word: "f5",
+        name: "f5",
         product: "F5 BIG-IP DNS",
         files: "bigip_gtm.conf, or the output of tmsh list gtm",
         read: crate::f5::read,
     },
     Format {
-        word: "octodns",
+        name: "octodns",
         product: "octoDNS",
         files: "its main configuration, or the YAML files of zones",
         read: crate::octodns::read,
     },
     Format {
-        word: "k8gb",
+        name: "k8gb",
         product: "k8gb",
         files: "kubectl get gslb,ingress,dnsendpoint -A -o yaml",
         read: crate::k8gb::read,
     },
     Format {
-        word: "gdnsd",
+        name: "gdnsd",
         product: "gdnsd",
         files: "its configuration directory, with config and zones/",
         read: crate::gdnsd::read,
     },
     Format {
-        word: "knot",
+        name: "knot",
         product: "Knot DNS",
         files: "knot.conf, with zone files and mod-geoip",
         read: crate::knot::read,
     },
     Format {
-        word: "powerdns",
+        name: "powerdns",
         product: "PowerDNS",
         files: "pdns.conf, zones with LUA records, geoip YAML",
         read: crate::powerdns::read,
@@ -68,7 +68,7 @@ pub const FORMATS: &[Format] = &[
 impl Format {
     pub fn import(&self, input: &Input<'_>) -> Result<Imported, Faults> {
         let mut draft = Draft::new(input.options.clone());
-        (self.read)(input, &mut draft).map_err(|fault| Faults(vec![fault]))?;
+        (self.read)(input, &mut draft).map_err(|error| Faults(vec![error]))?;
         if draft.zones.is_empty() && draft.names.is_empty() {
             let nothing = Fault::new("", format!("nothing to import; expected: {}", self.files));
             let notes =

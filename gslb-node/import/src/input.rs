@@ -1,20 +1,20 @@
 //! The input of an import: files, and the options that the operator specified.
 
 use crate::draft::Endpoint;
-use gslb_model::document::input::text_of;
+use gslb_model::document::input::decode_text;
 use gslb_model::{DnsName, Fault, Target};
 use std::net::IpAddr;
 use std::str::FromStr;
 
 /// Maximum depth of the directory search. A symbolic link may point back to its own directory.
-const FOLDER_DEPTH_MAX: usize = 8;
+const DIRECTORY_DEPTH_MAX: usize = 8;
 
 /// The file system operations that an import needs. Path components are separated by `/`.
 pub trait Files {
     fn read(&self, path: &str) -> Result<Vec<u8>, String>;
     /// Returns the sorted paths of the entries of a directory, without hidden files. Returns `None` if the path is not
     /// a directory.
-    fn list(&self, folder: &str) -> Option<Vec<String>>;
+    fn list(&self, directory: &str) -> Option<Vec<String>>;
 }
 
 #[derive(Clone, Debug, Default)]
@@ -37,7 +37,7 @@ impl FromStr for NameServer {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (name, addresses) = text.split_once('=').unwrap_or((text, ""));
-        let Ok(Target::Alias(name)) = Endpoint::target_of(name) else {
+        let Ok(Target::Alias(name)) = Endpoint::parse_target(name) else {
             return Err("expected a host name, as in ns1.example.com=192.0.2.53".to_owned());
         };
         let address = |text: &str| text.parse().map_err(|_| format!("{text} is not an IP address"));
@@ -62,33 +62,34 @@ pub struct Text {
 
 impl Input<'_> {
     pub fn text(&self, path: &str) -> Result<Text, Fault> {
-        let bytes = self.files.read(path).map_err(|error| fault_in(path, None, error))?;
-        Ok(Text { path: path.to_owned(), text: text_of(bytes) })
+        let bytes = self.files.read(path).map_err(|error| error_in(path, None, error))?;
+        Ok(Text { path: path.to_owned(), text: decode_text(bytes) })
     }
 
     /// Reads every file that was specified, and every file in the specified directories whose name ends in one of
     /// `suffixes`.
-    pub fn texts(&self, endings: &[&str]) -> Result<Vec<Text>, Fault> {
+    pub fn texts(&self, suffixes: &[&str]) -> Result<Vec<Text>, Fault> {
         let mut paths = Vec::new();
         for path in self.paths {
             let before = paths.len();
-            self.collect(path, 0, endings, &mut paths);
+            self.collect(path, 0, suffixes, &mut paths);
             if paths.len() == before {
-                let what = format!("this directory has no file ending in {}", endings.join(" or "));
-                return Err(fault_in(path, None, what));
+                let message =
+                    format!("this directory has no file ending in {}", suffixes.join(" or "));
+                return Err(error_in(path, None, message));
             }
         }
         let mut seen = std::collections::HashSet::new();
         paths.iter().filter(|path| seen.insert(*path)).map(|path| self.text(path)).collect()
     }
 
-    fn collect(&self, path: &str, depth: usize, endings: &[&str], paths: &mut Vec<String>) {
+    fn collect(&self, path: &str, depth: usize, suffixes: &[&str], paths: &mut Vec<String>) {
         match self.files.list(path) {
-            Some(inside) if depth < FOLDER_DEPTH_MAX => {
-                inside.iter().for_each(|path| self.collect(path, depth + 1, endings, paths));
+            Some(entries) if depth < DIRECTORY_DEPTH_MAX => {
+                entries.iter().for_each(|path| self.collect(path, depth + 1, suffixes, paths));
             }
             Some(_) => {}
-            None if depth == 0 || endings.iter().any(|end| path.to_lowercase().ends_with(end)) => {
+            None if depth == 0 || suffixes.iter().any(|end| path.to_lowercase().ends_with(end)) => {
                 paths.push(path.to_owned());
             }
             None => {}
@@ -98,20 +99,20 @@ impl Input<'_> {
 
 impl Text {
     /// Builds an error for this file. `line` starts at 1.
-    pub fn fault(&self, line: Option<usize>, message: impl Into<String>) -> Fault {
-        fault_in(&self.path, line, message)
+    pub fn error(&self, line: Option<usize>, message: impl Into<String>) -> Fault {
+        error_in(&self.path, line, message)
     }
 }
 
-pub fn fault_in(path: &str, line: Option<usize>, message: impl Into<String>) -> Fault {
+pub fn error_in(path: &str, line: Option<usize>, message: impl Into<String>) -> Fault {
     let line = line.and_then(|line| u32::try_from(line).ok());
     Fault { file: Some(path.to_owned()), line, ..Fault::new("", message) }
 }
 
 /// Resolves the path `named` relative to the directory of `file`. An absolute path is returned unchanged.
-pub fn beside(file: &str, named: &str) -> String {
+pub fn sibling_path(file: &str, named: &str) -> String {
     match file.rsplit_once('/') {
-        Some((folder, _)) if !named.starts_with('/') => format!("{folder}/{named}"),
+        Some((directory, _)) if !named.starts_with('/') => format!("{directory}/{named}"),
         _ => named.to_owned(),
     }
 }

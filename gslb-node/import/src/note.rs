@@ -18,7 +18,7 @@ impl Origin {
     }
 
     /// Builds an origin for an object that has no position in a file.
-    pub fn of(object: impl fmt::Display) -> Self {
+    pub fn without_file(object: impl fmt::Display) -> Self {
         Self { object: object.to_string(), ..Self::default() }
     }
 }

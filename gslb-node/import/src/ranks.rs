@@ -12,11 +12,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 /// filters for both address families together.
 const SUBNET_CHOICES_MAX: usize = 6;
 
-const SPLIT: &str = "endpoints of one site are preferred differently, so they are in regions of their own \
+const SPLIT_SITE_NOTE: &str = "endpoints of one site are preferred differently, so they are in regions of their own \
                      (SITE-part-2 and so on): drain these together with the site";
-const SUBNET_TIES: &str =
+const SUBNET_TIES_NOTE: &str =
     "where a subnet has several equal choices, it prefers the one that other clients prefer";
-const SUBNET_DEPTH: &str = "after their sixth choice, subnets follow the order of other clients";
+const SUBNET_DEPTH_NOTE: &str =
+    "after their sixth choice, subnets follow the order of other clients";
 
 /// The rank of each candidate for each client group. Lower ranks are preferred.
 #[derive(Clone, Debug, Default)]
@@ -28,12 +29,12 @@ impl Ranks {
     }
 
     /// Returns the ranks from the narrowest rule that matches `clients`.
-    pub(crate) fn of(&self, clients: &Clients) -> &[u64] {
-        clients.and_wider().find_map(|of| self.0.get(&of)).map_or(&[], Vec::as_slice)
+    pub(crate) fn for_clients(&self, clients: &Clients) -> &[u64] {
+        clients.ancestors().find_map(|group| self.0.get(&group)).map_or(&[], Vec::as_slice)
     }
 
     fn wider_than(&self, clients: &Clients) -> Option<(&Clients, &Vec<u64>)> {
-        clients.and_wider().skip(1).find_map(|of| self.0.get_key_value(&of))
+        clients.ancestors().skip(1).find_map(|group| self.0.get_key_value(&group))
     }
 
     /// Sets the endpoints, weights and filters of a steered name from these ranks. Returns notes about any inexact
@@ -57,8 +58,8 @@ impl Ranks {
         for ((column, site), endpoints) in groups {
             let part = *parts.entry(site.clone()).and_modify(|part| *part += 1).or_insert(1);
             let region = if part == 1 { site } else { format!("{site}-part-{part}") };
-            guesses.extend((part == 2).then_some(SPLIT));
-            guesses.extend(Endpoint::rounding(&endpoints));
+            guesses.extend((part == 2).then_some(SPLIT_SITE_NOTE));
+            guesses.extend(Endpoint::rounding_note(&endpoints));
             add_region(steered, &region, endpoints);
             rows.iter_mut().zip(column).for_each(|(row, rank)| row.push(rank));
             regions.push(region);
@@ -70,28 +71,31 @@ impl Ranks {
         steered.partial_weight = has_ties && steered.endpoints.len() > regions.len();
         let by_region = Self(self.0.keys().cloned().zip(rows).collect());
         steered.filters = by_region.subnet_filters(&regions, &mut guesses);
-        steered.filters.extend(by_region.place_filter(&regions));
+        steered.filters.extend(by_region.location_filter(&regions));
         guesses
     }
 
     fn subnet_filters(&self, regions: &[String], guesses: &mut Vec<&'static str>) -> Vec<Filter> {
-        let others = self.of(&Clients::ALL);
+        let default_ranks = self.for_clients(&Clients::ALL);
         // After the choices of a subnet rule, the client's location decides. The subnet can be in any location, so
         // consider all of them.
-        let of_places = self.0.iter().filter(|(clients, _)| matches!(clients, Clients::Place(_)));
-        let of_places: BTreeSet<&Vec<u64>> = of_places.map(|(_, ranks)| ranks).collect();
+        let location_rules =
+            self.0.iter().filter(|(clients, _)| matches!(clients, Clients::Location(_)));
+        let location_ranks: BTreeSet<&Vec<u64>> = location_rules.map(|(_, ranks)| ranks).collect();
         let (mut choices, mut known) = (Vec::new(), HashMap::new());
         for (clients, ranks) in &self.0 {
             let Clients::Network(prefix) = clients else { continue };
             let longest = || {
-                let all = of_places.iter().map(|wider| leading_tiers(ranks, wider));
+                let all = location_ranks.iter().map(|wider| leading_tiers(ranks, wider));
                 all.max_by_key(Vec::len).unwrap_or_default()
             };
             let tiers = known.entry(ranks).or_insert_with(longest).clone();
-            let is_split = |tier: &Vec<usize>| self::tiers(others, tier.iter().copied()).len() > 1;
-            guesses.extend(tiers.iter().any(is_split).then_some(SUBNET_TIES));
-            guesses.extend((tiers.len() > SUBNET_CHOICES_MAX).then_some(SUBNET_DEPTH));
-            let is_nested = self.wider_than(clients).is_some_and(|(of, _)| *of != Clients::ALL);
+            let is_split =
+                |tier: &Vec<usize>| self::tiers(default_ranks, tier.iter().copied()).len() > 1;
+            guesses.extend(tiers.iter().any(is_split).then_some(SUBNET_TIES_NOTE));
+            guesses.extend((tiers.len() > SUBNET_CHOICES_MAX).then_some(SUBNET_DEPTH_NOTE));
+            let is_nested =
+                self.wider_than(clients).is_some_and(|(group, _)| *group != Clients::ALL);
             choices.push((*prefix, tiers, is_nested));
         }
         let depth = choices.iter().map(|(_, tiers, _)| tiers.len()).max().unwrap_or(0);
@@ -104,21 +108,24 @@ impl Ranks {
                     rules.entry(tier).or_default().push(*prefix);
                 }
             }
-            let rule =
-                |(tier, clients): (Vec<_>, _)| Rule { clients, regions: named(&tier, regions) };
+            let rule = |(tier, clients): (Vec<_>, _)| Rule {
+                clients,
+                regions: region_names(&tier, regions),
+            };
             Filter::Subnet(rules.into_iter().map(rule).collect())
         };
         (0..depth.min(SUBNET_CHOICES_MAX)).map(filter).collect()
     }
 
-    fn place_filter(&self, regions: &[String]) -> Option<Filter> {
+    fn location_filter(&self, regions: &[String]) -> Option<Filter> {
         let mut rules = Vec::new();
         for (clients, ranks) in &self.0 {
-            let Clients::Place(places) = clients else { continue };
-            let tiers = leading_tiers(ranks, self.wider_than(clients).map_or(&[], |(_, of)| of));
+            let Clients::Location(selector) = clients else { continue };
+            let tiers =
+                leading_tiers(ranks, self.wider_than(clients).map_or(&[], |(_, wider)| wider));
             let rule = |chosen: &[usize], is_order| GeoRule {
-                places: places.clone(),
-                regions: named(chosen, regions),
+                location: selector.clone(),
+                regions: region_names(chosen, regions),
                 is_order,
             };
             if let [only] = tiers.as_slice() {
@@ -131,11 +138,12 @@ impl Ranks {
                 rules.push(rule(&order.copied().collect::<Vec<_>>(), true));
             }
         }
-        if rules.iter().any(|rule| rule.places != Selector::Anywhere) {
+        if rules.iter().any(|rule| rule.location != Selector::Anywhere) {
             return Some(Filter::Geo(rules));
         }
-        let tiers = tiers(self.of(&Clients::ALL), 0..regions.len());
-        (tiers.len() > 1).then(|| Filter::tiers(tiers.iter().map(|tier| named(tier, regions))))
+        let tiers = tiers(self.for_clients(&Clients::ALL), 0..regions.len());
+        (tiers.len() > 1)
+            .then(|| Filter::tiers(tiers.iter().map(|tier| region_names(tier, regions))))
     }
 }
 
@@ -146,13 +154,13 @@ fn add_region(steered: &mut Steered, region: &str, endpoints: Vec<Endpoint>) {
         let weight = endpoint.weight.unwrap_or(1);
         *steered.weights.entry(region.to_owned()).or_default() += weight;
         match merged.iter_mut().find(|known| known.target == endpoint.target) {
-            Some(known) => known.weight = known.weight.map(|own| own + weight),
+            Some(known) => known.weight = known.weight.map(|previous| previous + weight),
             None => {
                 merged.push(Endpoint { region: region.into(), weight: Some(weight), ..endpoint })
             }
         }
     }
-    if merged.iter().map(|of| of.weight).collect::<BTreeSet<_>>().len() == 1 {
+    if merged.iter().map(|member| member.weight).collect::<BTreeSet<_>>().len() == 1 {
         merged.iter_mut().for_each(|endpoint| endpoint.weight = None);
     }
     steered.endpoints.extend(merged);
@@ -167,17 +175,17 @@ fn tiers(ranks: &[u64], candidates: impl Iterator<Item = usize>) -> Vec<Vec<usiz
 
 /// Returns the leading tiers of `ranks`, omitting the trailing tiers that `wider` already orders in the same way.
 fn leading_tiers(ranks: &[u64], wider: &[u64]) -> Vec<Vec<usize>> {
-    let mut own = tiers(ranks, 0..ranks.len());
+    let mut leading = tiers(ranks, 0..ranks.len());
     let is_same_from = |first: &usize| {
-        let rest = own.get(*first..).unwrap_or_default();
+        let rest = leading.get(*first..).unwrap_or_default();
         tiers(wider, rest.iter().flatten().copied()) == rest
     };
-    let length = (0..own.len()).find(is_same_from).unwrap_or(own.len());
-    own.truncate(length);
-    own
+    let length = (0..leading.len()).find(is_same_from).unwrap_or(leading.len());
+    leading.truncate(length);
+    leading
 }
 
-fn named(chosen: &[usize], regions: &[String]) -> Vec<String> {
+fn region_names(chosen: &[usize], regions: &[String]) -> Vec<String> {
     chosen.iter().filter_map(|at| regions.get(*at).cloned()).collect()
 }
 
@@ -191,11 +199,11 @@ mod tests {
 
     const RULES: [&str; 6] = ["*", "NA", "US", "US-CA", "10.0.0.0/8", "10.1.0.0/16"];
     /// One client for each rule in `RULES`, chosen so that no narrower rule matches it.
-    const ASKERS: [&str; 6] = ["JP", "MX", "US-NY", "US-CA", "10.2.0.1", "10.1.0.1"];
+    const CLIENTS: [&str; 6] = ["JP", "MX", "US-NY", "US-CA", "10.2.0.1", "10.1.0.1"];
 
     fn clients(rule: &str) -> Clients {
         let us = "US".parse().unwrap();
-        Clients::Place(match rule {
+        Clients::Location(match rule {
             "*" => Selector::Anywhere,
             "NA" => Selector::Continent(geo::Continent::NorthAmerica),
             "US" => Selector::Country(us),
@@ -222,16 +230,16 @@ mod tests {
             let guesses = ranks.steer(&mut steered, (0..4).map(endpoint).collect());
             steered.filters.push(Filter::All);
             let mut draft = Draft::default();
-            draft.name(steered);
+            draft.add_name(steered);
             let imported = draft.finish("").unwrap();
             let (down, up): (Vec<usize>, Vec<usize>) = (0..4).partition(|at| is_down.get(*at) == Some(&true));
             let down: Vec<String> = down.into_iter().map(address).collect();
             let down: Vec<&str> = down.iter().map(String::as_str).collect();
-            for (asker, row) in ASKERS.into_iter().zip(&rows) {
+            for (asker, row) in CLIENTS.into_iter().zip(&rows) {
                 let best: BTreeSet<String> = tiers(row, up.iter().copied())[0].iter().copied().map(address).collect();
                 let answer = imported.answer("www.example.com", asker, &down);
                 let given: BTreeSet<String> = answer.split(' ').map(str::to_owned).collect();
-                let may_be_fewer = asker.starts_with("10.") && guesses.contains(&SUBNET_TIES);
+                let may_be_fewer = asker.starts_with("10.") && guesses.contains(&SUBNET_TIES_NOTE);
                 prop_assert!(given == best || may_be_fewer && given.is_subset(&best), "{asker}: {answer}");
             }
         }

@@ -15,12 +15,13 @@ const POLICIES: [(&str, &str); 7] = [
     ("all", "multivalue simple"),
 ];
 
-pub fn policy_of(text: &str) -> Result<&'static str, String> {
+pub fn parse_policy(text: &str) -> Result<&'static str, String> {
     let word = slug(text).replace('_', "-");
-    let is_meant =
-        |(own, others): &(&str, &str)| *own == word || others.split(' ').any(|of| of == word);
+    let is_match = |(name, synonyms): &(&str, &str)| {
+        *name == word || synonyms.split(' ').any(|synonym| synonym == word)
+    };
     let known = || POLICIES.map(|(word, _)| word).join(", ");
-    let found = POLICIES.into_iter().find(is_meant).map(|(word, _)| word);
+    let found = POLICIES.into_iter().find(is_match).map(|(word, _)| word);
     found.ok_or_else(|| format!("the policy {text:?} is not one of {}", known()))
 }
 
@@ -29,7 +30,7 @@ pub fn add_policy(steered: &mut Steered, policy: &str) {
     let has = |kind| steered.filters.iter().any(|filter| filter.kind() == kind);
     let filter = match policy {
         "failover" if !has("failover") => {
-            Filter::order(steered.endpoints.iter().map(|of| of.region.clone()))
+            Filter::order(steered.endpoints.iter().map(|endpoint| endpoint.region.clone()))
         }
         "geo" if !has("geo") => Filter::Proximity,
         "proximity" => Filter::Proximity,
@@ -43,7 +44,7 @@ pub fn add_policy(steered: &mut Steered, policy: &str) {
 
 /// Parses a health check: a path such as `/healthz` (checked over HTTPS), a URL such as `http://:8080/up`, `tcp:5432`,
 /// a port number, `ping`, or `none`.
-pub fn monitor_of(text: &str, name: &DnsName) -> Result<Option<Monitor>, String> {
+pub fn parse_monitor(text: &str, name: &DnsName) -> Result<Option<Monitor>, String> {
     let (kind, rest) =
         text.split_at(text.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(text.len()));
     let kind = kind.to_lowercase();
@@ -56,18 +57,18 @@ pub fn monitor_of(text: &str, name: &DnsName) -> Result<Option<Monitor>, String>
     let (host, port) = match authority.rsplit_once(':') {
         Some((host, port)) => (host, Some(port)),
         None if authority.bytes().all(|byte| byte.is_ascii_digit()) => {
-            ("", Some(authority).filter(|of| !of.is_empty()))
+            ("", Some(authority).filter(|digits| !digits.is_empty()))
         }
         None => (authority, None),
     };
     let expected = || format!("the check {text:?} is not a path, a URL, tcp:PORT, ping or none");
     let port = port.map(|port| port.parse::<u16>().map_err(|_| expected())).transpose()?;
     let web = |kind| {
-        let own = name.to_string().replace('*', "www");
-        let host = if host.is_empty() { own.trim_end_matches('.') } else { host };
+        let default_host = name.to_string().replace('*', "www");
+        let host = if host.is_empty() { default_host.trim_end_matches('.') } else { host };
         Monitor::new(kind)
             .with("host", host)
-            .with_some("path", Some(path).filter(|of| !of.is_empty()))
+            .with_some("path", Some(path).filter(|value| !value.is_empty()))
     };
     let monitor = match kind.as_str() {
         "" | "none" | "no" if rest.is_empty() => return Ok(None),

@@ -11,22 +11,22 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 /// An in-memory file system: a list of paths with their contents.
-pub(crate) struct Memory<'a>(pub(crate) &'a [(&'a str, &'a str)]);
+pub(crate) struct MemoryFiles<'a>(pub(crate) &'a [(&'a str, &'a str)]);
 
-impl Files for Memory<'_> {
+impl Files for MemoryFiles<'_> {
     fn read(&self, path: &str) -> Result<Vec<u8>, String> {
         let found = self.0.iter().find(|(known, _)| *known == path);
         found.map(|(_, text)| text.as_bytes().to_vec()).ok_or("No such file".to_owned())
     }
 
-    fn list(&self, folder: &str) -> Option<Vec<String>> {
-        let start = format!("{}/", folder.trim_end_matches('/'));
-        let inside =
+    fn list(&self, directory: &str) -> Option<Vec<String>> {
+        let start = format!("{}/", directory.trim_end_matches('/'));
+        let names =
             self.0.iter().filter_map(|(path, _)| path.strip_prefix(&start)?.split('/').next());
-        let mut inside: Vec<String> = inside.map(|name| format!("{start}{name}")).collect();
-        inside.sort();
-        inside.dedup();
-        Some(inside).filter(|inside| !inside.is_empty())
+        let mut entries: Vec<String> = names.map(|name| format!("{start}{name}")).collect();
+        entries.sort();
+        entries.dedup();
+        Some(entries).filter(|listed| !listed.is_empty())
     }
 }
 
@@ -39,14 +39,14 @@ pub(crate) fn try_import(
     let paths: Vec<String> = paths.iter().map(|path| (*path).to_owned()).collect();
     let name_servers = vec!["ns1.example.net".parse().unwrap()];
     let options = Options { name_servers, ..Options::default() };
-    let format = FORMATS.iter().find(|known| known.word == format).unwrap();
-    format.import(&Input { paths: &paths, files: &Memory(files), options })
+    let format = FORMATS.iter().find(|known| known.name == format).unwrap();
+    format.import(&Input { paths: &paths, files: &MemoryFiles(files), options })
 }
 
 /// Imports all of `files`, and panics if the import fails.
 pub(crate) fn import(format: &str, files: &[(&str, &str)]) -> Imported {
     let paths: Vec<&str> = files.iter().map(|(path, _)| *path).collect();
-    try_import(format, &paths, files).unwrap_or_else(|faults| panic!("{faults}"))
+    try_import(format, &paths, files).unwrap_or_else(|errors| panic!("{errors}"))
 }
 
 impl Imported {
@@ -70,29 +70,29 @@ impl Imported {
         for (pool, endpoint) in self.config.endpoints() {
             let up =
                 pool.monitor.is_none() || !down.contains(&&*shown(&endpoint.target.to_string()));
-            let agreed = &mut Arc::make_mut(&mut state.health).agreed;
-            agreed.insert(endpoint.id.clone(), Health { up, since_ms: 1 });
+            let committed = &mut Arc::make_mut(&mut state.health).agreed;
+            committed.insert(endpoint.id.clone(), Health { up, since_ms: 1 });
         }
-        let (address, places) = located(client);
+        let (address, geoip_table) = located(client);
         let asker = Asker::Source(address);
         let explained = explain(
             &state,
-            &Arc::new(places),
+            &Arc::new(geoip_table),
             &name.parse().unwrap(),
             asker,
             kind,
             Lookup::OwnTable,
         );
         let explained = explained.unwrap_or_else(|| panic!("{name}: {}", self.files[0].text));
-        let is_asked = |target: &String| {
-            target.parse::<IpAddr>().map_or(true, |of| of.is_ipv6() == (kind == Kind::V6))
+        let matches_family = |target: &String| {
+            target.parse::<IpAddr>().map_or(true, |ip| ip.is_ipv6() == (kind == Kind::V6))
         };
         let regions = match explained.fallback {
             Some(fallback) if fallback.pool.is_none() => {
                 return fallback
                     .addresses
                     .into_iter()
-                    .filter(is_asked)
+                    .filter(matches_family)
                     .collect::<Vec<_>>()
                     .join(" ");
             }
@@ -103,7 +103,7 @@ impl Imported {
         for region in regions.iter().filter(|region| region.share > 0.0) {
             let given = region.endpoints.iter().filter(|endpoint| endpoint.given);
             let mut given: Vec<String> =
-                given.map(|of| shown(&of.target)).filter(is_asked).collect();
+                given.map(|endpoint| shown(&endpoint.target)).filter(matches_family).collect();
             given.sort();
             answers.push((given.join(" "), region.share));
         }
@@ -112,7 +112,7 @@ impl Imported {
         match answers.as_slice() {
             [] => explained.all_down.map_or("nodata".to_owned(), |action| action.to_string()),
             all if is_one || all.len() == 1 => {
-                all.iter().map(|of| of.0.as_str()).collect::<Vec<_>>().join(" ")
+                all.iter().map(|entry| entry.0.as_str()).collect::<Vec<_>>().join(" ")
             }
             all => {
                 let shares =
@@ -201,9 +201,9 @@ pub(crate) fn damaged(text: &'static str) -> impl proptest::strategy::Strategy<V
     let edit = (any::<prop::sample::Index>(), 0..8_usize, "[ -~\n\tü]{0,3}");
     prop::collection::vec(edit, 1..4).prop_map(move |edits| {
         let mut all: Vec<char> = text.chars().collect();
-        for (at, cut, put) in edits {
+        for (at, removed, inserted) in edits {
             let at = at.index(all.len());
-            all.splice(at..(at + cut).min(all.len()), put.chars());
+            all.splice(at..(at + removed).min(all.len()), inserted.chars());
         }
         all.into_iter().collect()
     })

@@ -30,7 +30,7 @@ enum Value {
 #[derive(Debug)]
 pub(crate) struct YamlError {
     pub(crate) line: usize,
-    pub(crate) what: String,
+    pub(crate) message: String,
 }
 
 /// A function that returns the node that `!include PATH` expands to, or an error message.
@@ -39,11 +39,11 @@ pub(crate) type Include<'i> = &'i mut dyn FnMut(&str) -> Result<Node, String>;
 /// Parses all YAML documents in `text`.
 pub(crate) fn parse(text: &str, include: Include<'_>) -> Result<Vec<Node>, YamlError> {
     let (mut documents, mut anchors, mut repeated) = (Vec::new(), HashMap::new(), 0_usize);
-    let mut open: Vec<Open> = Vec::new();
+    let mut open: Vec<OpenCollection> = Vec::new();
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(syntax)?;
         let line = span.start.line();
-        let error = |what: String| YamlError { line, what };
+        let error = |message: String| YamlError { line, message };
         let is_included = event.tag().is_some_and(|tag| tag.suffix() == "include");
         let is_repeated = is_included || event.is_alias();
         let (node, anchor) = match event {
@@ -52,7 +52,7 @@ pub(crate) fn parse(text: &str, include: Include<'_>) -> Result<Vec<Node>, YamlE
             }
             Event::SequenceStart { anchor_id, .. } | Event::MappingStart { anchor_id, .. } => {
                 let is_map = matches!(event, Event::MappingStart { .. });
-                open.push(Open { line, anchor: anchor_id, is_map, nodes: Vec::new() });
+                open.push(OpenCollection { line, anchor: anchor_id, is_map, nodes: Vec::new() });
                 continue;
             }
             Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
@@ -91,24 +91,24 @@ pub(crate) fn parse(text: &str, include: Include<'_>) -> Result<Vec<Node>, YamlE
 }
 
 fn syntax(error: ScanError) -> YamlError {
-    YamlError { line: error.marker().line(), what: format!("not YAML: {}", error.info()) }
+    YamlError { line: error.marker().line(), message: format!("not YAML: {}", error.info()) }
 }
 
 /// A list or map that is being read.
-struct Open {
+struct OpenCollection {
     line: usize,
     anchor: usize,
     is_map: bool,
     nodes: Vec<Node>,
 }
 
-impl Open {
+impl OpenCollection {
     fn close(self) -> Result<Node, YamlError> {
         let line = self.line;
         let size = 1 + self.nodes.iter().map(|node| node.size).sum::<usize>();
         let depth = 1 + self.nodes.iter().map(|node| node.depth).max().unwrap_or(0);
         if depth > DEPTH_MAX {
-            return Err(YamlError { line, what: format!("nested more than {DEPTH_MAX} deep") });
+            return Err(YamlError { line, message: format!("nested more than {DEPTH_MAX} deep") });
         }
         if !self.is_map {
             return Ok(Node { line, size, depth, value: Value::List(self.nodes.into()) });
@@ -116,7 +116,7 @@ impl Open {
         let (mut entries, mut merged, mut keys) = (Vec::new(), Vec::new(), HashSet::new());
         let mut nodes = self.nodes.into_iter();
         while let (Some(key), Some(value)) = (nodes.next(), nodes.next()) {
-            let error = |what: String| Err(YamlError { line: key.line, what });
+            let error = |message: String| Err(YamlError { line: key.line, message });
             match &key.value {
                 Value::Text(text) if &**text == "<<" => merged.push(value),
                 Value::Text(text) if !keys.insert(Rc::clone(text)) => {
@@ -127,9 +127,7 @@ impl Open {
                 }
                 Value::Null => entries.push(("null".into(), value)),
                 _ => {
-                    return error(
-                        "a key must be a string: is this an unexpanded template?".into(),
-                    );
+                    return error("a key must be a string: is this an unexpanded template?".into());
                 }
             }
         }
@@ -185,7 +183,9 @@ impl Node {
 
     /// Returns the value of one key, which may contain dots. Returns `None` if the value is missing or null.
     pub(crate) fn entry(&self, key: &str) -> Option<&Self> {
-        self.entries().find(|(of, value)| *of == key && !value.is_null()).map(|(_, value)| value)
+        self.entries()
+            .find(|(name, value)| *name == key && !value.is_null())
+            .map(|(_, value)| value)
     }
 
     pub(crate) fn text(&self, path: &str) -> Option<&str> {
@@ -193,8 +193,9 @@ impl Node {
     }
 
     pub(crate) fn is_true(&self, path: &str) -> bool {
-        let is = |text: &str| ["true", "yes", "on"].iter().any(|of| text.eq_ignore_ascii_case(of));
-        self.text(path).is_some_and(is)
+        let is_truthy =
+            |text: &str| ["true", "yes", "on"].iter().any(|word| text.eq_ignore_ascii_case(word));
+        self.text(path).is_some_and(is_truthy)
     }
 
     pub(crate) fn items(&self, path: &str) -> &[Self] {

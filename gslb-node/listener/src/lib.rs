@@ -36,14 +36,14 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 /// Timeout for the handshake of a new connection.
-const HANDSHAKE_WITHIN: Duration = Duration::from_secs(5);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for the first request of a connection and for the header of each request. An idle HTTP/1 connection is
 /// closed after this time.
-pub const HEADER_WITHIN: Duration = Duration::from_secs(10);
+pub const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time that requests in progress get to finish after the listener stops.
-const DRAIN_WITHIN: Duration = Duration::from_secs(2);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Delay before the next attempt after `accept` failed, for example because of too many open files.
-const PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Serves `routes` until `stop` becomes true.
 ///
@@ -67,36 +67,36 @@ pub async fn serve<S, F>(
             accepted = listener.accept() => match accepted {
                 Ok((stream, from)) => {
                     let from = from.ip().to_canonical();
-                    let Some(slot) = slots.enter(from).map(Arc::new) else {
+                    let Some(slot) = slots.admit(from).map(Arc::new) else {
                         tracing::debug!(%from, "connection refused: this client has too many connections");
                         continue;
                     };
                     // Disable Nagle's algorithm, so that small responses are sent without delay.
                     let _ = stream.set_nodelay(true);
-                    let opened = timeout(HANDSHAKE_WITHIN, open(stream, from));
+                    let opened = timeout(HANDSHAKE_TIMEOUT, open(stream, from));
                     let (routes, stop) = (routes.clone(), stop.clone());
                     tasks.spawn(async move {
                         let run = async {
-                            if let Ok(Some((stream, known))) = opened.await {
-                                connection(stream, routes, known, &slot, stop).await;
+                            if let Ok(Some((stream, extensions))) = opened.await {
+                                connection(stream, routes, extensions, &slot, stop).await;
                             }
                         };
                         tokio::select! {
                             () = run => {}
-                            () = slot.ended() => tracing::debug!(%from, "idle connection closed to make room"),
+                            () = slot.evicted() => tracing::debug!(%from, "idle connection closed to make room"),
                         }
                     });
                 }
                 Err(error) => {
                     tracing::warn!(%error, "cannot accept connections");
-                    sleep(PAUSE).await;
+                    sleep(ACCEPT_RETRY_DELAY).await;
                 }
             },
         }
     }
     drop(listener);
     let all = async { while tasks.join_next().await.is_some() {} };
-    let _ = timeout(DRAIN_WITHIN, all).await;
+    let _ = timeout(DRAIN_TIMEOUT, all).await;
 }
 
 /// Waits until `stop` becomes true or its sender is dropped.
@@ -108,24 +108,24 @@ async fn stopped(stop: &mut watch::Receiver<bool>) {
 async fn connection<S>(
     stream: S,
     routes: Router,
-    known: Extensions,
+    extensions: Extensions,
     slot: &Arc<ConnectionSlot>,
     mut stop: watch::Receiver<bool>,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let has_asked = Arc::new(AtomicBool::new(false));
-    let service = service(routes, known, Arc::clone(slot), Arc::clone(&has_asked));
+    let has_request = Arc::new(AtomicBool::new(false));
+    let service = service(routes, extensions, Arc::clone(slot), Arc::clone(&has_request));
     let mut builder = Builder::new(TokioExecutor::new());
-    builder.http1().timer(TokioTimer::new()).header_read_timeout(HEADER_WITHIN);
+    builder.http1().timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT);
     builder.http2().timer(TokioTimer::new()).max_concurrent_streams(64);
     builder.http2().keep_alive_interval(Some(Duration::from_secs(30)));
     let connection = builder.serve_connection(TokioIo::new(stream), service);
     tokio::pin!(connection);
     // hyper has no timeout for detecting the HTTP version, so close silent connections here.
     let silent = async {
-        sleep(HEADER_WITHIN).await;
-        if has_asked.load(Ordering::Relaxed) {
+        sleep(HEADER_TIMEOUT).await;
+        if has_request.load(Ordering::Relaxed) {
             std::future::pending::<()>().await;
         }
     };
@@ -142,29 +142,29 @@ async fn connection<S>(
     }
 }
 
-type Asked = Request<Incoming>;
+type HttpRequest = Request<Incoming>;
 
 /// Wraps `routes` in a service that attaches the client's `extensions` to each request and marks the connection as
 /// busy.
 fn service(
     routes: Router,
-    known: Extensions,
+    extensions: Extensions,
     slot: Arc<ConnectionSlot>,
-    has_asked: Arc<AtomicBool>,
-) -> impl Service<Asked, Response = Response, Error = Infallible, Future: Send + 'static> {
+    has_request: Arc<AtomicBool>,
+) -> impl Service<HttpRequest, Response = Response, Error = Infallible, Future: Send + 'static> {
     let inner = TowerToHyperService::new(routes);
-    hyper::service::service_fn(move |mut request: Asked| {
-        has_asked.store(true, Ordering::Relaxed);
-        request.extensions_mut().extend(known.clone());
-        let asking = slot.ask();
+    hyper::service::service_fn(move |mut request: HttpRequest| {
+        has_request.store(true, Ordering::Relaxed);
+        request.extensions_mut().extend(extensions.clone());
+        let guard = slot.begin_request();
         let answer = inner.call(request);
         async move {
             // A connection is busy until the last byte of its response, which may be an event stream.
-            let held = move |frame| {
-                let _ = &asking;
+            let hold_guard = move |frame| {
+                let _ = &guard;
                 frame
             };
-            Ok(answer.await?.map(|body| Body::new(body.map_frame(held))))
+            Ok(answer.await?.map(|body| Body::new(body.map_frame(hold_guard))))
         }
     })
 }
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_says_nothing_is_not_waited_for_and_a_stream_goes_on() {
+    async fn silent_clients_time_out_but_streams_continue() {
         let (address, _running) = started().await;
         let mut follower = TcpStream::connect(address).await.unwrap();
         follower.write_all(b"GET /live HTTP/1.1\r\nhost: a\r\n\r\n").await.unwrap();
@@ -199,10 +199,10 @@ mod tests {
         for begun in ["", "GET /live HT"] {
             let mut silent = TcpStream::connect(address).await.unwrap();
             silent.write_all(begun.as_bytes()).await.unwrap();
-            let read = timeout(HEADER_WITHIN * 3, silent.read_to_end(&mut Vec::new())).await;
+            let read = timeout(HEADER_TIMEOUT * 3, silent.read_to_end(&mut Vec::new())).await;
             assert!(read.is_ok(), "{begun:?} is still open");
         }
-        let more = timeout(HEADER_WITHIN, async { while follower.read_u8().await.is_ok() {} });
+        let more = timeout(HEADER_TIMEOUT, async { while follower.read_u8().await.is_ok() {} });
         assert!(more.await.is_err(), "the stream has ended");
     }
 }

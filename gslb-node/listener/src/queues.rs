@@ -39,7 +39,7 @@ mod tests {
     use futures::FutureExt;
 
     #[test]
-    fn only_those_with_the_same_key_wait_for_each_other() {
+    fn only_same_key_waits() {
         let queues = Queues::default();
         let first = queues.turn("a").now_or_never().unwrap();
         assert!(queues.turn("a").now_or_never().is_none());

@@ -40,12 +40,12 @@ pub struct RateLimit {
     /// Maximum number of identical answers per second. 0 means unlimited.
     pub answers: u32,
     /// Whether answers above the limit are truncated or dropped. Otherwise they are only counted.
-    pub is_on: bool,
+    pub is_enforced: bool,
 }
 
 impl Default for RateLimit {
     fn default() -> Self {
-        Self { answers: 500, is_on: false }
+        Self { answers: 500, is_enforced: false }
     }
 }
 

@@ -7,14 +7,14 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// How long a network is reported after it was last rate-limited.
-const LATELY: Duration = Duration::from_secs(60);
+const REPORT_DURATION: Duration = Duration::from_secs(60);
 /// Maximum number of tracked networks. Spoofed queries can come from any number of networks.
-const NETWORKS: usize = 1_024;
-const TOLD: usize = 5;
+const NETWORKS_MAX: usize = 1_024;
+const REPORTED_MAX: usize = 5;
 
 /// A network whose answers were recently rate-limited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CutNetwork {
+pub struct LimitedNetwork {
     /// First address of the network's /24 or /56.
     pub network: IpAddr,
     /// Percentage of answers that were truncated or dropped in the last second in which the network exceeded the limit.
@@ -22,41 +22,42 @@ pub struct CutNetwork {
 }
 
 #[derive(Debug)]
-struct Cut {
+struct LimitEvent {
     at: Instant,
     percent: u8,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct CutNetworks(Mutex<HashMap<IpAddr, Cut>>);
+pub(super) struct LimitedNetworks(Mutex<HashMap<IpAddr, LimitEvent>>);
 
-impl CutNetworks {
+impl LimitedNetworks {
     /// Records that only `unlimited` of `answers` answers to `source` were sent in full within one second. Skips the
     /// update if the lock is busy, so that workers never block.
-    pub(super) fn note(&self, source: IpAddr, answers: u32, whole: u32, at: Instant) {
+    pub(super) fn record(&self, source: IpAddr, answers: u32, unlimited: u32, at: Instant) {
         let Ok(mut networks) = self.0.try_lock() else { return };
         let network = network_of(source);
-        if networks.len() >= NETWORKS && !networks.contains_key(&network) {
-            networks.retain(|_, cut| at.saturating_duration_since(cut.at) < LATELY);
-            if networks.len() >= NETWORKS {
+        if networks.len() >= NETWORKS_MAX && !networks.contains_key(&network) {
+            networks.retain(|_, event| at.saturating_duration_since(event.at) < REPORT_DURATION);
+            if networks.len() >= NETWORKS_MAX {
                 return;
             }
         }
-        let percent = 100 * answers.saturating_sub(whole) / answers.max(1);
-        networks.insert(network, Cut { at, percent: u8::try_from(percent).unwrap_or(100) });
+        let percent = 100 * answers.saturating_sub(unlimited) / answers.max(1);
+        networks.insert(network, LimitEvent { at, percent: u8::try_from(percent).unwrap_or(100) });
     }
 
     /// Returns the recently rate-limited networks, highest percentage first.
-    pub(super) fn told(&self, now: Instant) -> Vec<CutNetwork> {
+    pub(super) fn report(&self, now: Instant) -> Vec<LimitedNetwork> {
         let networks = self.0.lock().ignore_poison();
-        let lately =
-            networks.iter().filter(|(_, cut)| now.saturating_duration_since(cut.at) < LATELY);
-        let mut told: Vec<CutNetwork> = lately
-            .map(|(network, cut)| CutNetwork { network: *network, percent: cut.percent })
+        let recent = networks
+            .iter()
+            .filter(|(_, event)| now.saturating_duration_since(event.at) < REPORT_DURATION);
+        let mut report: Vec<LimitedNetwork> = recent
+            .map(|(network, event)| LimitedNetwork { network: *network, percent: event.percent })
             .collect();
-        told.sort_by_key(|cut| (std::cmp::Reverse(cut.percent), cut.network));
-        told.truncate(TOLD);
-        told
+        report.sort_by_key(|network| (std::cmp::Reverse(network.percent), network.network));
+        report.truncate(REPORTED_MAX);
+        report
     }
 }
 
@@ -73,21 +74,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_network_is_told_for_a_minute_and_a_flood_of_them_takes_no_memory() {
-        let (cuts, start) = (CutNetworks::default(), Instant::now());
+    fn reports_expire_and_table_is_bounded() {
+        let (limited, start) = (LimitedNetworks::default(), Instant::now());
         let at = |text: &str| text.parse::<IpAddr>().unwrap();
-        cuts.note(at("192.0.2.77"), 2_000, 1_200, start);
-        cuts.note(at("2001:db8:0:12ff::1"), 1_000, 500, start);
-        let told = |seconds| {
-            let told = cuts.told(start + Duration::from_secs(seconds));
-            told.iter().map(|cut| format!("{} {}", cut.network, cut.percent)).collect::<Vec<_>>()
+        limited.record(at("192.0.2.77"), 2_000, 1_200, start);
+        limited.record(at("2001:db8:0:12ff::1"), 1_000, 500, start);
+        let report_after = |seconds| {
+            let report = limited.report(start + Duration::from_secs(seconds));
+            report
+                .iter()
+                .map(|network| format!("{} {}", network.network, network.percent))
+                .collect::<Vec<_>>()
         };
-        assert_eq!(told(59), ["2001:db8:0:1200:: 50", "192.0.2.0 40"]);
-        assert_eq!(told(60), [""; 0]);
+        assert_eq!(report_after(59), ["2001:db8:0:1200:: 50", "192.0.2.0 40"]);
+        assert_eq!(report_after(60), [""; 0]);
         for n in 0..5_000 {
-            cuts.note(IpAddr::V4(Ipv4Addr::from_bits(n << 8)), 600, 500, start);
+            limited.record(IpAddr::V4(Ipv4Addr::from_bits(n << 8)), 600, 500, start);
         }
-        assert_eq!(cuts.0.lock().unwrap().len(), NETWORKS);
-        assert_eq!(told(1).len(), TOLD);
+        assert_eq!(limited.0.lock().unwrap().len(), NETWORKS_MAX);
+        assert_eq!(report_after(1).len(), REPORTED_MAX);
     }
 }

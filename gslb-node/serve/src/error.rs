@@ -8,20 +8,24 @@ use std::net::SocketAddr;
 #[derive(Debug)]
 pub enum ServeError {
     NoAddress,
-    TooMany(usize),
-    Taken(SocketAddr, &'static str),
-    NotAllowed(SocketAddr),
-    NotHere(SocketAddr),
+    TooManyAddresses(usize),
+    AddressInUse(SocketAddr, &'static str),
+    PermissionDenied(SocketAddr),
+    AddressNotAvailable(SocketAddr),
     Socket(SocketAddr, io::Error),
     Thread(io::Error),
 }
 
 impl ServeError {
-    pub(super) fn of_bind(address: SocketAddr, transport: &'static str, error: io::Error) -> Self {
+    pub(super) fn from_bind_error(
+        address: SocketAddr,
+        transport: &'static str,
+        error: io::Error,
+    ) -> Self {
         match error.kind() {
-            io::ErrorKind::AddrInUse => Self::Taken(address, transport),
-            io::ErrorKind::PermissionDenied => Self::NotAllowed(address),
-            io::ErrorKind::AddrNotAvailable => Self::NotHere(address),
+            io::ErrorKind::AddrInUse => Self::AddressInUse(address, transport),
+            io::ErrorKind::PermissionDenied => Self::PermissionDenied(address),
+            io::ErrorKind::AddrNotAvailable => Self::AddressNotAvailable(address),
             _ => Self::Socket(address, error),
         }
     }
@@ -31,17 +35,19 @@ impl fmt::Display for ServeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoAddress => f.write_str("no DNS address is configured: add at least one"),
-            Self::TooMany(most) => write!(f, "more than {most} DNS addresses are configured"),
-            Self::Taken(address, transport) => write!(
+            Self::TooManyAddresses(max) => {
+                write!(f, "more than {max} DNS addresses are configured")
+            }
+            Self::AddressInUse(address, transport) => write!(
                 f,
                 "{transport} {address} is used by another program: stop it, or configure another DNS address"
             ),
-            Self::NotAllowed(address) => write!(
+            Self::PermissionDenied(address) => write!(
                 f,
                 "no permission to listen on {address}: ports below 1024 need root or \
                  CAP_NET_BIND_SERVICE"
             ),
-            Self::NotHere(address) => write!(
+            Self::AddressNotAvailable(address) => write!(
                 f,
                 "this machine does not have the address {address}: add it to an interface, or allow \
                  binding to absent addresses"

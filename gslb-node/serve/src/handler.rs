@@ -4,7 +4,7 @@ use super::capture::Capture;
 use super::operations::Operations;
 use super::zone_version::{self, ZoneVersions};
 use crate::publication::Publication;
-use gslb_data_path::answer::{Verdict, Worker, answer};
+use gslb_data_path::answer::{Disposition, Worker, answer};
 use gslb_data_path::wire::code::rtype;
 use gslb_data_path::wire::header::{self, Header, LENGTH};
 use gslb_data_path::wire::name;
@@ -54,7 +54,7 @@ impl Handler {
     }
 
     /// Returns the error RCODE if the request is malformed or its operation is not supported.
-    fn fault(request: &Request) -> Option<ResponseCode> {
+    fn error_code(request: &Request) -> Option<ResponseCode> {
         if request.metadata.op_code != OpCode::Query {
             return Some(ResponseCode::NotImp);
         }
@@ -62,9 +62,13 @@ impl Handler {
         if request.edns.as_ref().is_some_and(|edns| edns.version() > 0) {
             return Some(ResponseCode::BADVERS);
         }
-        if let Some(tsig) = Tsig::of(request.as_slice()) {
+        if let Some(tsig) = Tsig::find(request.as_slice()) {
             // The handler has no TSIG keys, so every key is unknown (RFC 8945 5.2.1).
-            return Some(if tsig.is_sound { ResponseCode::NotAuth } else { ResponseCode::FormErr });
+            return Some(if tsig.is_well_formed {
+                ResponseCode::NotAuth
+            } else {
+                ResponseCode::FormErr
+            });
         }
         match u16::from(query.query_type()) {
             // Zone transfers require TCP or TLS.
@@ -78,14 +82,14 @@ impl Handler {
     }
 
     /// Rebuilds the request as a plain query without its unusual parts, and returns the engine's answer.
-    fn engine(&self, request: &Request) -> Option<Message> {
+    fn answer_with_engine(&self, request: &Request) -> Option<Message> {
         let query = request.queries.queries().first()?;
         let mut clean = Message::query();
         clean.metadata.id = request.metadata.id;
         clean.metadata.recursion_desired = request.metadata.recursion_desired;
         clean.add_query(query.original().clone());
         clean.edns.clone_from(&request.edns);
-        let asks_version = clean.edns.as_mut().is_some_and(zone_version::take);
+        let wants_version = clean.edns.as_mut().is_some_and(zone_version::take);
         let bytes = clean.to_bytes().ok()?;
         let mut buffer = vec![0; u16::MAX.into()];
         buffer.get_mut(..bytes.len())?.copy_from_slice(&bytes);
@@ -93,14 +97,14 @@ impl Handler {
         let meta = self.publication.meta(request.src().ip(), is_tcp);
         let published = self.publication.current();
         let mut worker = self.worker.lock().ignore_poison();
-        self.publication.hand_cookies_to(&mut worker);
+        self.publication.sync_cookie_secrets(&mut worker);
         let mut message = match answer(&mut worker, &published, &mut buffer, bytes.len(), &meta) {
-            Verdict::Send(length) => Message::from_vec(buffer.get(..length)?).ok()?,
-            Verdict::Drop | Verdict::Slow => return None,
+            Disposition::Send(length) => Message::from_vec(buffer.get(..length)?).ok()?,
+            Disposition::Drop | Disposition::Slow => return None,
         };
-        if asks_version
+        if wants_version
             && message.metadata.response_code != ResponseCode::FormErr
-            && let Some(version) = self.versions.of(&bytes, &published, meta)
+            && let Some(version) = self.versions.option_for(&bytes, &published, meta)
         {
             message.edns.as_mut()?.options_mut().insert(version);
         }
@@ -111,12 +115,12 @@ impl Handler {
 /// Returns whether `query` requests a zone transfer over `protocol`. AXFR requires TCP or TLS (RFC 5936 4.2).
 pub(super) fn is_transfer(query: &[u8], protocol: crate::Protocol) -> bool {
     let is_query =
-        Header::read(query).is_some_and(|of| of.flags & (header::QR | header::OPCODE) == 0);
+        Header::read(query).is_some_and(|parsed| parsed.flags & (header::QR | header::OPCODE) == 0);
     let name = query.get(LENGTH..).and_then(name::encoded_length);
-    let asked = name.and_then(|name| query.get(LENGTH + name..)?.first_chunk().copied());
-    match asked.filter(|_| is_query).map(u16::from_be_bytes) {
+    let type_bytes = name.and_then(|name| query.get(LENGTH + name..)?.first_chunk().copied());
+    match type_bytes.filter(|_| is_query).map(u16::from_be_bytes) {
         Some(rtype::AXFR) => protocol != crate::Protocol::Udp,
-        asked => asked == Some(rtype::IXFR),
+        query_type => query_type == Some(rtype::IXFR),
     }
 }
 
@@ -132,20 +136,20 @@ impl RequestHandler for Handler {
         let mut edns = Edns::new();
         edns.set_max_payload(PAYLOAD).set_version(0);
         let mut builder = MessageResponseBuilder::from_message_request(request);
-        let given = match Self::fault(request) {
+        let outcome = match Self::error_code(request) {
             Some(code) => Err(code),
-            None => self.engine(request).ok_or(ResponseCode::ServFail),
+            None => self.answer_with_engine(request).ok_or(ResponseCode::ServFail),
         };
-        let sent = match given {
+        let sent = match outcome {
             Err(code) => {
                 metadata.response_code = code;
-                if let Some(asked) = &request.edns {
-                    edns.set_dnssec_ok(asked.flags().dnssec_ok).set_rcode_high(code.high());
+                if let Some(request_edns) = &request.edns {
+                    edns.set_dnssec_ok(request_edns.flags().dnssec_ok).set_rcode_high(code.high());
                     builder.edns(&edns);
                 }
                 response.send_response(builder.build_no_records(metadata)).await
             }
-            Ok(message) => match fitted(request, message).await {
+            Ok(message) => match truncate_to_fit(request, message).await {
                 Ok(message) => emit(request, &message, &mut response).await,
                 Err(error) => Err(error),
             },
@@ -160,7 +164,7 @@ impl RequestHandler for Handler {
 
 /// Returns `message`, or an empty response with the TC bit if the message exceeds the client's size limit. hickory does
 /// not compress names against the question, so its encoding may be larger than the engine's.
-async fn fitted(request: &Request, mut message: Message) -> Result<Message, NetError> {
+async fn truncate_to_fit(request: &Request, mut message: Message) -> Result<Message, NetError> {
     let limit = match (request.protocol(), &request.edns) {
         (Protocol::Udp, Some(edns)) => edns.max_payload().clamp(PLAIN_UDP, PAYLOAD),
         (Protocol::Udp, None) => PLAIN_UDP,

@@ -35,14 +35,14 @@ mod udp;
 mod zone_version;
 
 pub use config::{RateLimit, ServeConfig, TcpLimits};
-pub use cut_networks::CutNetwork;
+pub use cut_networks::LimitedNetwork;
 pub use error::ServeError;
-pub use operations::{Answering, Operations, SignAnswer};
+pub use operations::{Operations, ResponseFuture, SignAnswer};
 pub use protocol::Protocol;
 pub use proxy::{Proxies, ProxyHeader};
 pub use publication::Publication;
 pub use server::Running;
-pub use sys::{give_back_memory, keep_no_large_blocks, set_option};
+pub use sys::{limit_malloc_thresholds, release_free_memory, set_option};
 pub use tap::{Exchange, Tap};
 pub use tcp::{StreamCounters, Tls};
 

@@ -7,7 +7,7 @@ use std::pin::Pin;
 use tokio::sync::mpsc;
 
 /// A future that resolves to the response message, or to `None` if no response is sent.
-pub type Answering = Pin<Box<dyn Future<Output = Option<Vec<u8>>> + Send>>;
+pub type ResponseFuture = Pin<Box<dyn Future<Output = Option<Vec<u8>>> + Send>>;
 
 /// A function that signs a response. The second argument is the maximum size of the response in bytes.
 pub type SignAnswer = Box<dyn FnOnce(&mut Vec<u8>, usize) + Send>;
@@ -16,10 +16,10 @@ pub type SignAnswer = Box<dyn FnOnce(&mut Vec<u8>, usize) + Send>;
 /// the replicated state.
 pub trait Operations: Debug + Send + Sync {
     /// Applies a dynamic update (RFC 2136) and returns the response.
-    fn update(&self, message: Vec<u8>, source: SocketAddr) -> Answering;
+    fn update(&self, message: Vec<u8>, source: SocketAddr) -> ResponseFuture;
 
     /// Handles a NOTIFY message from the primary of a zone (RFC 1996) and returns the response.
-    fn notify(&self, message: Vec<u8>, source: SocketAddr) -> Answering;
+    fn notify(&self, message: Vec<u8>, source: SocketAddr) -> ResponseFuture;
 
     /// Verifies the TSIG signature of a query (RFC 8945) and returns a function that signs the response.
     ///

@@ -8,7 +8,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 const SIGNATURE: &[u8; 12] = b"\r\n\r\n\0\r\nQUIT\n";
 /// Length of the fixed part of the header: signature, version and command, family and transport, and remaining length.
-const FIXED: usize = 16;
+const FIXED_LENGTH: usize = 16;
 /// Maximum length of the address block: two IPv6 addresses and two ports.
 const ADDRESSES_MAX: usize = 36;
 
@@ -32,7 +32,7 @@ impl Proxies {
         self.0.is_empty()
     }
 
-    pub(crate) fn has(&self, address: IpAddr) -> bool {
+    pub(crate) fn contains(&self, address: IpAddr) -> bool {
         self.0.iter().any(|prefix| prefix.contains(address))
     }
 }
@@ -50,8 +50,8 @@ impl ProxyHeader {
     /// Parses a PROXY header. `bytes` must extend at least to the end of the address block.
     pub fn read(bytes: &[u8]) -> Option<Self> {
         let length = stated_length(bytes)?;
-        let ([.., command, family, _, _], rest) = bytes.split_first_chunk::<FIXED>()?;
-        let addresses = rest.get(..length - FIXED).unwrap_or(rest);
+        let ([.., command, family, _, _], rest) = bytes.split_first_chunk::<FIXED_LENGTH>()?;
+        let addresses = rest.get(..length - FIXED_LENGTH).unwrap_or(rest);
         let client = match (*command, family >> 4, family & 0x0f) {
             (LOCAL, ..) => None,
             (PROXY, 1, 1 | 2) => Some(source::<4>(addresses)?),
@@ -65,10 +65,10 @@ impl ProxyHeader {
 
     /// Reads a PROXY header from a stream without consuming any bytes after the header.
     pub async fn receive(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
-        let mut bytes = [0; FIXED + ADDRESSES_MAX];
-        let (fixed, addresses) = bytes.split_at_mut(FIXED);
+        let mut bytes = [0; FIXED_LENGTH + ADDRESSES_MAX];
+        let (fixed, addresses) = bytes.split_at_mut(FIXED_LENGTH);
         stream.read_exact(fixed).await?;
-        let rest = stated_length(fixed).ok_or(io::ErrorKind::InvalidData)? - FIXED;
+        let rest = stated_length(fixed).ok_or(io::ErrorKind::InvalidData)? - FIXED_LENGTH;
         let (addresses, _) = addresses.split_at_mut(rest.min(ADDRESSES_MAX));
         stream.read_exact(addresses).await?;
         let optional = (rest - addresses.len()) as u64;
@@ -83,7 +83,7 @@ impl ProxyHeader {
 
 fn stated_length(bytes: &[u8]) -> Option<usize> {
     let [_, _, high, low] = *bytes.strip_prefix(SIGNATURE)?.first_chunk()?;
-    Some(FIXED + usize::from(u16::from_be_bytes([high, low])))
+    Some(FIXED_LENGTH + usize::from(u16::from_be_bytes([high, low])))
 }
 
 /// Returns the source address and port from an address block, which holds two `N`-byte addresses followed by two ports.
@@ -107,7 +107,7 @@ mod tests {
         [&SIGNATURE[..], &[command, family], &(rest.len() as u16).to_be_bytes(), rest].concat()
     }
 
-    fn naming(client: SocketAddr, optional: &[u8]) -> Vec<u8> {
+    fn header_for_client(client: SocketAddr, optional: &[u8]) -> Vec<u8> {
         let (family, address) = match client.ip() {
             IpAddr::V4(v4) => (0x12, v4.octets().to_vec()),
             IpAddr::V6(v6) => (0x21, v6.octets().to_vec()),
@@ -118,26 +118,26 @@ mod tests {
 
     /// Parses `bytes` both as a datagram and as a stream, and asserts that the results are equal.
     fn read(bytes: &[u8]) -> Option<ProxyHeader> {
-        let of_datagram = ProxyHeader::read(bytes).filter(|header| header.length <= bytes.len());
+        let from_datagram = ProxyHeader::read(bytes).filter(|header| header.length <= bytes.len());
         let mut rest = bytes;
-        let of_stream = ProxyHeader::receive(&mut rest).now_or_never().unwrap().ok();
-        assert_eq!(of_datagram, of_stream);
-        assert!(of_stream.is_none_or(|header| header.length + rest.len() == bytes.len()));
-        of_stream
+        let from_stream = ProxyHeader::receive(&mut rest).now_or_never().unwrap().ok();
+        assert_eq!(from_datagram, from_stream);
+        assert!(from_stream.is_none_or(|header| header.length + rest.len() == bytes.len()));
+        from_stream
     }
 
     #[test]
-    fn a_header_without_an_ip_address_stands_for_the_proxy() {
+    fn header_without_ip_address_has_no_client() {
         for (command, family, rest) in
             [(LOCAL, 0, 0), (LOCAL, 0x11, 12), (LOCAL, 0xff, 3), (PROXY, 0, 0), (PROXY, 0x31, 216)]
         {
-            let expected = ProxyHeader { length: FIXED + rest, client: None };
+            let expected = ProxyHeader { length: FIXED_LENGTH + rest, client: None };
             assert_eq!(read(&header(command, family, &vec![1; rest])), Some(expected));
         }
     }
 
     #[test]
-    fn other_versions_commands_and_families_and_short_addresses_are_refused() {
+    fn invalid_headers_are_rejected() {
         for (command, family, rest) in [
             (0x11, 0x11, 12),
             (0x22, 0x11, 12),
@@ -161,7 +161,7 @@ mod tests {
 
         #[test]
         fn client_address_round_trips(ip: IpAddr, port: u16, optional in vec(any::<u8>(), 0..40)) {
-            let bytes = naming(SocketAddr::new(ip, port), &optional);
+            let bytes = header_for_client(SocketAddr::new(ip, port), &optional);
             let client = Some(SocketAddr::new(ip.to_canonical(), port));
             let expected = ProxyHeader { length: bytes.len(), client };
             prop_assert_eq!(read(&[&bytes[..], b"query"].concat()), Some(expected));
@@ -173,7 +173,7 @@ mod tests {
             client: SocketAddr,
             changes in vec((10..28_usize, any::<u8>()), 1..4),
         ) {
-            let mut bytes = [naming(client, &[]), vec![7; 200]].concat();
+            let mut bytes = [header_for_client(client, &[]), vec![7; 200]].concat();
             changes.into_iter().for_each(|(at, byte)| bytes[at] = byte);
             prop_assert!(read(&bytes).is_none() || bytes.starts_with(SIGNATURE));
         }

@@ -98,20 +98,26 @@ impl Publication {
     pub(crate) fn meta(&self, source: IpAddr, tcp: bool) -> Meta {
         let now_s = clock::unix_ms() / 1000;
         let (stale, signatures_ended) = (self.staleness(), self.signatures_ended(now_s));
-        Meta { source: source.to_canonical(), tcp, now_s, stale, signatures_ended }
+        Meta {
+            source: source.to_canonical(),
+            tcp,
+            now_s,
+            stale,
+            signatures_expired: signatures_ended,
+        }
     }
 
     pub fn set_cookie_secrets(&self, secrets: CookieSecrets) {
-        let mut now = self.cookies.lock().ignore_poison();
-        if *now != Some(secrets) {
-            *now = Some(secrets);
+        let mut current = self.cookies.lock().ignore_poison();
+        if *current != Some(secrets) {
+            *current = Some(secrets);
             self.cookie_version.fetch_add(1, Ordering::Relaxed);
         }
     }
 
     /// Passes the current cookie secrets to a worker. This costs one relaxed load if the secrets have not changed.
     #[inline]
-    pub fn hand_cookies_to(&self, worker: &mut Worker) {
+    pub fn sync_cookie_secrets(&self, worker: &mut Worker) {
         let version = self.cookie_version.load(Ordering::Relaxed);
         if worker.cookie_version() != version {
             let secrets = *self.cookies.lock().ignore_poison();
@@ -159,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn readers_follow_and_replaced_sets_are_freed_once_no_reader_has_them() {
+    fn replaced_sets_are_freed_after_last_reader() {
         let publication = Publication::new(set(1));
         let mut reader = publication.reader();
         assert_eq!(reader.current().revision.index, 1);
@@ -171,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn what_holds_for_all_answers_is_said_and_taken_back() {
+    fn staleness_and_signature_expiry_are_stored() {
         let publication = Publication::new(set(1));
         for stale in [Staleness::Marked, Staleness::Refused, Staleness::Fresh] {
             publication.set_stale(stale);

@@ -1,7 +1,7 @@
 //! Starts and stops the data path.
 
 use super::config::ServeConfig;
-use super::cut_networks::{CutNetwork, CutNetworks};
+use super::cut_networks::{LimitedNetwork, LimitedNetworks};
 use super::error::ServeError;
 use super::handler::Handler;
 use super::rate_limit::RateLimiter;
@@ -40,7 +40,7 @@ pub struct Running {
     samples: Vec<Arc<SampleRing>>,
     statics: Vec<Arc<SampleRing>>,
     streams: Arc<StreamCounters>,
-    cuts: Arc<CutNetworks>,
+    limited_networks: Arc<LimitedNetworks>,
     stop: Arc<AtomicBool>,
     stop_streams: Option<oneshot::Sender<()>>,
     threads: Vec<JoinHandle<()>>,
@@ -60,7 +60,7 @@ impl Running {
             return Err(ServeError::NoAddress);
         }
         if config.addresses.len() > WIDTH {
-            return Err(ServeError::TooMany(WIDTH));
+            return Err(ServeError::TooManyAddresses(WIDTH));
         }
         let bound: Vec<Bound> = config
             .addresses
@@ -68,12 +68,13 @@ impl Running {
             .map(|address| socket::bind(&config, *address))
             .collect::<Result<_, _>>()?;
         let tls = config.tls.iter().flat_map(|tls| &tls.addresses);
-        let tls: Vec<_> = tls.map(|at| socket::bind_tls(*at)).collect::<Result<_, _>>()?;
+        let tls: Vec<_> =
+            tls.map(|address| socket::bind_tls(*address)).collect::<Result<_, _>>()?;
         let anycast: Arc<[IpAddr]> = config.anycast.as_slice().into();
         let (sender, jobs) = slow::channel();
         let mut running = Self {
             addresses: bound.iter().map(|bound| bound.address).collect(),
-            tls_addresses: tls.iter().filter_map(|of| of.local_addr().ok()).collect(),
+            tls_addresses: tls.iter().filter_map(|listener| listener.local_addr().ok()).collect(),
             identity: Arc::new(config.identity.clone()),
             sockets: Vec::new(),
             counters: Vec::new(),
@@ -81,7 +82,7 @@ impl Running {
             samples: Vec::new(),
             statics: Vec::new(),
             streams: Arc::default(),
-            cuts: Arc::default(),
+            limited_networks: Arc::default(),
             stop: Arc::default(),
             stop_streams: None,
             threads: Vec::new(),
@@ -104,7 +105,7 @@ impl Running {
                 slow: sender.clone(),
                 stop: Arc::clone(&running.stop),
                 cpu: config.pin_workers.then_some(number),
-                limiter: RateLimiter::new(config.rate_limit, workers, &running.cuts),
+                limiter: RateLimiter::new(config.rate_limit, workers, &running.limited_networks),
                 anycast: Arc::clone(&anycast),
                 proxies: config.proxies.clone(),
                 taps: BatchTaps::new(&config.taps),
@@ -202,8 +203,8 @@ impl Running {
     }
 
     /// Returns the networks that were recently rate-limited, highest percentage first.
-    pub fn cut_networks(&self) -> Vec<CutNetwork> {
-        self.cuts.told(Instant::now())
+    pub fn limited_networks(&self) -> Vec<LimitedNetwork> {
+        self.limited_networks.report(Instant::now())
     }
 
     /// Stops the data path and waits for its threads, which takes at most 200 ms.
@@ -216,7 +217,7 @@ impl Running {
         self.transports.push(transport);
         self.counters.push(Arc::clone(worker.counters()));
         self.samples.push(Arc::clone(worker.samples()));
-        self.statics.push(Arc::clone(worker.statics()));
+        self.statics.push(Arc::clone(worker.static_samples()));
         worker
     }
 

@@ -18,11 +18,11 @@ use tokio::sync::{Semaphore, mpsc};
 
 /// Capacity of the slow path queue. Further unusual queries are dropped, so that they cannot crowd out ordinary
 /// queries.
-const WAITING: usize = 256;
+const QUEUE_CAPACITY: usize = 256;
 
 /// Maximum number of concurrent updates over UDP. Further updates are dropped, and clients retry them. At 200 updates
 /// per second, this covers a one-second stall of the disk or the leader.
-const UPDATES: usize = 256;
+const CONCURRENT_UPDATES_MAX: usize = 256;
 
 pub(super) struct SlowJob {
     pub(super) query: Vec<u8>,
@@ -40,7 +40,7 @@ pub(super) struct SlowSender(mpsc::Sender<SlowJob>);
 pub(super) type SlowReceiver = mpsc::Receiver<SlowJob>;
 
 pub(super) fn channel() -> (SlowSender, SlowReceiver) {
-    let (sender, receiver) = mpsc::channel(WAITING);
+    let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
     (SlowSender(sender), receiver)
 }
 
@@ -53,9 +53,9 @@ impl SlowSender {
 
 /// Answers the unusual queries of all UDP workers until all workers have exited.
 pub(super) async fn run(mut jobs: SlowReceiver, handler: Arc<Handler>, taps: Taps) {
-    let updates = Arc::new(Semaphore::new(UPDATES));
+    let updates = Arc::new(Semaphore::new(CONCURRENT_UPDATES_MAX));
     while let Some(job) = jobs.recv().await {
-        let is_long = takes_long(&job.query);
+        let is_long = is_long_running(&job.query);
         let answered = answer_job(job, Arc::clone(&handler), taps.clone());
         if !is_long {
             answered.await;
@@ -72,14 +72,14 @@ pub(super) async fn run(mut jobs: SlowReceiver, handler: Arc<Handler>, taps: Tap
 async fn answer_job(job: SlowJob, handler: Arc<Handler>, taps: Taps) {
     let SlowJob { query, source, sender, control, socket } = job;
     let start = query.first_chunk().copied();
-    let noted = if taps.is_empty() { Vec::new() } else { query.clone() };
+    let logged_query = if taps.is_empty() { Vec::new() } else { query.clone() };
     let task = async move { answer(&handler, query, source, Protocol::Udp).await };
     // Use a separate task, so that a panic in one query does not end this thread, which also serves TCP.
     let reply = match tokio::task::spawn_local(task).await {
         Ok(reply) => reply,
-        Err(_) => start.map(|start| bare(start, rcode::SERVFAIL)),
+        Err(_) => start.map(|start| header_only_response(start, rcode::SERVFAIL)),
     };
-    taps.note(source, Protocol::Udp, &noted, reply.as_deref().unwrap_or_default());
+    taps.record(source, Protocol::Udp, &logged_query, reply.as_deref().unwrap_or_default());
     if let Some(reply) = reply
         && let Err(error) = sys::send_one(socket.as_fd(), &reply, sender, control)
     {
@@ -89,7 +89,7 @@ async fn answer_job(job: SlowJob, handler: Arc<Handler>, taps: Taps) {
 
 /// Returns whether a message needs the node's control plane and may therefore take long. This applies to transfer
 /// requests and to every opcode other than QUERY.
-pub(super) fn takes_long(message: &[u8]) -> bool {
+pub(super) fn is_long_running(message: &[u8]) -> bool {
     is_transfer(message, Protocol::Tcp)
         || Header::read(message).is_some_and(|header| header.flags & header::OPCODE != 0)
 }
@@ -112,7 +112,7 @@ pub(super) async fn answer(
         if let Some(mut messages) = handler.transfer(&query, source, protocol) {
             return messages.recv().await;
         }
-        if let Some(tsig) = Tsig::of(&query) {
+        if let Some(tsig) = Tsig::find(&query) {
             match operations.authenticate(&query) {
                 Ok(signs) => (query, sign) = (tsig.without(&query), Some(signs)),
                 Err(refused) => return Some(refused),
@@ -122,17 +122,20 @@ pub(super) async fn answer(
     let start = query.first_chunk::<{ header::LENGTH }>().copied()?;
     let Ok(request) = Request::from_bytes(query, source, protocol.into()) else {
         let unknown = header.flags & header::OPCODE != 0;
-        return Some(bare(start, if unknown { rcode::NOTIMP } else { rcode::FORMERR }));
+        return Some(header_only_response(
+            start,
+            if unknown { rcode::NOTIMP } else { rcode::FORMERR },
+        ));
     };
     let capture = Capture::default();
     handler.handle_request::<_, TokioTime>(&request, capture.clone()).await;
-    let mut answer = capture.take().unwrap_or_else(|| bare(start, rcode::SERVFAIL));
+    let mut answer = capture.take().unwrap_or_else(|| header_only_response(start, rcode::SERVFAIL));
     let payload = request.edns.as_ref().map_or(PLAIN_UDP, |edns| edns.max_payload());
     let payload = payload.clamp(PLAIN_UDP, PAYLOAD);
     let limit = if protocol == Protocol::Udp { payload } else { u16::MAX }.into();
     if let Some(sign) = sign {
         sign(&mut answer, limit);
-    } else if let Some(tsig) = Tsig::of(request.as_slice())
+    } else if let Some(tsig) = Tsig::find(request.as_slice())
         && answer.get(3).is_some_and(|low| u16::from(low & 0x0f) == rcode::NOTAUTH)
     {
         tsig.answer(&mut answer, error::BADKEY, 0, None, limit);
@@ -141,7 +144,7 @@ pub(super) async fn answer(
 }
 
 /// Builds a header-only response with the given RCODE, for a message that cannot be parsed or answered.
-fn bare(mut message: [u8; header::LENGTH], code: u16) -> Vec<u8> {
+fn header_only_response(mut message: [u8; header::LENGTH], code: u16) -> Vec<u8> {
     header::write_answer(&mut message, 0, code, [0; 4]);
     message.to_vec()
 }

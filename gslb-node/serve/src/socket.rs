@@ -13,11 +13,11 @@ use std::time::Duration;
 const FREE_PORT_TRIES: usize = 32;
 
 /// Maximum time that a worker blocks on its sockets before it checks the stop flag.
-pub(super) const WAKE: Duration = Duration::from_millis(200);
+pub(super) const STOP_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Maximum unsent bytes that the kernel buffers for a TCP client that does not read. By default the kernel would buffer
 /// megabytes.
-const UNSENT: u32 = 64 << 10;
+const UNSENT_BYTES_MAX: u32 = 64 << 10;
 
 pub(super) struct Bound {
     /// The bound address, with the actual port.
@@ -34,16 +34,16 @@ pub(super) fn bind(config: &ServeConfig, address: SocketAddr) -> Result<Bound, S
         tries -= 1;
         match bind_both(config, address) {
             // The port was free for TCP but not for UDP, so try another port.
-            Err(ServeError::Taken(..)) if tries > 0 => {}
+            Err(ServeError::AddressInUse(..)) if tries > 0 => {}
             result => return result,
         }
     }
 }
 
 fn bind_both(config: &ServeConfig, wanted: SocketAddr) -> Result<Bound, ServeError> {
-    let tcp = tcp(wanted).map_err(|error| ServeError::of_bind(wanted, "TCP", error))?;
+    let tcp = tcp(wanted).map_err(|error| ServeError::from_bind_error(wanted, "TCP", error))?;
     let address = tcp.local_addr().map_err(|error| ServeError::Socket(wanted, error))?;
-    let failed = |error| ServeError::of_bind(address, "UDP", error);
+    let failed = |error| ServeError::from_bind_error(address, "UDP", error);
     // Bind without SO_REUSEPORT first. Otherwise the sockets could silently share the port with another process.
     drop(udp(address, false).map_err(failed)?);
     let workers = config.workers.max(1);
@@ -59,14 +59,14 @@ fn bind_both(config: &ServeConfig, wanted: SocketAddr) -> Result<Bound, ServeErr
 
 /// Binds an address for TLS.
 pub(super) fn bind_tls(address: SocketAddr) -> Result<TcpListener, ServeError> {
-    tcp(address).map_err(|error| ServeError::of_bind(address, "TCP", error))
+    tcp(address).map_err(|error| ServeError::from_bind_error(address, "TCP", error))
 }
 
 fn tcp(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = open(address, Type::STREAM, Protocol::TCP)?;
     socket.set_reuse_address(true)?;
     // Accepted connections inherit this option.
-    socket.set_tcp_notsent_lowat(UNSENT)?;
+    socket.set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
     socket.bind(&address.into())?;
     socket.listen(1024)?;
     socket.set_nonblocking(true)?;
@@ -79,9 +79,9 @@ fn udp(address: SocketAddr, shared: bool) -> io::Result<UdpSocket> {
     socket.bind(&address.into())?;
     sys::tune(socket.as_fd(), address.is_ipv6());
     if address.ip().is_unspecified() {
-        sys::ask_local_address(socket.as_fd(), address.is_ipv6())?;
+        sys::enable_packet_info(socket.as_fd(), address.is_ipv6())?;
     }
-    socket.set_read_timeout(Some(WAKE))?;
+    socket.set_read_timeout(Some(STOP_POLL_INTERVAL))?;
     Ok(socket.into())
 }
 

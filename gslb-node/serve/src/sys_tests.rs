@@ -1,6 +1,6 @@
 //! Tests datagram batches on real sockets: which client gets which answer, and the kernel's drop counter.
 
-use super::sys::{Batch, ask_local_address, drops, send_one};
+use super::sys::{Batch, drops, enable_packet_info, send_one};
 use socket2::SockRef;
 use std::net::{Ipv4Addr, UdpSocket};
 use std::os::fd::AsFd;
@@ -24,14 +24,15 @@ fn send(server: &UdpSocket, marks: &[u8]) -> Vec<UdpSocket> {
 }
 
 #[test]
-fn answers_go_to_their_clients_also_around_what_is_not_answered() {
+fn answers_reach_clients_when_others_are_skipped() {
     for wildcard in [false, true] {
         let server = socket();
         if wildcard {
-            ask_local_address(server.as_fd(), false).unwrap();
+            enable_packet_info(server.as_fd(), false).unwrap();
         }
         let mut batch = Batch::new(wildcard);
-        for kept in [vec![0, 1, 2, 3, 4, 5], vec![1, 4], vec![], vec![0, 5], vec![0, 1, 2, 3, 4, 5]]
+        for answered in
+            [vec![0, 1, 2, 3, 4, 5], vec![1, 4], vec![], vec![0, 5], vec![0, 1, 2, 3, 4, 5]]
         {
             let marks = [10, 11, 12, 13, 14, 15];
             let clients = send(&server, &marks);
@@ -43,29 +44,29 @@ fn answers_go_to_their_clients_also_around_what_is_not_answered() {
                 assert_eq!(datagram.source, client.local_addr().unwrap());
                 assert_eq!(datagram.buffer[..datagram.length], [marks[n]; 20]);
                 datagram.buffer[..2].copy_from_slice(&[100 + n as u8, 200]);
-                if kept.contains(&n) {
+                if answered.contains(&n) {
                     batch.keep(n, 2);
                 }
             }
             assert!(batch.datagram(marks.len()).is_none());
             assert_eq!(batch.send(server.as_fd()), 0);
-            for n in &kept {
+            for n in &answered {
                 let mut answer = [0; 8];
-                assert_eq!(clients[*n].recv(&mut answer).unwrap(), 2, "{kept:?}");
+                assert_eq!(clients[*n].recv(&mut answer).unwrap(), 2, "{answered:?}");
                 assert_eq!(answer[..2], [100 + *n as u8, 200]);
             }
-            for (n, client) in clients.iter().enumerate().filter(|(n, _)| !kept.contains(n)) {
+            for (n, client) in clients.iter().enumerate().filter(|(n, _)| !answered.contains(n)) {
                 client.set_nonblocking(true).unwrap();
-                assert!(client.recv(&mut [0; 8]).is_err(), "{n} of {kept:?}");
+                assert!(client.recv(&mut [0; 8]).is_err(), "{n} of {answered:?}");
             }
         }
     }
 }
 
 #[test]
-fn an_odd_query_is_answered_later_from_the_address_that_it_came_to() {
+fn deferred_answer_uses_the_queried_address() {
     let server = UdpSocket::bind("0.0.0.0:0").unwrap();
-    ask_local_address(server.as_fd(), false).unwrap();
+    enable_packet_info(server.as_fd(), false).unwrap();
     let to = (Ipv4Addr::new(127, 0, 0, 7), server.local_addr().unwrap().port());
     let client = socket();
     client.send_to(b"query", to).unwrap();
@@ -78,7 +79,7 @@ fn an_odd_query_is_answered_later_from_the_address_that_it_came_to() {
 }
 
 #[test]
-fn what_does_not_fit_into_the_receive_buffer_is_counted() {
+fn receive_buffer_overflow_is_counted() {
     let server = socket();
     SockRef::from(&server).set_recv_buffer_size(4096).unwrap();
     assert_eq!(drops(server.as_fd()), 0);

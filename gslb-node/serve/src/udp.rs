@@ -1,17 +1,17 @@
 //! A UDP worker: one thread that receives, answers and sends in batches.
 
 use super::proxy::{Proxies, ProxyHeader};
-use super::rate_limit::{Judged, RateLimiter, SAMPLE};
+use super::rate_limit::{RateAction, RateLimiter, SAMPLE};
 use super::slow::{SlowJob, SlowSender};
-use super::socket::WAKE;
+use super::socket::STOP_POLL_INTERVAL;
 use super::sys::{self, Batch, WIDTH};
 use super::tap::BatchTaps;
 use crate::publication::{Publication, Reader};
 use gslb_clock as clock;
-use gslb_data_path::answer::parsed_query::MOST;
+use gslb_data_path::answer::parsed_query::BATCH_MAX;
 use gslb_data_path::answer::{
-    Meta, ParsedQuery, Staleness, Verdict, Worker, answer, answer_parsed, cut_short, look_at_all,
-    refuse_by_panic,
+    Disposition, Meta, ParsedQuery, Staleness, Worker, answer, answer_parsed, parse_batch,
+    servfail_after_panic, truncate_response,
 };
 use gslb_data_path::compile::Published;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
@@ -22,10 +22,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Maximum number of consecutive batches from one socket before the other sockets are served. A flood on one address
 /// must neither starve the other addresses nor prevent the worker from stopping.
-const ROUND: usize = 8;
+const BATCHES_PER_ROUND: usize = 8;
 
 // The parser must cover a whole batch. Otherwise the remaining datagrams would be answered from stale parse results.
-const _: () = assert!(WIDTH <= MOST);
+const _: () = assert!(WIDTH <= BATCH_MAX);
 
 pub(super) struct UdpWorker {
     pub(super) worker: Worker,
@@ -53,7 +53,7 @@ struct Lane {
 
 /// The serving set, time and status flags that apply to all answers of a batch.
 #[derive(Clone, Copy)]
-struct Moment<'p> {
+struct BatchContext<'p> {
     published: &'p Published,
     now_s: u64,
     stale: Staleness,
@@ -65,7 +65,7 @@ impl UdpWorker {
         if let Some(cpu) = self.cpu {
             sys::pin_to_cpu(cpu);
         }
-        sys::go_first();
+        sys::raise_priority();
         let mut reader = self.publication.reader();
         let sockets = std::mem::take(&mut self.sockets);
         let descriptors: Vec<BorrowedFd<'_>> =
@@ -74,17 +74,22 @@ impl UdpWorker {
             sockets.iter().map(|socket| Lane::new(Arc::clone(socket))).collect();
         while !self.stop.load(Ordering::Relaxed) {
             if let [lane] = lanes.as_mut_slice() {
-                self.turn(lane, &mut reader, true);
+                self.serve_batch(lane, &mut reader, true);
             } else {
-                self.turn_all(&mut lanes, &descriptors, &mut reader);
+                self.serve_sockets(&mut lanes, &descriptors, &mut reader);
             }
         }
     }
 
     /// Waits until any of several sockets is readable, and serves the readable sockets.
-    fn turn_all(&mut self, lanes: &mut [Lane], sockets: &[BorrowedFd<'_>], reader: &mut Reader) {
+    fn serve_sockets(
+        &mut self,
+        lanes: &mut [Lane],
+        sockets: &[BorrowedFd<'_>],
+        reader: &mut Reader,
+    ) {
         let mut ready = [false; WIDTH];
-        sys::wait_readable(sockets, WAKE.as_millis() as i32, |n| {
+        sys::wait_readable(sockets, STOP_POLL_INTERVAL.as_millis() as i32, |n| {
             if let Some(ready) = ready.get_mut(n) {
                 *ready = true;
             }
@@ -92,8 +97,8 @@ impl UdpWorker {
         // Refresh the reader even without a query, so that an idle worker does not hold on to a replaced serving set.
         reader.current();
         for (lane, _) in lanes.iter_mut().zip(ready).filter(|(_, ready)| *ready) {
-            for _ in 0..ROUND {
-                if self.turn(lane, reader, false) < WIDTH {
+            for _ in 0..BATCHES_PER_ROUND {
+                if self.serve_batch(lane, reader, false) < WIDTH {
                     break;
                 }
             }
@@ -101,12 +106,12 @@ impl UdpWorker {
     }
 
     /// Receives and answers one batch. Returns the number of datagrams in the batch.
-    fn turn(&mut self, lane: &mut Lane, reader: &mut Reader, wait: bool) -> usize {
+    fn serve_batch(&mut self, lane: &mut Lane, reader: &mut Reader, wait: bool) -> usize {
         let count = match lane.batch.receive(lane.socket.as_fd(), wait) {
             Ok(count) => count,
             Err(error) => {
                 tracing::error!(%error, "cannot receive DNS queries; retrying");
-                sys::wait_readable(&[], WAKE.as_millis() as i32, |_| {});
+                sys::wait_readable(&[], STOP_POLL_INTERVAL.as_millis() as i32, |_| {});
                 return 0;
             }
         };
@@ -126,23 +131,23 @@ impl UdpWorker {
         let published = reader.current();
         let (now_s, stale) = (clock::unix_ms() / 1000, self.publication.staleness());
         let signatures_ended = self.publication.signatures_ended(now_s);
-        let moment = Moment { published, now_s, stale, signatures_ended };
-        self.publication.hand_cookies_to(&mut self.worker);
-        let look = AssertUnwindSafe(|| {
-            look_at_all(&mut lane.parsed_queries, published, lane.batch.messages());
+        let context = BatchContext { published, now_s, stale, signatures_ended };
+        self.publication.sync_cookie_secrets(&mut self.worker);
+        let parse_batch = AssertUnwindSafe(|| {
+            parse_batch(&mut lane.parsed_queries, published, lane.batch.messages());
         });
         let mut next = 0;
-        if catch_unwind(look).is_err() {
-            self.answer_alone(lane, count, moment);
+        if catch_unwind(parse_batch).is_err() {
+            self.answer_individually(lane, count, context);
             next = count;
         } else {
             let batch = lane.parsed_queries.get(..count).unwrap_or_default();
-            self.worker.note_static(&published.names, batch);
+            self.worker.sample_static(&published.names, batch);
         }
         while next < count {
-            let rest = AssertUnwindSafe(|| self.answer_from(lane, &mut next, count, moment));
+            let rest = AssertUnwindSafe(|| self.answer_from(lane, &mut next, count, context));
             if catch_unwind(rest).is_err() {
-                self.refuse(lane, next, moment);
+                self.refuse(lane, next, context);
                 next += 1;
             }
         }
@@ -150,7 +155,7 @@ impl UdpWorker {
             self.worker.counters().unsent.add();
         }
         if let Some(taps) = &mut self.taps {
-            taps.hand_over(&lane.batch);
+            taps.write_samples(&lane.batch);
         }
         count
     }
@@ -170,7 +175,7 @@ impl UdpWorker {
     fn read_proxy_headers(&self, lane: &mut Lane, count: usize) {
         for n in 0..count {
             let Some(datagram) = lane.batch.datagram(n) else { continue };
-            if !self.proxies.has(datagram.source.ip()) {
+            if !self.proxies.contains(datagram.source.ip()) {
                 continue;
             }
             let (length, proxy) = (datagram.length, datagram.source);
@@ -189,27 +194,33 @@ impl UdpWorker {
 
     /// Answers each datagram separately after parsing the batch panicked, so that only the offending query fails.
     #[cold]
-    fn answer_alone(&mut self, lane: &mut Lane, count: usize, moment: Moment<'_>) {
+    fn answer_individually(&mut self, lane: &mut Lane, count: usize, context: BatchContext<'_>) {
         for n in 0..count {
             let Some(datagram) = lane.batch.datagram(n) else { continue };
-            let (worker, meta) = (&mut self.worker, moment.meta(datagram.source));
+            let (worker, meta) = (&mut self.worker, context.meta(datagram.source));
             let (buffer, length) = (datagram.buffer, datagram.length);
-            let alone =
-                AssertUnwindSafe(|| answer(worker, moment.published, buffer, length, &meta));
-            match catch_unwind(alone) {
-                Ok(Verdict::Send(length)) => lane.batch.keep(n, length),
-                Ok(Verdict::Drop) => {}
-                Ok(Verdict::Slow) => self.pass_on(lane, n),
-                Err(_) => self.refuse(lane, n, moment),
+            let answer_one =
+                AssertUnwindSafe(|| answer(worker, context.published, buffer, length, &meta));
+            match catch_unwind(answer_one) {
+                Ok(Disposition::Send(length)) => lane.batch.keep(n, length),
+                Ok(Disposition::Drop) => {}
+                Ok(Disposition::Slow) => self.pass_to_slow_path(lane, n),
+                Err(_) => self.refuse(lane, n, context),
             }
         }
     }
 
     /// Answers the datagrams from index `next` onwards. After a panic, `next` is the index of the datagram that caused
     /// it.
-    fn answer_from(&mut self, lane: &mut Lane, next: &mut usize, count: usize, moment: Moment<'_>) {
+    fn answer_from(
+        &mut self,
+        lane: &mut Lane,
+        next: &mut usize,
+        count: usize,
+        context: BatchContext<'_>,
+    ) {
         while *next < count {
-            if let Some(length) = self.one(lane, *next, moment) {
+            if let Some(length) = self.answer_datagram(lane, *next, context) {
                 lane.batch.keep(*next, length);
             }
             *next += 1;
@@ -218,32 +229,41 @@ impl UdpWorker {
 
     /// Answers datagram `n` in its buffer. Returns the length of the answer, or `None` if there is nothing to send.
     #[inline]
-    fn one(&mut self, lane: &mut Lane, n: usize, moment: Moment<'_>) -> Option<usize> {
+    fn answer_datagram(
+        &mut self,
+        lane: &mut Lane,
+        n: usize,
+        context: BatchContext<'_>,
+    ) -> Option<usize> {
         let (datagram, parsed_query) = (lane.batch.datagram(n)?, lane.parsed_queries.get(n)?);
         if datagram.source.port() == 0 {
             self.worker.counters().dropped.add();
             return None;
         }
-        let meta = moment.meta(datagram.source);
+        let meta = context.meta(datagram.source);
         match answer_parsed(
             &mut self.worker,
-            moment.published,
+            context.published,
             datagram.buffer,
             &meta,
             parsed_query,
         ) {
-            Verdict::Send(length) => {
+            Disposition::Send(length) => {
                 let answer = parsed_query.answer_key();
-                match self.limiter.judge(meta.source, answer, length, moment.now_s) {
-                    Judged::Whole => Some(length),
-                    judged => {
-                        self.limited(judged, meta.source, datagram.buffer, length, parsed_query)
-                    }
+                match self.limiter.check(meta.source, answer, length, context.now_s) {
+                    RateAction::Send => Some(length),
+                    action => self.apply_rate_limit(
+                        action,
+                        meta.source,
+                        datagram.buffer,
+                        length,
+                        parsed_query,
+                    ),
                 }
             }
-            Verdict::Drop => None,
-            Verdict::Slow => {
-                self.pass_on(lane, n);
+            Disposition::Drop => None,
+            Disposition::Slow => {
+                self.pass_to_slow_path(lane, n);
                 None
             }
         }
@@ -251,9 +271,9 @@ impl UdpWorker {
 
     /// Applies the rate limiter's action to an answer above the limit. Clients with a valid server cookie are exempt.
     #[cold]
-    fn limited(
+    fn apply_rate_limit(
         &self,
-        judged: Judged,
+        action: RateAction,
         source: IpAddr,
         buffer: &mut [u8],
         length: usize,
@@ -263,19 +283,23 @@ impl UdpWorker {
             return Some(length);
         }
         let counters = self.worker.counters();
-        let stands_for = if judged == Judged::Counted { SAMPLE } else { 1 };
-        (0..stands_for).for_each(|_| counters.above_limit.add());
-        if matches!(judged, Judged::Whole | Judged::Counted) {
+        let weight = if action == RateAction::CountOnly { SAMPLE } else { 1 };
+        (0..weight).for_each(|_| counters.above_limit.add());
+        if matches!(action, RateAction::Send | RateAction::CountOnly) {
             return Some(length);
         }
         counters.limited.add();
-        self.limiter.note_cut(source);
-        if judged == Judged::Short { cut_short(&self.worker, buffer, parsed_query) } else { None }
+        self.limiter.record_limited(source);
+        if action == RateAction::Truncate {
+            truncate_response(&self.worker, buffer, parsed_query)
+        } else {
+            None
+        }
     }
 
     /// Passes an unusual query to the slow path.
     #[cold]
-    fn pass_on(&mut self, lane: &mut Lane, n: usize) {
+    fn pass_to_slow_path(&mut self, lane: &mut Lane, n: usize) {
         let (control, sender) = (lane.batch.control(n), lane.batch.sender(n));
         let Some(datagram) = lane.batch.datagram(n) else { return };
         let query = datagram.buffer.get(..datagram.length).unwrap_or_default().to_vec();
@@ -290,20 +314,28 @@ impl UdpWorker {
 
     /// Answers a query whose handling panicked.
     #[cold]
-    fn refuse(&mut self, lane: &mut Lane, n: usize, moment: Moment<'_>) {
+    fn refuse(&mut self, lane: &mut Lane, n: usize, context: BatchContext<'_>) {
         let Some(datagram) = lane.batch.datagram(n) else { return };
-        let meta = moment.meta(datagram.source);
-        if let Verdict::Send(length) = refuse_by_panic(&mut self.worker, datagram.buffer, &meta) {
+        let meta = context.meta(datagram.source);
+        if let Disposition::Send(length) =
+            servfail_after_panic(&mut self.worker, datagram.buffer, &meta)
+        {
             lane.batch.keep(n, length);
         }
     }
 }
 
-impl Moment<'_> {
+impl BatchContext<'_> {
     #[inline]
     fn meta(&self, source: SocketAddr) -> Meta {
         let Self { now_s, stale, signatures_ended, .. } = *self;
-        Meta { source: source.ip().to_canonical(), tcp: false, now_s, stale, signatures_ended }
+        Meta {
+            source: source.ip().to_canonical(),
+            tcp: false,
+            now_s,
+            stale,
+            signatures_expired: signatures_ended,
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The ZONEVERSION option (RFC 9660), which reports the serial of the zone that an answer comes from. Few clients
 //! request it, so such queries take the slow path.
 
-use gslb_data_path::answer::{Meta, Staleness, Verdict, Worker, answer};
+use gslb_data_path::answer::{Disposition, Meta, Staleness, Worker, answer};
 use gslb_data_path::compile::Published;
 use gslb_data_path::wire::code::{class, option, rtype};
 use gslb_data_path::wire::header::LENGTH;
@@ -22,16 +22,16 @@ pub(super) struct ZoneVersions(Mutex<Worker>);
 /// Returns whether the ZONEVERSION option of a query is malformed. The option must be empty and appear at most once
 /// (RFC 9660 3.2.1).
 pub(super) fn is_malformed(edns: &Edns) -> bool {
-    let asked = edns.options().get_all(EdnsCode::from(option::ZONE_VERSION));
-    asked.len() > 1 || asked.iter().any(|option| !option.is_empty())
+    let options = edns.options().get_all(EdnsCode::from(option::ZONE_VERSION));
+    options.len() > 1 || options.iter().any(|option| !option.is_empty())
 }
 
 /// Removes the ZONEVERSION option from a query, and returns whether it was present.
 pub(super) fn take(edns: &mut Edns) -> bool {
     let code = EdnsCode::from(option::ZONE_VERSION);
-    let is_asked = edns.option(code).is_some();
+    let is_present = edns.option(code).is_some();
     edns.options_mut().remove(code);
-    is_asked
+    is_present
 }
 
 impl ZoneVersions {
@@ -41,7 +41,12 @@ impl ZoneVersions {
 
     /// Returns the ZONEVERSION option for the answer to a query with one question. Returns `None` if the name is
     /// outside the served zones.
-    pub(super) fn of(&self, query: &[u8], published: &Published, meta: Meta) -> Option<EdnsOption> {
+    pub(super) fn option_for(
+        &self,
+        query: &[u8],
+        published: &Published,
+        meta: Meta,
+    ) -> Option<EdnsOption> {
         let question = query.get(LENGTH..)?;
         let (name, rest) = question.split_at_checked(name::length_at_start(question)?.0)?;
         let [t0, t1, c0, c1] = *rest.first_chunk()?;
@@ -68,7 +73,7 @@ impl ZoneVersions {
         let length = buffer.len();
         buffer.resize(PAYLOAD.into(), 0);
         let mut worker = self.0.lock().ignore_poison();
-        let Verdict::Send(length) = answer(&mut worker, published, &mut buffer, length, meta)
+        let Disposition::Send(length) = answer(&mut worker, published, &mut buffer, length, meta)
         else {
             return None;
         };

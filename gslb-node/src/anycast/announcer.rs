@@ -1,10 +1,10 @@
 //! Connects the node's self-checks, the cluster's anycast state and the BGP sessions.
 
 use super::bgp::{Level, Session, SessionState};
-use super::drain::{Drain, QueryRates, ROUND};
+use super::drain::{Drain, QueryRates, SAMPLE_INTERVAL};
 use super::health::{Health, OwnHealth};
 use super::levels::{ByFamily, Levels};
-use super::other_sites::{self, Promises, STAYS};
+use super::other_sites::{self, PROMISE_DURATION, Promises};
 use super::{own_addresses, own_answers, reporting, routing};
 use crate::config::{AnycastConfig, Family, RouterConfig};
 use gslb_api::{AnycastReport, FamilyLine, RouteState, RouterLine, SiteCondition};
@@ -23,16 +23,16 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 /// Maximum time that a stopping node waits for its queries to move to other sites.
-const LEAVING: Duration = Duration::from_secs(10);
+const SHUTDOWN_DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum time that a stopping node waits for its BGP sessions to close.
-const CLOSING: Duration = Duration::from_millis(200);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(200);
 /// Time without any BGP session after which a node is reported as gone, in ms.
 const NO_SESSION_MS: u64 = 10_000;
 /// Time without a quorum after which a withdrawn site announces again, in ms. The site may be the last one left, so it
 /// announces its routes with the lowest preference.
-const ALONE_MS: u64 = 10_000;
+const NO_QUORUM_MS: u64 = 10_000;
 
-pub struct Parts {
+pub struct AnnouncerParams {
     pub config: AnycastConfig,
     pub node: u64,
     /// The node's site, or the node's name if `node.toml` sets no site.
@@ -49,7 +49,7 @@ pub struct Parts {
 pub struct Announcer(Arc<Inner>);
 
 struct Inner {
-    parts: Parts,
+    params: AnnouncerParams,
     own: watch::Sender<OwnHealth>,
     promises: watch::Sender<Promises>,
     /// The problem that currently prevents an announcement, if any.
@@ -61,9 +61,9 @@ struct Inner {
 }
 
 impl Announcer {
-    pub fn start(parts: Parts, tasks: &mut JoinSet<()>) -> Self {
+    pub fn start(params: AnnouncerParams, tasks: &mut JoinSet<()>) -> Self {
         let (levels, config) =
-            (watch::Sender::new(Levels::all(Level::Withdrawn)), Arc::new(parts.config.clone()));
+            (watch::Sender::new(Levels::all(Level::Withdrawn)), Arc::new(params.config.clone()));
         let mut sessions = Vec::new();
         for router in &config.routers {
             let session = Session::new(&config, router, levels.subscribe());
@@ -71,7 +71,7 @@ impl Announcer {
             tasks.spawn(session.run());
         }
         let announcer = Self(Arc::new(Inner {
-            parts,
+            params,
             own: watch::Sender::new(OwnHealth::unknown()),
             promises: watch::Sender::default(),
             problem: watch::Sender::new(None),
@@ -80,19 +80,19 @@ impl Announcer {
             is_leaving: watch::Sender::new(false),
             sessions,
         }));
-        tasks.spawn(announcer.clone().check());
-        tasks.spawn(other_sites::ask(announcer.clone()));
+        tasks.spawn(announcer.clone().run_checks());
+        tasks.spawn(other_sites::request_promises(announcer.clone()));
         // Observers send their anycast condition as part of their node report instead.
-        if !announcer.0.parts.cluster.is_observer() {
+        if !announcer.0.params.cluster.is_observer() {
             tasks.spawn(reporting::report(announcer.clone()));
         }
-        tasks.spawn(routing::follow(announcer.clone()));
+        tasks.spawn(routing::reconcile_routes(announcer.clone()));
         announcer
     }
 
-    async fn check(self) {
-        let Parts { config, cluster, served, .. } = &self.0.parts;
-        let mut healths = ByFamily::each(|_| Health::new(config.check.clone()));
+    async fn run_checks(self) {
+        let AnnouncerParams { config, cluster, served, .. } = &self.0.params;
+        let mut healths = ByFamily::from_fn(|_| Health::new(config.check.clone()));
         let mut zone: Option<DnsName> = None;
         loop {
             let state = cluster.state();
@@ -101,25 +101,26 @@ impl Announcer {
                 zone = state.apexes().find(|apex| state.zone(apex).is_some()).cloned();
             }
             let absent = own_addresses::absent(&config.addresses);
-            let present = ByFamily::each(|family| -> Vec<SocketAddr> {
-                let is_here = |at: &&SocketAddr| {
-                    Family::of_address(at.ip()) == family && !absent.contains(&at.ip())
+            let present = ByFamily::from_fn(|family| -> Vec<SocketAddr> {
+                let is_present = |address: &&SocketAddr| {
+                    Family::from_address(address.ip()) == family && !absent.contains(&address.ip())
                 };
-                config.addresses.iter().filter(is_here).copied().collect()
+                config.addresses.iter().filter(is_present).copied().collect()
             });
-            let ask = |at| own_answers::check(at, zone.as_ref(), config.check.timeout);
-            let (v4, v6) = tokio::join!(ask(&present.v4), ask(&present.v6));
+            let check =
+                |addresses| own_answers::check(addresses, zone.as_ref(), config.check.timeout);
+            let (v4, v6) = tokio::join!(check(&present.v4), check(&present.v6));
             let (now, mut pause) = (clock::now(), config.check.interval);
             for (health, found) in [(&mut healths.v4, v4), (&mut healths.v6, v6)] {
                 let next = found.map(|found| health.add(found, now));
                 pause = pause.min(next.unwrap_or(config.check.fast_interval));
             }
-            self.note(&healths, absent);
+            self.publish_health(&healths, absent);
             sleep(pause).await;
         }
     }
 
-    fn note(&self, healths: &ByFamily<Health>, absent: BTreeSet<IpAddr>) {
+    fn publish_health(&self, healths: &ByFamily<Health>, absent: BTreeSet<IpAddr>) {
         // A query to an address that this machine lacks would be answered by another site.
         let missing = absent.first().map(|ip| {
             let length = if ip.is_ipv4() { 32 } else { 128 };
@@ -128,24 +129,24 @@ impl Announcer {
         let failing = [&healths.v4, &healths.v6].into_iter().filter_map(Health::problem);
         let problems: Vec<String> = missing.into_iter().chain(failing.cloned()).collect();
         self.0.problem.send_replace((!problems.is_empty()).then(|| problems.join("; ")));
-        let by = ByFamily::each(|family| healths.of(family).of_family());
-        let new = OwnHealth { by, absent };
+        let by = ByFamily::from_fn(|family| healths.get(family).family_health());
+        let new = OwnHealth { families: by, absent };
         self.0.own.send_if_modified(|own| replace(own, new) != *own);
     }
 
     /// Returns the node's ID, its site and its cluster handle.
-    pub(super) fn who(&self) -> (u64, &str, &Cluster) {
-        let Parts { node, site, cluster, .. } = &self.0.parts;
+    pub(super) fn node_info(&self) -> (u64, &str, &Cluster) {
+        let AnnouncerParams { node, site, cluster, .. } = &self.0.params;
         (*node, site, cluster)
     }
 
     /// Subscribes to the results of the node's self-checks at the anycast addresses.
-    pub fn watch_own(&self) -> watch::Receiver<OwnHealth> {
+    pub fn watch_health(&self) -> watch::Receiver<OwnHealth> {
         self.0.own.subscribe()
     }
 
     pub(super) fn queries(&self) -> u64 {
-        (self.0.parts.queries)()
+        (self.0.params.queries)()
     }
 
     pub(super) fn levels(&self) -> Levels {
@@ -157,31 +158,31 @@ impl Announcer {
         &self.0.promises
     }
 
-    pub(super) fn is_alone(&self) -> bool {
-        self.0.parts.cluster.status().quorum_age_ms.is_some_and(|age| age > ALONE_MS)
+    pub(super) fn has_lost_quorum(&self) -> bool {
+        self.0.params.cluster.status().quorum_age_ms.is_some_and(|age| age > NO_QUORUM_MS)
     }
 
     /// Promises another node that this node stays announced. Returns the duration of the promise, or `None` if this
     /// node cannot promise that.
-    pub fn stay(&self, family: Family) -> Option<Duration> {
-        if !self.stands(family) {
+    pub fn promise_to_stay(&self, family: Family) -> Option<Duration> {
+        if !self.is_fully_announced(family) {
             return None;
         }
         self.0.promises.send_modify(|promises| promises.give(family, clock::now()));
         // Check again: this node may have started to fail and withdraw before the promise was recorded.
-        self.stands(family).then_some(STAYS)
+        self.is_fully_announced(family).then_some(PROMISE_DURATION)
     }
 
     /// Returns whether the node is healthy for `family` and announces all prefixes of that family to a connected
     /// router.
-    fn stands(&self, family: Family) -> bool {
+    fn is_fully_announced(&self, family: Family) -> bool {
         let (own, levels) = (self.0.own.borrow().clone(), self.levels());
         let mut sessions = self.0.sessions.iter();
-        sessions.any(|(to, state)| to.families.contains(&family) && state.borrow().is_up)
-            && own.by.of(family).condition == Condition::Well
-            && *levels.by.of(family) == Level::Announced
-            && own.absent.iter().all(|ip| Family::of_address(*ip) != family)
-            && self.reported() == Condition::Well
+        sessions.any(|(router, state)| router.families.contains(&family) && state.borrow().is_up)
+            && own.families.get(family).condition == Condition::Well
+            && *levels.families.get(family) == Level::Announced
+            && own.absent.iter().all(|ip| Family::from_address(*ip) != family)
+            && self.reported_condition() == Condition::Well
     }
 
     pub(super) fn is_leaving(&self) -> bool {
@@ -190,14 +191,14 @@ impl Announcer {
 
     /// Creates a drain that starts now, at a query rate of `rate` queries per second.
     pub(super) fn drain(&self, rate: f64) -> Drain {
-        let config = &self.0.parts.config;
+        let config = &self.0.params.config;
         let rates = QueryRates { before: rate, own: config.own_queries() };
         Drain::new(clock::now(), self.queries(), rates, config.drain_max)
     }
 
     /// Returns the condition to report to the cluster. A node without a BGP session counts as gone, because no client
     /// is routed to it.
-    pub(super) fn reported(&self) -> Condition {
+    pub(super) fn reported_condition(&self) -> Condition {
         let now_ms = clock::unix_ms();
         let has_session = self.0.sessions.iter().any(|(_, state)| {
             let state = state.borrow();
@@ -211,33 +212,35 @@ impl Announcer {
     }
 
     /// Passes new announcement levels to the BGP sessions, unless the node is shutting down.
-    pub(super) fn set(&self, levels: Levels) {
+    pub(super) fn set_levels(&self, levels: Levels) {
         if !self.is_leaving() {
-            self.tell(levels);
+            self.publish_levels(levels);
         }
     }
 
-    fn tell(&self, levels: Levels) {
-        let routes = ByFamily::each(|family| self.route_state(&levels, family));
-        if self.0.levels.send_if_modified(|now| replace(now, levels) != *now) {
+    fn publish_levels(&self, levels: Levels) {
+        let routes = ByFamily::from_fn(|family| self.route_state(&levels, family));
+        if self.0.levels.send_if_modified(|current| replace(current, levels) != *current) {
             self.0.level_since.send_replace(clock::unix_ms());
-            let why = self.0.problem.borrow().clone();
+            let reason = self.0.problem.borrow().clone();
             let [ipv4, ipv6] = [&routes.v4, &routes.v6]
                 .map(|route| route.as_ref().map_or("none", RouteState::as_str));
-            tracing::info!(ipv4, ipv6, why, "anycast routes changed");
+            tracing::info!(ipv4, ipv6, reason, "anycast routes changed");
         }
     }
 
     /// Returns the route state of an address family, or `None` if the family has no prefixes.
     fn route_state(&self, levels: &Levels, family: Family) -> Option<RouteState> {
-        let prefixes = &self.0.parts.config.prefixes;
-        let mut of = prefixes.iter().filter(|prefix| Family::of(prefix) == family).peekable();
-        of.peek()?;
-        let is_out = of.all(|prefix| levels.of(prefix) == Level::Withdrawn);
-        Some(if is_out {
+        let prefixes = &self.0.params.config.prefixes;
+        let mut family_prefixes =
+            prefixes.iter().filter(|prefix| Family::from_prefix(prefix) == family).peekable();
+        family_prefixes.peek()?;
+        let is_withdrawn =
+            family_prefixes.all(|prefix| levels.for_prefix(prefix) == Level::Withdrawn);
+        Some(if is_withdrawn {
             route_state(Level::Withdrawn)
         } else {
-            route_state(*levels.by.of(family))
+            route_state(*levels.families.get(family))
         })
     }
 
@@ -246,22 +249,22 @@ impl Announcer {
         self.0.is_leaving.send_replace(true);
         // Wake the background tasks, so that they notice the shutdown.
         self.0.own.send_modify(|_| ());
-        let (node, _, cluster) = self.who();
+        let (node, _, cluster) = self.node_info();
         let anycast = Arc::clone(&cluster.state().anycast);
         let mut others = anycast.announcers.keys().filter(|id| **id != node);
         let has_other = others.any(|id| anycast.route_of(*id).is_some_and(Route::is_announced));
         let levels = self.levels();
         if matches!(levels.best(), Level::Announced | Level::Draining) && has_other {
-            self.tell(levels.drained());
+            self.publish_levels(levels.drained());
             let mut drain = self.drain(0.0);
             let moved = async {
                 while !drain.is_over(clock::now(), self.queries()) {
-                    sleep(ROUND).await;
+                    sleep(SAMPLE_INTERVAL).await;
                 }
             };
-            let _ = timeout(LEAVING, moved).await;
+            let _ = timeout(SHUTDOWN_DRAIN_TIMEOUT, moved).await;
         }
-        self.tell(Levels::all(Level::Closed));
+        self.publish_levels(Levels::all(Level::Closed));
         let ended = async {
             for (_, state) in &self.0.sessions {
                 let mut state = state.clone();
@@ -269,11 +272,11 @@ impl Announcer {
                 while state.changed().await.is_ok() {}
             }
         };
-        let _ = timeout(CLOSING, ended).await;
+        let _ = timeout(CLOSE_TIMEOUT, ended).await;
     }
 
     pub fn status(&self) -> AnycastReport {
-        let Parts { config, site, .. } = &self.0.parts;
+        let AnnouncerParams { config, site, .. } = &self.0.params;
         let router = |(router, state): &(RouterConfig, watch::Receiver<SessionState>)| {
             let state = state.borrow().clone();
             RouterLine {
@@ -286,14 +289,14 @@ impl Announcer {
         };
         let (levels, own) = (self.levels(), self.0.own.borrow().clone());
         let families = Family::ALL.into_iter().filter_map(|family| {
-            let is_absent = own.absent.iter().any(|ip| Family::of_address(*ip) == family);
-            let fails = is_absent || own.by.of(family).condition != Condition::Well;
+            let is_absent = own.absent.iter().any(|ip| Family::from_address(*ip) == family);
+            let fails = is_absent || own.families.get(family).condition != Condition::Well;
             let route = self.route_state(&levels, family)?;
-            Some(FamilyLine { family: family.word().into(), route, fails })
+            Some(FamilyLine { family: family.as_str().into(), route, fails })
         });
         AnycastReport {
             site: site.clone(),
-            condition: Some(condition(&self.reported())),
+            condition: Some(site_condition(&self.reported_condition())),
             route: route_state(levels.best()),
             families: families.collect(),
             since_ms: *self.0.level_since.borrow(),
@@ -304,8 +307,8 @@ impl Announcer {
     }
 }
 
-fn condition(of: &Condition) -> SiteCondition {
-    match of {
+fn site_condition(condition: &Condition) -> SiteCondition {
+    match condition {
         Condition::Well => SiteCondition::Well,
         Condition::Failing(_) => SiteCondition::Failing,
         Condition::Gone => SiteCondition::Gone,

@@ -3,22 +3,22 @@
 use std::time::{Duration, Instant};
 
 /// Interval at which the query rate is sampled.
-pub(super) const ROUND: Duration = Duration::from_secs(1);
+pub(super) const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// The queries count as moved once their rate has dropped by this factor since the drain began.
-const LEFT: f64 = 100.0;
+const RATE_DROP_FACTOR: f64 = 100.0;
 /// Number of consecutive quiet samples that end a drain. One is not enough, because a distant router may not have
 /// switched yet.
-const QUIET: u32 = 2;
+const QUIET_SAMPLES: u32 = 2;
 
 #[derive(Debug)]
 pub(super) struct Drain {
     begun: Instant,
     /// Maximum duration of the drain, even if queries still arrive.
-    longest: Duration,
+    max_duration: Duration,
     /// Query rate at or below which all clients count as moved, in queries per second.
-    quiet: f64,
+    quiet_rate: f64,
     last: (Instant, u64),
-    rounds: u32,
+    quiet_samples: u32,
 }
 
 /// The query rates at the start of a drain, in queries per second.
@@ -36,21 +36,21 @@ impl Drain {
         now: Instant,
         queries: u64,
         QueryRates { before, own }: QueryRates,
-        longest: Duration,
+        max_duration: Duration,
     ) -> Self {
-        let quiet = own + (before / LEFT).max(1.0);
-        Self { begun: now, longest, quiet, last: (now, queries), rounds: 0 }
+        let quiet_rate = own + (before / RATE_DROP_FACTOR).max(1.0);
+        Self { begun: now, max_duration, quiet_rate, last: (now, queries), quiet_samples: 0 }
     }
 
     /// Returns whether the routes can be withdrawn. `queries` is the total number of queries received so far.
     pub(super) fn is_over(&mut self, now: Instant, queries: u64) -> bool {
-        let passed = now.duration_since(self.last.0);
-        if passed >= ROUND {
-            let rate = queries.saturating_sub(self.last.1) as f64 / passed.as_secs_f64();
-            self.rounds = if rate <= self.quiet { self.rounds + 1 } else { 0 };
+        let elapsed = now.duration_since(self.last.0);
+        if elapsed >= SAMPLE_INTERVAL {
+            let rate = queries.saturating_sub(self.last.1) as f64 / elapsed.as_secs_f64();
+            self.quiet_samples = if rate <= self.quiet_rate { self.quiet_samples + 1 } else { 0 };
             self.last = (now, queries);
         }
-        self.rounds >= QUIET || now.duration_since(self.begun) >= self.longest
+        self.quiet_samples >= QUIET_SAMPLES || now.duration_since(self.begun) >= self.max_duration
     }
 }
 
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_drain_ends_once_the_queries_have_moved_or_by_time() {
+    fn drain_ends_when_quiet_or_after_timeout() {
         let (start, longest) = (Instant::now(), Duration::from_secs(60));
         let after = |seconds| start + Duration::from_secs(seconds);
         let mut drain = Drain::new(start, 5_000, QueryRates { before: 1_000.0, own: 4.0 }, longest);

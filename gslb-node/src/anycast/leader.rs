@@ -10,45 +10,53 @@ use tokio::time::sleep;
 
 /// Interval for polling the observers' reports while any observer announces routes. Between polls, a failing observer
 /// withdraws its routes on its own.
-const ROUND: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval for polling the observers' reports while no observer announces routes.
-const QUIET: Duration = Duration::from_secs(5);
+const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Time after startup by which the leader must have received a report from every running observer.
-const SETTLED: Duration = Duration::from_secs(30);
+const STARTUP_GRACE: Duration = Duration::from_secs(30);
 
-pub(crate) async fn follow(context: &Context) {
+pub(crate) async fn record_observers(context: &Context) {
     loop {
         let state = context.cluster.state();
         let announces = |id: &u64| state.observers.contains_key(id);
         let any = state.anycast.announcers.keys().any(announces);
-        sleep(if any { ROUND } else { QUIET }).await;
+        sleep(if any { POLL_INTERVAL } else { IDLE_POLL_INTERVAL }).await;
         if state.generation < Generation::THIRTEENTH {
             continue;
         }
         let observers = context.observers(&state).await;
-        let is_settled = context.started.elapsed() > SETTLED;
-        for report in due(&state, &observers, is_settled) {
+        let is_settled = context.started.elapsed() > STARTUP_GRACE;
+        for report in changed_reports(&state, &observers, is_settled) {
             context.propose_as_leader(Command::ReportAnnouncer(report)).await;
         }
     }
 }
 
 /// Returns a report for each observer whose anycast condition differs from the committed state.
-fn due(state: &State, observers: &[NodeStatus], is_settled: bool) -> Vec<ReportAnnouncer> {
-    let one = |of: &NodeStatus| {
-        let node = of.node.id;
+fn changed_reports(
+    state: &State,
+    observers: &[NodeStatus],
+    is_settled: bool,
+) -> Vec<ReportAnnouncer> {
+    let changed_report = |observer: &NodeStatus| {
+        let node = observer.node.id;
         let known = state.anycast.announcers.get(&node);
-        let told = of.report.as_ref().filter(|_| of.heard).map(|report| report.anycast.as_ref());
-        let (site, condition) = match told {
-            Some(Some(told)) => {
-                let condition = match told.condition? {
+        let reported = observer
+            .report
+            .as_ref()
+            .filter(|_| observer.heard)
+            .map(|report| report.anycast.as_ref());
+        let (site, condition) = match reported {
+            Some(Some(reported)) => {
+                let condition = match reported.condition? {
                     SiteCondition::Well => Condition::Well,
                     SiteCondition::Failing => {
-                        Condition::Failing(told.failing.clone().unwrap_or_default())
+                        Condition::Failing(reported.failing.clone().unwrap_or_default())
                     }
                     SiteCondition::Gone => Condition::Gone,
                 };
-                (told.site.clone(), condition)
+                (reported.site.clone(), condition)
             }
             // The observer's `node.toml` no longer has an `[anycast]` table.
             Some(None) if known.is_some() => (String::new(), Condition::Gone),
@@ -56,9 +64,9 @@ fn due(state: &State, observers: &[NodeStatus], is_settled: bool) -> Vec<ReportA
             _ => return None,
         };
         let report = ReportAnnouncer { node, site, condition };
-        report.is_news(state).then_some(report)
+        report.changes_state(state).then_some(report)
     };
-    observers.iter().filter_map(one).collect()
+    observers.iter().filter_map(changed_report).collect()
 }
 
 #[cfg(test)]
@@ -81,13 +89,13 @@ mod tests {
     }
 
     #[test]
-    fn only_what_differs_from_what_is_agreed_is_reported() {
+    fn only_changed_conditions_are_reported() {
         let (none, mut state) = (State::default(), State::default());
         let (site, condition) = ("edge".to_owned(), Condition::Well);
         let announcer = Announcer { site, condition, since_ms: 0, is_drained: false };
         Arc::make_mut(&mut state.anycast).announcers.insert(7, announcer);
         let failing = Condition::Failing("no answer".to_owned());
-        for (state, said, heard, expected) in [
+        for (state, condition, heard, expected) in [
             (&none, Some(SiteCondition::Well), true, Some(("edge", Condition::Well))),
             (&none, None, true, None),
             (&none, Some(SiteCondition::Well), false, None),
@@ -96,11 +104,12 @@ mod tests {
             (&state, None, true, Some(("", Condition::Gone))),
             (&state, Some(SiteCondition::Well), false, Some(("edge", Condition::Gone))),
         ] {
-            let told = due(state, &[observer(said, heard)], true);
-            let told = told.first().map(|of| (of.site.as_str(), of.condition.clone()));
-            assert_eq!(told, expected, "{said:?} {heard}");
+            let reports = changed_reports(state, &[observer(condition, heard)], true);
+            let first =
+                reports.first().map(|report| (report.site.as_str(), report.condition.clone()));
+            assert_eq!(first, expected, "{condition:?} {heard}");
         }
         // A leader that has just started does not mark a silent observer as gone.
-        assert!(due(&state, &[observer(None, false)], false).is_empty());
+        assert!(changed_reports(&state, &[observer(None, false)], false).is_empty());
     }
 }

@@ -14,18 +14,18 @@ pub(super) struct ByFamily<T> {
 }
 
 impl<T> ByFamily<T> {
-    pub(super) fn each(mut one: impl FnMut(Family) -> T) -> Self {
-        Self { v4: one(Family::Ipv4), v6: one(Family::Ipv6) }
+    pub(super) fn from_fn(mut make: impl FnMut(Family) -> T) -> Self {
+        Self { v4: make(Family::Ipv4), v6: make(Family::Ipv6) }
     }
 
-    pub(super) fn of(&self, family: Family) -> &T {
+    pub(super) fn get(&self, family: Family) -> &T {
         match family {
             Family::Ipv4 => &self.v4,
             Family::Ipv6 => &self.v6,
         }
     }
 
-    pub(super) fn of_mut(&mut self, family: Family) -> &mut T {
+    pub(super) fn get_mut(&mut self, family: Family) -> &mut T {
         match family {
             Family::Ipv4 => &mut self.v4,
             Family::Ipv6 => &mut self.v6,
@@ -37,26 +37,26 @@ impl<T> ByFamily<T> {
 /// withdrawn.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Levels {
-    pub(super) by: ByFamily<Level>,
+    pub(super) families: ByFamily<Level>,
     /// Anycast addresses that are currently not assigned to this machine.
     pub(super) absent: BTreeSet<IpAddr>,
 }
 
 impl Levels {
     pub(super) fn all(level: Level) -> Self {
-        Self { by: ByFamily { v4: level, v6: level }, absent: BTreeSet::new() }
+        Self { families: ByFamily { v4: level, v6: level }, absent: BTreeSet::new() }
     }
 
     /// Returns the level at which a prefix is announced to the routers.
-    pub(super) fn of(&self, prefix: &Prefix) -> Level {
-        let level = *self.by.of(Family::of(prefix));
+    pub(super) fn for_prefix(&self, prefix: &Prefix) -> Level {
+        let level = *self.families.get(Family::from_prefix(prefix));
         let is_absent = self.absent.iter().any(|ip| prefix.contains(*ip));
         if is_absent && level != Level::Closed { Level::Withdrawn } else { level }
     }
 
     /// Returns the higher of the IPv4 and IPv6 levels.
     pub(super) fn best(&self) -> Level {
-        let Self { by: ByFamily { v4, v6 }, .. } = self;
+        let Self { families: ByFamily { v4, v6 }, .. } = self;
         let is_any = |level| *v4 == level || *v6 == level;
         let known = [Level::Announced, Level::Draining].into_iter().find(|level| is_any(*level));
         known.unwrap_or(*v4)
@@ -64,7 +64,7 @@ impl Levels {
 
     /// Returns these levels with every announced route set to draining.
     pub(super) fn drained(mut self) -> Self {
-        for level in [&mut self.by.v4, &mut self.by.v6] {
+        for level in [&mut self.families.v4, &mut self.families.v6] {
             if *level == Level::Announced {
                 *level = Level::Draining;
             }
@@ -74,7 +74,7 @@ impl Levels {
 
     /// Returns whether the sessions must close because the node is stopping.
     pub(super) fn are_closed(&self) -> bool {
-        self.by.v4 == Level::Closed
+        self.families.v4 == Level::Closed
     }
 }
 
@@ -83,19 +83,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_prefix_goes_by_its_family_and_only_with_all_of_its_addresses() {
+    fn prefix_level_depends_on_family_and_addresses() {
         let prefix = |text: &str| text.parse::<Prefix>().unwrap();
         let absent = BTreeSet::from(["192.0.2.54".parse().unwrap()]);
-        let by = ByFamily { v4: Level::Announced, v6: Level::Withdrawn };
-        let levels = Levels { by, absent };
+        let families = ByFamily { v4: Level::Announced, v6: Level::Withdrawn };
+        let levels = Levels { families, absent };
         for (text, level, drained) in [
             ("192.0.2.53/32", Level::Announced, Level::Draining),
             ("192.0.2.54/32", Level::Withdrawn, Level::Withdrawn),
             ("192.0.2.0/24", Level::Withdrawn, Level::Withdrawn),
             ("2001:db8::/48", Level::Withdrawn, Level::Withdrawn),
         ] {
-            assert_eq!(levels.of(&prefix(text)), level, "{text}");
-            assert_eq!(levels.clone().drained().of(&prefix(text)), drained, "{text}");
+            assert_eq!(levels.for_prefix(&prefix(text)), level, "{text}");
+            assert_eq!(levels.clone().drained().for_prefix(&prefix(text)), drained, "{text}");
         }
         assert_eq!(levels.best(), Level::Announced);
         assert!(!levels.are_closed() && Levels::all(Level::Closed).are_closed());

@@ -38,7 +38,7 @@ use gslb_api::{AnycastReport, RouteState};
 use std::fmt;
 use std::sync::OnceLock;
 
-pub use announcer::{Announcer, Parts};
+pub use announcer::{Announcer, AnnouncerParams};
 pub use health::OwnHealth;
 pub use reporting::forget_routes;
 
@@ -56,18 +56,20 @@ impl Anycast {
 
     /// Promises to keep announcing `family`. Returns the duration of the promise in ms, or `None` if it is refused.
     fn stay_announced(&self, family: Family) -> Option<u64> {
-        let stays = self.announcer.get()?.stay(family)?;
+        let stays = self.announcer.get()?.promise_to_stay(family)?;
         u64::try_from(stays.as_millis()).ok()
     }
 
     pub(crate) fn write_metrics(&self, out: &mut Exposition<'_>) -> fmt::Result {
         let report = self.report();
-        let routes =
-            report.iter().map(|of| (&of.site, f64::from(of.route == RouteState::Announced)));
+        let routes = report
+            .iter()
+            .map(|report| (&report.site, f64::from(report.route == RouteState::Announced)));
         let help = "1 while this node announces its anycast routes";
         out.gauges("anycast_announced", help, by("site", routes))?;
-        let routers = report.iter().flat_map(|of| &of.routers);
-        let routers = by("router", routers.map(|of| (&of.address, f64::from(of.is_up))));
+        let routers = report.iter().flat_map(|report| &report.routers);
+        let routers =
+            by("router", routers.map(|router| (&router.address, f64::from(router.is_up))));
         out.gauges("anycast_session_up", "1 while there is a BGP session with the router", routers)
     }
 }

@@ -12,7 +12,7 @@
 //! other.
 
 use super::announcer::Announcer;
-use super::decision::is_answered;
+use super::decision::is_condition_committed;
 use super::levels::ByFamily;
 use crate::config::Family;
 use bytes::Bytes;
@@ -26,10 +26,10 @@ use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
 /// How long a node stays announced after giving a promise, unless it stops answering completely.
-pub(super) const STAYS: Duration = Duration::from_secs(5);
-const EVERY: Duration = Duration::from_secs(1);
+pub(super) const PROMISE_DURATION: Duration = Duration::from_secs(5);
+const REQUEST_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for a promise request to another node.
-const WITHIN: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Promises {
@@ -40,7 +40,7 @@ pub(super) struct Promises {
 impl Promises {
     /// Records this node's promise to stay announced, starting at `now`.
     pub(super) fn give(&mut self, family: Family, now: Instant) {
-        *self.given.of_mut(family) = Some(now + STAYS);
+        *self.given.get_mut(family) = Some(now + PROMISE_DURATION);
     }
 
     /// Records another node's promise to stay announced until `until`. `None` means that the node refused.
@@ -54,54 +54,54 @@ impl Promises {
     /// Returns whether this node may withdraw the routes of `family`. That requires a valid promise from another node,
     /// and no outstanding promise by this node.
     pub(super) fn may_leave(&self, family: Family, now: Instant) -> bool {
-        let is_free = self.given.of(family).is_none_or(|until| until <= now);
-        let mut others = self.received.iter().filter(|((of, _), _)| *of == family);
+        let is_free = self.given.get(family).is_none_or(|until| until <= now);
+        let mut others = self.received.iter().filter(|((promised, _), _)| *promised == family);
         is_free && others.any(|(_, until)| *until > now)
     }
 }
 
 /// Requests promises from the other announcing members whenever this node's self-checks fail. Runs until the node
 /// stops.
-pub(super) async fn ask(announcer: Announcer) {
-    let (node, _, cluster) = announcer.who();
-    let mut own = announcer.watch_own();
+pub(super) async fn request_promises(announcer: Announcer) {
+    let (node, _, cluster) = announcer.node_info();
+    let mut own = announcer.watch_health();
     while !announcer.is_leaving() {
         let health = own.borrow_and_update().clone();
         let (condition, state) = (health.condition(), cluster.state());
         // No promise is needed once the cluster has committed the failure, because the cluster keeps other sites
         // announced.
-        let is_agreed = condition != Condition::Well
-            && is_answered(node, &condition, &state.anycast)
-            && !announcer.is_alone();
+        let is_committed = condition != Condition::Well
+            && is_condition_committed(node, &condition, &state.anycast)
+            && !announcer.has_lost_quorum();
         let fails = |family: &Family| {
-            matches!(health.by.of(*family).condition, Condition::Failing(_)) && !is_agreed
+            matches!(health.families.get(*family).condition, Condition::Failing(_)) && !is_committed
         };
         let failing: Vec<Family> = Family::ALL.into_iter().filter(fails).collect();
         let is_member = |id: &&u64| **id != node && state.nodes.contains_key(*id);
         let others = state.anycast.announcers.keys().filter(is_member);
-        let questions = others.flat_map(|id| failing.iter().map(move |family| (*family, *id)));
-        join_all(questions.map(|(family, id)| ask_one(&announcer, family, id))).await;
-        if failing.is_empty() && !is_agreed {
+        let requests = others.flat_map(|id| failing.iter().map(move |family| (*family, *id)));
+        join_all(requests.map(|(family, id)| request_promise(&announcer, family, id))).await;
+        if failing.is_empty() && !is_committed {
             if own.changed().await.is_err() {
                 return;
             }
             continue;
         }
         tokio::select! {
-            () = sleep(EVERY) => {}
+            () = sleep(REQUEST_INTERVAL) => {}
             changed = own.changed() => if changed.is_err() { return },
         }
     }
 }
 
-async fn ask_one(announcer: &Announcer, family: Family, id: u64) {
-    let (_, _, cluster) = announcer.who();
-    let (asked, path) = (clock::now(), format!("{STAYS_PATH}{}", family.word()));
+async fn request_promise(announcer: &Announcer, family: Family, id: u64) {
+    let (_, _, cluster) = announcer.node_info();
+    let (requested_at, path) = (clock::now(), format!("{STAYS_PATH}{}", family.as_str()));
     let peer = cluster.peer(id);
-    let until = match timeout(WITHIN, peer.post(&path, Bytes::new())).await {
+    let until = match timeout(REQUEST_TIMEOUT, peer.post(&path, Bytes::new())).await {
         Ok(Ok((200, body))) => {
             let for_ms: Option<u64> = serde_json::from_slice(&body).unwrap_or_default();
-            for_ms.map(|ms| asked + Duration::from_millis(ms))
+            for_ms.map(|ms| requested_at + Duration::from_millis(ms))
         }
         // The peer's process has exited, so its routes are gone too.
         Ok(Ok(_) | Err(PeerError::Refused(_))) => None,
@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_leaves_on_the_word_of_another_but_not_while_it_gave_its_own() {
+    fn withdrawal_needs_promise_and_no_own_promise() {
         let start = Instant::now();
         let after = |seconds| start + Duration::from_secs(seconds);
         let mut promises = Promises::default();
@@ -127,7 +127,10 @@ mod tests {
         assert!(!promises.may_leave(Family::Ipv4, after(5)), "the promise was not renewed");
         promises.receive(Family::Ipv4, 2, Some(after(20)));
         promises.give(Family::Ipv4, after(2));
-        assert!(!promises.may_leave(Family::Ipv4, after(6)), "this node's own promise is still valid");
+        assert!(
+            !promises.may_leave(Family::Ipv4, after(6)),
+            "this node's own promise is still valid"
+        );
         assert!(promises.may_leave(Family::Ipv4, after(7)));
         promises.receive(Family::Ipv4, 2, None);
         assert!(!promises.may_leave(Family::Ipv4, after(8)), "the other node revoked its promise");

@@ -14,15 +14,15 @@ const NLM_F_REQUEST: u16 = 1;
 const RTA_DST: u16 = 1;
 const RTN_LOCAL: u8 = 2;
 /// Offset of the route type in a reply: it is in the `rtmsg` that follows the 16-byte message header.
-const ROUTE_TYPE: usize = 16 + 7;
+const ROUTE_TYPE_OFFSET: usize = 16 + 7;
 
 /// Timeout for a netlink reply. The kernel replies during the send call, but some sandboxes never reply.
-const PATIENCE: Duration = Duration::from_millis(50);
+const NETLINK_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Returns the addresses that are not assigned to this machine.
 pub(super) fn absent(addresses: &[SocketAddr]) -> BTreeSet<IpAddr> {
     let addresses = addresses.iter().map(SocketAddr::ip);
-    addresses.filter(|ip| !is_own(*ip)).collect()
+    addresses.filter(|ip| !is_local(*ip)).collect()
 }
 
 /// Returns whether the kernel delivers packets for `ip` to this machine.
@@ -30,24 +30,24 @@ pub(super) fn absent(addresses: &[SocketAddr]) -> BTreeSet<IpAddr> {
 /// Binding a socket is only the fallback for when the routing table cannot be queried, because `ip_nonlocal_bind`
 /// allows binding to any address. Listing the interface addresses is not enough: `ip route add local` makes whole
 /// networks local.
-fn is_own(ip: IpAddr) -> bool {
+fn is_local(ip: IpAddr) -> bool {
     has_local_route(ip).unwrap_or_else(|_| UdpSocket::bind((ip, 0)).is_ok())
 }
 
 fn has_local_route(ip: IpAddr) -> io::Result<bool> {
     let (domain, protocol) = (libc::AF_NETLINK, libc::NETLINK_ROUTE);
     let mut socket = Socket::new(domain.into(), Type::RAW, Some(Protocol::from(protocol)))?;
-    socket.set_read_timeout(Some(PATIENCE))?;
-    socket.send(&question(ip))?;
+    socket.set_read_timeout(Some(NETLINK_TIMEOUT))?;
+    socket.send(&route_request(ip))?;
     let mut answer = [0; 1024];
     let length = socket.read(&mut answer)?;
     let answer = answer.get(..length).unwrap_or_default();
     let is_route = answer.get(4..6) == Some(&RTM_NEWROUTE.to_ne_bytes());
-    Ok(is_route && answer.get(ROUTE_TYPE) == Some(&RTN_LOCAL))
+    Ok(is_route && answer.get(ROUTE_TYPE_OFFSET) == Some(&RTN_LOCAL))
 }
 
 /// Builds a netlink request for the route to `ip`.
-fn question(ip: IpAddr) -> Vec<u8> {
+fn route_request(ip: IpAddr) -> Vec<u8> {
     let (family, address) = match ip {
         IpAddr::V4(v4) => (Domain::IPV4, v4.octets().to_vec()),
         IpAddr::V6(v6) => (Domain::IPV6, v6.octets().to_vec()),
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_kernel_tells_which_addresses_are_of_this_machine() {
+    fn detects_absent_addresses() {
         // Addresses reserved for documentation are not assigned to any machine.
         let at = ["127.0.0.1:53", "127.9.9.9:53", "192.0.2.53:53", "[2001:db8:53::53]:53"];
         let at = at.map(|text| text.parse::<SocketAddr>().unwrap());

@@ -9,7 +9,7 @@ use axum::{Extension, Json};
 use gslb_api::{AnycastReply, NodeStatus, ReadParams, RouteState, SiteLine, SiteNode};
 use gslb_clock as clock;
 use gslb_identity::Peer;
-use gslb_state::State as Agreed;
+use gslb_state::State;
 use gslb_state::anycast::{Condition, Route};
 use std::sync::Arc;
 
@@ -17,10 +17,10 @@ use std::sync::Arc;
 /// change.
 pub(crate) async fn sites(
     reports: Arc<Reports>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<AnycastReply>> {
-    reports.context.ask_all("/v1/node").await;
-    let (state, read) = reports.context.read(ask.consistency).await?;
+    reports.context.poll_all("/v1/node").await;
+    let (state, read) = reports.context.read(params.consistency).await?;
     let raft = reports.context.cluster.status();
     let (mut nodes, observers) = known_nodes(&reports, &state, &raft).await;
     nodes.extend(observers);
@@ -29,23 +29,23 @@ pub(crate) async fn sites(
         read,
         now_ms: now_ms(&state),
         min_sites: state.anycast.min_sites,
-        least: state.anycast.least() as u64,
+        least: state.anycast.required_sites() as u64,
         sites: site_lines(&state, &nodes),
     }))
 }
 
-pub(crate) fn site_lines(state: &Agreed, nodes: &[NodeStatus]) -> Vec<SiteLine> {
+pub(crate) fn site_lines(state: &State, nodes: &[NodeStatus]) -> Vec<SiteLine> {
     let anycast = &state.anycast;
     let line = |(name, site): (&String, &gslb_state::anycast::Site)| {
-        let own = anycast.announcers.iter().filter(|(_, of)| of.site == *name);
-        let nodes = own.map(|(id, _)| {
+        let at_site = anycast.announcers.iter().filter(|(_, announcer)| announcer.site == *name);
+        let nodes = at_site.map(|(id, _)| {
             let status = nodes.iter().find(|node| node.node.id == *id);
             let node = status.map_or_else(|| id.to_string(), |node| node.node.name.clone());
-            let heard = status.filter(|node| node.heard).and_then(|node| node.report.as_ref());
+            let current = status.filter(|node| node.heard).and_then(|node| node.report.as_ref());
             let ago = status.filter(|node| !node.heard).and_then(|node| node.heard_ms_ago);
             SiteNode {
                 node,
-                report: heard.and_then(|report| report.anycast.clone()),
+                report: current.and_then(|report| report.anycast.clone()),
                 unknown_since_ms: ago.map(|ago| clock::unix_ms().saturating_sub(ago)),
             }
         });
@@ -58,8 +58,8 @@ pub(crate) fn site_lines(state: &Agreed, nodes: &[NodeStatus]) -> Vec<SiteLine> 
             site: name.clone(),
             route: if is_draining { RouteState::Draining } else { site.route.into() },
             since_ms: site.since_ms,
-            why: why(state, name, site.route, &nodes),
-            ends_ms: anycast.overrides.get(name).and_then(|of| of.expires_ms),
+            why: withdrawal_reason(state, name, site.route, &nodes),
+            ends_ms: anycast.overrides.get(name).and_then(|site_override| site_override.expires_ms),
             nodes,
         }
     };
@@ -67,33 +67,38 @@ pub(crate) fn site_lines(state: &Agreed, nodes: &[NodeStatus]) -> Vec<SiteLine> 
 }
 
 /// Returns the reason why a site is withdrawn, or why it should be although it is kept announced.
-fn why(state: &Agreed, site: &str, route: Route, nodes: &[SiteNode]) -> String {
+fn withdrawal_reason(state: &State, site: &str, route: Route, nodes: &[SiteNode]) -> String {
     if route == Route::Announced {
         return String::new();
     }
     if route == Route::Gone {
-        let told = nodes.iter().map(|node| {
-            let what = match &node.report {
+        let problems = nodes.iter().map(|node| {
+            let problem = match &node.report {
                 None => "does not answer",
                 Some(report) => match &report.failing {
-                    Some(why) => return format!("node {}: {why}", node.node),
+                    Some(reason) => return format!("node {}: {reason}", node.node),
                     None => "has no session with a router",
                 },
             };
-            format!("node {} {what}", node.node)
+            format!("node {} {problem}", node.node)
         });
-        return told.collect::<Vec<_>>().join("; ");
+        return problems.collect::<Vec<_>>().join("; ");
     }
-    let there = state.anycast.announcers.values().filter(|of| of.site == site);
-    let failing = there.filter_map(|of| match &of.condition {
-        Condition::Failing(why) => Some(format!("no answer at {why}")),
+    let at_site = state.anycast.announcers.values().filter(|announcer| announcer.site == site);
+    let failing = at_site.filter_map(|announcer| match &announcer.condition {
+        Condition::Failing(reason) => Some(format!("no answer at {reason}")),
         Condition::Well | Condition::Gone => None,
     });
-    let drained =
-        state.anycast.announcers.iter().filter(|(_, of)| of.site == site && of.is_drained);
+    let drained = state
+        .anycast
+        .announcers
+        .iter()
+        .filter(|(_, announcer)| announcer.site == site && announcer.is_drained);
     let drained = drained.map(|(id, _)| format!("node {} is drained", node_name(state, *id)));
     let set = state.anycast.overrides.get(site);
-    let set = set.map(|of| format!("{} by {}: {}", of.kind, of.owner, of.reason));
+    let set = set.map(|site_override| {
+        format!("{} by {}: {}", site_override.kind, site_override.owner, site_override.reason)
+    });
     failing.chain(drained).chain(set).collect::<Vec<_>>().join("; ")
 }
 

@@ -7,41 +7,44 @@ use gslb_state::State;
 /// Returns a warning for a node that fails for one address family or address, but counts as healthy because it answers
 /// at another.
 fn partly_failing(node: &str, report: &AnycastReport) -> Option<String> {
-    let family = report.families.iter().find(|of| of.fails)?;
-    let why = report.failing.as_ref().filter(|_| report.condition == Some(SiteCondition::Well))?;
+    let family = report.families.iter().find(|line| line.fails)?;
+    let reason =
+        report.failing.as_ref().filter(|_| report.condition == Some(SiteCondition::Well))?;
     let (name, route) = (family.family.label(), &family.route);
     Some(format!(
-        "anycast: node {node} fails over {name}, whose routes are {route}: no answer at {why}"
+        "anycast: node {node} fails over {name}, whose routes are {route}: no answer at {reason}"
     ))
 }
 
 /// Returns warnings about sites that are not announced, sites that are kept announced only because too few would
 /// remain, and routers with session problems.
 pub(crate) fn anycast_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
-    let mut told = Vec::new();
+    let mut warnings = Vec::new();
     for site in site_lines(state, nodes) {
-        let (name, why) = (&site.site, &site.why);
+        let (name, reason) = (&site.site, &site.why);
         match site.route {
             RouteState::Withdrawn | RouteState::Drained | RouteState::Draining | RouteState::Gone => {
-                told.push(format!("anycast: site {name} is {} ({why})", site.route));
+                warnings.push(format!("anycast: site {name} is {} ({reason})", site.route));
             }
-            RouteState::Kept => told.push(format!(
-                "anycast: site {name} stays announced although it should not ({why}): too few sites \
+            RouteState::Kept => warnings.push(format!(
+                "anycast: site {name} stays announced although it should not ({reason}): too few sites \
                  would be left. Repair another site first"
             )),
             _ => {}
         }
         for node in &site.nodes {
-            told.extend(node.report.as_ref().and_then(|report| partly_failing(&node.node, report)));
+            warnings
+                .extend(node.report.as_ref().and_then(|report| partly_failing(&node.node, report)));
             let routers = node.report.iter().flat_map(|report| &report.routers);
             for router in routers {
                 let Some(problem) = &router.problem else { continue };
                 let (node, at, asn) = (&node.node, &router.address, router.asn);
-                told.push(format!("anycast: node {node} and router {at} (AS {asn}): {problem}"));
+                warnings
+                    .push(format!("anycast: node {node} and router {at} (AS {asn}): {problem}"));
             }
         }
     }
-    told
+    warnings
 }
 
 #[cfg(test)]
@@ -50,7 +53,7 @@ mod tests {
     use gslb_api::FamilyLine;
 
     #[test]
-    fn a_family_that_fails_alone_is_named() {
+    fn warns_about_single_failing_family() {
         let line = |family: &str, route: &str, fails| FamilyLine {
             family: family.into(),
             route: route.into(),
@@ -62,10 +65,10 @@ mod tests {
             families: vec![line("ipv4", "announced", false), line("ipv6", "withdrawn", true)],
             ..AnycastReport::default()
         };
-        let told = partly_failing("n1", &report).unwrap();
+        let warning = partly_failing("n1", &report).unwrap();
         assert!(
-            told.contains("over IPv6, whose routes are withdrawn: no answer at [2001"),
-            "{told}"
+            warning.contains("over IPv6, whose routes are withdrawn: no answer at [2001"),
+            "{warning}"
         );
         // If the whole node fails, the warning for its site covers the failure.
         report.condition = Some(SiteCondition::Failing);

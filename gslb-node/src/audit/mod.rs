@@ -24,7 +24,7 @@ impl AuditTrail {
     }
 
     /// Returns a task that appends new audit records from the replicated state to the trail files.
-    pub(crate) fn keep_trail(&self) -> impl Future<Output = ()> + Send + use<> {
+    pub(crate) fn write_trail(&self) -> impl Future<Output = ()> + Send + use<> {
         self.trail.clone().follow(self.context.cluster.watch())
     }
 }

@@ -16,54 +16,55 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// Initial and maximum delay before missing records are requested again.
-const AGAIN: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
+const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
 
 /// Interval between deletions of expired records. They are also deleted after each change of the retention.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
-pub(crate) struct AuditRepair(Mutex<Option<Open>>);
+pub(crate) struct AuditRepair(Mutex<Option<UnrepairedGap>>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Open {
+pub(crate) struct UnrepairedGap {
     /// Message that names the missing records and the reason why they have not been fetched.
-    pub(crate) says: String,
+    pub(crate) message: String,
     /// Whether the gap deserves a warning. It does not if only the oldest records are missing and no other node has
     /// them.
-    pub(crate) matters: bool,
+    pub(crate) needs_warning: bool,
 }
 
 impl AuditRepair {
     /// Returns the gap that is not repaired yet, or `None` if the trail files have no known gap.
-    pub(crate) fn open(&self) -> Option<Open> {
+    pub(crate) fn unrepaired_gap(&self) -> Option<UnrepairedGap> {
         self.0.lock().ignore_poison().clone()
     }
 
-    fn set(&self, open: Option<Open>) {
-        *self.0.lock().ignore_poison() = open;
+    fn set(&self, gap: Option<UnrepairedGap>) {
+        *self.0.lock().ignore_poison() = gap;
     }
 }
 
 impl AuditTrail {
     /// Repairs the audit trail and deletes expired records until the node stops. One task does both jobs, because both
     /// move records within the files.
-    pub(crate) async fn mend_trail(self: Arc<Self>) {
+    pub(crate) async fn maintain_trail(self: Arc<Self>) {
         let (mut gaps, mut states) = (self.trail.watch_gaps(), self.context.cluster.watch());
-        let (mut needs_repair, mut again) = (true, AGAIN.0);
+        let (mut needs_repair, mut retry_delay) = (true, RETRY_DELAYS.0);
         loop {
             let retention = states.borrow().audit_retention;
             if needs_repair {
                 gaps.mark_unchanged();
-                let open = self.mend().await;
-                needs_repair = open.is_some();
-                self.repair.set(open);
+                let unrepaired = self.fill_gaps().await;
+                needs_repair = unrepaired.is_some();
+                self.repair.set(unrepaired);
             }
             let cutoff = self.context.cluster.state().audit_cutoff();
             if let Err(error) = self.trail.delete_expired(cutoff).await {
                 tracing::error!(%error, "cannot delete expired audit records; retrying");
             }
-            let pause = if needs_repair { again } else { EXPIRY_INTERVAL };
-            again = if needs_repair { (again * 2).min(AGAIN.1) } else { AGAIN.0 };
+            let pause = if needs_repair { retry_delay } else { EXPIRY_INTERVAL };
+            retry_delay =
+                if needs_repair { (retry_delay * 2).min(RETRY_DELAYS.1) } else { RETRY_DELAYS.0 };
             tokio::select! {
                 Ok(()) = gaps.changed() => needs_repair = true,
                 changed = states.wait_for(|state| state.audit_retention != retention) => {
@@ -77,53 +78,53 @@ impl AuditTrail {
     }
 
     /// Tries once to fill every gap in the audit trail. Returns the first gap that remains.
-    async fn mend(&self) -> Option<Open> {
+    async fn fill_gaps(&self) -> Option<UnrepairedGap> {
         let cutoff = self.context.cluster.state().audit_cutoff();
         let found = match self.trail.gaps(cutoff).await {
             Ok(found) => found,
             Err(error) => {
-                let says = format!("cannot read its files: {error}");
-                return Some(Open { says, matters: true });
+                let message = format!("cannot read its files: {error}");
+                return Some(UnrepairedGap { message, needs_warning: true });
             }
         };
-        let mut left = None;
+        let mut unrepaired = None;
         for gap in found {
-            let says = format!("{gap} are missing; fetching them from the other nodes");
-            self.repair.set(Some(Open { says, matters: true }));
-            left = left.or(self.mend_gap(gap).await);
+            let message = format!("{gap} are missing; fetching them from the other nodes");
+            self.repair.set(Some(UnrepairedGap { message, needs_warning: true }));
+            unrepaired = unrepaired.or(self.fill_gap(gap).await);
         }
-        left
+        unrepaired
     }
 
     /// Requests the missing records from one node after another, the leader last. Returns `None` once the gap is
     /// filled.
-    async fn mend_gap(&self, mut gap: Gap) -> Option<Open> {
+    async fn fill_gap(&self, mut gap: Gap) -> Option<UnrepairedGap> {
         let leader = self.context.cluster.status().leader;
-        let mut others = self.context.others();
+        let mut others = self.context.other_members();
         others.sort_by_key(|id| Some(*id) == leader);
-        let is_between = gap.first > 1;
+        let is_interior = gap.first > 1;
         let mut failed = Vec::new();
-        let all = gap.to_string();
+        let whole_gap = gap.to_string();
         for id in others {
             match self.fetch(id, &mut gap).await {
                 Ok(true) => {
-                    tracing::info!(records = all, "missing audit records fetched");
+                    tracing::info!(records = whole_gap, "missing audit records fetched");
                     return None;
                 }
                 Ok(false) => {}
-                Err(why) => {
+                Err(reason) => {
                     let name = node_name(&self.context.cluster.state(), id);
-                    failed.push(format!("{name}: {why}"));
+                    failed.push(format!("{name}: {reason}"));
                 }
             }
         }
-        let why = match failed.is_empty() {
+        let reason = match failed.is_empty() {
             true => "no other node has them".to_owned(),
             false => failed.join("; "),
         };
-        let matters = is_between || !failed.is_empty();
-        tracing::warn!(records = %gap, why, "audit records are missing");
-        Some(Open { says: format!("{gap} are missing: {why}"), matters })
+        let needs_warning = is_interior || !failed.is_empty();
+        tracing::warn!(records = %gap, reason, "audit records are missing");
+        Some(UnrepairedGap { message: format!("{gap} are missing: {reason}"), needs_warning })
     }
 
     /// Fetches pages of records from one node, and shrinks `gap` to the records that are still missing. Returns whether
@@ -138,8 +139,8 @@ impl AuditTrail {
                 (200, page) => page,
                 (404, _) => return Err("its version does not support this".to_owned()),
                 (status, body) => {
-                    let says = String::from_utf8_lossy(&body);
-                    return Err(format!("it answered {status}: {says}"));
+                    let message = String::from_utf8_lossy(&body);
+                    return Err(format!("it answered {status}: {message}"));
                 }
             };
             match self.trail.fill(gap.clone(), page.into()).await {

@@ -11,7 +11,7 @@ use gslb_api::{
 use gslb_identity::Peer;
 use gslb_model::digest::{hex, unhex_hash};
 use gslb_state::audit_retention::Limits;
-use gslb_state::{Audit, AuditEntry, Drill, State as Agreed};
+use gslb_state::{Audit, AuditEntry, Drill, State};
 use std::sync::Arc;
 
 const LIMIT_MAX: usize = 10_000;
@@ -29,20 +29,20 @@ pub(crate) async fn audit(
     };
     let limit = params.limit.unwrap_or(LIMIT_MAX).min(LIMIT_MAX);
     let newest = |entries: &mut dyn DoubleEndedIterator<Item = AuditLine>| {
-        let wanted = entries.rev().take_while(|line| line.at_ms >= since_ms).take(limit);
-        let mut lines: Vec<AuditLine> = wanted.collect();
+        let selected = entries.rev().take_while(|line| line.at_ms >= since_ms).take(limit);
+        let mut lines: Vec<AuditLine> = selected.collect();
         lines.reverse();
         lines
     };
-    let entries = if goes_back(&state.audit, since_ms, limit) {
-        newest(&mut state.audit.entries.iter().map(|entry| line(entry)))
+    let entries = if state_covers_request(&state.audit, since_ms, limit) {
+        newest(&mut state.audit.entries.iter().map(|entry| audit_line(entry)))
     } else {
-        let read = audit.trail.newest(since_ms, limit).await.map_err(unreadable)?;
+        let from_files = audit.trail.newest(since_ms, limit).await.map_err(storage_error)?;
         // The trail files may briefly lag behind the replicated state, so add the newer records from the state.
-        let last = read.last().map_or((0, 0, 0), AuditEntry::place);
-        let rest = state.audit.entries.iter().filter(|e| e.number == 0 || e.place() > last);
+        let last = from_files.last().map_or((0, 0, 0), AuditEntry::sort_key);
+        let rest = state.audit.entries.iter().filter(|e| e.number == 0 || e.sort_key() > last);
         let mut lines: Vec<AuditLine> =
-            read.iter().map(line).chain(rest.map(|e| line(e))).collect();
+            from_files.iter().map(audit_line).chain(rest.map(|e| audit_line(e))).collect();
         lines.sort_by_key(|line| (line.revision, line.number));
         newest(&mut lines.into_iter())
     };
@@ -50,13 +50,13 @@ pub(crate) async fn audit(
 }
 
 /// Returns whether the replicated state holds all requested records, so that the trail files need not be read.
-fn goes_back(audit: &Audit, since_ms: u64, limit: usize) -> bool {
+fn state_covers_request(audit: &Audit, since_ms: u64, limit: usize) -> bool {
     let oldest = audit.entries.front();
     audit.entries.len() >= limit
         || oldest.is_none_or(|entry| entry.number <= 1 || entry.at_ms < since_ms)
 }
 
-fn line(entry: &AuditEntry) -> AuditLine {
+fn audit_line(entry: &AuditEntry) -> AuditLine {
     AuditLine {
         number: entry.number,
         revision: entry.revision(),
@@ -78,12 +78,12 @@ pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>>
     let state = audit.context.cluster.state();
     let trail = &audit.trail;
     let verdict = trail.verify(Arc::clone(&state.audit), state.audit_cutoff()).await;
-    let mut verdict = verdict.map_err(unreadable)?;
+    let mut verdict = verdict.map_err(storage_error)?;
     if verdict.broken.is_none() {
-        verdict.broken = forged_report(&audit, &state).await?;
+        verdict.broken = find_forged_report(&audit, &state).await?;
     }
     let node = audit.context.identity.name.clone();
-    let mut missing = audit.repair.open().map(|open| open.says);
+    let mut missing = audit.repair.unrepaired_gap().map(|gap| gap.message);
     let absent = verdict.first.saturating_sub(1);
     if missing.is_none() && absent > verdict.expired {
         // The trail files lost their oldest records while the node was running.
@@ -109,32 +109,32 @@ pub(crate) async fn retention(
 pub(crate) async fn records(
     audit: Arc<AuditTrail>,
     Extension(peer): Extension<Peer>,
-    Params(ask): Params<RecordsParams>,
+    Params(params): Params<RecordsParams>,
 ) -> Result<Vec<u8>> {
     let Peer::Node(_) = peer else {
         return Err(ApiError::forbidden("only nodes may use this path"));
     };
-    let hash = unhex_hash(&ask.hash).ok_or_else(|| {
+    let hash = unhex_hash(&params.hash).ok_or_else(|| {
         ApiError::bad_request("`hash` must be a SHA-256 of 64 hexadecimal digits")
     })?;
-    audit.trail.page(ask.first..=ask.last, hash).await.map_err(unreadable)
+    audit.trail.page(params.first..=params.last, hash).await.map_err(storage_error)
 }
 
 /// Returns the first drill report that does not match its audit record. A report cannot be checked if its record is too
 /// old to be in the replicated state or in this node's files.
-async fn forged_report(audit: &AuditTrail, state: &Agreed) -> Result<Option<Broken>> {
+async fn find_forged_report(audit: &AuditTrail, state: &State) -> Result<Option<Broken>> {
     let in_state = |number: u64| state.audit.entries.iter().find(|entry| entry.number == number);
     let files = match state.drills.ended.iter().all(|drill| in_state(drill.record).is_some()) {
         true => Vec::new(),
         false => {
             let numbers = state.drills.ended.iter().map(|drill| drill.record).collect();
-            audit.trail.numbered(numbers).await.map_err(unreadable)?
+            audit.trail.numbered(numbers).await.map_err(storage_error)?
         }
     };
     let is_forged = |drill: &Drill| {
         let in_files = || files.iter().rfind(|entry| entry.number == drill.record);
         let record = in_state(drill.record).map(|entry| &**entry).or_else(in_files);
-        record.is_some_and(|record| record.after != drill.seal())
+        record.is_some_and(|record| record.after != drill.report_hash())
     };
     let forged = state.drills.ended.iter().find(|drill| is_forged(drill));
     Ok(forged.map(|drill| Broken {
@@ -144,7 +144,7 @@ async fn forged_report(audit: &AuditTrail, state: &Agreed) -> Result<Option<Brok
     }))
 }
 
-fn unreadable(error: std::io::Error) -> ApiError {
-    let what = format!("cannot read the files of the audit trail: {error}");
-    ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ErrorCode::Storage, what)
+fn storage_error(error: std::io::Error) -> ApiError {
+    let message = format!("cannot read the files of the audit trail: {error}");
+    ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ErrorCode::Storage, message)
 }

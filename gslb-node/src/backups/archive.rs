@@ -1,7 +1,7 @@
 //! Creates a backup of the replicated state and the rolled-out GeoIP files.
 
 use super::Backups;
-use crate::context::budget::off_requests;
+use crate::context::budget::run_low_priority;
 use crate::context::{ApiError, Operator, Params, Result};
 use axum::body::Body;
 use axum::http::header::CONTENT_TYPE;
@@ -28,17 +28,17 @@ const CHUNKS_QUEUED: usize = 4;
 pub(crate) async fn save(
     backups: Arc<Backups>,
     operator: Operator,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<impl IntoResponse> {
-    if operator.who.grant.role < Role::Admin {
-        let (name, role) = (&operator.who.name, operator.who.grant.role);
-        let what = format!("{name} is {role}; a backup needs the role admin");
-        return Err(ApiError::forbidden(what));
+    if operator.principal.grant.role < Role::Admin {
+        let (name, role) = (&operator.principal.name, operator.principal.grant.role);
+        let message = format!("{name} is {role}; a backup needs the role admin");
+        return Err(ApiError::forbidden(message));
     }
-    let (state, _) = backups.context.read(ask.consistency).await?;
+    let (state, _) = backups.context.read(params.consistency).await?;
     let (identity, store) = (Arc::clone(&backups.context.identity), backups.geoip_files.clone());
-    let work = move || archive_of(&identity, &state, &store);
-    let archive = off_requests("cannot make the backup: see the node's log", work).await?;
+    let work = move || build_archive(&identity, &state, &store);
+    let archive = run_low_priority("cannot make the backup: see the node's log", work).await?;
     let body = stream(archive.map_err(ApiError::internal)?);
     Ok(([(CONTENT_TYPE, "application/octet-stream")], body))
 }
@@ -74,7 +74,7 @@ impl Write for ChunkSender {
 /// files.
 ///
 /// The GeoIP files are left out until an upgrade is finished, because earlier versions cannot restore backup format 3.
-pub(crate) fn archive_of(
+pub(crate) fn build_archive(
     identity: &Identity,
     state: &State,
     store: &PlaceStore,
@@ -84,12 +84,12 @@ pub(crate) fn archive_of(
         files.extend(state.places.file_sets().flatten());
     }
     let geoip = files.into_iter().filter_map(|file| Some((file.clone(), store.open(file)?)));
-    Ok(Archive { geoip: geoip.collect(), backup: backup_of(identity, state)? })
+    Ok(Archive { geoip: geoip.collect(), backup: build_backup(identity, state)? })
 }
 
 /// Returns a backup of a state, with its secrets encrypted by the cluster key. Only a node that predates the cluster
 /// key leaves them unencrypted.
-fn backup_of(identity: &Identity, state: &State) -> Result<Backup, BackupError> {
+fn build_backup(identity: &Identity, state: &State) -> Result<Backup, BackupError> {
     let about = About {
         cluster: identity.cluster.clone(),
         cluster_uuid: identity.cluster_uuid.clone(),

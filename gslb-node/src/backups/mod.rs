@@ -40,8 +40,8 @@ impl Backups {
         }
         let report = self.report.borrow().clone();
         let age_ms = clock::unix_ms().saturating_sub(report.made_ms);
-        let known = (report.made_ms > 0).then_some(age_ms as f64 / 1_000.0);
-        out.gauge("backup_age_seconds", "Time since the last backup of this node", known)?;
+        let age_s = (report.made_ms > 0).then_some(age_ms as f64 / 1_000.0);
+        out.gauge("backup_age_seconds", "Time since the last backup of this node", age_s)?;
         let failed = f64::from(report.failed.is_some());
         out.gauge("backup_failed", "1 if the last scheduled backup failed", failed)
     }

@@ -8,13 +8,13 @@ use std::{fs, io};
 use tokio::task::spawn_blocking;
 
 use super::Backups;
-use super::archive::archive_of;
+use super::archive::build_archive;
 use crate::config::BackupConfig;
 use gslb_clock as clock;
 use std::sync::Arc;
 
 /// Delay before a failed backup is retried, unless the backup interval is shorter.
-const AGAIN: Duration = Duration::from_secs(60);
+const RETRY_DELAY: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BackupReport {
@@ -30,46 +30,50 @@ pub(crate) struct BackupReport {
 pub(crate) async fn run(backups: Arc<Backups>, config: BackupConfig, reserve_bytes: u64) {
     let report = &backups.report;
     let (cluster, identity) = (&backups.context.cluster, &backups.context.identity);
-    let every = u64::try_from(config.every.as_millis()).unwrap_or(u64::MAX);
+    let interval_ms = u64::try_from(config.every.as_millis()).unwrap_or(u64::MAX);
     let newest = list(&config.dir, &identity.cluster).ok().and_then(|all| all.last().cloned());
     let newest = newest.and_then(|path| fs::metadata(path).ok()?.modified().ok());
     let age = newest.and_then(|at| at.elapsed().ok()).unwrap_or(config.every);
     let mut pause = config.every.saturating_sub(age);
     report.send_modify(|report| {
         let age = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
-        report.made_ms = if age < every { clock::unix_ms().saturating_sub(age) } else { 0 };
+        report.made_ms = if age < interval_ms { clock::unix_ms().saturating_sub(age) } else { 0 };
     });
     loop {
         tokio::time::sleep(pause).await;
         let state = cluster.state();
         if state.index == 0 {
             // This node has not applied any log entry yet, so there is nothing to back up.
-            pause = AGAIN.min(config.every);
+            pause = RETRY_DELAY.min(config.every);
             continue;
         }
-        let (config_now, backups) = (config.clone(), backups.clone());
-        let made = spawn_blocking(move || {
-            let archive = archive_of(&backups.context.identity, &state, &backups.geoip_files);
-            make(&config_now, reserve_bytes, archive.map_err(|error| error.to_string())?)
+        let (task_config, backups) = (config.clone(), backups.clone());
+        let result = spawn_blocking(move || {
+            let archive = build_archive(&backups.context.identity, &state, &backups.geoip_files);
+            save_backup(&task_config, reserve_bytes, archive.map_err(|error| error.to_string())?)
         });
-        let made = made.await;
-        let made = made.unwrap_or_else(|error| Err(error.to_string()));
-        if let Err(why) = &made {
-            tracing::error!(why, "backup failed");
+        let result = result.await;
+        let result = result.unwrap_or_else(|error| Err(error.to_string()));
+        if let Err(reason) = &result {
+            tracing::error!(reason, "backup failed");
         }
-        pause = if made.is_ok() { config.every } else { AGAIN.min(config.every) };
-        report.send_modify(|report| match made {
+        pause = if result.is_ok() { config.every } else { RETRY_DELAY.min(config.every) };
+        report.send_modify(|report| match result {
             Ok(()) => *report = BackupReport { made_ms: clock::unix_ms(), failed: None },
-            Err(why) => report.failed = Some(why),
+            Err(reason) => report.failed = Some(reason),
         });
     }
 }
 
 /// Writes a backup unless one of the same revision exists, and removes the oldest backups beyond `keep`.
-fn make(config: &BackupConfig, reserve_bytes: u64, mut archive: Archive) -> Result<(), String> {
+fn save_backup(
+    config: &BackupConfig,
+    reserve_bytes: u64,
+    mut archive: Archive,
+) -> Result<(), String> {
     let dir = &config.dir;
-    let in_dir = |error: io::Error| format!("{}: {error}", dir.display());
-    fs::create_dir_all(dir).map_err(in_dir)?;
+    let dir_error = |error: io::Error| format!("{}: {error}", dir.display());
+    fs::create_dir_all(dir).map_err(dir_error)?;
     let about = archive.backup.about.clone();
     let name = format!("{}-{:010}-{:020}.gslb", about.cluster, about.history, about.index);
     let path = dir.join(name);
@@ -83,13 +87,13 @@ fn make(config: &BackupConfig, reserve_bytes: u64, mut archive: Archive) -> Resu
         }
     }
     if existing < Some(archive.geoip.len()) {
-        let mut pending = PendingBackup::create(&path).map_err(in_dir)?;
-        archive.write_to(&mut pending).map_err(in_dir)?;
+        let mut pending = PendingBackup::create(&path).map_err(dir_error)?;
+        archive.write_to(&mut pending).map_err(dir_error)?;
         pending.commit().map_err(|error| error.to_string())?;
     }
-    let all = list(dir, &about.cluster).map_err(in_dir)?;
+    let all = list(dir, &about.cluster).map_err(dir_error)?;
     let surplus = all.len().saturating_sub(config.keep);
-    all.into_iter().take(surplus).try_for_each(fs::remove_file).map_err(in_dir)?;
+    all.into_iter().take(surplus).try_for_each(fs::remove_file).map_err(dir_error)?;
     result
 }
 
@@ -135,7 +139,7 @@ mod tests {
     use super::*;
     use gslb_backup::{About, Backup};
     use gslb_state::State;
-    use gslb_state::feed::PlaceFile;
+    use gslb_state::feed::GeoIpFileInfo;
 
     fn backup(history: u32, index: u64) -> Backup {
         let about = About {
@@ -151,7 +155,7 @@ mod tests {
     }
 
     fn config(dir: &Path) -> BackupConfig {
-        BackupConfig { dir: dir.to_path_buf(), every: AGAIN, keep: 2 }
+        BackupConfig { dir: dir.to_path_buf(), every: RETRY_DELAY, keep: 2 }
     }
 
     fn archive(history: u32, index: u64) -> Archive {
@@ -163,33 +167,33 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_are_kept_by_revision_and_what_is_not_ours_stays() {
+    fn rotation_keeps_newest_revisions_and_unrelated_files() {
         let dir = tempfile::tempdir().unwrap();
         let dir = dir.path().join("backups");
         for (history, index) in [(0, 5), (0, 100), (0, 9), (1, 2)] {
-            make(&config(&dir), 0, archive(history, index)).unwrap();
+            save_backup(&config(&dir), 0, archive(history, index)).unwrap();
             fs::write(dir.join("lab-notes.gslb"), "x").unwrap();
         }
-        let kept = list(&dir, "lab").unwrap();
-        let found: Vec<Backup> = kept.iter().map(|path| load(path)).collect();
+        let remaining = list(&dir, "lab").unwrap();
+        let found: Vec<Backup> = remaining.iter().map(|path| load(path)).collect();
         assert_eq!(found, [backup(0, 100), backup(1, 2)]);
         assert!(dir.join("lab-notes.gslb").exists());
         // A damaged backup of the same revision is replaced.
-        fs::write(&kept[1], "torn").unwrap();
-        make(&config(&dir), 0, archive(1, 2)).unwrap();
-        assert_eq!(load(&kept[1]), backup(1, 2));
+        fs::write(&remaining[1], "torn").unwrap();
+        save_backup(&config(&dir), 0, archive(1, 2)).unwrap();
+        assert_eq!(load(&remaining[1]), backup(1, 2));
     }
 
     #[test]
-    fn geoip_files_are_left_out_while_the_disk_is_short_of_space() {
+    fn geoip_files_omitted_when_disk_is_low() {
         let dir = tempfile::tempdir().unwrap();
         let source = dir.path().join("city.mmdb");
         fs::write(&source, "city").unwrap();
         let attempt = |reserve_bytes| {
-            let file = PlaceFile { sha256: [1; 32], bytes: 4, name: "city.mmdb".to_owned() };
+            let file = GeoIpFileInfo { sha256: [1; 32], bytes: 4, name: "city.mmdb".to_owned() };
             let geoip = vec![(file, fs::File::open(&source).unwrap())];
             let result =
-                make(&config(dir.path()), reserve_bytes, Archive { geoip, ..archive(0, 5) });
+                save_backup(&config(dir.path()), reserve_bytes, Archive { geoip, ..archive(0, 5) });
             let saved = BackupFile::open(&list(dir.path(), "lab").unwrap()[0]).unwrap();
             (result.is_ok(), saved.geoip_files().count())
         };

@@ -11,7 +11,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 /// Maximum age of the cached probe results.
-const FRESH: Duration = Duration::from_secs(2);
+const CACHE_MAX_AGE: Duration = Duration::from_secs(2);
 
 pub(crate) type RegionLoads = BTreeMap<RegionId, BalancerLoad>;
 
@@ -40,7 +40,7 @@ impl ProbeResult {
 
 /// Cache of the latest probe results of all nodes.
 #[derive(Default)]
-pub(crate) struct LastProbes(Mutex<Option<(Instant, Arc<Vec<ProbeResult>>)>>);
+pub(crate) struct ProbeCache(Mutex<Option<(Instant, Arc<Vec<ProbeResult>>)>>);
 
 impl Capacity {
     /// Returns the results of this node's own probes.
@@ -59,13 +59,13 @@ impl Capacity {
     }
 
     /// Returns the probe results of all nodes. The results are cached for 2 s.
-    pub(crate) async fn probes_of_all(&self) -> Arc<Vec<ProbeResult>> {
+    pub(crate) async fn cluster_probes(&self) -> Arc<Vec<ProbeResult>> {
         let mut last = self.cached_probes.0.lock().await;
-        if let Some((_, probes)) = last.as_ref().filter(|(at, _)| at.elapsed() < FRESH) {
+        if let Some((_, probes)) = last.as_ref().filter(|(at, _)| at.elapsed() < CACHE_MAX_AGE) {
             return Arc::clone(probes);
         }
         let mut probes = self.own_probes();
-        let lines = self.context.listed_by_others("/v1/probes").await;
+        let lines = self.context.collect_from_peers("/v1/probes").await;
         probes.extend(lines.into_iter().filter_map(ProbeResult::from_peer));
         let probes = Arc::new(probes);
         *last = Some((Instant::now(), Arc::clone(&probes)));
@@ -75,56 +75,57 @@ impl Capacity {
     /// Returns the load of each region's load balancers. Omits a region if one of its balancers reports no load and is
     /// not down.
     pub(crate) async fn balancer_loads(&self, state: &State) -> RegionLoads {
-        if !asks_balancers(state) {
+        if !has_balancer_monitor(state) {
             return RegionLoads::new();
         }
-        by_region(state, &self.probes_of_all().await)
+        by_region(state, &self.cluster_probes().await)
     }
 }
 
 /// Returns whether any monitor checks load balancers.
-fn asks_balancers(state: &State) -> bool {
+fn has_balancer_monitor(state: &State) -> bool {
     state.config.monitors.values().any(|monitor| matches!(monitor.check, Check::Balancer(_)))
 }
 
 /// Sums the load in `probes` by region. Omits a region if one of its balancers reports no load and is not down.
 pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
-    if !asks_balancers(state) {
+    if !has_balancer_monitor(state) {
         return RegionLoads::new();
     }
     let config = &state.config;
-    let asks = |monitor: &MonitorId| {
+    let is_balancer_monitor = |monitor: &MonitorId| {
         let monitor = config.monitors.get(monitor);
         monitor.is_some_and(|monitor| matches!(monitor.check, Check::Balancer(_)))
     };
     // A load balancer that is in several pools is counted once.
     let mut balancers: BTreeMap<(&RegionId, &MonitorId, String), Vec<&ProbeResult>> =
         BTreeMap::new();
-    for probe in probes.iter().filter(|probe| asks(&probe.monitor)) {
+    for probe in probes.iter().filter(|probe| is_balancer_monitor(&probe.monitor)) {
         if let Some((_, endpoint)) = config.endpoint(&probe.endpoint) {
-            let at = format!("{:?} {:?}", endpoint.probed_at(), endpoint.probe);
-            balancers.entry((&endpoint.region, &probe.monitor, at)).or_default().push(probe);
+            let target = format!("{:?} {:?}", endpoint.probe_target(), endpoint.probe);
+            balancers.entry((&endpoint.region, &probe.monitor, target)).or_default().push(probe);
         }
     }
-    let mut regions: BTreeMap<&RegionId, Option<Sum>> = BTreeMap::new();
-    for ((region, ..), lines) in balancers {
-        let mut loads: Vec<BalancerLoad> = lines.iter().filter_map(|line| line.load).collect();
-        if loads.is_empty() && lines.iter().all(|line| line.is_down) {
+    let mut regions: BTreeMap<&RegionId, Option<LoadSum>> = BTreeMap::new();
+    for ((region, ..), results) in balancers {
+        let mut loads: Vec<BalancerLoad> =
+            results.iter().filter_map(|result| result.load).collect();
+        if loads.is_empty() && results.iter().all(|result| result.is_down) {
             // A load balancer that is down has no clients.
             continue;
         }
         // Use the median of the loads that the nodes measured.
         loads.sort_by_key(|load| (load.connections, load.errors_permille));
-        let sum = regions.entry(region).or_insert_with(|| Some(Sum::default()));
+        let sum = regions.entry(region).or_insert_with(|| Some(LoadSum::default()));
         *sum = sum.take().zip(loads.get(loads.len() / 2)).map(|(sum, load)| sum.with(load));
     }
-    let whole = regions.into_iter().filter_map(|(id, sum)| Some((id.clone(), sum?.load())));
-    whole.collect()
+    let complete = regions.into_iter().filter_map(|(id, sum)| Some((id.clone(), sum?.load())));
+    complete.collect()
 }
 
 /// The combined load of several load balancers. Error rate and response time are weighted by request rate.
 #[derive(Default)]
-struct Sum {
+struct LoadSum {
     servers_up: Option<u64>,
     servers: Option<u64>,
     connections: Option<u64>,
@@ -135,18 +136,18 @@ struct Sum {
     response: Option<(u64, u64)>,
 }
 
-impl Sum {
+impl LoadSum {
     fn with(self, load: &BalancerLoad) -> Self {
-        let add = |sum: Option<u64>, one: Option<u64>| match (sum, one) {
-            (Some(sum), Some(one)) => Some(sum + one),
-            (sum, one) => sum.or(one),
+        let add = |sum: Option<u64>, value: Option<u64>| match (sum, value) {
+            (Some(sum), Some(value)) => Some(sum + value),
+            (sum, value) => sum.or(value),
         };
         let weight = load.requests_per_second.unwrap_or(0).max(1);
-        let weigh = |sum: Option<(u64, u64)>, one: Option<u64>| match (sum, one) {
+        let weigh = |sum: Option<(u64, u64)>, value: Option<u64>| match (sum, value) {
             (sum, None) => sum,
-            (sum, Some(one)) => {
-                let (all, weights) = sum.unwrap_or_default();
-                Some((all + one * weight, weights + weight))
+            (sum, Some(value)) => {
+                let (total, weights) = sum.unwrap_or_default();
+                Some((total + value * weight, weights + weight))
             }
         };
         Self {
@@ -162,7 +163,7 @@ impl Sum {
 
     fn load(self) -> BalancerLoad {
         let mean =
-            |sum: Option<(u64, u64)>| sum.and_then(|(all, weights)| all.checked_div(weights));
+            |sum: Option<(u64, u64)>| sum.and_then(|(total, weights)| total.checked_div(weights));
         BalancerLoad {
             servers_up: self.servers_up,
             servers: self.servers,
@@ -177,20 +178,24 @@ impl Sum {
 
 /// Returns the highest ratio of load to limit, with a description of that load. Returns `None` if no limited metric is
 /// reported.
-pub(crate) fn used(limits: &LoadLimits, load: &BalancerLoad) -> Option<(f64, String)> {
-    let part = |most: Option<u32>, now: Option<u64>| Some(now? as f64 / f64::from(most?.max(1)));
-    let connections = part(limits.connections, load.connections);
-    let time = part(limits.response_time_ms, load.response_ms);
-    let errors = part(limits.errors_per_mille.map(u32::from), load.errors_permille.map(u64::from));
-    let told = [
-        connections.map(|part| (part, format!("{} connections", load.connections.unwrap_or(0)))),
-        time.map(|part| (part, format!("responses in {} ms", load.response_ms.unwrap_or(0)))),
-        errors.map(|part| {
+pub(crate) fn highest_load_ratio(
+    limits: &LoadLimits,
+    load: &BalancerLoad,
+) -> Option<(f64, String)> {
+    let ratio =
+        |limit: Option<u32>, current: Option<u64>| Some(current? as f64 / f64::from(limit?.max(1)));
+    let connections = ratio(limits.connections, load.connections);
+    let time = ratio(limits.response_time_ms, load.response_ms);
+    let errors = ratio(limits.errors_per_mille.map(u32::from), load.errors_permille.map(u64::from));
+    let ratios = [
+        connections.map(|ratio| (ratio, format!("{} connections", load.connections.unwrap_or(0)))),
+        time.map(|ratio| (ratio, format!("responses in {} ms", load.response_ms.unwrap_or(0)))),
+        errors.map(|ratio| {
             let percent = f64::from(load.errors_permille.unwrap_or(0)) / 10.0;
-            (part, format!("{percent} % errors"))
+            (ratio, format!("{percent} % errors"))
         }),
     ];
-    told.into_iter().flatten().max_by(|a, b| a.0.total_cmp(&b.0))
+    ratios.into_iter().flatten().max_by(|a, b| a.0.total_cmp(&b.0))
 }
 
 #[cfg(test)]
@@ -214,7 +219,7 @@ monitor = "lb"
 endpoints = [{ id = "f3", region = "fra", address = "192.0.2.1" }]
 "#;
 
-    fn line(endpoint: &str, phase: &str, figures: Option<(u64, u64, u16)>) -> ProbeResult {
+    fn probe_result(endpoint: &str, phase: &str, figures: Option<(u64, u64, u16)>) -> ProbeResult {
         let load = |(connections, requests, errors)| BalancerLoad {
             connections: Some(connections),
             requests_per_second: Some(requests),
@@ -232,30 +237,34 @@ endpoints = [{ id = "f3", region = "fra", address = "192.0.2.1" }]
     }
 
     #[test]
-    fn a_region_has_the_load_of_all_its_balancers_and_each_counts_once() {
+    fn region_load_counts_each_balancer_once() {
         let config = gslb_model::document::read(DOCUMENT, None, &|_| Err(String::new())).unwrap();
         let state = State { config: Arc::new(config), ..State::default() };
-        let told = |probes: &[ProbeResult]| -> Vec<(String, Option<u64>, Option<u16>)> {
+        let summary = |probes: &[ProbeResult]| -> Vec<(String, Option<u64>, Option<u16>)> {
             let loads = by_region(&state, probes).into_iter();
-            loads.map(|(id, of)| (id.to_string(), of.connections, of.errors_permille)).collect()
+            loads
+                .map(|(id, load)| (id.to_string(), load.connections, load.errors_permille))
+                .collect()
         };
         let first = [("f1", 100), ("f1", 110), ("f1", 900), ("f3", 110)];
-        let mut probes: Vec<ProbeResult> =
-            first.iter().map(|(id, count)| line(id, "up", Some((*count, 30, 10)))).collect();
-        probes.push(line("f2", "up", Some((50, 10, 50))));
+        let mut probes: Vec<ProbeResult> = first
+            .iter()
+            .map(|(id, count)| probe_result(id, "up", Some((*count, 30, 10))))
+            .collect();
+        probes.push(probe_result("f2", "up", Some((50, 10, 50))));
         let fra = |connections, errors| ("fra".to_owned(), Some(connections), Some(errors));
-        assert_eq!(told(&probes), [fra(160, 20)]);
+        assert_eq!(summary(&probes), [fra(160, 20)]);
         // A load balancer that is down has no clients. A balancer that merely does not answer may have many.
-        probes.push(line("i1", "down", None));
-        assert_eq!(told(&probes), [fra(160, 20)]);
-        probes.push(line("i1", "falling", None));
+        probes.push(probe_result("i1", "down", None));
+        assert_eq!(summary(&probes), [fra(160, 20)]);
+        probes.push(probe_result("i1", "falling", None));
         probes.pop();
-        probes[4] = line("f2", "falling", None);
-        assert_eq!(told(&probes), []);
+        probes[4] = probe_result("f2", "falling", None);
+        assert_eq!(summary(&probes), []);
     }
 
     #[test]
-    fn the_limit_that_is_exceeded_first_counts() {
+    fn utilization_is_highest_ratio_to_limit() {
         let limits = LoadLimits {
             connections: Some(1_000),
             errors_per_mille: Some(20),
@@ -267,9 +276,9 @@ endpoints = [{ id = "f3", region = "fra", address = "192.0.2.1" }]
             response_ms: Some(9_999),
             ..BalancerLoad::default()
         };
-        let told = |load| used(&limits, &load).unwrap();
-        assert_eq!(told(load(900, None)), (0.9, "900 connections".to_owned()));
-        assert_eq!(told(load(900, Some(25))), (1.25, "2.5 % errors".to_owned()));
-        assert_eq!(used(&limits, &BalancerLoad::default()), None);
+        let highest = |load| highest_load_ratio(&limits, &load).unwrap();
+        assert_eq!(highest(load(900, None)), (0.9, "900 connections".to_owned()));
+        assert_eq!(highest(load(900, Some(25))), (1.25, "2.5 % errors".to_owned()));
+        assert_eq!(highest_load_ratio(&limits, &BalancerLoad::default()), None);
     }
 }

@@ -19,31 +19,31 @@ use tokio::time::sleep;
 /// Path at which a member serves its own demand and the demand of its observers to other members.
 pub(crate) const PEER_PATH: &str = "/v1/demand";
 /// Maximum number of lines in a member's tally. A line takes about 40 bytes.
-const MEMBER_LINES: usize = 4_096;
+const MEMBER_LINES_MAX: usize = 4_096;
 /// Total number of tally lines for all observers, so that hundreds of observers cost no more than a few.
-const OBSERVERS_LINES: usize = 8_192;
+const OBSERVER_LINES_TOTAL: usize = 8_192;
 /// How long the last report of an unresponsive member is still used, in ms. The member may just be busy.
-const MEMBER_WORD_MS: u64 = 60_000;
+const MEMBER_REPORT_MAX_AGE_MS: u64 = 60_000;
 /// How long an observer's last report is used, in ms. Equal to the sampling window of queries.
-const LAST_WORD_MS: u64 = WINDOW_S * 1_000;
+const OBSERVER_REPORT_MAX_AGE_MS: u64 = WINDOW_S * 1_000;
 /// Time without a report after which an observer no longer counts as missing, in ms.
-const GONE_MS: u64 = 3_600 * 1_000;
+const OBSERVER_GONE_AFTER_MS: u64 = 3_600 * 1_000;
 
 #[derive(Default)]
-pub(crate) struct LastWords(Mutex<BTreeMap<u64, (Instant, ObserverReport)>>);
+pub(crate) struct MemberDemandCache(Mutex<BTreeMap<u64, (Instant, ObserverReport)>>);
 
-impl LastWords {
+impl MemberDemandCache {
     /// Caches the report of member `id` if `reports` contains it. Otherwise returns the cached report, unless it is too
     /// old.
-    fn recall(&self, id: u64, told: &[ObserverReport]) -> Option<ObserverReport> {
+    fn store_or_recall(&self, id: u64, reports: &[ObserverReport]) -> Option<ObserverReport> {
         let mut known = self.0.lock().ignore_poison();
-        if let Some(own) = told.iter().find(|word| word.id == id) {
+        if let Some(own) = reports.iter().find(|report| report.id == id) {
             known.insert(id, (Instant::now(), own.clone()));
             return None;
         }
-        let (at, word) = known.get(&id)?;
+        let (at, report) = known.get(&id)?;
         let age_ms = u64::try_from(at.elapsed().as_millis()).unwrap_or(u64::MAX);
-        (age_ms < MEMBER_WORD_MS).then(|| ObserverReport { age_ms, ..word.clone() })
+        (age_ms < MEMBER_REPORT_MAX_AGE_MS).then(|| ObserverReport { age_ms, ..report.clone() })
     }
 }
 
@@ -62,41 +62,41 @@ pub(crate) struct ClusterDemand {
 impl ClusterDemand {
     /// Combines the reports of all nodes. An observer without a report counts as silent for `up_ms`, the uptime of this
     /// node.
-    fn new(state: &State, words: impl Iterator<Item = ObserverReport>, up_ms: u64) -> Self {
+    fn new(state: &State, reports: impl Iterator<Item = ObserverReport>, up_ms: u64) -> Self {
         let mut newest: BTreeMap<u64, ObserverReport> = BTreeMap::new();
-        for word in words {
-            if newest.get(&word.id).is_none_or(|known| word.age_ms < known.age_ms) {
-                newest.insert(word.id, word);
+        for report in reports {
+            if newest.get(&report.id).is_none_or(|known| report.age_ms < known.age_ms) {
+                newest.insert(report.id, report);
             }
         }
-        let told = |id: &u64| Tally::decode(&newest.get(id)?.said);
-        let mut asked = Self::default();
+        let tally_of = |id: &u64| Tally::decode(&newest.get(id)?.payload);
+        let mut demand = Self::default();
         for (id, node) in state.nodes.iter() {
-            match told(id) {
+            match tally_of(id) {
                 Some(tally) => {
-                    asked.arrivals.add(*id, &tally);
-                    asked.tally.add(tally);
-                    asked.nodes.push(node.name.clone());
+                    demand.arrivals.add(*id, &tally);
+                    demand.tally.add(tally);
+                    demand.nodes.push(node.name.clone());
                 }
-                None => asked.missing.push(node.name.clone()),
+                None => demand.missing.push(node.name.clone()),
             }
         }
         for id in state.observers.keys() {
-            let silent_ms = newest.get(id).map_or(up_ms, |word| word.age_ms);
-            match told(id).filter(|_| silent_ms < LAST_WORD_MS) {
+            let silent_ms = newest.get(id).map_or(up_ms, |report| report.age_ms);
+            match tally_of(id).filter(|_| silent_ms < OBSERVER_REPORT_MAX_AGE_MS) {
                 Some(tally) => {
-                    asked.arrivals.add(*id, &tally);
-                    asked.tally.add(tally);
-                    asked.observers += 1;
+                    demand.arrivals.add(*id, &tally);
+                    demand.tally.add(tally);
+                    demand.observers += 1;
                 }
-                None => asked.missing_observers += usize::from(silent_ms < GONE_MS),
+                None => demand.missing_observers += usize::from(silent_ms < OBSERVER_GONE_AFTER_MS),
             }
         }
-        asked
+        demand
     }
 
     /// Returns whether all nodes reported. A missing report must not be mistaken for zero demand.
-    pub(crate) fn is_whole(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         self.missing.is_empty() && self.missing_observers == 0
     }
 }
@@ -107,36 +107,38 @@ impl Capacity {
         let geoip = Arc::clone(&self.geoip);
         let work = move || {
             let cluster = &context.cluster;
-            let most = if cluster.is_observer() {
+            let max_lines = if cluster.is_observer() {
                 // Each observer gets at most 1,024 lines and at least 32.
-                OBSERVERS_LINES / cluster.state().observers.len().clamp(8, 256)
+                OBSERVER_LINES_TOTAL / cluster.state().observers.len().clamp(8, 256)
             } else {
-                MEMBER_LINES
+                MEMBER_LINES_MAX
             };
             let tally = Tally::new(&sampler.sample(), &geoip.table());
-            tally.with_statics(&sampler.statics()).thinned(most).encode()
+            tally.with_statics(&sampler.statics()).thinned(max_lines).encode()
         };
         // Processing a full sample is slow, so use the blocking pool.
         spawn_blocking(work).await.unwrap_or_default()
     }
 
     /// Returns the demand reports of this node and of the observers that replicate from it.
-    async fn demands(&self) -> Vec<ObserverReport> {
-        let said = self.own_demand().await.into();
-        let mut words = self.context.cluster.observer_demands();
-        words.push(ObserverReport { id: self.context.node_id(), age_ms: 0, said });
-        words
+    async fn local_demand_reports(&self) -> Vec<ObserverReport> {
+        let encoded = self.own_demand().await.into();
+        let mut reports = self.context.cluster.observer_demands();
+        reports.push(ObserverReport { id: self.context.node_id(), age_ms: 0, payload: encoded });
+        reports
     }
 
-    pub(crate) async fn told_demands(&self) -> Vec<u8> {
-        postcard::to_stdvec(&self.demands().await).unwrap_or_default()
+    pub(crate) async fn encoded_demand_reports(&self) -> Vec<u8> {
+        postcard::to_stdvec(&self.local_demand_reports().await).unwrap_or_default()
     }
 
     /// Collects the demand of all nodes that report it.
-    pub(crate) async fn asked(&self) -> ClusterDemand {
+    pub(crate) async fn collect_demand(&self) -> ClusterDemand {
         let state = self.context.cluster.state();
-        let theirs = join_all(self.context.others().into_iter().map(|id| self.demands_of(id)));
-        let (own, theirs) = tokio::join!(self.demands(), theirs);
+        let theirs = join_all(
+            self.context.other_members().into_iter().map(|id| self.fetch_demand_reports(id)),
+        );
+        let (own, theirs) = tokio::join!(self.local_demand_reports(), theirs);
         let theirs: Vec<ObserverReport> = theirs.into_iter().flatten().collect();
         // Store the observers' reports that other members hold. After a restart, this member has none until its
         // observers report again.
@@ -146,26 +148,26 @@ impl Capacity {
     }
 
     /// Fetches the demand reports of member `id`. Falls back to the member's cached report if the request fails.
-    async fn demands_of(&self, id: u64) -> Vec<ObserverReport> {
-        let body = self.context.got_from(id, PEER_PATH).await.unwrap_or_default();
-        let mut told: Vec<ObserverReport> = postcard::from_bytes(&body).unwrap_or_default();
-        told.extend(self.member_demand.recall(id, &told));
-        told
+    async fn fetch_demand_reports(&self, id: u64) -> Vec<ObserverReport> {
+        let body = self.context.get_from_peer(id, PEER_PATH).await.unwrap_or_default();
+        let mut reports: Vec<ObserverReport> = postcard::from_bytes(&body).unwrap_or_default();
+        reports.extend(self.member_demand.store_or_recall(id, &reports));
+        reports
     }
 }
 
 /// Interval at which an observer reports its demand.
-pub(crate) const DEMAND_EVERY: Duration = Duration::from_secs(10);
+pub(crate) const DEMAND_REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Periodically sends the demand of this observer and of its downstream observers to the upstream node.
-pub(crate) async fn tell_demand(capacity: Arc<Capacity>) {
+pub(crate) async fn report_demand(capacity: Arc<Capacity>) {
     let cluster = &capacity.context.cluster;
     loop {
-        cluster.is_fed().await;
-        if let Err(error) = cluster.tell_demand(capacity.own_demand().await.into()).await {
+        cluster.wait_until_fed().await;
+        if let Err(error) = cluster.report_demand(capacity.own_demand().await.into()).await {
             tracing::debug!(%error, "cannot send this observer's query statistics");
         }
-        sleep(DEMAND_EVERY).await;
+        sleep(DEMAND_REPORT_INTERVAL).await;
     }
 }
 
@@ -190,25 +192,26 @@ mod tests {
         }
     }
 
-    fn word(id: u64, age_s: u64, seen: u64) -> ObserverReport {
+    fn report(id: u64, age_s: u64, seen: u64) -> ObserverReport {
         let mut tally = Tally::new(&Sample::default(), &PlaceTable::empty());
         tally.seen = seen;
-        let said = tally.encode();
-        ObserverReport { id, age_ms: age_s * 1_000, said: said.into() }
+        let encoded = tally.encode();
+        ObserverReport { id, age_ms: age_s * 1_000, payload: encoded.into() }
     }
 
     #[test]
-    fn only_the_newest_word_of_an_observer_counts_whoever_fed_it() {
+    fn only_newest_observer_report_counts() {
         // Observer 7 has switched to another member. Observer 9 has been removed.
-        let words = [word(7, 40, 1_000), word(1, 0, 1), word(7, 3, 20), word(7, 9, 4_000)];
-        let words = words.into_iter().chain([word(9, 1, 8_000), word(8, 5, 300)]);
-        let asked = ClusterDemand::new(&state(), words, 0);
-        assert_eq!((asked.tally.seen, asked.observers, asked.nodes.len()), (321, 2, 1));
-        assert!(asked.is_whole());
+        let reports =
+            [report(7, 40, 1_000), report(1, 0, 1), report(7, 3, 20), report(7, 9, 4_000)];
+        let reports = reports.into_iter().chain([report(9, 1, 8_000), report(8, 5, 300)]);
+        let demand = ClusterDemand::new(&state(), reports, 0);
+        assert_eq!((demand.tally.seen, demand.observers, demand.nodes.len()), (321, 2, 1));
+        assert!(demand.is_complete());
     }
 
     #[test]
-    fn a_silent_observer_counts_for_a_while_is_then_missed_and_at_last_forgotten() {
+    fn silent_observer_becomes_missing_then_gone() {
         let (counts, missed, gone) = ((1, 0), (0, 1), (0, 0));
         for (silent_s, up_s, expected) in [
             (Some(599), 9_000, counts),
@@ -219,35 +222,39 @@ mod tests {
             (None, 10, missed),
             (None, 3_600, gone),
         ] {
-            let heard = silent_s.map(|silent_s| word(7, silent_s, 50));
-            let words = heard.into_iter().chain([word(1, 0, 1), word(8, 0, 0)]);
-            let asked = ClusterDemand::new(&state(), words, up_s * 1_000);
-            let told = (asked.observers - 1, asked.missing_observers);
-            assert_eq!(told, expected, "{silent_s:?} {up_s}");
-            assert_eq!((asked.tally.seen, asked.is_whole()), (1 + 50 * told.0 as u64, told.1 == 0));
+            let last_report = silent_s.map(|silent_s| report(7, silent_s, 50));
+            let reports = last_report.into_iter().chain([report(1, 0, 1), report(8, 0, 0)]);
+            let demand = ClusterDemand::new(&state(), reports, up_s * 1_000);
+            let actual = (demand.observers - 1, demand.missing_observers);
+            assert_eq!(actual, expected, "{silent_s:?} {up_s}");
+            assert_eq!(
+                (demand.tally.seen, demand.is_complete()),
+                (1 + 50 * actual.0 as u64, actual.1 == 0)
+            );
         }
     }
 
     #[test]
-    fn a_member_that_is_busy_counts_by_what_it_told_a_moment_ago() {
-        let words = LastWords::default();
-        assert_eq!(words.recall(1, &[]), None, "no report is cached yet");
-        assert_eq!(words.recall(1, &[word(7, 0, 9), word(1, 0, 5)]), None);
-        let again = words.recall(1, &[word(7, 0, 9)]).unwrap();
-        assert_eq!((again.id, again.said), (1, word(1, 0, 5).said));
-        let long_ago = Instant::now().checked_sub(Duration::from_millis(MEMBER_WORD_MS)).unwrap();
-        words.0.lock().unwrap().get_mut(&1).unwrap().0 = long_ago;
-        assert_eq!(words.recall(1, &[]), None);
+    fn busy_member_falls_back_to_cached_report() {
+        let cache = MemberDemandCache::default();
+        assert_eq!(cache.store_or_recall(1, &[]), None, "no report is cached yet");
+        assert_eq!(cache.store_or_recall(1, &[report(7, 0, 9), report(1, 0, 5)]), None);
+        let again = cache.store_or_recall(1, &[report(7, 0, 9)]).unwrap();
+        assert_eq!((again.id, again.payload), (1, report(1, 0, 5).payload));
+        let long_ago =
+            Instant::now().checked_sub(Duration::from_millis(MEMBER_REPORT_MAX_AGE_MS)).unwrap();
+        cache.0.lock().unwrap().get_mut(&1).unwrap().0 = long_ago;
+        assert_eq!(cache.store_or_recall(1, &[]), None);
     }
 
     #[test]
-    fn a_member_that_tells_nothing_is_missing() {
-        let mut broken = word(1, 0, 5);
-        broken.said = Arc::from([]);
-        for words in [Vec::new(), vec![broken]] {
-            let asked = ClusterDemand::new(&state(), words.into_iter(), GONE_MS);
+    fn member_without_valid_report_is_missing() {
+        let mut broken = report(1, 0, 5);
+        broken.payload = Arc::from([]);
+        for reports in [Vec::new(), vec![broken]] {
+            let demand = ClusterDemand::new(&state(), reports.into_iter(), OBSERVER_GONE_AFTER_MS);
             assert_eq!(
-                (asked.missing.as_slice(), asked.is_whole()),
+                (demand.missing.as_slice(), demand.is_complete()),
                 (&["n1".to_owned()][..], false)
             );
         }

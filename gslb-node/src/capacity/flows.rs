@@ -12,10 +12,10 @@ use tokio::task::spawn_blocking;
 /// Handles `GET /v1/traffic`. Returns the regions that each country's clients are steered to, based on recent queries.
 pub(crate) async fn traffic_flows(
     capacity: Arc<Capacity>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<TrafficReply>> {
-    let (state, read) = capacity.context.read(ask.consistency).await?;
-    let Demand { tally, is_whole: complete, .. } = capacity.demand().await;
+    let (state, read) = capacity.context.read(params.consistency).await?;
+    let Demand { tally, is_complete: complete, .. } = capacity.demand().await;
     let covers_s = tally.covers_s;
     let (revision, config) = (state.revision(), state.config.clone());
     // This is slow with many names and locations, so use the blocking pool.

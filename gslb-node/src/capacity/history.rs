@@ -2,7 +2,7 @@
 
 use super::Capacity;
 use super::history_files::LoadMinute;
-use crate::context::reports::{Reports, answers, known_nodes};
+use crate::context::reports::{Reports, answers_by_region, known_nodes};
 use crate::context::{ApiError, Params, Result};
 use crate::probe::Measures;
 use axum::Json;
@@ -11,7 +11,7 @@ use gslb_api::{BalancerLoad, ErrorCode, LoadParams, LoadReply, PoolHistory, Regi
 use gslb_clock as clock;
 use gslb_data_path::demand::Loads;
 use gslb_model::{PoolId, RegionId};
-use gslb_state::State as Agreed;
+use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,24 +25,24 @@ const HOURS_MAX: u32 = 192;
 const POOLS_MAX: usize = 32;
 
 /// How long to wait for the demand of the other nodes.
-const PATIENCE: Duration = Duration::from_secs(5);
+const DEMAND_TIMEOUT: Duration = Duration::from_secs(5);
 
 const STEPS_MAX: u64 = 1_440;
 
 impl Capacity {
     /// Records the load of the regions every minute. Never returns, and must be spawned only once.
-    pub(crate) async fn keep_load_history(self: Arc<Self>, reports: Arc<Reports>) {
+    pub(crate) async fn record_load_history(self: Arc<Self>, reports: Arc<Reports>) {
         let mut failed = false;
         loop {
-            let rest = MINUTE_MS - clock::unix_ms() % MINUTE_MS;
-            tokio::time::sleep(Duration::from_millis(rest)).await;
+            let remaining_ms = MINUTE_MS - clock::unix_ms() % MINUTE_MS;
+            tokio::time::sleep(Duration::from_millis(remaining_ms)).await;
             // Round to the nearest minute: the clock may have been adjusted, or the timer may have fired slightly
             // early.
             let ended = (clock::unix_ms() + MINUTE_MS / 2) / MINUTE_MS;
             let (state, raft) = (self.context.cluster.state(), self.context.cluster.status());
             let (mut nodes, observers) = known_nodes(&reports, &state, &raft).await;
             nodes.extend(observers);
-            let answers = answers(&nodes, |of| of.last_minute as f64).into_iter();
+            let answers = answers_by_region(&nodes, |counts| counts.last_minute as f64).into_iter();
             let answers = answers.map(|(region, count)| (region.to_owned(), count as u64));
             let answers = answers.filter(|(_, count)| *count > 0).collect();
             let rtt_us = response_times(&state, &self.probes.measures);
@@ -64,9 +64,9 @@ impl Capacity {
     /// queries.
     async fn pools_last_minute(
         &self,
-        state: &Arc<Agreed>,
+        state: &Arc<State>,
     ) -> BTreeMap<String, BTreeMap<String, u64>> {
-        let Some(cells) = self.asked_lately(PATIENCE).await else { return BTreeMap::new() };
+        let Some(cells) = self.recent_demand(DEMAND_TIMEOUT).await else { return BTreeMap::new() };
         let state = Arc::clone(state);
         let work = move || cells.loads_by_pool(&state, POOLS_MAX);
         let pools = spawn_blocking(work).await.unwrap_or_default();
@@ -81,7 +81,7 @@ impl Capacity {
 }
 
 /// Returns the median probe RTT of each region's endpoints, in microseconds.
-fn response_times(state: &Agreed, measures: &Measures) -> BTreeMap<String, u64> {
+fn response_times(state: &State, measures: &Measures) -> BTreeMap<String, u64> {
     let mut times = BTreeMap::<&RegionId, Vec<u32>>::new();
     for ((id, _), probe) in measures.all().into_iter().filter(|(_, probe)| probe.rtt_us_ewma > 0) {
         if let Some((_, endpoint)) = state.config.endpoint(&id) {
@@ -112,8 +112,8 @@ impl<'m> Step<'m> {
     fn add(&mut self, minute: &'m LoadMinute, region: Option<&str>) {
         self.minutes += 1;
         for (pool, regions) in &minute.pools {
-            let of_region = region.and_then(|region| regions.get(region)).copied();
-            *self.pools.entry(pool).or_default() += of_region.unwrap_or(0);
+            let in_region = region.and_then(|region| regions.get(region)).copied();
+            *self.pools.entry(pool).or_default() += in_region.unwrap_or(0);
         }
         for (region, count) in &minute.answers {
             *self.answers.entry(region).or_default() += count;
@@ -122,14 +122,15 @@ impl<'m> Step<'m> {
             let (sum, minutes) = self.rtt_us.entry(region).or_default();
             (*sum, *minutes) = (*sum + us, *minutes + 1);
         }
-        self.balancers.extend(minute.balancers.iter().map(|(region, of)| (region.as_str(), *of)));
+        self.balancers
+            .extend(minute.balancers.iter().map(|(region, load)| (region.as_str(), *load)));
     }
 
     fn answers(&self, region: &RegionId) -> Option<f64> {
-        self.a_second(self.answers.get(region.as_str()).copied().unwrap_or(0))
+        self.per_second(self.answers.get(region.as_str()).copied().unwrap_or(0))
     }
 
-    fn a_second(&self, sum: u64) -> Option<f64> {
+    fn per_second(&self, sum: u64) -> Option<f64> {
         (self.minutes > 0).then(|| hundredths(sum as f64 / (self.minutes * 60) as f64))
     }
 
@@ -146,14 +147,14 @@ fn hundredths(number: f64) -> f64 {
 /// Handles `GET /v1/load`. Returns the answer rate of each region over time, for up to eight days.
 pub(crate) async fn load(
     capacity: Arc<Capacity>,
-    Params(ask): Params<LoadParams>,
+    Params(params): Params<LoadParams>,
 ) -> Result<Json<LoadReply>> {
-    if !(1..=HOURS_MAX).contains(&ask.hours) || ask.step_minutes == 0 {
-        let what = format!("`hours` must be 1 to {HOURS_MAX}, and `step_minutes` at least 1");
-        return Err(ApiError::bad_request(what));
+    if !(1..=HOURS_MAX).contains(&params.hours) || params.step_minutes == 0 {
+        let message = format!("`hours` must be 1 to {HOURS_MAX}, and `step_minutes` at least 1");
+        return Err(ApiError::bad_request(message));
     }
-    let span_s = u64::from(ask.hours) * 3_600;
-    let step_s = (u64::from(ask.step_minutes) * 60).max(span_s.div_ceil(STEPS_MAX));
+    let span_s = u64::from(params.hours) * 3_600;
+    let step_s = (u64::from(params.step_minutes) * 60).max(span_s.div_ceil(STEPS_MAX));
     let step_s = step_s.min(span_s).next_multiple_of(60);
     // The last step is the current, incomplete step.
     let from_s =
@@ -161,14 +162,14 @@ pub(crate) async fn load(
     let history = capacity.history.clone();
     let read = spawn_blocking(move || history.between(from_s, from_s + span_s + step_s)).await;
     let minutes = read.map_err(std::io::Error::other).flatten().map_err(|error| {
-        let what = format!("the load history cannot be read: {error}");
-        ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ErrorCode::Storage, what)
+        let message = format!("the load history cannot be read: {error}");
+        ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, ErrorCode::Storage, message)
     })?;
     let mut steps = vec![Step::default(); span_s.div_ceil(step_s) as usize];
     for minute in &minutes {
         let number = (minute.at.saturating_sub(from_s) / step_s) as usize;
         if let Some(step) = steps.get_mut(number) {
-            step.add(minute, ask.region.as_deref());
+            step.add(minute, params.region.as_deref());
         }
     }
     let state = capacity.context.cluster.state();
@@ -185,16 +186,16 @@ pub(crate) async fn load(
         rtt_ms: steps.iter().map(|step| step.rtt_ms(&region.id)).collect(),
     };
     let regions = state.config.regions.values().map(|region| history(region)).collect();
-    let pools = ask.region.map_or_else(Vec::new, |_| pool_histories(&steps));
+    let pools = params.region.map_or_else(Vec::new, |_| pool_histories(&steps));
     Ok(Json(LoadReply { from_s, step_s, regions, pools }))
 }
 
 fn pool_histories(steps: &[Step<'_>]) -> Vec<PoolHistory> {
-    let asked = steps.iter().flat_map(|step| &step.pools).filter(|(_, count)| **count > 0);
-    let pools: BTreeSet<&str> = asked.map(|(pool, _)| *pool).collect();
+    let answered = steps.iter().flat_map(|step| &step.pools).filter(|(_, count)| **count > 0);
+    let pools: BTreeSet<&str> = answered.map(|(pool, _)| *pool).collect();
     let history = |pool: &str| {
-        let of = |step: &Step<'_>| step.a_second(step.pools.get(pool).copied().unwrap_or(0));
-        PoolHistory { pool: pool.to_owned(), answers: steps.iter().map(of).collect() }
+        let rate = |step: &Step<'_>| step.per_second(step.pools.get(pool).copied().unwrap_or(0));
+        PoolHistory { pool: pool.to_owned(), answers: steps.iter().map(rate).collect() }
     };
     pools.into_iter().map(history).collect()
 }
@@ -206,11 +207,11 @@ mod tests {
     use crate::control::tests::test_node::TestNode;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn the_load_of_a_region_is_told_in_steps_with_gaps_where_nothing_is_known() {
+    async fn load_history_has_steps_and_gaps() {
         let node = TestNode::start().await;
         node.apply().await;
         let history = LoadHistory::new(&node.dir.path().join("load"));
-        let (_, config) = node.ask("GET", "/v1/status", "").await;
+        let (_, config) = node.request("GET", "/v1/status", "").await;
         let region = config["regions"][0]["id"].as_str().unwrap().to_owned();
         let hour = clock::unix_ms() / 3_600_000 * 3_600;
         for (at, count) in [(hour - 7_200, 120), (hour - 7_140, 360), (hour - 3_600, 60)] {
@@ -221,25 +222,27 @@ mod tests {
             let balancers = BTreeMap::from([(region.clone(), load)]);
             history.add(&LoadMinute { at, answers, rtt_us, pools, balancers }).unwrap();
         }
-        let reply = node.done("GET", "/v1/load?hours=4&step_minutes=60", "").await;
+        let reply = node.request_ok("GET", "/v1/load?hours=4&step_minutes=60", "").await;
         let reply: LoadReply = serde_json::from_value(reply).unwrap();
         assert_eq!((reply.from_s, reply.step_s), (hour - 3 * 3_600, 3_600));
-        let of = reply.regions.iter().find(|of| of.region == region).unwrap();
-        assert_eq!(of.answers, [None, Some(4.0), Some(1.0), None]);
-        assert_eq!(of.rtt_ms, [None, Some(2.4), Some(0.6), None]);
-        let connections = of.balancers.iter().map(|of| of.and_then(|of| of.connections));
+        let series = reply.regions.iter().find(|entry| entry.region == region).unwrap();
+        assert_eq!(series.answers, [None, Some(4.0), Some(1.0), None]);
+        assert_eq!(series.rtt_ms, [None, Some(2.4), Some(0.6), None]);
+        let connections =
+            series.balancers.iter().map(|step| step.and_then(|load| load.connections));
         assert_eq!(connections.collect::<Vec<_>>(), [None, Some(360), Some(60), None]);
-        assert!(reply.regions.iter().all(|of| of.region != "gone") && reply.pools.is_empty());
+        assert!(reply.regions.iter().all(|entry| entry.region != "gone") && reply.pools.is_empty());
         let path = format!("/v1/load?hours=4&step_minutes=60&region={region}");
-        let reply: LoadReply = serde_json::from_value(node.ask("GET", &path, "").await.1).unwrap();
+        let reply: LoadReply =
+            serde_json::from_value(node.request("GET", &path, "").await.1).unwrap();
         assert_eq!(reply.pools.len(), 1);
         assert_eq!(reply.pools[0].answers, [None, Some(4.0), Some(1.0), None]);
-        for (asked, steps) in [("", 1_440), ("?hours=192", 1_440), ("?hours=1&step_minutes=99", 1)]
+        for (query, steps) in [("", 1_440), ("?hours=192", 1_440), ("?hours=1&step_minutes=99", 1)]
         {
-            let (_, reply) = node.ask("GET", &format!("/v1/load{asked}"), "").await;
-            assert_eq!(reply["regions"][0]["answers"].as_array().unwrap().len(), steps, "{asked}");
+            let (_, reply) = node.request("GET", &format!("/v1/load{query}"), "").await;
+            assert_eq!(reply["regions"][0]["answers"].as_array().unwrap().len(), steps, "{query}");
         }
-        let (status, reply) = node.ask("GET", "/v1/load?hours=193", "").await;
+        let (status, reply) = node.request("GET", "/v1/load?hours=193", "").await;
         assert_eq!(status, 400, "{reply}");
     }
 }

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Number of days to retain, including today.
-const DAYS: u64 = 8;
+const RETENTION_DAYS: u64 = 8;
 
 const DAY_S: u64 = 86_400;
 
@@ -47,8 +47,8 @@ pub(crate) struct LoadMinute {
 pub(crate) struct LoadHistory(Arc<Path>);
 
 impl LoadHistory {
-    pub(crate) fn new(folder: &Path) -> Self {
-        Self(Arc::from(folder))
+    pub(crate) fn new(directory: &Path) -> Self {
+        Self(Arc::from(directory))
     }
 
     fn file(&self, day: u64) -> PathBuf {
@@ -62,7 +62,7 @@ impl LoadHistory {
         let path = self.file(day);
         if !path.exists() {
             fs::create_dir_all(&self.0)?;
-            self.forget_before(day.saturating_sub(DAYS - 1))?;
+            self.remove_before(day.saturating_sub(RETENTION_DAYS - 1))?;
         }
         let mut file = OpenOptions::new().create(true).append(true).open(&path)?;
         if file.metadata()?.len() >= DAY_BYTES_MAX {
@@ -73,12 +73,12 @@ impl LoadHistory {
         file.write_all(line.as_bytes())
     }
 
-    fn forget_before(&self, day: u64) -> io::Result<()> {
+    fn remove_before(&self, day: u64) -> io::Result<()> {
         // The file names are ISO dates, which sort chronologically.
         let oldest = self.file(day);
         for entry in fs::read_dir(&self.0)? {
             let path = entry?.path();
-            if path.extension().is_some_and(|of| of == "jsonl") && path < oldest {
+            if path.extension().is_some_and(|extension| extension == "jsonl") && path < oldest {
                 fs::remove_file(path)?;
             }
         }
@@ -110,12 +110,17 @@ mod tests {
     const DAY: u64 = 1_797_724_800;
 
     fn minute(at: u64, answers: u64) -> LoadMinute {
-        let of = |count| BTreeMap::from([("fra".to_owned(), count)]);
-        LoadMinute { at, answers: of(answers), rtt_us: of(2_000), ..LoadMinute::default() }
+        let for_fra = |count| BTreeMap::from([("fra".to_owned(), count)]);
+        LoadMinute {
+            at,
+            answers: for_fra(answers),
+            rtt_us: for_fra(2_000),
+            ..LoadMinute::default()
+        }
     }
 
     #[test]
-    fn minutes_are_read_back_across_days_and_a_torn_line_is_left_out() {
+    fn reads_across_days_and_skips_torn_line() {
         let dir = tempfile::tempdir().unwrap();
         let history = LoadHistory::new(&dir.path().join("load"));
         assert_eq!(history.between(DAY, DAY + DAY_S).unwrap(), []);
@@ -132,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn eight_days_are_kept_and_a_day_has_a_limit() {
+    fn retention_and_daily_size_limit_apply() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("notes.txt"), "stays").unwrap();
         let history = LoadHistory::new(dir.path());

@@ -2,7 +2,7 @@
 //! region.
 
 use super::Capacity;
-use super::projection::{after, without};
+use super::projection::{state_after, with_region_out};
 use crate::context::{ApiError, Result};
 use gslb_data_path::demand::{Arrivals, Cells, Tally, overloaded};
 use gslb_model::{Config, RegionId};
@@ -15,11 +15,11 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 
 /// How long to wait for the demand of the other nodes.
-pub(crate) const PATIENCE: Duration = Duration::from_millis(500);
+pub(crate) const DEMAND_TIMEOUT: Duration = Duration::from_millis(500);
 /// Maximum age of the cached demand.
-const FRESH: Duration = Duration::from_secs(5);
+const CACHE_MAX_AGE: Duration = Duration::from_secs(5);
 /// Minimum number of queries for estimating shares. A share is then accurate to within ten percentage points.
-const ENOUGH: f64 = 100.0;
+const QUERIES_MIN: f64 = 100.0;
 
 #[derive(Clone)]
 pub(crate) struct Demand {
@@ -29,43 +29,43 @@ pub(crate) struct Demand {
     /// Which nodes the queries of each country reached.
     pub(crate) arrivals: Arc<Arrivals>,
     /// Whether all nodes reported their demand. A missing report must not be mistaken for zero demand.
-    pub(crate) is_whole: bool,
+    pub(crate) is_complete: bool,
 }
 
 #[derive(Default)]
-pub(crate) struct Gathered(Mutex<Option<(Instant, Demand)>>);
+pub(crate) struct DemandCache(Mutex<Option<(Instant, Demand)>>);
 
 impl Capacity {
     /// Returns the demand of all nodes that report it. The result is cached for 5 s.
     pub(crate) async fn demand(&self) -> Demand {
         let state = self.context.cluster.state();
-        let mut gathered = self.cached_demand.0.lock().await;
-        if let Some((at, demand)) = gathered.as_ref()
-            && at.elapsed() < FRESH
+        let mut cached = self.cached_demand.0.lock().await;
+        if let Some((at, demand)) = cached.as_ref()
+            && at.elapsed() < CACHE_MAX_AGE
             && demand.cells.config_index == state.config_index
         {
             return demand.clone();
         }
-        let asked = self.asked().await;
-        let (is_whole, tally) = (asked.is_whole(), Arc::new(asked.tally));
-        let told = Arc::clone(&tally);
-        let cells = spawn_blocking(move || Cells::new(&told, &state)).await;
-        let is_whole = is_whole && cells.is_ok();
-        let (cells, arrivals) = (Arc::new(cells.unwrap_or_default()), Arc::new(asked.arrivals));
-        let demand = Demand { cells, tally, arrivals, is_whole };
-        *gathered = Some((Instant::now(), demand.clone()));
+        let collected = self.collect_demand().await;
+        let (is_complete, tally) = (collected.is_complete(), Arc::new(collected.tally));
+        let shared_tally = Arc::clone(&tally);
+        let cells = spawn_blocking(move || Cells::new(&shared_tally, &state)).await;
+        let is_complete = is_complete && cells.is_ok();
+        let (cells, arrivals) = (Arc::new(cells.unwrap_or_default()), Arc::new(collected.arrivals));
+        let demand = Demand { cells, tally, arrivals, is_complete };
+        *cached = Some((Instant::now(), demand.clone()));
         demand
     }
 
     /// Returns the recent demand by client class. Returns `None` if there were no queries or the collection timed out.
-    pub(crate) async fn asked_lately(&self, patience: Duration) -> Option<Arc<Cells>> {
-        let cells = timeout(patience, self.demand()).await.ok()?.cells;
+    pub(crate) async fn recent_demand(&self, time_limit: Duration) -> Option<Arc<Cells>> {
+        let cells = timeout(time_limit, self.demand()).await.ok()?.cells;
         (cells.queries() > 0.0).then_some(cells)
     }
 
     /// Returns each region's share of the recent demand in `state`, in per mille. Returns `None` if there were too few
     /// queries.
-    pub(crate) async fn asked_shares(&self, state: &State) -> Option<BTreeMap<String, u16>> {
+    pub(crate) async fn measured_shares(&self, state: &State) -> Option<BTreeMap<String, u16>> {
         let Demand { cells, .. } = self.demand().await;
         is_representative(&cells).then(|| shares_per_mille(&cells, state))
     }
@@ -88,10 +88,10 @@ impl Capacity {
         let proposal = proposal.clone();
         let work = move || {
             // Treat slow starts as finished: those regions will get their full traffic regardless of this change.
-            let now = state.once_started();
-            let then = aimed_at(&now, &proposal)?;
-            let is_other = then.config_index != now.config_index;
-            let after = if is_other { &Cells::new(&tally, &then) } else { &*cells };
+            let now = state.without_slow_starts();
+            let then = resulting_state(&now, &proposal)?;
+            let config_changed = then.config_index != now.config_index;
+            let after = if config_changed { &Cells::new(&tally, &then) } else { &*cells };
             overload(
                 Scenario { demand: &cells, state: &now },
                 Scenario { demand: after, state: &then },
@@ -99,16 +99,16 @@ impl Capacity {
         };
         // This is slow with high demand or a large configuration, so use the blocking pool.
         let overload = spawn_blocking(work).await.unwrap_or_default();
-        overload.map_or(Ok(()), |what| {
+        overload.map_or(Ok(()), |message| {
             let hint = "--plan shows where traffic would go. Admins can use --override-safety with --reason";
-            Err(ApiError::refused(RefusalCode::Overload, format!("{what}\n{hint}")))
+            Err(ApiError::refused(RefusalCode::Overload, format!("{message}\n{hint}")))
         })
     }
 }
 
 /// Returns whether there were enough queries to estimate shares from them.
 pub(crate) fn is_representative(cells: &Cells) -> bool {
-    cells.queries() * (cells.covers_s as f64) >= ENOUGH
+    cells.queries() * (cells.covers_s as f64) >= QUERIES_MIN
 }
 
 /// Returns each region's share of the demand in a state.
@@ -123,11 +123,13 @@ pub(crate) fn shares_per_mille(cells: &Cells, state: &State) -> BTreeMap<String,
 }
 
 /// Returns the state that a manual change leads to. Returns `None` if the state machine will refuse the change anyway.
-fn aimed_at(now: &State, proposal: &Proposal) -> Option<State> {
+fn resulting_state(now: &State, proposal: &Proposal) -> Option<State> {
     match &proposal.command {
         // Do not apply the command: a scheduled drill is not yet due by the last committed cluster time.
-        Command::StartDrill(start) => Some(without(now, 0, &start.region, start.pool.as_ref())),
-        _ => after(now, proposal).ok(),
+        Command::StartDrill(start) => {
+            Some(with_region_out(now, 0, &start.region, start.pool.as_ref()))
+        }
+        _ => state_after(now, proposal).ok(),
     }
 }
 
@@ -152,8 +154,8 @@ pub(crate) struct Scenario<'a> {
 /// Describes the regions that a change would overload, one per line. Returns `None` if there are none.
 pub(crate) fn overload(now: Scenario<'_>, then: Scenario<'_>) -> Option<String> {
     let over = overloaded((now.demand, now.state), (then.demand, then.state));
-    let line = |(region, [now, then, most]): (_, [f64; 3])| {
-        let percent = 100.0 * then / most;
+    let line = |(region, [now, then, limit]): (_, [f64; 3])| {
+        let percent = 100.0 * then / limit;
         format!(
             "{region} would get {then:.1} answers a second, {percent:.0} % of its capacity (now {now:.1})"
         )
@@ -168,7 +170,7 @@ mod tests {
     use gslb_state::drill::StartDrill;
 
     #[test]
-    fn a_drill_is_looked_into_though_it_is_not_due_by_the_time_that_was_agreed_last() {
+    fn scheduled_drill_is_checked_before_it_is_due() {
         let start = StartDrill {
             region: "fra".parse().unwrap(),
             pool: None,
@@ -179,7 +181,7 @@ mod tests {
             due: Some(("weekly".to_owned(), 1)),
         };
         let proposal = Proposal::from(Command::StartDrill(start));
-        assert!(after(&State::default(), &proposal).is_err());
-        assert_eq!(aimed_at(&State::default(), &proposal).unwrap().drills.running.len(), 1);
+        assert!(state_after(&State::default(), &proposal).is_err());
+        assert_eq!(resulting_state(&State::default(), &proposal).unwrap().drills.running.len(), 1);
     }
 }

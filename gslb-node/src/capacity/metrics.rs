@@ -10,10 +10,10 @@ use std::fmt;
 
 pub(crate) fn write_capacities(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
     let declared = || state.config.regions.values().filter(|region| region.capacity.is_some());
-    let most = declared().map(|region| (&region.id, region.answers_max().unwrap_or_default()));
+    let limits = declared().map(|region| (&region.id, region.answers_max().unwrap_or_default()));
     let help = "Declared capacity of a region, in answers per second";
-    out.gauges("region_capacity_answers", help, by("region", most))?;
-    let kept = |region: &RegionId| f64::from(state.load_kept(region)) / 1_000.0;
+    out.gauges("region_capacity_answers", help, by("region", limits))?;
+    let kept = |region: &RegionId| f64::from(state.load_shedding_share(region)) / 1_000.0;
     let kept = declared().map(|region| (&region.id, kept(&region.id)));
     let help = "Fraction of its traffic that a region keeps under load shedding; 1 means all";
     out.gauges("region_kept_ratio", help, by("region", kept))
@@ -27,28 +27,30 @@ pub(crate) fn write_balancers(
     let loads = by_region(state, &capacity.own_probes());
     type Pick = fn(&BalancerLoad) -> Option<f64>;
     let figures: [(&str, &str, Pick); 6] = [
-        ("servers", "Servers behind the load balancers of a region", |of| {
-            of.servers.map(|count| count as f64)
+        ("servers", "Servers behind the load balancers of a region", |load| {
+            load.servers.map(|count| count as f64)
         }),
-        ("servers_up", "Servers that are up behind the load balancers of a region", |of| {
-            of.servers_up.map(|count| count as f64)
+        ("servers_up", "Servers that are up behind the load balancers of a region", |load| {
+            load.servers_up.map(|count| count as f64)
         }),
-        ("connections", "Open connections at the load balancers of a region", |of| {
-            of.connections.map(|count| count as f64)
+        ("connections", "Open connections at the load balancers of a region", |load| {
+            load.connections.map(|count| count as f64)
         }),
-        ("queue", "Requests that wait for a server at the load balancers of a region", |of| {
-            of.queue.map(|count| count as f64)
+        ("queue", "Requests that wait for a server at the load balancers of a region", |load| {
+            load.queue.map(|count| count as f64)
         }),
-        ("error_ratio", "Fraction of the requests of a region that end with a server error", |of| {
-            of.errors_permille.map(|errors| f64::from(errors) / 1_000.0)
-        }),
-        ("response_seconds", "Response time of the servers of a region", |of| {
-            of.response_ms.map(|ms| ms as f64 / 1_000.0)
+        (
+            "error_ratio",
+            "Fraction of the requests of a region that end with a server error",
+            |load| load.errors_permille.map(|errors| f64::from(errors) / 1_000.0),
+        ),
+        ("response_seconds", "Response time of the servers of a region", |load| {
+            load.response_ms.map(|ms| ms as f64 / 1_000.0)
         }),
     ];
     for (name, help, pick) in figures {
-        let told = loads.iter().filter_map(|(region, load)| Some((region, pick(load)?)));
-        out.gauges(&format!("region_{name}"), help, by("region", told))?;
+        let values = loads.iter().filter_map(|(region, load)| Some((region, pick(load)?)));
+        out.gauges(&format!("region_{name}"), help, by("region", values))?;
     }
     Ok(())
 }

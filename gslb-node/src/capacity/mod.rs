@@ -32,11 +32,11 @@ pub(crate) struct Capacity {
     probes: Arc<Probes>,
     history: history_files::LoadHistory,
     /// The last demand report of each member.
-    member_demand: demand::LastWords,
-    cached_demand: loads::Gathered,
-    cached_probes: balancers::LastProbes,
+    member_demand: demand::MemberDemandCache,
+    cached_demand: loads::DemandCache,
+    cached_probes: balancers::ProbeCache,
     /// The demand that is assumed while there are no queries.
-    pub(crate) uniform_demand: Arc<uniform::Alike>,
+    pub(crate) uniform_demand: Arc<uniform::UniformDemand>,
 }
 
 impl Capacity {
@@ -53,9 +53,9 @@ impl Capacity {
             geoip,
             probes,
             history: history_files::LoadHistory::new(&data.join("load")),
-            member_demand: demand::LastWords::default(),
-            cached_demand: loads::Gathered::default(),
-            cached_probes: balancers::LastProbes::default(),
+            member_demand: demand::MemberDemandCache::default(),
+            cached_demand: loads::DemandCache::default(),
+            cached_probes: balancers::ProbeCache::default(),
             uniform_demand: Arc::default(),
         }
     }

@@ -10,20 +10,25 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Returns a copy of the state in which drill `id` has taken `region` out of service.
-pub(crate) fn without(now: &State, id: u64, region: &RegionId, pool: Option<&PoolId>) -> State {
+pub(crate) fn with_region_out(
+    now: &State,
+    id: u64,
+    region: &RegionId,
+    pool: Option<&PoolId>,
+) -> State {
     let mut state = now.clone();
-    let drill = Drill::seen(id, region.clone(), pool.cloned(), 0);
+    let drill = Drill::minimal(id, region.clone(), pool.cloned(), 0);
     Arc::make_mut(&mut state.drills).running.insert(id, drill);
     state
 }
 
 /// Returns the final state after a change: slow starts have finished, or a new drill has taken its region out of
 /// service.
-pub(crate) fn after(now: &State, proposal: &Proposal) -> Result<State, Reply> {
-    let tried = now.tried(proposal)?;
+pub(crate) fn state_after(now: &State, proposal: &Proposal) -> Result<State, Reply> {
+    let tried = now.dry_run(proposal)?;
     Ok(match &proposal.command {
-        Command::StartDrill(start) => without(now, 0, &start.region, start.pool.as_ref()),
-        _ => tried.once_started(),
+        Command::StartDrill(start) => with_region_out(now, 0, &start.region, start.pool.as_ref()),
+        _ => tried.without_slow_starts(),
     })
 }
 
@@ -47,39 +52,40 @@ pub(crate) async fn check_abort_shares(
         return Ok(None);
     }
     let now = capacity.context.cluster.state();
-    let state = without(&now, now.drills.last_id + 1, &start.region, start.pool.as_ref());
-    let (shares, is_measured) = match capacity.asked_shares(&state).await {
+    let state = with_region_out(&now, now.drills.last_id + 1, &start.region, start.pool.as_ref());
+    let (shares, is_measured) = match capacity.measured_shares(&state).await {
         Some(shares) => (shares, true),
-        None => (decided_shares(capacity, state).await?, false),
+        None => (compiled_shares(capacity, state).await?, false),
     };
-    let Some(why) = exceeded(conditions, &shares) else {
+    let Some(reason) = exceeded_share(conditions, &shares) else {
         return Ok(Some(Projection { shares, is_measured }));
     };
-    let by = match is_measured {
+    let caveat = match is_measured {
         true => "",
         false => " (too few queries to measure: assumes equal traffic from everywhere)",
     };
-    let what = format!("the drill would abort as soon as the region is out: {why}{by}");
-    Err(ApiError::refused(RefusalCode::Drill, what))
+    let message = format!("the drill would abort as soon as the region is out: {reason}{caveat}");
+    Err(ApiError::refused(RefusalCode::Drill, message))
 }
 
 /// Compiles `state` and returns the shares of the regions, assuming equal traffic from every client class of a name.
-async fn decided_shares(capacity: &Capacity, state: State) -> Result<BTreeMap<String, u16>> {
-    let places = capacity.geoip.table();
-    let compile = move || Compiler::new(0).compile(&state, &places);
+async fn compiled_shares(capacity: &Capacity, state: State) -> Result<BTreeMap<String, u16>> {
+    let geoip = capacity.geoip.table();
+    let compile = move || Compiler::new(0).compile(&state, &geoip);
     let compiled =
         capacity.context.within_memory("computing the effect of the drill", compile).await?;
-    let failed =
-        |why: String| ApiError::internal(format!("cannot compute the effect of the drill: {why}"));
-    Ok(compiled.map_err(|fault| failed(fault.to_string()))?.shares())
+    let failed = |reason: String| {
+        ApiError::internal(format!("cannot compute the effect of the drill: {reason}"))
+    };
+    Ok(compiled.map_err(|error| failed(error.to_string()))?.shares())
 }
 
 /// Describes the first share condition whose threshold is exceeded, including the actual share.
-pub(crate) fn exceeded(tests: &[Test], shares: &BTreeMap<String, u16>) -> Option<String> {
+pub(crate) fn exceeded_share(tests: &[Test], shares: &BTreeMap<String, u16>) -> Option<String> {
     tests.iter().find_map(|test| {
-        let Test::Share(region, over) = test else { return None };
+        let Test::Share(region, threshold) = test else { return None };
         let share = shares.get(region.as_str()).copied().unwrap_or(0);
-        let is_over = share > u16::from(*over) * 10;
+        let is_over = share > u16::from(*threshold) * 10;
         is_over.then(|| format!("{test}: it is {}.{}%", share / 10, share % 10))
     })
 }
@@ -89,12 +95,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_share_over_its_bound_is_told_with_what_it_is() {
+    fn exceeded_share_is_reported_with_its_value() {
         let condition: Condition = "healthy(fra)<50% or share(iad)>60%".parse().unwrap();
         let shares = |iad: u16| BTreeMap::from([("iad".to_owned(), iad)]);
-        assert_eq!(exceeded(condition.tests(), &shares(600)), None);
-        let told = exceeded(condition.tests(), &shares(601));
-        assert_eq!(told.as_deref(), Some("share(iad)>60%: it is 60.1%"));
-        assert_eq!(exceeded(condition.tests(), &BTreeMap::new()), None);
+        assert_eq!(exceeded_share(condition.tests(), &shares(600)), None);
+        let message = exceeded_share(condition.tests(), &shares(601));
+        assert_eq!(message.as_deref(), Some("share(iad)>60%: it is 60.1%"));
+        assert_eq!(exceeded_share(condition.tests(), &BTreeMap::new()), None);
     }
 }

@@ -8,14 +8,14 @@ use std::sync::{Arc, Mutex};
 
 /// Demand that is uniform across all names and countries, cached until the configuration changes.
 #[derive(Default)]
-pub(crate) struct Alike(Mutex<Option<(Revision, Arc<Cells>)>>);
+pub(crate) struct UniformDemand(Mutex<Option<(Revision, Arc<Cells>)>>);
 
-impl Alike {
-    pub(crate) fn of(&self, state: &State) -> Arc<Cells> {
-        let at = config_revision(state);
-        let mut kept = self.0.lock().ignore_poison();
-        kept.take_if(|(of, _)| *of != at);
-        let (_, cells) = kept.get_or_insert_with(|| (at, Arc::new(Cells::alike(state))));
+impl UniformDemand {
+    pub(crate) fn cells(&self, state: &State) -> Arc<Cells> {
+        let revision = config_revision(state);
+        let mut cached = self.0.lock().ignore_poison();
+        cached.take_if(|(cached_revision, _)| *cached_revision != revision);
+        let (_, cells) = cached.get_or_insert_with(|| (revision, Arc::new(Cells::uniform(state))));
         Arc::clone(cells)
     }
 }

@@ -31,7 +31,7 @@ impl DnsCertificate {
     pub(crate) async fn reload(&mut self) {
         let files = self.files.clone();
         let loaded = spawn_blocking(move || files.load()).await;
-        let were_still = self.watched.note_read();
+        let were_unchanged = self.watched.note_read();
         match loaded.unwrap_or_else(|error| Err(error.to_string())) {
             Ok(certificate) => {
                 self.report = report_of(&certificate);
@@ -39,9 +39,9 @@ impl DnsCertificate {
                 let ends_s = self.report.ends_s;
                 tracing::info!(ends_s, "new certificate for DNS over TLS loaded");
             }
-            Err(why) if were_still => {
-                tracing::error!(%why, "new files for DNS over TLS rejected; still using the old ones");
-                self.report.refused = Some(why);
+            Err(reason) if were_unchanged => {
+                tracing::error!(%reason, "new files for DNS over TLS rejected; still using the old ones");
+                self.report.refused = Some(reason);
             }
             Err(_) => {}
         }
@@ -49,7 +49,7 @@ impl DnsCertificate {
 }
 
 fn report_of(certificate: &CertifiedKey) -> DnsCertificateReport {
-    let own = certificate.cert.get(..1).unwrap_or_default();
-    let ends_s = Validity::of(own, &[]).map_or(0, |validity| validity.ends_s);
+    let leaf = certificate.cert.get(..1).unwrap_or_default();
+    let ends_s = Validity::from_chain(leaf, &[]).map_or(0, |validity| validity.ends_s);
     DnsCertificateReport { ends_s, refused: None }
 }

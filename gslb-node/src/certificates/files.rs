@@ -18,7 +18,7 @@ use gslb_api::CertificateReport;
 use gslb_clock as clock;
 
 /// Interval at which the files are checked for changes.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) struct Certificates {
     identity: Arc<Identity>,
@@ -30,8 +30,9 @@ pub(crate) struct Certificates {
 impl Certificates {
     pub(crate) fn new(identity: Arc<Identity>, dns: Option<DnsCertificate>) -> Self {
         let files = WatchedFiles::new(identity.files());
-        let of_dns = dns.as_ref().map(|dns| dns.report.clone());
-        let reports = watch::Sender::new(CertificateReport { dns: of_dns, ..report_of(&identity) });
+        let dns_report = dns.as_ref().map(|dns| dns.report.clone());
+        let reports =
+            watch::Sender::new(CertificateReport { dns: dns_report, ..report_of(&identity) });
         Self { identity, files, dns, reports }
     }
 
@@ -39,19 +40,19 @@ impl Certificates {
         self.dns.as_ref().map(|dns| dns.tls.clone())
     }
 
-    pub(crate) async fn follow(mut self) {
+    pub(crate) async fn watch_files(mut self) {
         let mut hangups = signal(SignalKind::hangup()).ok();
-        let mut ticks = clock::ticks(LOOK);
+        let mut ticks = clock::ticks(POLL_INTERVAL);
         loop {
-            let is_asked = tokio::select! {
+            let got_sighup = tokio::select! {
                 _ = ticks.tick() => false,
-                () = next(&mut hangups) => true,
+                () = next_hangup(&mut hangups) => true,
             };
-            if self.files.are_new() || is_asked {
+            if self.files.poll_replaced() || got_sighup {
                 self.load().await;
             }
             if let Some(dns) = &mut self.dns
-                && (dns.watched.are_new() || is_asked)
+                && (dns.watched.poll_replaced() || got_sighup)
             {
                 dns.reload().await;
                 self.reports.send_modify(|report| report.dns = Some(dns.report.clone()));
@@ -63,33 +64,33 @@ impl Certificates {
     async fn load(&mut self) {
         let identity = Arc::clone(&self.identity);
         let reload = move || identity.reload(SystemTime::now());
-        let why = match tokio::task::spawn_blocking(reload).await {
+        let reason = match tokio::task::spawn_blocking(reload).await {
             Ok(Ok(())) => None,
             Ok(Err(error)) => Some(error.to_string()),
             Err(error) => Some(error.to_string()),
         };
-        if !self.files.note_read() && why.is_some() {
+        if !self.files.note_read() && reason.is_some() {
             return;
         }
-        match &why {
+        match &reason {
             None => {
                 let ends_s = self.identity.validity().ends_s;
                 tracing::info!(ends_s, "new certificate loaded");
             }
-            Some(why) => {
-                tracing::error!(%why, "new certificate files rejected; still using the old ones");
+            Some(reason) => {
+                tracing::error!(%reason, "new certificate files rejected; still using the old ones");
             }
         }
         let dns = self.dns.as_ref().map(|dns| dns.report.clone());
         self.reports.send_replace(CertificateReport {
-            refused: why,
+            refused: reason,
             dns,
             ..report_of(&self.identity)
         });
     }
 }
 
-async fn next(hangups: &mut Option<Signal>) {
+async fn next_hangup(hangups: &mut Option<Signal>) {
     match hangups {
         Some(hangups) => drop(hangups.recv().await),
         None => std::future::pending().await,
@@ -109,19 +110,19 @@ mod tests {
     use std::fs;
 
     #[tokio::test(start_paused = true)]
-    async fn files_are_taken_when_they_fit_and_refused_when_not() {
-        let folder = tempfile::tempdir().unwrap();
-        let authority = Authority::create("lab").unwrap();
-        let own = folder.path().join("n1");
-        authority.issue_node(1, "n1", true, &[]).unwrap().save(&own).unwrap();
+    async fn reload_accepts_only_matching_key_and_certificate() {
+        let dir = tempfile::tempdir().unwrap();
+        let ca = Authority::create("lab").unwrap();
+        let own = dir.path().join("n1");
+        ca.issue_node(1, "n1", true, &[]).unwrap().save(&own).unwrap();
         let identity = Arc::new(Identity::load(&own).unwrap());
         let certificates = Certificates::new(Arc::clone(&identity), None);
         let mut reports = certificates.reports.subscribe();
-        let follow = tokio::spawn(certificates.follow());
+        let task = tokio::spawn(certificates.watch_files());
         let (before, key) = (identity.server_config(), fs::read(own.join("node.key")).unwrap());
         // A key that does not match the certificate is rejected.
-        let other = folder.path().join("other");
-        authority.issue_node(1, "n1", true, &[]).unwrap().save(&other).unwrap();
+        let other = dir.path().join("other");
+        ca.issue_node(1, "n1", true, &[]).unwrap().save(&other).unwrap();
         fs::copy(other.join("node.key"), own.join("node.key")).unwrap();
         let refused = |r: &CertificateReport| r.refused.is_some();
         let report = reports.wait_for(refused).await.unwrap().clone();
@@ -132,6 +133,6 @@ mod tests {
         reports.wait_for(|r| r.refused.is_none()).await.unwrap();
         assert!(!Arc::ptr_eq(&before, &identity.server_config()));
         assert_ne!(fs::read(own.join("node.key")).unwrap(), key);
-        follow.abort();
+        task.abort();
     }
 }

@@ -21,19 +21,19 @@ use std::time::{Duration, UNIX_EPOCH};
 use tokio::time::timeout;
 
 /// How long to wait for this node to apply a committed grant.
-const LEARN_WITHIN: Duration = Duration::from_secs(5);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the cluster key, which encrypts the secrets, and the decrypted issuing key.
 pub(crate) fn issuing_key(context: &Context, state: &State) -> Result<(ClusterKey, IssuingKey)> {
     let Some(issuer) = &state.joining.issuer else {
-        let what =
+        let message =
             "the nodes have no key to sign certificates; create one with gslbctl cluster issuer";
-        return Err(unable(what));
+        return Err(cannot_sign(message));
     };
-    let key = context.identity.cluster_key().map_err(unable)?;
+    let key = context.identity.cluster_key().map_err(cannot_sign)?;
     let no_key = "this node has no cluster.key and cannot sign: use another node";
-    let key = key.ok_or_else(|| unable(no_key))?;
-    let opened = IssuingKey::open(&key, &issuer.sealed).map_err(unable)?;
+    let key = key.ok_or_else(|| cannot_sign(no_key))?;
+    let opened = IssuingKey::open(&key, &issuer.sealed).map_err(cannot_sign)?;
     Ok((key, opened))
 }
 
@@ -49,11 +49,11 @@ pub(crate) async fn sign_granted(
         granted.is_some_and(|granted| granted.key == hash) && state.nodes.contains_key(&id)
     };
     let mut states = context.cluster.watch();
-    let state = match timeout(LEARN_WITHIN, states.wait_for(is_known)).await {
+    let state = match timeout(APPLY_TIMEOUT, states.wait_for(is_known)).await {
         Ok(Ok(state)) => Arc::clone(&state),
         _ => {
-            let what = "this node is behind the others: try again";
-            return Err(ApiError::unavailable(ErrorCode::Behind, what));
+            let message = "this node is behind the others: try again";
+            return Err(ApiError::unavailable(ErrorCode::Behind, message));
         }
     };
     let (record, granted) = (state.nodes.get(&id), state.joining.granted.get(&id));
@@ -65,8 +65,8 @@ pub(crate) async fn sign_granted(
     let hosts = hosts_of(&record.api, &record.raft);
     let node = NodeName { id, name: record.name.clone(), hosts };
     let from = UNIX_EPOCH + Duration::from_millis(from_ms);
-    let life = Duration::from_millis(ends_ms.saturating_sub(from_ms));
-    let signed = issuing.sign(&node, request, from, life);
+    let lifetime = Duration::from_millis(ends_ms.saturating_sub(from_ms));
+    let signed = issuing.sign(&node, request, from, lifetime);
     let signed = signed.map_err(ApiError::bad_request)?;
     Ok((record.clone(), signed))
 }
@@ -76,7 +76,7 @@ pub(crate) async fn certify(context: &Context, id: u64, request: &str) -> Result
     let key = key_of_request(request).map_err(ApiError::bad_request)?;
     issuing_key(context, &context.cluster.state())?;
     let grant = Command::GrantCertificate(GrantCertificate { node: id, key });
-    context.agree(grant, Origin::new(format!("node {id}"))).await?;
+    context.commit(grant, Origin::new(format!("node {id}"))).await?;
     Ok(sign_granted(context, id, request).await?.1)
 }
 
@@ -86,36 +86,36 @@ pub(crate) async fn new_certificate(context: &Context, request: &str) -> Result<
     let own = context.node_id();
     let status = context.cluster.status();
     let others = status.members.iter().map(|member| member.id).filter(|id| *id != own);
-    let mut asked: Vec<u64> = others.collect();
-    asked.sort_by_key(|id| Some(*id) != status.leader);
-    let ask = CertificateRequest { request: request.to_owned() };
-    let body = serde_json::to_vec(&ask).map_err(|error| error.to_string())?;
-    let mut why = Vec::new();
-    for id in asked {
+    let mut signers: Vec<u64> = others.collect();
+    signers.sort_by_key(|id| Some(*id) != status.leader);
+    let params = CertificateRequest { request: request.to_owned() };
+    let body = serde_json::to_vec(&params).map_err(|error| error.to_string())?;
+    let mut errors = Vec::new();
+    for id in signers {
         match context.cluster.peer(id).post("/v1/certificate", body.clone()).await {
             Ok((200, answer)) => match serde_json::from_slice::<CertificateReply>(&answer) {
                 Ok(reply) => return Ok(reply.certificate),
-                Err(error) => why.push(format!("node {id}: {error}")),
+                Err(error) => errors.push(format!("node {id}: {error}")),
             },
             Ok((status, answer)) => {
-                let said = String::from_utf8_lossy(&answer).into_owned();
-                why.push(format!("node {id} answered {status}: {said}"));
+                let text = String::from_utf8_lossy(&answer).into_owned();
+                errors.push(format!("node {id} answered {status}: {text}"));
             }
-            Err(error) => why.push(format!("node {id}: {error}")),
+            Err(error) => errors.push(format!("node {id}: {error}")),
         }
     }
     certify(context, own, request).await.map_err(|error| {
-        why.push(error.body.message);
-        why.join("; ")
+        errors.push(error.body.message);
+        errors.join("; ")
     })
 }
 
-fn unable(what: impl ToString) -> ApiError {
-    ApiError::unavailable(ErrorCode::CannotSign, what)
+fn cannot_sign(message: impl ToString) -> ApiError {
+    ApiError::unavailable(ErrorCode::CannotSign, message)
 }
 
 /// Returns the audit origin for a request from node `name`, which is joining from address `from`.
-pub(crate) fn joiner(name: &str, from: String) -> Origin {
+pub(crate) fn joining_origin(name: &str, from: String) -> Origin {
     let mut origin = Origin::new(format!("node {name}"));
     origin.caller = Caller { from, ..Caller::default() };
     origin
@@ -126,11 +126,11 @@ pub(crate) fn joiner(name: &str, from: String) -> Origin {
 pub(crate) async fn certificate(
     context: Arc<Context>,
     Extension(peer): Extension<Peer>,
-    Body(ask): Body<CertificateRequest>,
+    Body(params): Body<CertificateRequest>,
 ) -> Result<Json<CertificateReply>> {
     let Peer::Node(id) = peer else {
         return Err(ApiError::forbidden("only nodes may use this path"));
     };
-    let certificate = certify(&context, id, &ask.request).await?;
+    let certificate = certify(&context, id, &params.request).await?;
     Ok(Json(CertificateReply { certificate }))
 }

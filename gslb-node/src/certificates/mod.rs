@@ -19,11 +19,10 @@ use std::fmt;
 pub(crate) fn write_metrics(report: CertificateReport, out: &mut Exposition<'_>) -> fmt::Result {
     let left_s = |ends_s: i64| ends_s as f64 - (clock::unix_ms() / 1_000) as f64;
     let ends = [("node", left_s(report.ends_s)), ("authority", left_s(report.authority_ends_s))];
-    let ends = ends.into_iter().chain(report.dns.as_ref().map(|of| ("dns", left_s(of.ends_s))));
-    let help =
-        "Time until the node certificate, the CA certificate and the certificate for DNS over TLS expire";
+    let ends = ends.into_iter().chain(report.dns.as_ref().map(|dns| ("dns", left_s(dns.ends_s))));
+    let help = "Time until the node certificate, the CA certificate and the certificate for DNS over TLS expire";
     out.gauges("certificate_left_seconds", help, by("of", ends))?;
     let help = "1 while new certificate files are rejected and the old ones are used";
-    let refused = report.refused.or(report.dns.and_then(|of| of.refused));
+    let refused = report.refused.or(report.dns.and_then(|dns| dns.refused));
     out.gauge("certificate_stuck", help, f64::from(refused.is_some()))
 }

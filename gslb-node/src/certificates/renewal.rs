@@ -10,14 +10,14 @@ use gslb_clock as clock;
 use std::sync::Arc;
 
 /// Interval between checks of whether the certificate is due for renewal.
-const LOOK: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Pause after each renewal attempt.
-const REST: Duration = Duration::from_secs(60);
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Requests a new certificate whenever two thirds of the current certificate's lifetime have passed.
 pub(crate) async fn run(context: Arc<Context>) {
     let identity = &context.identity;
-    let mut ticks = clock::ticks(LOOK);
+    let mut ticks = clock::ticks(POLL_INTERVAL);
     loop {
         ticks.tick().await;
         let now_s = i64::try_from(clock::unix_ms() / 1_000).unwrap_or(i64::MAX);
@@ -27,15 +27,15 @@ pub(crate) async fn run(context: Arc<Context>) {
         match renew(&context, identity).await {
             // The file watcher validates and loads the new files, as if an operator had replaced them.
             Ok(()) => tracing::info!("certificate renewed"),
-            Err(why) => tracing::warn!(%why, "cannot renew the certificate; retrying"),
+            Err(reason) => tracing::warn!(%reason, "cannot renew the certificate; retrying"),
         }
-        sleep(REST).await;
+        sleep(RETRY_INTERVAL).await;
     }
 }
 
 fn is_due(validity: Validity, now_s: i64) -> bool {
-    let life = validity.ends_s.saturating_sub(validity.begins_s);
-    now_s.saturating_sub(validity.begins_s) >= life / 3 * 2
+    let lifetime_s = validity.ends_s.saturating_sub(validity.begins_s);
+    now_s.saturating_sub(validity.begins_s) >= lifetime_s / 3 * 2
 }
 
 /// Generates a key, obtains a certificate for it from the cluster, and replaces the key and certificate files.
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_certificate_is_due_when_two_thirds_of_its_life_are_over() {
+    fn renewal_is_due_after_two_thirds_of_lifetime() {
         let validity = Validity { begins_s: 100, ends_s: 400, authority_ends_s: 9_000 };
         for (now_s, due) in [(0, false), (299, false), (300, true), (400, true), (9_000, true)] {
             assert_eq!(is_due(validity, now_s), due, "{now_s}");

@@ -141,6 +141,6 @@ pub(super) struct Target {
     /// The region: eu, na or as
     pub(super) region: String,
     /// Address of the demo, if more than one is running
-    #[arg(long, value_name = "ADDRESS:PORT", default_value_t = crate::demo::SWITCH)]
+    #[arg(long, value_name = "ADDRESS:PORT", default_value_t = crate::demo::CONTROL_ADDRESS)]
     pub(super) at: SocketAddr,
 }

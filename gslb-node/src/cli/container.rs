@@ -1,14 +1,14 @@
 //! Helper commands for containers without a shell: copying the node's files, and a readiness check.
 
 use crate::config;
-use gslb_identity::{Identity, create_private_folder, with_causes, write_atomic};
+use gslb_identity::{Identity, create_private_dir, with_causes, write_atomic};
 use std::fs;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 use std::time::Duration;
 
-const READY_WITHIN: Duration = Duration::from_secs(3);
+const READY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Copies a node's files and makes the copies readable only by the current user. Files in a Kubernetes Secret belong to
 /// root and are group-readable, and a node rejects key files with such permissions.
@@ -17,18 +17,18 @@ pub(super) fn copy(from: &Path, to: &Path) -> Result<(), String> {
         format!("cannot {verb} {}: {error}", path.display())
     };
     let identity = Identity::load(from).map_err(|error| error.to_string())?;
-    if let Ok(there) = Identity::load(to)
-        && (&there.cluster_uuid, there.node_id) != (&identity.cluster_uuid, identity.node_id)
+    if let Ok(existing) = Identity::load(to)
+        && (&existing.cluster_uuid, existing.node_id) != (&identity.cluster_uuid, identity.node_id)
     {
         return Err(format!(
             "{} belongs to another node ({}, number {}): give {} an empty directory",
             to.display(),
-            there.name,
-            there.node_id,
+            existing.name,
+            existing.node_id,
             identity.name
         ));
     }
-    create_private_folder(to).map_err(|error| failed("create", to, error))?;
+    create_private_dir(to).map_err(|error| failed("create", to, error))?;
     for entry in fs::read_dir(from).map_err(|error| failed("read", from, error))? {
         let entry = entry.map_err(|error| failed("read", from, error))?;
         let (source, target) = (entry.path(), to.join(entry.file_name()));
@@ -44,12 +44,12 @@ pub(super) fn copy(from: &Path, to: &Path) -> Result<(), String> {
 /// Requests `/readyz` from the local node that `file` configures. Returns the response body, or an error if the node is
 /// not ready.
 pub(super) async fn ready(file: &Path) -> Result<String, String> {
-    let config = config::load(file).map_err(|faults| faults.to_string())?;
+    let config = config::load(file).map_err(|errors| errors.to_string())?;
     let identity = Identity::load(&config.identity).map_err(|error| error.to_string())?;
-    let mut at = config.api.listen;
-    match at.ip() {
-        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => at.set_ip(Ipv4Addr::LOCALHOST.into()),
-        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => at.set_ip(Ipv6Addr::LOCALHOST.into()),
+    let mut address = config.api.listen;
+    match address.ip() {
+        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => address.set_ip(Ipv4Addr::LOCALHOST.into()),
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => address.set_ip(Ipv6Addr::LOCALHOST.into()),
         _ => {}
     }
     // Use the host name from the node's certificate, regardless of the address it listens on.
@@ -57,14 +57,14 @@ pub(super) async fn ready(file: &Path) -> Result<String, String> {
     let host = format!("{kind}{}.{}.gslb.internal", identity.node_id, identity.cluster);
     let tls = identity.client_config().map_err(|error| error.to_string())?;
     let client = reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy();
-    let ask = async {
-        let client = client.resolve(&host, at).timeout(READY_WITHIN).build()?;
-        let answer = client.get(format!("https://{host}:{}/readyz", at.port())).send().await?;
+    let request = async {
+        let client = client.resolve(&host, address).timeout(READY_TIMEOUT).build()?;
+        let answer = client.get(format!("https://{host}:{}/readyz", address.port())).send().await?;
         Ok::<_, reqwest::Error>((answer.status().is_success(), answer.text().await?))
     };
-    match ask.await {
+    match request.await {
         Ok((true, lines)) => Ok(lines),
         Ok((false, lines)) => Err(format!("not ready:\n{}", lines.trim_end())),
-        Err(error) => Err(format!("no answer from {at}: {}", with_causes(&error))),
+        Err(error) => Err(format!("no answer from {address}: {}", with_causes(&error))),
     }
 }

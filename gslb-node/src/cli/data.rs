@@ -1,42 +1,45 @@
 //! The `gslb-node data verify` command.
 
 use gslb_api::Broken;
-use gslb_consensus::raft::{DataReport, FileReport, NOT_OF_RAFT, Verdict, verify_data};
+use gslb_consensus::raft::{DataReport, FileReport, NON_RAFT_ENTRIES, Verdict, verify_data};
 use gslb_consensus::trail::Trail;
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use super::run::{CONFIGURATION, FAILED, fail};
+use super::run::{EXIT_CONFIGURATION, EXIT_FAILED, fail};
 use crate::config;
 
 /// Exit code for a damaged file.
-const STORAGE: u8 = 3;
+const EXIT_STORAGE: u8 = 3;
 
 /// Checks a data directory and prints the findings. Returns exit code 0 if all files are intact.
-pub(super) fn verify(file: Option<&Path>, folder: Option<PathBuf>, json: bool) -> ExitCode {
-    let folder = match (file, folder) {
+pub(super) fn verify(file: Option<&Path>, dir: Option<PathBuf>, json: bool) -> ExitCode {
+    let dir = match (file, dir) {
         (Some(file), _) => match config::load(file) {
             Ok(config) => config.data,
-            Err(faults) => return fail(faults, CONFIGURATION),
+            Err(errors) => return fail(errors, EXIT_CONFIGURATION),
         },
-        (None, Some(folder)) => folder,
+        (None, Some(dir)) => dir,
         (None, None) => {
-            return fail("missing argument: --config FILE or the data directory", CONFIGURATION);
+            return fail(
+                "missing argument: --config FILE or the data directory",
+                EXIT_CONFIGURATION,
+            );
         }
     };
-    let report = match verify_data(&folder) {
+    let report = match verify_data(&dir) {
         Ok(mut report) => {
-            add_others(&folder, &mut report);
+            add_non_raft_files(&dir, &mut report);
             report
         }
-        Err(error) => return fail(format!("{}: {error}", folder.display()), FAILED),
+        Err(error) => return fail(format!("{}: {error}", dir.display()), EXIT_FAILED),
     };
     let text = if json {
         serde_json::to_string_pretty(&report).map_or_else(|error| error.to_string(), |t| t + "\n")
     } else {
-        told(&report)
+        format_report(&report)
     };
     let _ = write!(io::stdout(), "{text}");
     exit_code(&report).into()
@@ -44,19 +47,19 @@ pub(super) fn verify(file: Option<&Path>, folder: Option<PathBuf>, json: bool) -
 
 /// Adds the files outside the Raft log to the report. Verifies that each record of the audit trail follows from the
 /// previous one, and lists the non-essential files as skipped.
-fn add_others(folder: &Path, report: &mut DataReport) {
-    for name in NOT_OF_RAFT.into_iter().filter(|name| folder.join(name).exists()) {
+fn add_non_raft_files(dir: &Path, report: &mut DataReport) {
+    for name in NON_RAFT_ENTRIES.into_iter().filter(|name| dir.join(name).exists()) {
         let (verdict, says) = match name {
-            "audit" => match Trail::verify_files(&folder.join(name)) {
+            "audit" => match Trail::verify_files(&dir.join(name)) {
                 Err(error) => (Verdict::Unchecked, error.to_string()),
                 Ok(found) => match found.broken {
                     None => {
-                        let what =
+                        let suffix =
                             "records; gslbctl audit verify compares them with the other nodes";
-                        (Verdict::Good, format!("{} {what}", found.records))
+                        (Verdict::Good, format!("{} {suffix}", found.records))
                     }
-                    Some(Broken { number, place, why }) => {
-                        (Verdict::Altered, format!("record {number} ({place}): {why}"))
+                    Some(Broken { number, place, why: reason }) => {
+                        (Verdict::Altered, format!("record {number} ({place}): {reason}"))
                     }
                 },
             },
@@ -71,17 +74,17 @@ fn add_others(folder: &Path, report: &mut DataReport) {
 
 fn exit_code(report: &DataReport) -> u8 {
     match () {
-        () if report.has(Verdict::Damaged) => STORAGE,
-        () if report.has(Verdict::Unchecked) || report.has(Verdict::Altered) => FAILED,
+        () if report.has(Verdict::Damaged) => EXIT_STORAGE,
+        () if report.has(Verdict::Unchecked) || report.has(Verdict::Altered) => EXIT_FAILED,
         () => 0,
     }
 }
 
 /// Formats the report: one line for each file, followed by a summary with advice.
-fn told(report: &DataReport) -> String {
+fn format_report(report: &DataReport) -> String {
     let mut text = String::new();
     for file in &report.files {
-        let word = match file.verdict {
+        let label = match file.verdict {
             Verdict::Good => "ok",
             Verdict::Damaged => "DAMAGED",
             Verdict::Foreign => "foreign",
@@ -89,22 +92,22 @@ fn told(report: &DataReport) -> String {
             Verdict::Altered => "ALTERED",
             Verdict::Skipped => "skipped",
         };
-        let _ = writeln!(text, "{word:<10} {}: {}", file.file, file.says);
+        let _ = writeln!(text, "{label:<10} {}: {}", file.file, file.says);
     }
-    let folder = report.folder.display();
+    let dir = report.folder.display();
     let _ = match exit_code(report) {
-        0 => writeln!(text, "{folder}: intact"),
-        STORAGE => writeln!(
+        0 => writeln!(text, "{dir}: intact"),
+        EXIT_STORAGE => writeln!(
             text,
-            "{folder}: damaged, so the node will not start. Remove the node and add it again; if the \
+            "{dir}: damaged, so the node will not start. Remove the node and add it again; if the \
              majority of the voters is lost, see gslbctl snapshot restore --help"
         ),
         _ if report.has(Verdict::Altered) => writeln!(
             text,
-            "{folder}: the audit trail was altered. The node still starts; gslbctl audit verify shows whether \
+            "{dir}: the audit trail was altered. The node still starts; gslbctl audit verify shows whether \
              other nodes have an intact copy"
         ),
-        _ => writeln!(text, "{folder}: not everything was checked"),
+        _ => writeln!(text, "{dir}: not everything was checked"),
     };
     text
 }
@@ -114,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn damage_counts_for_more_than_what_was_not_looked_at() {
+    fn damage_takes_precedence_over_unchecked_files() {
         let file = |verdict: &Verdict| {
             let (file, says) = ("f".to_owned(), "s".to_owned());
             FileReport { file, verdict: *verdict, says }
@@ -129,7 +132,7 @@ mod tests {
         {
             assert_eq!(exit_code(&report(verdicts)), code, "{verdicts:?}");
         }
-        let text = told(&report(&[Good, Damaged]));
+        let text = format_report(&report(&[Good, Damaged]));
         assert!(text.starts_with("ok         f: s\nDAMAGED    f: s\nd: damaged, "), "{text}");
     }
 }

@@ -18,9 +18,9 @@ use std::sync::Arc;
 
 pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlError> {
     let file = open(&args.file)?;
-    let config = config::load(&args.config).map_err(|faults| CtlError::Faults(faults.0))?;
+    let config = config::load(&args.config).map_err(|errors| CtlError::InvalidConfig(errors.0))?;
     let identity = Identity::load(&config.identity)?;
-    let (backup, lost) = resealed(file.backup.clone(), &identity, &args)?;
+    let (backup, lost) = reseal_secrets(file.backup.clone(), &identity, &args)?;
     let about = backup.about.clone();
     let saved: Vec<String> = backup.state.nodes.values().map(|node| node.name.clone()).collect();
     let record = NodeRecord {
@@ -28,37 +28,37 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         raft: config.raft.advertise.clone(),
         api: config.api.advertise.clone(),
     };
-    let (reason, from) = (args.reason.trim(), machine());
+    let (reason, from) = (args.reason.trim(), host_name());
     if reason.is_empty() {
         return Err(CtlError::Usage("--reason is empty: the audit trail needs one".to_owned()));
     }
-    let by = args.by.unwrap_or_else(login);
+    let by = args.by.unwrap_or_else(login_name);
     let confirmed = args.confirm.as_ref() == Some(&identity.cluster);
-    let ask = Restore {
+    let request = Restore {
         data_dir: &config.data,
         identity: &identity,
         record,
         backup,
         above: args.above,
-        gives_up: confirmed,
+        confirmed,
         by,
         from,
         reason: reason.to_owned(),
         at_ms: gslb_clock::unix_ms(),
     };
-    let done = match restore_data(ask.clone()) {
+    let done = match restore_data(request.clone()) {
         Err(RestoreError::NeedsConfirmation) => {
             let is_new = !identity.founder && !config.data.join("data.toml").exists();
             confirm(&identity.cluster, is_new, args.confirm.as_deref())?;
-            restore_data(Restore { gives_up: true, ..ask })
+            restore_data(Restore { confirmed: true, ..request })
         }
         done => done,
     };
     let done = done.map_err(|error| CtlError::File(error.to_string()))?;
     let missing_geoip = restore_files(&file, &config.data, done.before.as_deref())?;
-    let is_own = about.cluster_uuid == identity.cluster_uuid;
-    let others = others(&identity, if is_own { saved } else { Vec::new() });
-    let told = serde_json::json!({
+    let is_same_cluster = about.cluster_uuid == identity.cluster_uuid;
+    let others = other_nodes(&identity, if is_same_cluster { saved } else { Vec::new() });
+    let summary = serde_json::json!({
         "cluster": identity.cluster,
         "node": identity.name,
         "revision": done.revision.to_string(),
@@ -71,7 +71,7 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         "without_secret": lost.keys,
         "missing_geoip_files": missing_geoip,
     });
-    output.show(&told, |o| {
+    output.show(&summary, |o| {
         let (from, now) = (about.revision(), done.revision);
         o.line(&format!(
             "node {} is restored to revision {from} of cluster {}; it continues as revision {now}",
@@ -81,9 +81,9 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
             o.line(&format!("the old contents of its data directory are in {}", before.display()));
         }
         print_lost_headers(&lost.headers, o);
-        tell_lost_keys(&lost.zones, &lost.keys, o);
+        print_lost_keys(&lost.zones, &lost.keys, o);
         print_missing_geoip(&missing_geoip, o);
-        tell_what_is_next(&others, done.new_cluster, o);
+        print_next_steps(&others, done.new_cluster, o);
     })
 }
 
@@ -94,9 +94,9 @@ fn restore_files(
     before: Option<&Path>,
 ) -> Result<Vec<String>, CtlError> {
     let (state, store) = (&file.backup.state, PlaceStore::new(data));
-    let failed = |what: &str, error: std::io::Error| {
+    let failed = |item: &str, error: std::io::Error| {
         CtlError::File(format!(
-            "the state is restored, but not {what} in {}: {error}. Fix this and restore again",
+            "the state is restored, but not {item} in {}: {error}. Fix this and restore again",
             data.display()
         ))
     };
@@ -120,7 +120,7 @@ fn print_missing_geoip(files: &[String], o: Output) {
              newer files.",
             files.join(", ")
         );
-        o.say(Tone::Warn, &warning);
+        o.paragraph(Tone::Warn, &warning);
     }
 }
 
@@ -133,7 +133,7 @@ fn print_lost_headers(monitors: &[String], o: Output) {
 }
 
 /// Objects whose secrets were lost, because no available key decrypts them.
-struct Lost {
+struct LostSecrets {
     /// Monitors that lost their secret headers.
     headers: Vec<String>,
     /// Signed zones that lost their DNSSEC keys.
@@ -144,32 +144,32 @@ struct Lost {
 
 /// Re-encrypts the backup's secrets with the key of this node's cluster. Returns the backup and the secrets that were
 /// lost.
-fn resealed(
+fn reseal_secrets(
     backup: Backup,
     identity: &Identity,
     args: &SnapshotRestore,
-) -> Result<(Backup, Lost), CtlError> {
+) -> Result<(Backup, LostSecrets), CtlError> {
     // The cluster key counts as correct if it decrypts the monitors' secrets or the keys of at least one zone.
     let is_sealed = backup.is_sealed();
-    let (mut backup, headers) = opened(backup, identity, args)?;
+    let (mut backup, headers) = open_monitor_secrets(backup, identity, args)?;
     let (zones, keys) = seal_keys(&mut backup, identity, args)?;
-    let is_right = is_sealed || zones.len() < backup.state.dnssec.len();
-    if !(zones.is_empty() || is_right || args.without_secrets) {
-        return Err(cannot_open(&backup.about.cluster));
+    let is_correct_key = is_sealed || zones.len() < backup.state.dnssec.len();
+    if !(zones.is_empty() || is_correct_key || args.without_secrets) {
+        return Err(wrong_key_error(&backup.about.cluster));
     }
-    Ok((backup, Lost { headers, zones, keys }))
+    Ok((backup, LostSecrets { headers, zones, keys }))
 }
 
 /// Decrypts the monitors' secret headers in the backup, or drops them if `--without-secrets` is set. Returns the backup
 /// and the monitors that lost their headers.
-fn opened(
+fn open_monitor_secrets(
     backup: Backup,
     identity: &Identity,
     args: &SnapshotRestore,
 ) -> Result<(Backup, Vec<String>), CtlError> {
     if args.without_secrets {
-        let (backup, lack) = backup.without_secrets();
-        return Ok((backup, lack.iter().map(ToString::to_string).collect()));
+        let (backup, affected) = backup.without_secrets();
+        return Ok((backup, affected.iter().map(ToString::to_string).collect()));
     }
     if !backup.is_sealed() {
         return Ok((backup, Vec::new()));
@@ -180,11 +180,11 @@ fn opened(
     };
     let cluster = backup.about.cluster.clone();
     let opened = key.and_then(|key| backup.open(&key).ok());
-    opened.map(|backup| (backup, Vec::new())).ok_or_else(|| cannot_open(&cluster))
+    opened.map(|backup| (backup, Vec::new())).ok_or_else(|| wrong_key_error(&cluster))
 }
 
 /// Returns the error for a backup that neither the given nor the local cluster key decrypts.
-fn cannot_open(cluster: &str) -> CtlError {
+fn wrong_key_error(cluster: &str) -> CtlError {
     CtlError::Usage(format!(
         "nothing was restored: this key does not decrypt the secrets in the backup. Use --cluster-key with the \
          cluster.key that cluster {cluster} had when the backup was saved (in the identity directory of each \
@@ -193,7 +193,7 @@ fn cannot_open(cluster: &str) -> CtlError {
 }
 
 /// Prints the steps that bring the other nodes into the restored cluster.
-fn tell_what_is_next(others: &BTreeSet<String>, new_cluster: bool, o: Output) {
+fn print_next_steps(others: &BTreeSet<String>, new_cluster: bool, o: Output) {
     let names = others.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
     match (new_cluster, others.is_empty()) {
         (true, true) => {
@@ -217,7 +217,7 @@ fn tell_what_is_next(others: &BTreeSet<String>, new_cluster: bool, o: Output) {
 }
 
 /// Prints the signed zones and TSIG keys that lost their secrets, and how to recover them.
-fn tell_lost_keys(zones: &[String], keys: &[String], o: Output) {
+fn print_lost_keys(zones: &[String], keys: &[String], o: Output) {
     if !keys.is_empty() {
         let keys = keys.join(", ");
         o.line(&format!("these keys for DNS updates are lost: {keys}. Add them again (gslbctl key add), or restore"));
@@ -247,7 +247,7 @@ fn seal_keys(
     let given = args.cluster_key.as_deref().map(ClusterKey::read).transpose()?;
     let keys: Vec<ClusterKey> = given.into_iter().chain(own.clone()).collect();
     let lost = backup.state.seal_zone_secrets(|public, sealed| {
-        let algorithm = SigningAlgorithm::of_key(public);
+        let algorithm = SigningAlgorithm::from_public_key(public);
         let open = |key: &ClusterKey| ZoneKey::open(key, algorithm, sealed).ok();
         keys.iter().find_map(open)?.seal(own.as_ref()?).ok()
     });
@@ -267,7 +267,7 @@ fn seal_keys(
 }
 
 /// Returns the names of all other known nodes: the founders, the known members and the nodes in `saved`.
-fn others(identity: &Identity, saved: Vec<String>) -> BTreeSet<String> {
+fn other_nodes(identity: &Identity, saved: Vec<String>) -> BTreeSet<String> {
     let known = identity.founders.iter().chain(&identity.members).map(|node| node.name.clone());
     known.chain(saved).filter(|name| *name != identity.name).collect()
 }
@@ -276,14 +276,14 @@ fn others(identity: &Identity, saved: Vec<String>) -> BTreeSet<String> {
 ///
 /// Anyone with write access to the data directory can forge this name, so the audit record only identifies honest
 /// operators.
-fn login() -> String {
-    let named = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let found = ["SUDO_USER", "USER", "LOGNAME"].into_iter().find_map(named);
+fn login_name() -> String {
+    let env_var = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
+    let found = ["SUDO_USER", "USER", "LOGNAME"].into_iter().find_map(env_var);
     found.unwrap_or_else(|| format!("uid {}", rustix::process::getuid()))
 }
 
 /// Returns the host name of this machine, or an empty string if it is unavailable.
-fn machine() -> String {
+fn host_name() -> String {
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     name.trim().to_owned()
 }
@@ -292,30 +292,30 @@ fn machine() -> String {
 fn confirm(cluster: &str, is_new: bool, given: Option<&str>) -> Result<(), CtlError> {
     let typed = match given {
         Some(given) => given.to_owned(),
-        None => ask_for(cluster, is_new)?,
+        None => prompt_for_name(cluster, is_new)?,
     };
     if typed.trim() == cluster {
         return Ok(());
     }
-    let what = "nothing was restored: this node belongs to an existing cluster, which would lose \
+    let message = "nothing was restored: this node belongs to an existing cluster, which would lose \
                 every change since the backup. To confirm, type the cluster's name";
-    let hint = if is_new { NOT_THE_FIRST } else { "" };
-    Err(CtlError::Usage(format!("{what}, or use --confirm {cluster}{hint}")))
+    let hint = if is_new { NOT_FOUNDER_HINT } else { "" };
+    Err(CtlError::Usage(format!("{message}, or use --confirm {cluster}{hint}")))
 }
 
 /// The hint for a node that has no data and is not the founder of its cluster.
-const NOT_THE_FIRST: &str =
+const NOT_FOUNDER_HINT: &str =
     ". If the cluster is new, restore on its first node instead: the others then join";
 
-fn ask_for(cluster: &str, is_new: bool) -> Result<String, CtlError> {
-    let hint = if is_new { NOT_THE_FIRST } else { "" };
-    let told = format!(
+fn prompt_for_name(cluster: &str, is_new: bool) -> Result<String, CtlError> {
+    let hint = if is_new { NOT_FOUNDER_HINT } else { "" };
+    let prompt = format!(
         "This node belongs to an existing cluster. Every change since the backup will be lost,\nand \
          you have to empty every other node and add it again. Do this only if the majority\nof the \
          voters is lost for good{hint}.\nType the name of the cluster ({cluster}) to continue: "
     );
     if std::io::stdin().is_terminal() {
-        let _ = write!(std::io::stderr(), "{}", paint(false, Tone::Warn, &told));
+        let _ = write!(std::io::stderr(), "{}", paint(false, Tone::Warn, &prompt));
     }
     let mut line = String::new();
     let read = std::io::stdin().lock().read_line(&mut line);

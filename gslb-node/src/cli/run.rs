@@ -12,15 +12,15 @@ use tokio::runtime::Builder;
 use super::args::{Cli, Command, Data, Demo, Switch};
 use super::restore::restore;
 use super::{container, data};
-use crate::config::{self, AnycastConfig, check_world, may_not_ping};
+use crate::config::{self, AnycastConfig, check_environment, is_ping_denied};
 use crate::demo;
 use crate::join::{self, JoinError, Place};
-use crate::node::{RunningNode, StartError, keep_no_large_blocks};
+use crate::node::{RunningNode, StartError, limit_malloc_thresholds};
 use gslb_consensus::raft::is_in_use;
 
-pub(super) const FAILED: u8 = 1;
+pub(super) const EXIT_FAILED: u8 = 1;
 /// Exit code for a usage or configuration error.
-pub(super) const CONFIGURATION: u8 = 2;
+pub(super) const EXIT_CONFIGURATION: u8 = 2;
 
 /// Runs `gslb-node`, or `gslbctl` if the binary is invoked under that name.
 ///
@@ -37,18 +37,20 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
                 let file = file.display();
                 print(format!("joined; to start the node: gslb-node --config {file}\n"), 0)
             }
-            Ok(file) => node(&file, cli.end_with_stdin),
+            Ok(file) => run_node(&file, cli.end_with_stdin),
             Err(code) => code,
         };
     }
     match (cli.command, cli.config) {
-        (None, None) => print(Cli::command().render_help(), CONFIGURATION),
-        (None, Some(file)) => node(&file, cli.end_with_stdin),
+        (None, None) => print(Cli::command().render_help(), EXIT_CONFIGURATION),
+        (None, Some(file)) => run_node(&file, cli.end_with_stdin),
         (Some(Command::Check { config }), _) => check(&config),
-        (Some(Command::Ready { config }), _) => block_on(container::ready(&config), |_| FAILED)
-            .map_or_else(|code| code, |lines| print(lines, 0)),
+        (Some(Command::Ready { config }), _) => {
+            block_on(container::ready(&config), |_| EXIT_FAILED)
+                .map_or_else(|code| code, |lines| print(lines, 0))
+        }
         (Some(Command::Copy { from, to }), _) => container::copy(&from, &to)
-            .map_or_else(|error| fail(error, FAILED), |()| ExitCode::SUCCESS),
+            .map_or_else(|error| fail(error, EXIT_FAILED), |()| ExitCode::SUCCESS),
         (Some(Command::Data(Data::Verify { config, folder, json })), _) => {
             data::verify(config.as_deref(), folder, json)
         }
@@ -66,7 +68,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
             let mut text = Vec::new();
             match clap_mangen::Man::new(Cli::command()).render(&mut text) {
                 Ok(()) => print(String::from_utf8_lossy(&text), 0),
-                Err(error) => fail(error, FAILED),
+                Err(error) => fail(error, EXIT_FAILED),
             }
         }
     }
@@ -80,23 +82,23 @@ fn join(
     config: Option<PathBuf>,
     dir: Option<PathBuf>,
 ) -> Result<PathBuf, ExitCode> {
-    let place = match (config, dir) {
+    let destination = match (config, dir) {
         (Some(file), _) => Place::File(file),
-        (None, Some(folder)) => Place::Folder(folder),
+        (None, Some(dir)) => Place::Directory(dir),
         (None, None) => {
-            let what = "missing directory for the node's files: use --dir DIR or --config FILE";
-            return Err(fail(what, CONFIGURATION));
+            let message = "missing directory for the node's files: use --dir DIR or --config FILE";
+            return Err(fail(message, EXIT_CONFIGURATION));
         }
     };
-    block_on(join::join(address, token, &place), JoinError::exit_code)
+    block_on(join::join(address, token, &destination), JoinError::exit_code)
 }
 
-fn node(file: &Path, end_with_stdin: bool) -> ExitCode {
+fn run_node(file: &Path, end_with_stdin: bool) -> ExitCode {
     let config = match config::load(file) {
         Ok(config) => config,
-        Err(faults) => return fail(faults, CONFIGURATION),
+        Err(errors) => return fail(errors, EXIT_CONFIGURATION),
     };
-    keep_no_large_blocks();
+    limit_malloc_thresholds();
     let run = async {
         let node = RunningNode::start(config).await?;
         node.run(end_with_stdin).await
@@ -105,28 +107,29 @@ fn node(file: &Path, end_with_stdin: bool) -> ExitCode {
 }
 
 fn check(file: &Path) -> ExitCode {
-    let faults = match config::load(file) {
+    let errors = match config::load(file) {
         Ok(config) => {
             for warning in config.anycast.iter().flat_map(AnycastConfig::warnings) {
                 let _ = writeln!(io::stderr(), "{}: warning: {warning}", file.display());
             }
-            if may_not_ping() {
-                let what = "monitors of kind icmp have no result here: sysctl net.ipv4.ping_group_range lacks this group";
-                let _ = writeln!(io::stderr(), "{}: warning: {what}", file.display());
+            if is_ping_denied() {
+                let message = "monitors of kind icmp have no result here: sysctl net.ipv4.ping_group_range lacks this group";
+                let _ = writeln!(io::stderr(), "{}: warning: {message}", file.display());
             }
             if is_in_use(&config.data) {
-                let what = "the node is running: ports that are in use are assumed to be its own";
-                let _ = writeln!(io::stderr(), "{}: {what}", file.display());
+                let message =
+                    "the node is running: ports that are in use are assumed to be its own";
+                let _ = writeln!(io::stderr(), "{}: {message}", file.display());
             }
-            check_world(&config)
+            check_environment(&config)
         }
-        Err(faults) => faults,
+        Err(errors) => errors,
     };
-    if faults.0.is_empty() {
+    if errors.0.is_empty() {
         return print(format!("{}: ok\n", file.display()), 0);
     }
-    let _ = writeln!(io::stderr(), "{faults}");
-    CONFIGURATION.into()
+    let _ = writeln!(io::stderr(), "{errors}");
+    EXIT_CONFIGURATION.into()
 }
 
 fn run_demo(args: Demo) -> ExitCode {
@@ -138,7 +141,7 @@ fn run_demo(args: Demo) -> ExitCode {
             Some(Switch::Revive(target)) => demo::switch(target.at, &target.region, true).await,
         }
     };
-    block_on(run, |_: &String| FAILED).err().unwrap_or(ExitCode::SUCCESS)
+    block_on(run, |_: &String| EXIT_FAILED).err().unwrap_or(ExitCode::SUCCESS)
 }
 
 /// Prints `text` and returns `code` as the exit code. Write errors, such as a closed pipe, are ignored.
@@ -161,7 +164,7 @@ fn block_on<T, E: Display>(
 ) -> Result<T, ExitCode> {
     let mut builder = Builder::new_multi_thread();
     let runtime = builder.worker_threads(2).thread_name("gslb").enable_all().build();
-    let runtime = runtime.map_err(|error| fail(error, FAILED))?;
+    let runtime = runtime.map_err(|error| fail(error, EXIT_FAILED))?;
     let task: Pin<Box<dyn Future<Output = _> + '_>> = Box::pin(task);
     let done = runtime.block_on(task);
     // Threads that are blocked on standard input or a slow disk must not delay the exit.
@@ -174,12 +177,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_line_is_sound() {
+    fn cli_definition_is_valid() {
         Cli::command().debug_assert();
     }
 
     #[test]
-    fn everything_after_ctl_is_for_gslbctl() {
+    fn ctl_passes_all_arguments_to_gslbctl() {
         let cli = Cli::parse_from(["gslb-node", "ctl", "--json", "status", "--help"]);
         let Some(Command::Ctl { args }) = cli.command else { panic!("{cli:?}") };
         assert_eq!(args, ["--json", "status", "--help"]);

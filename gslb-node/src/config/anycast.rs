@@ -48,18 +48,20 @@ fn is_private(asn: u32) -> bool {
 
 impl AnycastConfig {
     pub fn prefixes_for(&self, router: &RouterConfig) -> impl Iterator<Item = &Prefix> {
-        self.prefixes.iter().filter(move |prefix| router.families.contains(&Family::of(prefix)))
+        self.prefixes
+            .iter()
+            .filter(move |prefix| router.families.contains(&Family::from_prefix(prefix)))
     }
 
     /// Returns a warning if a router in another, public AS would get a prefix longer than /24 or /48, which other
     /// networks ignore.
     pub fn too_long_for(&self, router: &RouterConfig) -> Option<String> {
-        let most = |prefix: &&Prefix| if prefix.address().is_ipv4() { 24 } else { 48 };
-        let long = self.prefixes_for(router).find(|prefix| prefix.length() > most(prefix))?;
-        let (most, asn) = (most(&long), router.asn);
+        let max_length = |prefix: &&Prefix| if prefix.address().is_ipv4() { 24 } else { 48 };
+        let long = self.prefixes_for(router).find(|prefix| prefix.length() > max_length(prefix))?;
+        let (max_length, asn) = (max_length(&long), router.asn);
         (asn != self.asn && !is_private(asn)).then(|| {
             format!(
-                "{long} is longer than /{most}: other networks ignore it. Announce the /{most} around it \
+                "{long} is longer than /{max_length}: other networks ignore it. Announce the /{max_length} around it \
                  (`prefixes`) to AS {asn}"
             )
         })
@@ -67,14 +69,17 @@ impl AnycastConfig {
 
     /// Returns warnings about settings that are valid but probably unintended.
     pub fn warnings(&self) -> Vec<String> {
-        let about = |of: &RouterConfig| [self.too_long_for(of), of.without_effect(self.asn)];
-        let of_routers = self.routers.iter().flat_map(about).flatten();
-        let is_told = |of: &&Prefix| {
-            self.routers.iter().any(|router| router.families.contains(&Family::of(of)))
+        let router_warnings = |router: &RouterConfig| {
+            [self.too_long_for(router), router.ineffective_setting(self.asn)]
         };
-        let untold = self.prefixes.iter().find(|prefix| !is_told(prefix));
-        let untold = untold.map(|of| format!("no router gets {of}: see the `families` of each"));
-        of_routers.chain(untold).collect()
+        let per_router = self.routers.iter().flat_map(router_warnings).flatten();
+        let has_router = |prefix: &&Prefix| {
+            self.routers.iter().any(|router| router.families.contains(&Family::from_prefix(prefix)))
+        };
+        let unannounced = self.prefixes.iter().find(|prefix| !has_router(prefix));
+        let unannounced = unannounced
+            .map(|prefix| format!("no router gets {prefix}: see the `families` of each"));
+        per_router.chain(unannounced).collect()
     }
 
     /// Returns the query rate of the node's self-checks, in queries per second.
@@ -87,44 +92,46 @@ impl AnycastConfig {
 pub(super) fn read_anycast(
     fields: &Fields<'_, '_>,
     listen: &[SocketAddr],
-    folder: &Path,
+    dir: &Path,
 ) -> AnycastConfig {
     let addresses: Vec<Address> = fields.list("addresses");
     let addresses: Vec<IpAddr> = addresses.into_iter().map(|Address(ip)| ip).collect();
-    if !(1..=ADDRESSES_MAX).contains(&addresses.len()) && !fields.is_broken() {
-        let what =
+    if !(1..=ADDRESSES_MAX).contains(&addresses.len()) && !fields.has_errors() {
+        let message =
             format!("list 1 to {ADDRESSES_MAX} addresses that clients query: [\"192.0.2.53\"]");
-        fields.fault("addresses", what);
+        fields.error("addresses", message);
     }
     let mut prefixes: Vec<Prefix> = fields.list("prefixes");
     if !fields.has("prefixes") {
         prefixes = addresses.iter().map(|address| Prefix::host(*address)).collect();
     }
-    if prefixes.is_empty() && !addresses.is_empty() && !fields.is_broken() {
-        fields.fault("prefixes", "at least one prefix is needed");
+    if prefixes.is_empty() && !addresses.is_empty() && !fields.has_errors() {
+        fields.error("prefixes", "at least one prefix is needed");
     }
     let shortest = |prefix: &Prefix| if prefix.address().is_ipv4() { 8 } else { 16 };
     if let Some(wide) = prefixes.iter().find(|prefix| prefix.length() < shortest(prefix)) {
-        let what = format!("{wide} is a large part of the Internet: announce only your own prefix");
-        fields.fault("prefixes", what);
+        let message =
+            format!("{wide} is a large part of the Internet: announce only your own prefix");
+        fields.error("prefixes", message);
     }
     let is_checked = |prefix: &Prefix| addresses.iter().any(|at| prefix.contains(*at));
     if !addresses.is_empty()
-        && let Some(bare) = prefixes.iter().find(|prefix| !is_checked(prefix))
+        && let Some(unchecked) = prefixes.iter().find(|prefix| !is_checked(prefix))
     {
-        let what = format!("{bare} has none of `addresses`, so nothing would check it: add one");
-        fields.fault("prefixes", what);
+        let message =
+            format!("{unchecked} has none of `addresses`, so nothing would check it: add one");
+        fields.error("prefixes", message);
     }
     let routers = fields.tables("routers", "address");
-    if !(1..=ROUTERS_MAX).contains(&routers.len()) && !fields.is_broken() {
-        fields.fault("routers", format!("add 1 to {ROUTERS_MAX} routers: [[anycast.routers]]"));
+    if !(1..=ROUTERS_MAX).contains(&routers.len()) && !fields.has_errors() {
+        fields.error("routers", format!("add 1 to {ROUTERS_MAX} routers: [[anycast.routers]]"));
     }
-    let places: BTreeSet<_> =
-        routers.iter().map(|of| (of.text("address"), of.text("port"))).collect();
-    if places.len() < routers.len() {
-        fields.fault("routers", "a router is listed twice");
+    let distinct: BTreeSet<_> =
+        routers.iter().map(|router| (router.text("address"), router.text("port"))).collect();
+    if distinct.len() < routers.len() {
+        fields.error("routers", "a router is listed twice");
     }
-    let families: Vec<Family> = prefixes.iter().map(Family::of).collect();
+    let families: Vec<Family> = prefixes.iter().map(Family::from_prefix).collect();
     let config = AnycastConfig {
         addresses: addresses.iter().filter_map(|ip| listener(fields, *ip, listen)).collect(),
         prefixes,
@@ -132,9 +139,9 @@ pub(super) fn read_anycast(
         router_id: fields.parsed("router_id"),
         check: read_check(fields),
         drain_max: millis(fields, "drain_max", 1_000, 3_600_000, 300_000),
-        routers: routers.iter().filter_map(|of| read_router(of, &families, folder)).collect(),
+        routers: routers.iter().filter_map(|router| read_router(router, &families, dir)).collect(),
     };
-    fields.done();
+    fields.finish();
     config
 }
 
@@ -150,15 +157,20 @@ fn read_check(fields: &Fields<'_, '_>) -> AnycastCheck {
 
 /// Returns the DNS socket address for an anycast IP. Records an error if no DNS listener covers it.
 fn listener(fields: &Fields<'_, '_>, ip: IpAddr, listen: &[SocketAddr]) -> Option<SocketAddr> {
-    let takes = |at: &&SocketAddr| {
+    let covers = |at: &&SocketAddr| {
         at.ip() == ip || at.ip().is_unspecified() && at.is_ipv4() == ip.is_ipv4()
     };
     let at = SocketAddr::new(ip, DNS_PORT);
-    if listen.iter().filter(|listener| listener.port() == DNS_PORT).any(|of| takes(&of)) {
+    if listen
+        .iter()
+        .filter(|listener| listener.port() == DNS_PORT)
+        .any(|candidate| covers(&candidate))
+    {
         return Some(at);
     }
-    let what = format!("clients query {at}, where [dns] does not listen: add it to its `listen`");
-    fields.fault("addresses", what);
+    let message =
+        format!("clients query {at}, where [dns] does not listen: add it to its `listen`");
+    fields.error("addresses", message);
     None
 }
 
@@ -169,11 +181,11 @@ mod tests {
     use std::path::Path;
 
     #[test]
-    fn routers_are_told_of_the_addresses_alone_unless_prefixes_are_given() {
+    fn prefixes_default_to_host_routes() {
         let text = "[anycast]\naddresses = [\"192.0.2.53\", \"2001:db8:53::53\"]\nas = 65010\n\
                     [[anycast.routers]]\naddress = \"10.0.0.1\"\nas = \"4200000000\"\n\
                     next_hop_ipv6 = \"2001:db8::2\"\ncommunities = [\"65010:42\", \"4200000000:1:7\"]\nhold_time = \"3s\"\n";
-        let config = read(text, Path::new("node.toml")).unwrap_or_else(|faults| panic!("{faults}"));
+        let config = read(text, Path::new("node.toml")).unwrap_or_else(|errors| panic!("{errors}"));
         let anycast = config.anycast.unwrap();
         let prefixes: Vec<String> = anycast.prefixes.iter().map(ToString::to_string).collect();
         assert_eq!(prefixes, ["192.0.2.53/32", "2001:db8:53::53/128"]);
@@ -186,17 +198,17 @@ mod tests {
         );
         assert!(anycast.warnings().is_empty());
         let public = RouterConfig { asn: 3_320, ..router.clone() };
-        let told = anycast.too_long_for(&public).unwrap();
-        assert!(told.starts_with("192.0.2.53/32 is longer than /24"), "{told}");
+        let warning = anycast.too_long_for(&public).unwrap();
+        assert!(warning.starts_with("192.0.2.53/32 is longer than /24"), "{warning}");
     }
 
     #[test]
-    fn what_would_announce_nothing_or_unchecked_routes_is_refused() {
+    fn rejects_invalid_anycast_settings() {
         let text = "[dns]\nlisten = [\"10.0.0.2:53\"]\n[anycast]\naddresses = [\"192.0.2.53\"]\n\
                     prefixes = [\"198.51.100.0/24\", \"2001:db8::/32\"]\n[[anycast.routers]]\n\
                     address = \"10.0.0.1\"\nas = 65000\nhold_time = \"1s\"\ncommunities = [\"no:export\", \"No-Export\"]\n";
-        let faults = read(text, Path::new("node.toml")).unwrap_err().0;
-        let told: Vec<String> = faults.iter().map(ToString::to_string).collect();
+        let errors = read(text, Path::new("node.toml")).unwrap_err().0;
+        let messages: Vec<String> = errors.iter().map(ToString::to_string).collect();
         let wanted = [
             "node.toml:5: anycast.prefixes: 198.51.100.0/24 has none of `addresses`",
             "node.toml:4: anycast.addresses: clients query 192.0.2.53:53, where [dns] does not listen",
@@ -205,14 +217,17 @@ mod tests {
             "node.toml:9: anycast.routers[10.0.0.1].hold_time: \"1s\" is not within 3s",
             "node.toml:6: anycast.routers[10.0.0.1].next_hop_ipv6: IPv6 routes need",
         ];
-        assert_eq!(told.len(), wanted.len(), "{told:#?}");
+        assert_eq!(messages.len(), wanted.len(), "{messages:#?}");
         for start in wanted {
-            assert!(told.iter().any(|fault| fault.starts_with(start)), "{start}\n{told:#?}");
+            assert!(
+                messages.iter().any(|message| message.starts_with(start)),
+                "{start}\n{messages:#?}"
+            );
         }
     }
 
     #[test]
-    fn a_session_for_each_family_needs_no_other_next_hop_and_has_no_warning() {
+    fn session_per_family_needs_no_next_hop() {
         let text = |first: &str, second: &str| {
             format!(
                 "[anycast]\naddresses = [\"192.0.2.53\", \"2001:db8:53::53\"]\nas = 65010\n\
@@ -222,8 +237,8 @@ mod tests {
         };
         let parse = |text: &str| read(text, Path::new("node.toml"));
         let config = parse(&text("[\"ipv4\"]", "\"IPv6\"")).unwrap().anycast.unwrap();
-        let gets = |place: usize| {
-            let prefixes = config.prefixes_for(&config.routers[place]);
+        let gets = |index: usize| {
+            let prefixes = config.prefixes_for(&config.routers[index]);
             prefixes.map(ToString::to_string).collect::<Vec<_>>()
         };
         assert_eq!(
@@ -240,13 +255,13 @@ mod tests {
             ("[]", "families: none of `prefixes` is of these"),
             ("[\"ipv5\"]", "families: \"ipv5\": expected ipv4 or ipv6"),
         ] {
-            let told = parse(&text(families, "[\"ipv6\"]")).unwrap_err().to_string();
-            assert!(told.contains(wanted) && told.lines().count() == 1, "{told}");
+            let message = parse(&text(families, "[\"ipv6\"]")).unwrap_err().to_string();
+            assert!(message.contains(wanted) && message.lines().count() == 1, "{message}");
         }
     }
 
     #[test]
-    fn what_does_nothing_within_an_as_or_towards_another_is_warned_of() {
+    fn warns_about_ineffective_prepend_and_local_pref() {
         let warnings = |asn: u32, more: &str| {
             let text = format!(
                 "[anycast]\naddresses = [\"192.0.2.53\"]\nas = 65010\n[[anycast.routers]]\n\

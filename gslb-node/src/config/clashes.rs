@@ -12,16 +12,17 @@ struct Listener {
 
 impl Listener {
     /// Returns whether this listener would accept connections to the local address `ip`.
-    fn takes(&self, ip: IpAddr) -> bool {
+    fn covers(&self, ip: IpAddr) -> bool {
         // `[::]` also covers all IPv4 addresses, except for DNS listeners, which open one socket per address family.
-        let every = self.address.ip().is_unspecified();
-        let both = self.address.is_ipv6() && !self.path.starts_with("dns.");
-        self.address.ip() == ip || every && (both || self.address.is_ipv4() == ip.is_ipv4())
+        let is_wildcard = self.address.ip().is_unspecified();
+        let is_dual_stack = self.address.is_ipv6() && !self.path.starts_with("dns.");
+        self.address.ip() == ip
+            || is_wildcard && (is_dual_stack || self.address.is_ipv4() == ip.is_ipv4())
     }
 
     fn clashes_with(&self, other: &Self) -> bool {
         let same_port = self.address.port() == other.address.port() && self.address.port() != 0;
-        same_port && (self.takes(other.address.ip()) || other.takes(self.address.ip()))
+        same_port && (self.covers(other.address.ip()) || other.covers(self.address.ip()))
     }
 }
 
@@ -35,11 +36,11 @@ pub(super) fn clashes(config: &NodeConfig) -> Vec<(&'static str, String)> {
     let all = dns.chain(others).chain(plain);
     let all: Vec<Listener> = all.map(|(path, address)| Listener { path, address }).collect();
     let mut found = Vec::new();
-    for (place, listener) in all.iter().enumerate() {
-        let before = all.iter().take(place).find(|other| listener.clashes_with(other));
+    for (index, listener) in all.iter().enumerate() {
+        let before = all.iter().take(index).find(|other| listener.clashes_with(other));
         let Some(Listener { path, address }) = before else { continue };
         let own = listener.address;
-        let what = if own == *address {
+        let message = if own == *address {
             format!("{own} is also used by {path}: each needs its own port")
         } else {
             format!(
@@ -47,9 +48,9 @@ pub(super) fn clashes(config: &NodeConfig) -> Vec<(&'static str, String)> {
                  [::], or use another port"
             )
         };
-        found.push((listener.path, what));
+        found.push((listener.path, message));
     }
-    found.extend(checked_through_proxy(config).map(|what| ("dns.proxy_from", what)));
+    found.extend(checked_through_proxy(config).map(|message| ("dns.proxy_from", message)));
     found
 }
 
@@ -72,23 +73,23 @@ mod tests {
     use std::path::Path;
 
     /// Returns the configuration errors of a file with these listeners.
-    fn faults(dns: &[&str], api: &str, raft: &str) -> Vec<String> {
+    fn errors(dns: &[&str], api: &str, raft: &str) -> Vec<String> {
         let text = format!(
             "[dns]\nlisten = {dns:?}\n[api]\nadvertise = \"a:1\"\nlisten = \"{api}\"\n\
              [raft]\nadvertise = \"a:2\"\nlisten = \"{raft}\"\n"
         );
         match read(&text, Path::new("node.toml")) {
             Ok(_) => Vec::new(),
-            Err(faults) => faults.0.iter().map(ToString::to_string).collect(),
+            Err(diagnostics) => diagnostics.0.iter().map(ToString::to_string).collect(),
         }
     }
 
     #[test]
-    fn listeners_that_exclude_each_other_are_named_with_line_and_field() {
+    fn conflicting_listeners_report_line_and_field() {
         let (dns, own, other) = ("192.0.2.1:53", "192.0.2.1:8053", "192.0.2.1:8054");
         let plain = "0.0.0.0:8053\"\nplain = \"127.0.0.1:8053";
         let (in_dns, in_raft) = ("2: dns.listen", "8: raft.listen");
-        for (dns, api, raft, at, told) in [
+        for (dns, api, raft, at, expected) in [
             (&[dns][..], own, own, in_raft, "192.0.2.1:8053 is also used by api.listen"),
             (&[dns], own, "0.0.0.0:8053", in_raft, "0.0.0.0:8053 overlaps with 192.0.2.1:8053"),
             (&[dns], own, "[::]:8053", in_raft, "[::]:8053 overlaps with 192.0.2.1:8053"),
@@ -108,20 +109,20 @@ mod tests {
                 "127.0.0.1:8053 overlaps with 0.0.0.0:8053 of api.listen",
             ),
         ] {
-            let (found, told) = (faults(dns, api, raft), format!("node.toml:{at}: {told}"));
-            assert!(found.len() == 1 && found[0].starts_with(&told), "{told}\n{found:#?}");
+            let (found, expected) = (errors(dns, api, raft), format!("node.toml:{at}: {expected}"));
+            assert!(found.len() == 1 && found[0].starts_with(&expected), "{expected}\n{found:#?}");
         }
     }
 
     #[test]
-    fn what_can_be_opened_side_by_side_is_no_clash() {
+    fn compatible_listeners_do_not_clash() {
         for (dns, api, raft) in [
             (&["0.0.0.0:53", "[::]:53"][..], "0.0.0.0:8053", "0.0.0.0:8054"),
             (&["127.0.0.1:0"], "127.0.0.1:0", "127.0.0.1:0"),
             (&["192.0.2.1:53"], "192.0.2.2:53", "192.0.2.3:53"),
             (&["[::]:8053"], "0.0.0.0:8053", "192.0.2.3:53"),
         ] {
-            assert_eq!(faults(dns, api, raft), [""; 0]);
+            assert_eq!(errors(dns, api, raft), [""; 0]);
         }
     }
 }

@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_secret_is_read_as_bind_and_knot_write_it() {
+    fn parses_bind_and_knot_secret_formats() {
         let secret = "445536bcd2513298075a5d379663c962".parse::<CookieSecret>().unwrap();
         assert_eq!("0x445536BCD2513298075A5D379663C962".parse(), Ok(secret));
         assert_eq!(format!("{secret:?}"), "CookieSecret(..)");

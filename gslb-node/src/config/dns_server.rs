@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_needs_no_port() {
+    fn port_defaults_to_53() {
         let at = |text: &str| Ok(DnsServer::At(text.parse().unwrap()));
         assert_eq!("System".parse(), Ok(DnsServer::System));
         assert_eq!("192.0.2.1".parse(), at("192.0.2.1:53"));

@@ -13,16 +13,16 @@ pub enum Family {
 impl Family {
     pub const ALL: [Self; 2] = [Self::Ipv4, Self::Ipv6];
 
-    pub fn of(prefix: &Prefix) -> Self {
-        Self::of_address(prefix.address())
+    pub fn from_prefix(prefix: &Prefix) -> Self {
+        Self::from_address(prefix.address())
     }
 
-    pub fn of_address(address: IpAddr) -> Self {
+    pub fn from_address(address: IpAddr) -> Self {
         if address.is_ipv4() { Self::Ipv4 } else { Self::Ipv6 }
     }
 
     /// Returns the name used in configuration files, URL paths and `--json` output.
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Ipv4 => "ipv4",
             Self::Ipv6 => "ipv6",
@@ -35,7 +35,7 @@ impl FromStr for Family {
 
     fn from_str(text: &str) -> Result<Self, &'static str> {
         let text = text.trim().to_ascii_lowercase();
-        let known = Self::ALL.into_iter().find(|family| family.word() == text);
+        let known = Self::ALL.into_iter().find(|family| family.as_str() == text);
         known.ok_or("expected ipv4 or ipv6")
     }
 }

@@ -21,28 +21,29 @@ pub struct TlsConfig {
 }
 
 /// Reads the `[dns.tls]` table. `plain` holds the UDP and TCP listen addresses, whose IPs are the default for TLS.
-pub(super) fn read_tls(fields: &Fields<'_, '_>, plain: &[SocketAddr], folder: &Path) -> TlsConfig {
+pub(super) fn read_tls(fields: &Fields<'_, '_>, plain: &[SocketAddr], dir: &Path) -> TlsConfig {
     let listen = read_addresses(fields).unwrap_or_else(|| {
-        let mut beside: Vec<_> =
+        let mut defaults: Vec<_> =
             plain.iter().map(|at| SocketAddr::new(at.ip(), TLS_PORT)).collect();
-        beside.sort();
-        beside.dedup();
-        beside
+        defaults.sort();
+        defaults.dedup();
+        defaults
     });
-    let path = |key| folder.join(fields.required::<PathBuf>(key).unwrap_or_default());
+    let path = |key| dir.join(fields.required::<PathBuf>(key).unwrap_or_default());
     let files = CertificateFiles { certificate: path("certificate"), key: path("key") };
-    fields.done();
+    fields.finish();
     TlsConfig { listen, files }
 }
 
 pub(super) fn read_proxies(fields: &Fields<'_, '_>) -> Vec<Prefix> {
     let proxies: Vec<Proxy> = fields.list("proxy_from");
     if proxies.len() > PROXIES_MAX {
-        fields.fault("proxy_from", format!("at most {PROXIES_MAX} prefixes are allowed"));
+        fields.error("proxy_from", format!("at most {PROXIES_MAX} prefixes are allowed"));
     }
     if let Some(Proxy(all)) = proxies.iter().find(|proxy| proxy.0.length() == 0) {
-        let what = format!("with {all} anybody could pose as any client: list your proxies only");
-        fields.fault("proxy_from", what);
+        let message =
+            format!("with {all} anybody could pose as any client: list your proxies only");
+        fields.error("proxy_from", message);
     }
     proxies.into_iter().map(|proxy| proxy.0).collect()
 }
@@ -64,39 +65,47 @@ mod tests {
     use super::*;
     use crate::config::read;
 
-    fn fault(text: &str) -> String {
-        let faults = read(text, Path::new("node.toml")).unwrap_err().0;
-        assert_eq!(faults.len(), 1, "{faults:?}");
-        faults[0].to_string()
+    fn single_error(text: &str) -> String {
+        let errors = read(text, Path::new("node.toml")).unwrap_err().0;
+        assert_eq!(errors.len(), 1, "{errors:?}");
+        errors[0].to_string()
     }
 
     #[test]
-    fn tls_is_answered_at_port_853_of_the_addresses_of_dns_unless_others_are_listed() {
+    fn tls_defaults_to_port_853_of_dns_addresses() {
         let tls = "[dns.tls]\ncertificate = \"dns.pem\"\nkey = \"/keys/dns.key\"\n";
         let text = format!("[dns]\nlisten = [\"192.0.2.1:53\", \"192.0.2.1:5353\"]\n{tls}");
         let config = read(&text, Path::new("/etc/gslb/node.toml")).unwrap().dns.tls.unwrap();
         assert_eq!(config.listen, ["192.0.2.1:853".parse().unwrap()]);
         assert_eq!(config.files.certificate, Path::new("/etc/gslb/dns.pem"));
         assert_eq!(config.files.key, Path::new("/keys/dns.key"));
-        let told = fault(&format!("{text}listen = \"192.0.2.1:53\"\n"));
-        assert!(told.contains(":6: dns.tls.listen: 192.0.2.1:53 is also used by dns."), "{told}");
-        let told = fault("[dns.tls]\ncertificate = \"dns.pem\"\n");
-        assert!(told.contains("dns.tls.key: this field is required"), "{told}");
+        let message = single_error(&format!("{text}listen = \"192.0.2.1:53\"\n"));
+        assert!(
+            message.contains(":6: dns.tls.listen: 192.0.2.1:53 is also used by dns."),
+            "{message}"
+        );
+        let message = single_error("[dns.tls]\ncertificate = \"dns.pem\"\n");
+        assert!(message.contains("dns.tls.key: this field is required"), "{message}");
     }
 
     #[test]
-    fn proxies_are_addresses_or_prefixes_but_neither_everybody_nor_the_node_itself() {
+    fn proxy_from_is_parsed_and_validated() {
         let text = |list: &str| format!("[dns]\nproxy_from = [{list}]\n");
-        let of = |list: &str| read(&text(list), Path::new("node.toml")).unwrap().dns.proxy_from;
+        let parse = |list: &str| read(&text(list), Path::new("node.toml")).unwrap().dns.proxy_from;
         let expected = ["192.0.2.1/32", "2001:db8::/48"].map(|text| text.parse().unwrap());
-        assert_eq!(of("\" 192.0.2.1\", \"2001:DB8::/48\""), expected);
-        assert_eq!(of(&"\"192.0.2.1\",".repeat(PROXIES_MAX)).len(), PROXIES_MAX);
-        assert!(fault(&text(&"\"192.0.2.1\",".repeat(PROXIES_MAX + 1))).contains("at most 64"));
-        assert!(fault(&text("\"::/0\"")).contains(":2: dns.proxy_from: with ::/0 anybody"));
-        assert!(fault(&text("\"dnsdist\"")).contains(":2: dns.proxy_from: \"dnsdist\""));
+        assert_eq!(parse("\" 192.0.2.1\", \"2001:DB8::/48\""), expected);
+        assert_eq!(parse(&"\"192.0.2.1\",".repeat(PROXIES_MAX)).len(), PROXIES_MAX);
+        assert!(
+            single_error(&text(&"\"192.0.2.1\",".repeat(PROXIES_MAX + 1))).contains("at most 64")
+        );
+        assert!(single_error(&text("\"::/0\"")).contains(":2: dns.proxy_from: with ::/0 anybody"));
+        assert!(single_error(&text("\"dnsdist\"")).contains(":2: dns.proxy_from: \"dnsdist\""));
         let anycast = "[anycast]\naddresses = [\"192.0.2.53\"]\nas = 65010\nrouter_id = \"192.0.2.1\"\n\
                        [[anycast.routers]]\naddress = \"192.0.2.254\"\nas = 65000\n";
-        let told = fault(&(text("\"192.0.2.0/24\"") + anycast));
-        assert!(told.contains(":2: dns.proxy_from: 192.0.2.0/24 contains the anycast"), "{told}");
+        let message = single_error(&(text("\"192.0.2.0/24\"") + anycast));
+        assert!(
+            message.contains(":2: dns.proxy_from: 192.0.2.0/24 contains the anycast"),
+            "{message}"
+        );
     }
 }

@@ -30,4 +30,6 @@ pub use node_config::{
 pub use query_logs::{DnstapConfig, DnstapTo, LogFiles, QueryLogConfig};
 pub use read::{load, read};
 pub use routers::{Community, PASSWORD_MAX, RouterConfig};
-pub use world::{check_world, in_words, is_elsewhere, may_not_ping, try_bind, writable};
+pub use world::{
+    check_environment, describe_bind_error, ensure_writable, is_elsewhere, is_ping_denied, try_bind,
+};

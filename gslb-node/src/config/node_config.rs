@@ -40,7 +40,7 @@ pub struct NodeConfig {
     /// The Raft addresses (`host:port`) of the nodes that an observer replicates from, in order of preference.
     pub observe_from: Vec<String>,
     /// Whether an observer uses the GeoIP data of the node that it replicates from.
-    pub places_from_feed: bool,
+    pub geoip_from_feed: bool,
     pub anycast: Option<AnycastConfig>,
     /// MaxMind DB files. Each file fills in the data that the earlier files lack. If empty, the built-in table is used.
     pub databases: Vec<PathBuf>,
@@ -55,7 +55,7 @@ impl NodeConfig {
         let anycast = self
             .anycast
             .iter()
-            .flat_map(|of| &of.addresses)
+            .flat_map(|anycast| &anycast.addresses)
             .map(SocketAddr::ip)
             .collect::<Vec<_>>();
         let listen = self.dns.listen.iter().map(SocketAddr::ip);
@@ -126,7 +126,7 @@ pub enum WhenStale {
 
 impl WhenStale {
     /// Describes what happens to the node's DNS answers without a quorum.
-    pub fn in_words(self) -> &'static str {
+    pub fn describe(self) -> &'static str {
         match self {
             Self::Serve => "DNS answers continue from the last agreed state",
             Self::Subtract => {

@@ -1,7 +1,7 @@
 //! Reads `node.toml`.
 
 use gslb_consensus::raft::{SpaceLimits, Timers};
-use gslb_model::document::input::{Fields, Reading, text_of};
+use gslb_model::document::input::{DocumentParser, Fields, decode_text};
 use gslb_model::limits::SITE_LEN_MAX;
 use gslb_model::{Fault, Faults};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -39,81 +39,81 @@ const LOG_FILTER: &str = "info,openraft=off";
 pub fn load(path: &Path) -> Result<NodeConfig, Faults> {
     let name = path.display().to_string();
     let bytes = std::fs::read(path).map_err(|error| {
-        let mut fault = Fault::new("", format!("cannot read the file: {error}"));
-        fault.file = Some(name.clone());
-        Faults(vec![fault])
+        let mut diagnostic = Fault::new("", format!("cannot read the file: {error}"));
+        diagnostic.file = Some(name.clone());
+        Faults(vec![diagnostic])
     })?;
-    read(&text_of(bytes), path)
+    read(&decode_text(bytes), path)
 }
 
 /// Parses the text of `node.toml`. `path` names the file in errors, and relative paths are resolved against its
 /// directory.
 pub fn read(text: &str, path: &Path) -> Result<NodeConfig, Faults> {
     let name = path.display().to_string();
-    let reading = Reading::new(text, Some(&name));
+    let reading = DocumentParser::new(text, Some(&name));
     let table = reading.parse();
     let root = reading.fields(&table);
-    let folder = path.parent().unwrap_or(Path::new(""));
-    let nothing = Spanned::new(0..0, DeTable::new());
-    let table = |key| root.table(key).unwrap_or_else(|| reading.fields(&nothing));
-    let place = table("place");
-    let databases: Vec<FilePath> = place.list("databases");
-    let places_from_feed = read_place_source(&place, &databases);
+    let dir = path.parent().unwrap_or(Path::new(""));
+    let empty = Spanned::new(0..0, DeTable::new());
+    let table = |key| root.table(key).unwrap_or_else(|| reading.fields(&empty));
+    let geoip = table("place");
+    let databases: Vec<FilePath> = geoip.list("databases");
+    let geoip_from_feed = read_geoip_source(&geoip, &databases);
     let observe = root.table("observe");
-    let dns = read_dns(&table("dns"), observe.is_some(), folder);
-    let anycast = root.table("anycast").map(|fields| read_anycast(&fields, &dns.listen, folder));
-    let data = folder.join(root.text("data").unwrap_or("data"));
+    let dns = read_dns(&table("dns"), observe.is_some(), dir);
+    let anycast = root.table("anycast").map(|fields| read_anycast(&fields, &dns.listen, dir));
+    let data = dir.join(root.text("data").unwrap_or("data"));
     let config = NodeConfig {
         file: path.to_owned(),
         name: root.text("name").map(|name| name.trim().to_owned()),
         site: read_site(&root),
         references: read_references(&root),
-        probe_certificate: root.table("probes").and_then(|fields| read_probes(&fields, folder)),
-        identity: folder.join(root.text("identity").unwrap_or("identity")),
-        query_log: root.table("query_log").map(|fields| read_query_log(&fields, folder, &data)),
-        dnstap: root.table("dnstap").map(|fields| read_dnstap(&fields, folder, &data)),
+        probe_certificate: root.table("probes").and_then(|fields| read_probes(&fields, dir)),
+        identity: dir.join(root.text("identity").unwrap_or("identity")),
+        query_log: root.table("query_log").map(|fields| read_query_log(&fields, dir, &data)),
+        dnstap: root.table("dnstap").map(|fields| read_dnstap(&fields, dir, &data)),
         data,
         space: read_space(&table("space")),
         budget: read_budget(&table("budget")),
-        backup: root.table("backup").map(|fields| read_backup(&fields, folder)),
+        backup: root.table("backup").map(|fields| read_backup(&fields, dir)),
         stale_after: millis(&root, "stale_after", 1_000, 86_400_000, 60_000),
         dns,
         anycast,
         api: read_api(&table("api")),
         raft: read_raft(&table("raft")),
         observe_from: observe.as_ref().map_or_else(Vec::new, read_observe),
-        places_from_feed,
-        databases: databases.into_iter().map(|path| folder.join(path.0)).collect(),
+        geoip_from_feed,
+        databases: databases.into_iter().map(|path| dir.join(path.0)).collect(),
         log: read_log(&table("log")),
     };
-    root.done();
-    let mut faults = reading.finish();
+    root.finish();
+    let mut errors = reading.finish();
     // Look for conflicts only if parsing succeeded. An invalid field falls back to its default, which could cause a
     // false conflict.
-    if faults.0.is_empty() {
-        for (path, what) in clashes(&config) {
+    if errors.0.is_empty() {
+        for (path, message) in clashes(&config) {
             let (file, line) = (Some(name.clone()), line_of(text, path));
-            faults.0.push(Fault { file, line, ..Fault::new(path, what) });
+            errors.0.push(Fault { file, line, ..Fault::new(path, message) });
         }
     }
-    faults.or(config)
+    errors.or(config)
 }
 
 /// Reads the paths of the client certificate that probes present, and of its key.
-fn read_probes(fields: &Fields<'_, '_>, folder: &Path) -> Option<CertificateFiles> {
+fn read_probes(fields: &Fields<'_, '_>, dir: &Path) -> Option<CertificateFiles> {
     let [certificate, key] = ["certificate", "key"].map(|field| fields.text(field));
     if certificate.is_some() != key.is_some() {
-        fields.fault("", "`certificate` and `key` belong together");
+        fields.error("", "`certificate` and `key` belong together");
     }
-    fields.done();
-    Some(CertificateFiles { certificate: folder.join(certificate?), key: folder.join(key?) })
+    fields.finish();
+    Some(CertificateFiles { certificate: dir.join(certificate?), key: dir.join(key?) })
 }
 
 /// Reads the site name. A site is a failure domain, such as a data centre or a provider.
 fn read_site(fields: &Fields<'_, '_>) -> String {
     let site = fields.text("site").unwrap_or_default().trim();
     if fields.has("site") && !(1..=SITE_LEN_MAX).contains(&site.len()) {
-        fields.fault("site", format!("expected a name of 1 to {SITE_LEN_MAX} bytes"));
+        fields.error("site", format!("expected a name of 1 to {SITE_LEN_MAX} bytes"));
     }
     site.to_owned()
 }
@@ -127,15 +127,15 @@ fn read_references(fields: &Fields<'_, '_>) -> Vec<String> {
         parts.is_some_and(|(host, port)| !host.is_empty() && port.parse().is_ok_and(|p: u16| p > 0))
     };
     if let Some(wrong) = references.iter().find(|text| !has_port(text)) {
-        fields.fault("references", format!("{wrong:?}: expected host:port"));
+        fields.error("references", format!("{wrong:?}: expected host:port"));
     }
     if references.len() > REFERENCES_MAX {
-        fields.fault("references", format!("at most {REFERENCES_MAX} hosts are allowed"));
+        fields.error("references", format!("at most {REFERENCES_MAX} hosts are allowed"));
     }
     references
 }
 
-fn read_when_stale(fields: &Fields<'_, '_>, observes: bool) -> WhenStale {
+fn read_when_stale(fields: &Fields<'_, '_>, is_observer: bool) -> WhenStale {
     let known = [
         ("serve", WhenStale::Serve),
         ("failover", WhenStale::Failover),
@@ -143,24 +143,24 @@ fn read_when_stale(fields: &Fields<'_, '_>, observes: bool) -> WhenStale {
         ("servfail", WhenStale::Servfail),
     ];
     let when = fields.choice("when_stale", &known, WhenStale::Serve);
-    if when == WhenStale::Subtract && observes {
-        let what =
+    if when == WhenStale::Subtract && is_observer {
+        let message =
             "an observer has no probes, so it can only use \"failover\", \"serve\" or \"servfail\"";
-        fields.fault("when_stale", what);
+        fields.error("when_stale", message);
     }
     when
 }
 
-fn read_dns(fields: &Fields<'_, '_>, observes: bool, folder: &Path) -> DnsConfig {
+fn read_dns(fields: &Fields<'_, '_>, is_observer: bool, dir: &Path) -> DnsConfig {
     let everywhere = [IpAddr::V4(Ipv4Addr::UNSPECIFIED), IpAddr::V6(Ipv6Addr::UNSPECIFIED)];
     let everywhere = everywhere.map(|address| SocketAddr::new(address, DNS_PORT));
     let listen = read_addresses(fields).unwrap_or_else(|| everywhere.into());
     let rate_limit = || fields.number("rate_limit", 0, RATE_LIMIT_MAX, 500);
     let config = DnsConfig {
-        tls: fields.table("tls").map(|tls| read_tls(&tls, &listen, folder)),
+        tls: fields.table("tls").map(|tls| read_tls(&tls, &listen, dir)),
         listen,
         proxy_from: read_proxies(fields),
-        when_stale: read_when_stale(fields, observes),
+        when_stale: read_when_stale(fields, is_observer),
         workers: count(fields, "workers", 0, WORKERS_MAX, 0),
         steer_by_cpu: fields.choice("steering", &[("hash", false), ("cpu", true)], false),
         tcp_connections: count(fields, "tcp_connections", 1, TCP_CONNECTIONS_MAX, 1_000),
@@ -174,9 +174,9 @@ fn read_dns(fields: &Fields<'_, '_>, observes: bool, folder: &Path) -> DnsConfig
         sample_clients: fields.flag("sample_clients", true),
     };
     if config.steer_by_cpu && config.workers != 0 {
-        fields.fault("steering", "\"cpu\" needs one thread per core: set workers = 0");
+        fields.error("steering", "\"cpu\" needs one thread per core: set workers = 0");
     }
-    fields.done();
+    fields.finish();
     config
 }
 
@@ -186,29 +186,29 @@ pub(super) fn read_addresses(fields: &Fields<'_, '_>) -> Option<Vec<SocketAddr>>
         return None;
     }
     let listen: Vec<SocketAddr> = fields.list("listen");
-    if listen.is_empty() && !fields.is_broken() {
-        fields.fault("listen", "at least one address is needed");
+    if listen.is_empty() && !fields.has_errors() {
+        fields.error("listen", "at least one address is needed");
     }
     let mut sorted = listen.clone();
     sorted.sort();
     if sorted.windows(2).any(|pair| matches!(pair, [a, b] if a == b && a.port() != 0)) {
-        fields.fault("listen", "an address is listed twice");
+        fields.error("listen", "an address is listed twice");
     }
     Some(listen)
 }
 
 fn read_api(fields: &Fields<'_, '_>) -> ApiConfig {
-    let (listen, advertise) = endpoint(fields, API_PORT);
+    let (listen, advertise) = read_listen_and_advertise(fields, API_PORT);
     let plain: Option<SocketAddr> = fields.parsed("plain");
     if plain.is_some_and(|address| !address.ip().is_loopback()) {
-        fields.fault("plain", "only a loopback address is allowed, because there is no TLS");
+        fields.error("plain", "only a loopback address is allowed, because there is no TLS");
     }
-    fields.done();
+    fields.finish();
     ApiConfig { listen, advertise, plain }
 }
 
 fn read_raft(fields: &Fields<'_, '_>) -> RaftConfig {
-    let (listen, advertise) = endpoint(fields, RAFT_PORT);
+    let (listen, advertise) = read_listen_and_advertise(fields, RAFT_PORT);
     let known = [
         ("region", Timers::Region),
         ("continent", Timers::Continent),
@@ -218,39 +218,39 @@ fn read_raft(fields: &Fields<'_, '_>) -> RaftConfig {
     let timers = fields.choice("timers", &known, Timers::Region);
     let peers: Vec<Dialable> = fields.list("peers");
     if peers.len() > PEERS_MAX {
-        fields.fault("peers", format!("at most {PEERS_MAX} addresses are allowed"));
+        fields.error("peers", format!("at most {PEERS_MAX} addresses are allowed"));
     }
-    fields.done();
+    fields.finish();
     let peers = peers.into_iter().map(|at| at.0).collect();
     RaftConfig { listen, advertise, peers, timers }
 }
 
 fn read_observe(fields: &Fields<'_, '_>) -> Vec<String> {
     let from: Vec<Dialable> = fields.list("from");
-    if from.is_empty() && !fields.is_broken() {
+    if from.is_empty() && !fields.has_errors() {
         fields
-            .fault("from", "an observer needs at least one node to follow: from = [\"HOST:PORT\"]");
+            .error("from", "an observer needs at least one node to follow: from = [\"HOST:PORT\"]");
     }
-    fields.done();
+    fields.finish();
     from.into_iter().map(|at| at.0).collect()
 }
 
-fn read_place_source(fields: &Fields<'_, '_>, databases: &[FilePath]) -> bool {
+fn read_geoip_source(fields: &Fields<'_, '_>, databases: &[FilePath]) -> bool {
     let is_feed = fields.choice("from", &[("feed", true)], false);
     if is_feed && !databases.is_empty() {
-        fields.fault("from", "use either from = \"feed\" or `databases`, not both");
+        fields.error("from", "use either from = \"feed\" or `databases`, not both");
     }
-    fields.done();
+    fields.finish();
     is_feed
 }
 
-fn read_backup(fields: &Fields<'_, '_>, folder: &Path) -> BackupConfig {
+fn read_backup(fields: &Fields<'_, '_>, dir: &Path) -> BackupConfig {
     let config = BackupConfig {
-        dir: folder.join(fields.text("dir").unwrap_or("backups")),
+        dir: dir.join(fields.text("dir").unwrap_or("backups")),
         every: millis(fields, "every", 1_000, 31 * 86_400_000, 86_400_000),
         keep: count(fields, "keep", 1, BACKUPS_MAX, 14),
     };
-    fields.done();
+    fields.finish();
     config
 }
 
@@ -267,9 +267,9 @@ fn read_space(fields: &Fields<'_, '_>) -> SpaceLimits {
         stop_bytes: mib("stop_mib", default.stop_bytes),
     };
     if limits.low_bytes < limits.short_bytes || limits.short_bytes < limits.stop_bytes {
-        fields.fault("low_mib", "low_mib must be at least short_mib, and that at least stop_mib");
+        fields.error("low_mib", "low_mib must be at least short_mib, and that at least stop_mib");
     }
-    fields.done();
+    fields.finish();
     limits
 }
 
@@ -279,7 +279,7 @@ fn read_budget(fields: &Fields<'_, '_>) -> BudgetConfig {
         memory_bytes: fields.has("memory_mib").then(memory_bytes),
         cpu: millis(fields, "cpu", 1, 120_000, 60_000),
     };
-    fields.done();
+    fields.finish();
     config
 }
 
@@ -287,25 +287,25 @@ fn read_log(fields: &Fields<'_, '_>) -> LogConfig {
     let is_json = fields.choice("format", &[("human", false), ("json", true)], false);
     let filter = fields.text("filter").unwrap_or(LOG_FILTER).to_owned();
     if let Err(error) = tracing_subscriber::EnvFilter::try_new(&filter) {
-        fields.fault("filter", error.to_string());
+        fields.error("filter", error.to_string());
     }
-    fields.done();
+    fields.finish();
     LogConfig { is_json, filter }
 }
 
 /// Reads the `listen` and `advertise` addresses of a table. `advertise` defaults to `listen`, and is required if
 /// `listen` is a wildcard address.
-fn endpoint(fields: &Fields<'_, '_>, port: u16) -> (SocketAddr, String) {
+fn read_listen_and_advertise(fields: &Fields<'_, '_>, port: u16) -> (SocketAddr, String) {
     let default = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port);
     let listen = fields.parsed("listen").unwrap_or(default);
     if let Some(Dialable(advertise)) = fields.parsed("advertise") {
         return (listen, advertise);
     }
     if listen.ip().is_unspecified() && !fields.has("advertise") {
-        let what = format!(
+        let message = format!(
             "other nodes cannot reach {listen}: add `advertise` with the address that they should use"
         );
-        fields.fault("listen", what);
+        fields.error("listen", message);
     }
     (listen, listen.to_string())
 }
@@ -344,15 +344,15 @@ impl FromStr for FilePath {
 mod tests {
     use super::*;
 
-    fn faults(text: &str) -> Vec<String> {
+    fn errors(text: &str) -> Vec<String> {
         match read(text, Path::new("/etc/gslb/node.toml")) {
             Ok(_) => Vec::new(),
-            Err(faults) => faults.0.iter().map(ToString::to_string).collect(),
+            Err(diagnostics) => diagnostics.0.iter().map(ToString::to_string).collect(),
         }
     }
 
     #[test]
-    fn an_empty_file_gives_the_defaults() {
+    fn empty_file_uses_defaults() {
         let config = read("", Path::new("/etc/gslb/node.toml")).unwrap();
         assert_eq!(config.identity, Path::new("/etc/gslb/identity"));
         assert_eq!(config.data, Path::new("/etc/gslb/data"));
@@ -363,8 +363,8 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_is_cut_off_serves_or_refuses_as_it_is_told() {
-        for (line, does) in [
+    fn parses_when_stale() {
+        for (line, expected) in [
             ("", WhenStale::Serve),
             ("when_stale = \"serve\"", WhenStale::Serve),
             ("when_stale = \"failover\"", WhenStale::Failover),
@@ -372,24 +372,27 @@ mod tests {
             ("when_stale = \"servfail\"", WhenStale::Servfail),
         ] {
             let config = read(&format!("[dns]\n{line}\n"), Path::new("node.toml")).unwrap();
-            assert_eq!(config.dns.when_stale, does, "{line}");
+            assert_eq!(config.dns.when_stale, expected, "{line}");
         }
-        let told = faults("[dns]\nwhen_stale = \"nxdomain\"\n");
-        assert!(told.len() == 1 && told[0].contains(":2: dns.when_stale: expected"), "{told:?}");
-        let told = faults("[dns]\nwhen_stale = \"subtract\"\n[observe]\nfrom = [\"a:1\"]\n");
+        let messages = errors("[dns]\nwhen_stale = \"nxdomain\"\n");
+        assert!(
+            messages.len() == 1 && messages[0].contains(":2: dns.when_stale: expected"),
+            "{messages:?}"
+        );
+        let messages = errors("[dns]\nwhen_stale = \"subtract\"\n[observe]\nfrom = [\"a:1\"]\n");
         let wanted = ":2: dns.when_stale: an observer has no probes";
-        assert!(told.len() == 1 && told[0].contains(wanted), "{told:?}");
+        assert!(messages.len() == 1 && messages[0].contains(wanted), "{messages:?}");
     }
 
     #[test]
-    fn values_are_taken_as_they_are_meant_and_files_as_they_were_saved() {
+    fn tolerates_bom_crlf_case_and_quoted_values() {
         let text = "\u{feff}name = \" n1 \"\r\nstale_after = \"1 min\"\r\n[dns]\r\nlisten = \" 127.0.0.1:5300 \"\r\n\
                     workers = \"0\"\r\nsteering = \"CPU\"\r\nsample_clients = \"no\"\r\nwhen_stale = \"ServFail\"\r\n\
                     [raft]\r\ntimers = \"Global\"\r\n[log]\r\nformat = \"JSON\"\r\n";
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("node.toml");
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("node.toml");
         std::fs::write(&file, text).unwrap();
-        let config = load(&file).unwrap_or_else(|faults| panic!("{faults}"));
+        let config = load(&file).unwrap_or_else(|diagnostics| panic!("{diagnostics}"));
         assert_eq!(config.name.as_deref(), Some("n1"));
         assert_eq!(config.stale_after, Duration::from_secs(60));
         assert_eq!(config.dns.listen, ["127.0.0.1:5300".parse().unwrap()]);
@@ -409,7 +412,7 @@ mod tests {
     }
 
     #[test]
-    fn every_fault_is_named_with_its_line_and_path() {
+    fn errors_include_line_and_field_path() {
         let text = "\
 nmae = \"a\"
 stale_after = \"1ms\"
@@ -430,7 +433,7 @@ short_mib = 0
 format = \"xml\"
 filter = \"a=b=c\"
 ";
-        let found = faults(text);
+        let found = errors(text);
         let starts = [
             "/etc/gslb/node.toml:1: nmae: unknown field",
             "/etc/gslb/node.toml:2: stale_after: \"1ms\" is not within 1s to 1d",
@@ -454,19 +457,22 @@ filter = \"a=b=c\"
     }
 
     #[test]
-    fn other_nodes_are_looked_for_at_so_many_addresses_and_no_more() {
+    fn raft_peers_are_limited_and_validated() {
         let peers =
             |count: usize| format!("[raft]\npeers = [{}]", "\"10.0.0.2:8054\", ".repeat(count));
         let config = read(&peers(PEERS_MAX), Path::new("node.toml")).unwrap();
         assert_eq!(config.raft.peers.len(), PEERS_MAX);
-        let told = faults(&peers(PEERS_MAX + 1));
-        assert!(told.len() == 1 && told[0].contains(":2: raft.peers: at most 64"), "{told:?}");
-        let told = faults("[raft]\npeers = [\"10.0.0.2\"]");
-        assert!(told.len() == 1 && told[0].contains("expected HOST:PORT"), "{told:?}");
+        let messages = errors(&peers(PEERS_MAX + 1));
+        assert!(
+            messages.len() == 1 && messages[0].contains(":2: raft.peers: at most 64"),
+            "{messages:?}"
+        );
+        let messages = errors("[raft]\npeers = [\"10.0.0.2\"]");
+        assert!(messages.len() == 1 && messages[0].contains("expected HOST:PORT"), "{messages:?}");
     }
 
     #[test]
-    fn the_first_file_of_a_node_starts_it() {
+    fn generated_starter_file_is_valid() {
         let text = gslb_identity::starter_file(gslb_identity::Starter {
             name: "b",
             raft: "127.0.0.1:8112",
@@ -482,9 +488,9 @@ filter = \"a=b=c\"
     }
 
     #[test]
-    fn an_address_twice_and_a_broken_text_are_faults() {
-        let twice = faults("[dns]\nlisten = [\"127.0.0.1:53\", \"127.0.0.1:53\"]");
+    fn rejects_duplicate_address_and_invalid_toml() {
+        let twice = errors("[dns]\nlisten = [\"127.0.0.1:53\", \"127.0.0.1:53\"]");
         assert_eq!(twice, ["/etc/gslb/node.toml:2: dns.listen: an address is listed twice"]);
-        assert!(faults("[dns\n")[0].starts_with("/etc/gslb/node.toml:1: "));
+        assert!(errors("[dns\n")[0].starts_with("/etc/gslb/node.toml:1: "));
     }
 }

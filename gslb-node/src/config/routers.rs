@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 use std::str::FromStr;
 
-const BGP: i64 = 179;
+const BGP_PORT: i64 = 179;
 /// Maximum length of a TCP MD5 password that the kernel accepts, in bytes.
 pub const PASSWORD_MAX: usize = 80;
 const COMMUNITIES_MAX: usize = 32;
@@ -40,15 +40,15 @@ pub struct RouterConfig {
 impl RouterConfig {
     /// Returns a warning if a path attribute is set that has no effect on this router. `own_asn` is the node's AS
     /// number.
-    pub(super) fn without_effect(&self, own: u32) -> Option<String> {
-        let (at, is_inside) = (self.address.ip(), self.asn == own);
-        if is_inside && self.prepend > 0 {
+    pub(super) fn ineffective_setting(&self, own_asn: u32) -> Option<String> {
+        let (at, is_ibgp) = (self.address.ip(), self.asn == own_asn);
+        if is_ibgp && self.prepend > 0 {
             return Some(format!(
                 "`prepend` does nothing for router {at}, which is in the node's own AS: set \
                  `local_pref` or `med`"
             ));
         }
-        (!is_inside && self.local_pref.is_some()).then(|| {
+        (!is_ibgp && self.local_pref.is_some()).then(|| {
             format!(
                 "`local_pref` does nothing for router {at}, which is in another AS: set `prepend` \
                  or `med`"
@@ -58,7 +58,7 @@ impl RouterConfig {
 }
 
 /// Well-known communities that can be given by name (RFC 1997, RFC 8326).
-const KNOWN: [(&str, u32); 3] =
+const WELL_KNOWN: [(&str, u32); 3] =
     [("no-export", 0xffff_ff01), ("no-advertise", 0xffff_ff02), ("graceful-shutdown", 0xffff_0000)];
 
 /// A BGP community that is attached to announced routes.
@@ -74,43 +74,43 @@ impl FromStr for Community {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let known = KNOWN.iter().find(|(name, _)| name.eq_ignore_ascii_case(text.trim()));
+        let known = WELL_KNOWN.iter().find(|(name, _)| name.eq_ignore_ascii_case(text.trim()));
         if let Some((_, number)) = known {
             return Ok(Self::Plain(*number));
         }
         let parts = text.split(':').map(|part| part.trim().parse::<u32>());
-        let parts: Vec<u32> = parts.collect::<Result<_, _>>().map_err(|_| NO_COMMUNITY)?;
+        let parts: Vec<u32> = parts.collect::<Result<_, _>>().map_err(|_| INVALID_COMMUNITY)?;
         match parts.as_slice() {
             [high, low] if *high.max(low) <= u32::from(u16::MAX) => {
                 Ok(Self::Plain(high << 16 | low))
             }
             [a, b, c] => Ok(Self::Large([*a, *b, *c])),
-            _ => Err(NO_COMMUNITY),
+            _ => Err(INVALID_COMMUNITY),
         }
     }
 }
 
-const NO_COMMUNITY: &str = "expected AS:NUMBER, each at most 65535, such as 65010:42, a large one such as \
+const INVALID_COMMUNITY: &str = "expected AS:NUMBER, each at most 65535, such as 65010:42, a large one such as \
                             4200000000:1:42, or no-export";
 
 pub(super) fn as_number(fields: &Fields<'_, '_>) -> u32 {
     if !fields.has("as") {
-        fields.fault("as", "an AS number is needed, such as 65010");
+        fields.error("as", "an AS number is needed, such as 65010");
     }
     u32::try_from(fields.number("as", 1, i64::from(u32::MAX), 1)).unwrap_or(1)
 }
 
 /// Reads the session password from `password_file`. The password has its own file so that `node.toml` contains no
 /// secret.
-fn read_password(fields: &Fields<'_, '_>, folder: &Path) -> Option<String> {
-    let file = folder.join(fields.text("password_file")?);
+fn read_password(fields: &Fields<'_, '_>, dir: &Path) -> Option<String> {
+    let file = dir.join(fields.text("password_file")?);
     let text = std::fs::read_to_string(&file);
-    let what = match text.as_ref().map(|text| text.trim_end_matches(['\r', '\n'])) {
+    let message = match text.as_ref().map(|text| text.trim_end_matches(['\r', '\n'])) {
         Ok(text) if (1..=PASSWORD_MAX).contains(&text.len()) => return Some(text.to_owned()),
         Ok(_) => format!("expected a password of 1 to {PASSWORD_MAX} bytes in {}", file.display()),
         Err(error) => format!("cannot read {}: {error}", file.display()),
     };
-    fields.fault("password_file", what);
+    fields.error("password_file", message);
     None
 }
 
@@ -121,9 +121,9 @@ fn read_families(fields: &Fields<'_, '_>, announced: &[Family]) -> Vec<Family> {
         return Family::ALL.into();
     }
     let named: Vec<Family> = fields.list("families");
-    if !fields.is_broken() && !announced.iter().any(|family| named.contains(family)) {
+    if !fields.has_errors() && !announced.iter().any(|family| named.contains(family)) {
         fields
-            .fault("families", "none of `prefixes` is of these, so the router would get no route");
+            .error("families", "none of `prefixes` is of these, so the router would get no route");
     }
     Family::ALL.into_iter().filter(|family| named.contains(family)).collect()
 }
@@ -132,13 +132,13 @@ fn read_families(fields: &Fields<'_, '_>, announced: &[Family]) -> Vec<Family> {
 pub(super) fn read_router(
     fields: &Fields<'_, '_>,
     announced: &[Family],
-    folder: &Path,
+    dir: &Path,
 ) -> Option<RouterConfig> {
     let address = fields.required::<Address>("address").map(|Address(ip)| ip);
-    let port = fields.number("port", 1, i64::from(u16::MAX), BGP);
+    let port = fields.number("port", 1, i64::from(u16::MAX), BGP_PORT);
     let communities: Vec<Community> = fields.list("communities");
     if communities.len() > COMMUNITIES_MAX {
-        fields.fault("communities", format!("at most {COMMUNITIES_MAX} are allowed"));
+        fields.error("communities", format!("at most {COMMUNITIES_MAX} are allowed"));
     }
     let optional = |key, min, max: u32| {
         let number = fields.has(key).then(|| fields.number(key, min, i64::from(max), min));
@@ -154,7 +154,7 @@ pub(super) fn read_router(
         hold_s: u16::try_from(hold / 1_000).unwrap_or(u16::MAX),
         next_hop_v4: fields.parsed("next_hop_ipv4"),
         next_hop_v6: fields.parsed("next_hop_ipv6"),
-        password: read_password(fields, folder),
+        password: read_password(fields, dir),
         med: optional("med", 0, u32::MAX),
         prepend: u8::try_from(fields.number("prepend", 0, 10, 0)).unwrap_or_default(),
         // The minimum is 1, because the routes of a draining site use 0.
@@ -164,17 +164,17 @@ pub(super) fn read_router(
     let address = address?;
     let gets = |family| announced.contains(&family) && config.families.contains(&family);
     if gets(Family::Ipv6) && address.is_ipv4() && config.next_hop_v6.is_none() {
-        let what = "IPv6 routes need the node's own IPv6 address that this router reaches";
-        fields.fault("next_hop_ipv6", what);
+        let message = "IPv6 routes need the node's own IPv6 address that this router reaches";
+        fields.error("next_hop_ipv6", message);
     }
     if gets(Family::Ipv4) && address.is_ipv6() && config.next_hop_v4.is_none() {
-        let what = "IPv4 routes need the node's own IPv4 address that this router reaches";
-        fields.fault("next_hop_ipv4", what);
+        let message = "IPv4 routes need the node's own IPv4 address that this router reaches";
+        fields.error("next_hop_ipv4", message);
     }
     if config.local_address.is_some_and(|own| own.is_ipv4() != address.is_ipv4()) {
-        let what = "the router's address is of the other family: one is IPv4, one IPv6";
-        fields.fault("local_address", what);
+        let message = "the router's address is of the other family: one is IPv4, one IPv6";
+        fields.error("local_address", message);
     }
-    fields.done();
+    fields.finish();
     Some(config)
 }

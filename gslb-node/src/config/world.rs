@@ -3,7 +3,7 @@
 use geo::PlaceTable;
 use gslb_consensus::raft::is_in_use;
 use gslb_identity::Identity;
-use gslb_model::document::input::{Reading, text_of};
+use gslb_model::document::input::{DocumentParser, decode_text};
 use gslb_model::{Fault, Faults};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::fs;
@@ -16,105 +16,109 @@ use super::query_logs::DnstapTo;
 
 /// Returns every problem with ports, directories, the identity or GeoIP databases that would prevent the node from
 /// starting. If the node is running, ports that are in use are assumed to be its own.
-pub fn check_world(config: &NodeConfig) -> Faults {
-    let mut faults = Faults::default();
-    check_sockets(config, is_in_use(&config.data), &mut faults);
-    let mut folders = vec![("data", &config.data)];
-    folders.extend(config.query_log.iter().map(|log| ("query_log.dir", &log.files.dir)));
+pub fn check_environment(config: &NodeConfig) -> Faults {
+    let mut errors = Faults::default();
+    check_sockets(config, is_in_use(&config.data), &mut errors);
+    let mut dirs = vec![("data", &config.data)];
+    dirs.extend(config.query_log.iter().map(|log| ("query_log.dir", &log.files.dir)));
     if let Some(DnstapTo::Files(files)) = config.dnstap.as_ref().map(|dnstap| &dnstap.to) {
-        folders.push(("dnstap.dir", &files.dir));
+        dirs.push(("dnstap.dir", &files.dir));
     }
-    for (path, folder) in folders {
-        if let Err(error) = could_be_written(folder) {
-            faults.add(path, format!("cannot write to the directory {}: {error}", folder.display()));
+    for (path, dir) in dirs {
+        if let Err(error) = check_writable(dir) {
+            errors.add(path, format!("cannot write to the directory {}: {error}", dir.display()));
         }
     }
     match Identity::load(&config.identity) {
         Ok(identity) => {
             if let Err(error) = identity.cluster_key() {
-                faults.add("identity", error.to_string());
+                errors.add("identity", error.to_string());
             }
             for error in identity.check_private() {
-                faults.add("identity", error.to_string());
+                errors.add("identity", error.to_string());
             }
             if config.name.as_ref().is_some_and(|name| *name != identity.name) {
-                faults.add(
+                errors.add(
                     "name",
                     format!("the identity directory belongs to a node named {}", identity.name),
                 );
             }
         }
-        Err(error) => faults.add("identity", error.to_string()),
+        Err(error) => errors.add("identity", error.to_string()),
     }
-    check_advertised(config, &mut faults);
-    if let Some(why) = config.probe_certificate.as_ref().and_then(|own| own.load().err()) {
-        faults.add("probes", why);
+    check_advertised(config, &mut errors);
+    if let Some(reason) = config.probe_certificate.as_ref().and_then(|own| own.load().err()) {
+        errors.add("probes", reason);
     }
-    if let Some(why) = config.dns.tls.as_ref().and_then(|tls| tls.files.load().err()) {
-        faults.add("dns.tls", why);
+    if let Some(reason) = config.dns.tls.as_ref().and_then(|tls| tls.files.load().err()) {
+        errors.add("dns.tls", reason);
     }
     if let Err(error) = PlaceTable::load(&config.databases) {
-        faults.add("place.databases", error.to_string());
+        errors.add("place.databases", error.to_string());
     }
-    for fault in &mut faults.0 {
-        locate(fault, config);
+    for diagnostic in &mut errors.0 {
+        locate(diagnostic, config);
     }
-    faults
+    errors
 }
 
 /// Checks that each advertised address points to its listener, as far as that can be verified locally.
-fn check_advertised(config: &NodeConfig, faults: &mut Faults) {
+fn check_advertised(config: &NodeConfig, errors: &mut Faults) {
     let (api, raft) = (&config.api, &config.raft);
     if api.advertise == raft.advertise && raft.listen.port() != 0 {
-        let what = format!("{} is also used by api.advertise", api.advertise);
-        faults.add("raft.advertise", what);
+        let message = format!("{} is also used by api.advertise", api.advertise);
+        errors.add("raft.advertise", message);
     }
     for (path, listen, advertise) in [
         ("api.advertise", api.listen, &api.advertise),
         ("raft.advertise", raft.listen, &raft.advertise),
     ] {
         // Only compare the ports if the IPs match. On another address, a different port may be forwarded here.
-        let told = advertise.parse::<SocketAddr>().ok().filter(|told| told.ip() == listen.ip());
-        if told.is_some_and(|told| told.port() != listen.port()) {
-            let what =
+        let advertised =
+            advertise.parse::<SocketAddr>().ok().filter(|address| address.ip() == listen.ip());
+        if advertised.is_some_and(|address| address.port() != listen.port()) {
+            let message =
                 format!("other nodes will use {advertise}, but this node listens on {listen}");
-            faults.add(path, what);
+            errors.add(path, message);
         }
     }
 }
 
-fn check_sockets(config: &NodeConfig, runs: bool, faults: &mut Faults) {
+fn check_sockets(config: &NodeConfig, is_running: bool, errors: &mut Faults) {
     let bindable = |address: SocketAddr, kind: Type| match bindable(address, kind) {
-        Err(error) if runs && error.kind() == io::ErrorKind::AddrInUse => Ok(()),
-        said => said,
+        Err(error) if is_running && error.kind() == io::ErrorKind::AddrInUse => Ok(()),
+        result => result,
     };
     for address in &config.dns.listen {
-        for (kind, word) in [(Type::DGRAM, "UDP"), (Type::STREAM, "TCP")] {
+        for (kind, protocol) in [(Type::DGRAM, "UDP"), (Type::STREAM, "TCP")] {
             if let Err(error) = bindable(*address, kind) {
-                let why = in_words(&error);
+                let reason = describe_bind_error(&error);
                 let taken =
                     error.kind() == io::ErrorKind::AddrInUse && address.ip().is_unspecified();
-                let what = if taken {
+                let message = if taken {
                     // A local stub resolver often holds port 53 on one loopback address.
-                    format!("{why}, on at least one address: list single addresses instead")
+                    format!("{reason}, on at least one address: list single addresses instead")
                 } else {
-                    why
+                    reason
                 };
-                faults.add("dns.listen", format!("{word} {address}: {what}"));
+                errors.add("dns.listen", format!("{protocol} {address}: {message}"));
             }
         }
     }
     for address in config.dns.tls.iter().flat_map(|tls| &tls.listen) {
         if let Err(error) = bindable(*address, Type::STREAM) {
-            faults.add("dns.tls.listen", format!("TCP {address}: {}", in_words(&error)));
+            errors.add("dns.tls.listen", format!("TCP {address}: {}", describe_bind_error(&error)));
         }
     }
     for router in config.anycast.iter().flat_map(|anycast| &anycast.routers) {
         let own = router.local_address.map(|own| SocketAddr::new(own, 0));
         if let Some(error) = own.and_then(|own| bindable(own, Type::STREAM).err()) {
-            let what =
-                format!("local_address of router {}: {}", router.address.ip(), in_words(&error));
-            faults.add("anycast.routers", what);
+            let message = format!(
+                "local_address of router {}: {}",
+                router.address.ip(),
+                describe_bind_error(&error)
+            );
+            errors.add("anycast.routers", message);
         }
     }
     let plain = config.api.plain.map(|address| ("api.plain", address));
@@ -131,13 +135,13 @@ fn check_sockets(config: &NodeConfig, runs: bool, faults: &mut Faults) {
             } else {
                 String::new()
             };
-            faults.add(path, format!("TCP {address}: {}{hint}", in_words(&error)));
+            errors.add(path, format!("TCP {address}: {}{hint}", describe_bind_error(&error)));
         }
     }
 }
 
 /// Returns whether the kernel denies this process ICMP sockets. Monitors of kind `icmp` then produce no result.
-pub fn may_not_ping() -> bool {
+pub fn is_ping_denied() -> bool {
     let socket = Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::ICMPV4));
     socket.is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
 }
@@ -170,7 +174,7 @@ fn bindable(address: SocketAddr, kind: Type) -> io::Result<()> {
 }
 
 /// Describes a bind error for operators, with a remedy if one is known.
-pub fn in_words(error: &io::Error) -> String {
+pub fn describe_bind_error(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::AddrInUse => "another program already uses this port".to_owned(),
         io::ErrorKind::AddrNotAvailable => "this machine does not have this address".to_owned(),
@@ -182,31 +186,31 @@ pub fn in_words(error: &io::Error) -> String {
 }
 
 /// Checks that files can be created in `dir`. Creates the directory if it does not exist.
-pub fn writable(folder: &Path) -> io::Result<()> {
-    fs::create_dir_all(folder)?;
-    tempfile::tempfile_in(folder).map(drop)
+pub fn ensure_writable(dir: &Path) -> io::Result<()> {
+    fs::create_dir_all(dir)?;
+    tempfile::tempfile_in(dir).map(drop)
 }
 
 /// Checks that `dir` is writable or could be created, without leaving anything on disk.
-fn could_be_written(folder: &Path) -> io::Result<()> {
-    let there = folder.ancestors().find(|f| f.exists() || f.as_os_str().is_empty());
-    match there {
-        Some(there) if there.as_os_str().is_empty() => tempfile::tempfile_in(".").map(drop),
-        Some(there) => tempfile::tempfile_in(there).map(drop),
+fn check_writable(dir: &Path) -> io::Result<()> {
+    let existing = dir.ancestors().find(|f| f.exists() || f.as_os_str().is_empty());
+    match existing {
+        Some(existing) if existing.as_os_str().is_empty() => tempfile::tempfile_in(".").map(drop),
+        Some(existing) => tempfile::tempfile_in(existing).map(drop),
         None => Err(io::ErrorKind::NotFound.into()),
     }
 }
 
 /// Adds the file name, and the line of the affected field, to a diagnostic.
-fn locate(fault: &mut Fault, config: &NodeConfig) {
-    fault.file = Some(config.file.display().to_string());
-    let text = text_of(fs::read(&config.file).unwrap_or_default());
-    fault.line = line_of(&text, &fault.path);
+fn locate(diagnostic: &mut Fault, config: &NodeConfig) {
+    diagnostic.file = Some(config.file.display().to_string());
+    let text = decode_text(fs::read(&config.file).unwrap_or_default());
+    diagnostic.line = line_of(&text, &diagnostic.path);
 }
 
 /// Returns the line on which the value of a field path such as `dns.listen` starts.
 pub(super) fn line_of(text: &str, path: &str) -> Option<u32> {
-    let table = Reading::new(text, None).parse();
+    let table = DocumentParser::new(text, None).parse();
     let mut keys = path.split('.');
     let mut value = table.get_ref().get(keys.next()?)?;
     for key in keys {
@@ -223,34 +227,34 @@ mod tests {
     use std::net::{TcpListener, UdpSocket};
 
     /// A configuration whose listeners use ports chosen by the operating system.
-    const FREE: &str = "[dns]\nlisten = [\"127.0.0.1:0\"]\n[api]\nlisten = \"127.0.0.1:0\"\n[raft]\nlisten = \"127.0.0.1:0\"\n";
+    const EPHEMERAL_PORTS: &str = "[dns]\nlisten = [\"127.0.0.1:0\"]\n[api]\nlisten = \"127.0.0.1:0\"\n[raft]\nlisten = \"127.0.0.1:0\"\n";
 
-    fn folder_with_identity() -> tempfile::TempDir {
-        let folder = tempfile::tempdir().unwrap();
-        let authority = Authority::create("lab").unwrap();
-        let node = authority.issue_node(1, "n1", true, &[]).unwrap();
-        node.save(&folder.path().join("identity")).unwrap();
-        folder
+    fn dir_with_identity() -> tempfile::TempDir {
+        let dir = tempfile::tempdir().unwrap();
+        let ca = Authority::create("lab").unwrap();
+        let node = ca.issue_node(1, "n1", true, &[]).unwrap();
+        node.save(&dir.path().join("identity")).unwrap();
+        dir
     }
 
-    fn check(folder: &Path, text: &str) -> Vec<String> {
-        let file = folder.join("node.toml");
+    fn check(dir: &Path, text: &str) -> Vec<String> {
+        let file = dir.join("node.toml");
         fs::write(&file, text).unwrap();
-        let faults = check_world(&super::super::load(&file).unwrap());
+        let errors = check_environment(&super::super::load(&file).unwrap());
         let prefix = file.display().to_string();
-        faults.0.iter().map(|f| f.to_string().replace(&prefix, "node.toml")).collect()
+        errors.0.iter().map(|f| f.to_string().replace(&prefix, "node.toml")).collect()
     }
 
     #[test]
-    fn a_good_file_on_a_good_machine_has_no_faults() {
-        let folder = folder_with_identity();
-        assert_eq!(check(folder.path(), &format!("name = \"n1\"\n{FREE}")), [""; 0]);
-        assert!(!folder.path().join("data").exists(), "checking leaves nothing behind");
+    fn valid_configuration_has_no_errors() {
+        let dir = dir_with_identity();
+        assert_eq!(check(dir.path(), &format!("name = \"n1\"\n{EPHEMERAL_PORTS}")), [""; 0]);
+        assert!(!dir.path().join("data").exists(), "checking leaves nothing behind");
     }
 
     #[test]
-    fn what_others_are_told_must_lead_to_the_listener() {
-        let folder = folder_with_identity();
+    fn advertised_address_must_match_listener() {
+        let dir = dir_with_identity();
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let text = |api: &str, raft: &str| {
             format!(
@@ -258,32 +262,32 @@ mod tests {
                  [raft]\nlisten = \"127.0.0.1:{port}\"\nadvertise = \"{raft}\"\n"
             )
         };
-        let found = check(folder.path(), &text("a.example.net:8053", "a.example.net:8053"));
+        let found = check(dir.path(), &text("a.example.net:8053", "a.example.net:8053"));
         assert_eq!(
             found,
             ["node.toml:8: raft.advertise: a.example.net:8053 is also used by api.advertise"]
         );
         // The port was changed in `listen` but not in `advertise`.
-        let found = check(folder.path(), &text("a.example.net:8053", "127.0.0.1:1"));
-        let told = format!(
+        let found = check(dir.path(), &text("a.example.net:8053", "127.0.0.1:1"));
+        let expected = format!(
             "node.toml:8: raft.advertise: other nodes will use 127.0.0.1:1, but this node listens on 127.0.0.1:{port}"
         );
-        assert_eq!(found, [told]);
+        assert_eq!(found, [expected]);
         let behind_nat = text("a.example.net:8053", "192.0.2.1:8054");
-        assert_eq!(check(folder.path(), &behind_nat), [""; 0]);
+        assert_eq!(check(dir.path(), &behind_nat), [""; 0]);
     }
 
     #[test]
-    fn keys_that_others_may_read_are_named() {
+    fn reports_group_readable_keys() {
         use std::os::unix::fs::PermissionsExt;
-        let folder = folder_with_identity();
-        let identity = folder.path().join("identity");
+        let dir = dir_with_identity();
+        let identity = dir.path().join("identity");
         ClusterKey::create().unwrap().save(&identity).unwrap();
-        assert_eq!(check(folder.path(), FREE), [""; 0]);
+        assert_eq!(check(dir.path(), EPHEMERAL_PORTS), [""; 0]);
         for name in ["cluster.key", "node.key"] {
             let mode = |bits| fs::Permissions::from_mode(bits);
             fs::set_permissions(identity.join(name), mode(0o640)).unwrap();
-            let found = check(folder.path(), FREE);
+            let found = check(dir.path(), EPHEMERAL_PORTS);
             assert_eq!(found.len(), 1, "{found:?}");
             assert!(found[0].contains(name) && found[0].contains("chmod 600"), "{found:?}");
             fs::set_permissions(identity.join(name), mode(0o600)).unwrap();
@@ -291,17 +295,17 @@ mod tests {
     }
 
     #[test]
-    fn what_the_machine_does_not_give_is_named_with_its_line() {
-        let folder = folder_with_identity();
+    fn environment_errors_include_line_numbers() {
+        let dir = dir_with_identity();
         let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
         let tcp = TcpListener::bind("127.0.0.1:0").unwrap();
         let (udp, tcp_address) = (udp.local_addr().unwrap(), tcp.local_addr().unwrap());
-        fs::write(folder.path().join("file"), "").unwrap();
+        fs::write(dir.path().join("file"), "").unwrap();
         let text = format!(
             "name = \"n2\"\ndata = \"file/data\"\n[dns]\nlisten = [\"{udp}\"]\n[api]\nlisten = \"{tcp_address}\"\n\
              [raft]\nlisten = \"192.0.2.1:1\"\n[place]\ndatabases = [\"none.mmdb\"]\n"
         );
-        let found = check(folder.path(), &text);
+        let found = check(dir.path(), &text);
         let starts = [
             format!("node.toml:4: dns.listen: UDP {udp}: another program"),
             format!("node.toml:6: api.listen: TCP {tcp_address}: another program"),

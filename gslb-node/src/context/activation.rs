@@ -29,9 +29,9 @@ pub(crate) trait Pending {
 
 /// Waits until `change` should be activated. Returns false if it was replaced or withdrawn meanwhile.
 pub(crate) async fn wait<P: Pending>(reports: &Reports, change: &P) -> bool {
-    let began = Instant::now();
+    let start = Instant::now();
     while change.is_pending(&reports.context.cluster.state()) {
-        let (members, waited) = (reports.reachable_members(), began.elapsed());
+        let (members, waited) = (reports.reachable_members(), start.elapsed());
         if let Some(late) = activation(change, &members, waited) {
             if late > 0 {
                 tracing::warn!(change = P::NAME, late, "activating before all nodes have built it");
@@ -61,7 +61,7 @@ mod tests {
     use crate::latency::leader::PendingTable;
     use gslb_api::PendingBuilds;
     use gslb_state::Revision;
-    use gslb_state::feed::PlaceFile;
+    use gslb_state::feed::GeoIpFileInfo;
     use gslb_state::places::Rollout;
     use std::sync::Arc;
 
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn a_latency_table_waits_for_every_reachable_member_until_the_timeout() {
+    fn latency_table_waits_for_members_until_timeout() {
         let built = Some(member(7, None));
         assert_eq!(activation(&table(), &[built.clone(), built.clone()], Duration::ZERO), Some(0));
         // The other member is still building, has not received the table yet, or has not reported yet.
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_of_an_older_release_gets_the_time_that_its_release_allowed() {
+    fn older_member_gets_fixed_build_time() {
         let reports =
             [Some(member(7, None)), Some(NodeReport { building: None, ..member(7, None) })];
         assert_eq!(activation(&table(), &reports, 4 * SECOND), None);
@@ -99,8 +99,8 @@ mod tests {
     }
 
     #[test]
-    fn geoip_files_are_activated_at_the_timeout_only_if_a_member_has_loaded_them() {
-        let file = PlaceFile { sha256: [1; 32], bytes: 1, name: "city.mmdb".to_owned() };
+    fn geoip_timeout_needs_one_loaded_member() {
+        let file = GeoIpFileInfo { sha256: [1; 32], bytes: 1, name: "city.mmdb".to_owned() };
         let rollout = Rollout { index: 7, files: vec![file], ..Rollout::default() };
         let loaded = |next| {
             let mut report = member(7, None);

@@ -11,11 +11,11 @@ use std::time::Duration;
 
 /// Runs `work` on a low-priority thread, so that it does not delay failover. `panic_message` is the error message if
 /// `work` panics.
-pub(crate) async fn off_requests<T: Send + 'static>(
-    failed: &str,
+pub(crate) async fn run_low_priority<T: Send + 'static>(
+    panic_message: &str,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T> {
-    on_thread(Priority::Low, work).await.map_err(|_| ApiError::internal(failed))
+    on_thread(Priority::Low, work).await.map_err(|_| ApiError::internal(panic_message))
 }
 
 /// The smallest memory budget and the smallest CPU budget among the members, each with the node that has it.
@@ -27,7 +27,7 @@ pub(crate) struct ClusterBudget {
 }
 
 impl ClusterBudget {
-    pub(crate) fn of(node: &str, budget: Budget) -> Self {
+    pub(crate) fn for_node(node: &str, budget: Budget) -> Self {
         Self {
             memory_bytes: budget.memory_bytes,
             memory_node: format!("node {node}"),
@@ -71,30 +71,32 @@ impl Context {
     /// Returns the cluster's budget for large changes. Members that are down count with their last report. Members of
     /// older versions report no budget and are ignored.
     pub(crate) fn budget(&self) -> ClusterBudget {
-        let own = ClusterBudget::of(&self.identity.name, own_budget(&self.budget));
-        let reports =
-            self.others().into_iter().filter_map(|id| Some(self.heartbeats.last(id)?.report));
+        let own = ClusterBudget::for_node(&self.identity.name, own_budget(&self.budget));
+        let reports = self
+            .other_members()
+            .into_iter()
+            .filter_map(|id| Some(self.heartbeats.last(id)?.report));
         let serving = reports.filter(|report| !report.dns.is_empty());
-        let others =
-            serving.filter_map(|report| Some(ClusterBudget::of(&report.name, report.budget?)));
+        let others = serving
+            .filter_map(|report| Some(ClusterBudget::for_node(&report.name, report.budget?)));
         others.fold(own, ClusterBudget::smallest)
     }
 
     /// Runs work that only this node does, and abandons it before the node runs out of memory.
     pub(crate) async fn within_memory<T: Send + 'static>(
         &self,
-        what: &str,
+        task: &str,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T> {
-        let failed = format!("{what} failed, and nothing was changed: see the node's log");
+        let panic_message = format!("{task} failed, and nothing was changed: see the node's log");
         let Measured { result, cost } =
-            off_requests(&failed, move || run(Limits::NONE, work)).await?;
+            run_low_priority(&panic_message, move || run(Limits::NONE, work)).await?;
         result.map_err(|_| {
             let (mib, node) = (cost.peak_bytes >> 20, &self.identity.name);
             let message = format!(
-                "{what} takes at least {mib} MiB, more than node {node} has left ({}); nothing was changed. Add \
+                "{task} takes at least {mib} MiB, more than node {node} has left ({}); nothing was changed. Add \
                  memory, or use a node that has more. Under ulimit, restarting the node frees the memory of earlier trials",
-                gslb_budget::room()
+                gslb_budget::memory_headroom()
             );
             ApiError::refused(RefusalCode::Limit, message)
         })

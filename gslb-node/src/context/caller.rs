@@ -12,7 +12,7 @@ use gslb_state::{Caller, Grant};
 /// checked later, because the required role depends on the change.
 #[derive(Clone)]
 pub(crate) struct Operator {
-    pub(crate) who: Who,
+    pub(crate) principal: Principal,
     pub(crate) origin: Origin,
 }
 
@@ -20,33 +20,33 @@ impl<S: Send + Sync> FromRequestParts<S> for Operator {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, ApiError> {
-        let Some(who) = parts.extensions.get::<Who>().cloned() else {
-            return Err(nobody("no credentials"));
+        let Some(principal) = parts.extensions.get::<Principal>().cloned() else {
+            return Err(unauthorized("no credentials"));
         };
-        if let Some(id) = who.node {
+        if let Some(id) = principal.node {
             let message =
                 format!("this is the certificate of node {id}; only operators can make changes");
             return Err(ApiError::forbidden(message));
         }
-        let mut origin = Origin::new(&who.name);
-        origin.caller = who.caller.clone();
+        let mut origin = Origin::new(&principal.name);
+        origin.caller = principal.caller.clone();
         if let Some(ChangeId { client, seq }) = parts.extensions.get().copied() {
             (origin.client, origin.seq) = (client, seq);
         }
-        Ok(Self { who, origin })
+        Ok(Self { principal, origin })
     }
 }
 
 impl Operator {
     /// Returns the same operator without the request's ID, for an additional change that the request needs.
-    pub(crate) fn for_another(&self) -> Self {
+    pub(crate) fn for_additional_change(&self) -> Self {
         let Origin { actor, caller, .. } = self.origin.clone();
-        Self { who: self.who.clone(), origin: Origin { caller, ..Origin::new(actor) } }
+        Self { principal: self.principal.clone(), origin: Origin { caller, ..Origin::new(actor) } }
     }
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Who {
+pub(crate) struct Principal {
     /// Name of the caller's certificate or token.
     pub(crate) name: String,
     pub(crate) caller: Caller,
@@ -55,7 +55,7 @@ pub(crate) struct Who {
     pub(crate) node: Option<u64>,
 }
 
-impl Who {
+impl Principal {
     /// Returns the key that identifies this caller in per-caller rate limits and queues.
     pub(crate) fn key(&self) -> String {
         format!("{:?} {}", self.caller.proof, self.name)
@@ -63,7 +63,7 @@ impl Who {
 }
 
 /// Returns a 401 error, for a caller that is not authenticated.
-pub(crate) fn nobody(message: &str) -> ApiError {
+pub(crate) fn unauthorized(message: &str) -> ApiError {
     ApiError::new(StatusCode::UNAUTHORIZED, ErrorCode::Unauthorized, message)
 }
 

@@ -5,7 +5,7 @@ use super::error::{ApiError, Result};
 use gslb_api::{Consistency, ErrorCode, Miss, ReadLabel};
 use gslb_clock as clock;
 use gslb_consensus::raft::RaftStatus;
-use gslb_state::{Revision, State, State as Agreed};
+use gslb_state::{Revision, State};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -26,14 +26,14 @@ impl Context {
                 Ok((cluster.state(), ReadLabel { consistency, age_ms }))
             }
             Consistency::Linearizable => {
-                let asked = Instant::now();
+                let start = Instant::now();
                 let state = cluster.linearizable().await.map_err(|error| {
-                    let what = format!(
+                    let message = format!(
                         "cannot reach the leader ({error}); `consistency=local` returns what this node has"
                     );
-                    ApiError::unavailable(ErrorCode::NoQuorum, what)
+                    ApiError::unavailable(ErrorCode::NoQuorum, message)
                 })?;
-                let age_ms = u64::try_from(asked.elapsed().as_millis()).ok();
+                let age_ms = u64::try_from(start.elapsed().as_millis()).ok();
                 Ok((state, ReadLabel { consistency, age_ms }))
             }
         }
@@ -44,13 +44,13 @@ impl Context {
 /// leader contacts its quorum several times in this period.
 pub(crate) const QUORUM_AGE_MS_MAX: u64 = 8_000;
 
-pub(crate) fn is_lost(raft: &RaftStatus) -> bool {
+pub(crate) fn has_lost_quorum(raft: &RaftStatus) -> bool {
     raft.leader.is_none() || raft.quorum_age_ms.is_some_and(|ms| ms > QUORUM_AGE_MS_MAX)
 }
 
 /// Returns whether this node has had recent confirmation of a quorum. Returns false before the first confirmation.
-pub(crate) fn hears_a_quorum(raft: &RaftStatus) -> bool {
-    !is_lost(raft) && raft.quorum_age_ms.is_some()
+pub(crate) fn has_recent_quorum(raft: &RaftStatus) -> bool {
+    !has_lost_quorum(raft) && raft.quorum_age_ms.is_some()
 }
 
 impl Context {
@@ -59,13 +59,13 @@ impl Context {
     pub(crate) fn was_removed(&self) -> bool {
         let (state, raft) = (self.cluster.state(), self.cluster.status());
         let is_refused = || {
-            let ways = self.heartbeats.ways(state.nodes.keys().copied());
-            ways.values().any(|way| way.missed == Some(Miss::Removed))
+            let links = self.heartbeats.link_states(state.nodes.keys().copied());
+            links.values().any(|link| link.missed == Some(Miss::Removed))
         };
-        state.has_removed(self.node_id()) || (!hears_a_quorum(&raft) && is_refused())
+        state.has_removed(self.node_id()) || (!has_recent_quorum(&raft) && is_refused())
     }
 }
 
-pub(crate) fn config_revision(state: &Agreed) -> Revision {
+pub(crate) fn config_revision(state: &State) -> Revision {
     Revision { history: state.history, index: state.config_index }
 }

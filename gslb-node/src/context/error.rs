@@ -7,7 +7,7 @@ use axum::http::header::RETRY_AFTER;
 use axum::response::{IntoResponse, Response};
 use gslb_api::{ErrorBody, ErrorCode, LeaderHint, RequestError};
 use gslb_consensus::raft::ProposeError;
-use gslb_model::moment::dated;
+use gslb_model::moment::format_timestamps;
 use gslb_model::{Fault, Faults};
 use gslb_state::{RefusalCode, Reply};
 
@@ -18,16 +18,16 @@ pub(crate) struct ApiError {
     pub(crate) status: StatusCode,
     pub(crate) body: ErrorBody,
     /// Value of the `Retry-After` header, in seconds.
-    again_s: Option<f64>,
+    retry_after_s: Option<f64>,
 }
 
 impl ApiError {
     pub(crate) fn new(status: StatusCode, code: ErrorCode, message: impl ToString) -> Self {
         let body = ErrorBody::new(code, message.to_string());
-        Self { status, body, again_s: None }
+        Self { status, body, retry_after_s: None }
     }
 
-    pub(crate) fn is_by_rule(&self) -> bool {
+    pub(crate) fn is_safety_refusal(&self) -> bool {
         self.body.code == ErrorCode::SafetyRule
     }
 
@@ -46,9 +46,13 @@ impl ApiError {
     }
 
     /// Returns a 429 error with a `Retry-After` header of `retry_after_s` seconds.
-    pub(crate) fn too_many(code: ErrorCode, message: impl ToString, again_s: f64) -> Self {
+    pub(crate) fn too_many_requests(
+        code: ErrorCode,
+        message: impl ToString,
+        retry_after_s: f64,
+    ) -> Self {
         let error = Self::new(StatusCode::TOO_MANY_REQUESTS, code, message);
-        Self { again_s: Some(again_s), ..error }
+        Self { retry_after_s: Some(retry_after_s), ..error }
     }
 
     pub(crate) fn conflict(message: impl ToString) -> Self {
@@ -68,17 +72,19 @@ impl ApiError {
     }
 
     /// Returns a 422 error for input that fails validation, with a diagnostic for each violation.
-    pub(crate) fn invalid(message: impl ToString, faults: Faults) -> Self {
-        Self::new(StatusCode::UNPROCESSABLE_ENTITY, ErrorCode::Invalid, message).with(faults.0)
+    pub(crate) fn invalid(message: impl ToString, diagnostics: Faults) -> Self {
+        Self::new(StatusCode::UNPROCESSABLE_ENTITY, ErrorCode::Invalid, message)
+            .with_diagnostics(diagnostics.0)
     }
 
     /// Returns a 503 error for a request that observers do not support. `members` are the API addresses to use instead.
     pub(crate) fn observer(members: &[String]) -> Self {
-        let at = if members.is_empty() { "a member".to_owned() } else { members.join(", ") };
-        let what = format!(
-            "this node is an observer, which only answers DNS queries and reports its status: use {at}"
+        let alternatives =
+            if members.is_empty() { "a member".to_owned() } else { members.join(", ") };
+        let message = format!(
+            "this node is an observer, which only answers DNS queries and reports its status: use {alternatives}"
         );
-        Self::unavailable(ErrorCode::Observer, what)
+        Self::unavailable(ErrorCode::Observer, message)
     }
 
     /// Returns the error for a change that was refused and had no effect.
@@ -95,51 +101,51 @@ impl ApiError {
             RefusalCode::Forbidden => StatusCode::FORBIDDEN,
             RefusalCode::Invalid | RefusalCode::Limit => StatusCode::UNPROCESSABLE_ENTITY,
         };
-        Self::new(status, code.into(), dated(message.as_ref()))
+        Self::new(status, code.into(), format_timestamps(message.as_ref()))
     }
 
-    fn with(mut self, faults: Vec<Fault>) -> Self {
-        self.body.faults = faults;
+    fn with_diagnostics(mut self, diagnostics: Vec<Fault>) -> Self {
+        self.body.faults = diagnostics;
         self
     }
 
     /// Returns the error for a proposal that the cluster did not commit, or whose outcome is unknown.
-    pub(crate) fn propose(context: &Context, error: ProposeError) -> Self {
+    pub(crate) fn from_propose_error(context: &Context, error: ProposeError) -> Self {
         let (code, message) = match error {
             ProposeError::NoQuorum { .. } => (
                 ErrorCode::NoQuorum,
                 format!(
                     "no quorum: too few nodes are reachable; nothing was changed; {}. See gslbctl status",
-                    context.when_stale.in_words()
+                    context.when_stale.describe()
                 ),
             ),
             ProposeError::NoLeader => (
                 ErrorCode::NoLeader,
                 "the cluster has no leader right now; nothing was changed: try again".to_owned(),
             ),
-            ProposeError::Stopped { why } => (
+            ProposeError::Stopped { reason } => (
                 ErrorCode::Stopped,
-                format!("this node is not taking part in the cluster ({why}): use another node"),
+                format!("this node is not taking part in the cluster ({reason}): use another node"),
             ),
-            ProposeError::Unsupported { why } => (
+            ProposeError::Unsupported { reason } => (
                 ErrorCode::Unsupported,
-                format!("not every node supports this change yet ({why}): upgrade them first"),
+                format!("not every node supports this change yet ({reason}): upgrade them first"),
             ),
             ProposeError::Observer { members } => return Self::observer(&members),
-            ProposeError::Unknown { why } => {
-                let what = format!(
-                    "the cluster did not answer in time ({why}): the change may or may not have been \
+            ProposeError::Unknown { reason } => {
+                let message = format!(
+                    "the cluster did not answer in time ({reason}): the change may or may not have been \
                      made. Check gslbctl audit before you try again"
                 );
-                return Self::new(StatusCode::GATEWAY_TIMEOUT, ErrorCode::UnknownOutcome, what);
+                return Self::new(StatusCode::GATEWAY_TIMEOUT, ErrorCode::UnknownOutcome, message);
             }
             ProposeError::Busy => {
-                let what = "this node has too many changes in progress; nothing was changed: try again in a second";
-                return Self::too_many(ErrorCode::Busy, what, 1.0);
+                let message = "this node has too many changes in progress; nothing was changed: try again in a second";
+                return Self::too_many_requests(ErrorCode::Busy, message, 1.0);
             }
         };
         let mut error = Self::unavailable(code, message);
-        error.body.leader = leader(context);
+        error.body.leader = leader_hint(context);
         error
     }
 }
@@ -147,7 +153,9 @@ impl ApiError {
 impl From<Reply> for ApiError {
     fn from(reply: Reply) -> Self {
         match reply {
-            Reply::Refused { code, message, faults } => Self::refused(code, message).with(faults),
+            Reply::Refused { code, message, faults } => {
+                Self::refused(code, message).with_diagnostics(faults)
+            }
             Reply::Done { .. } => Self::bad_request("nothing was refused"),
         }
     }
@@ -156,11 +164,11 @@ impl From<Reply> for ApiError {
 impl From<RequestError> for ApiError {
     fn from(RequestError { status, body }: RequestError) -> Self {
         let status = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_REQUEST);
-        Self { status, body, again_s: None }
+        Self { status, body, retry_after_s: None }
     }
 }
 
-fn leader(context: &Context) -> Option<Box<LeaderHint>> {
+fn leader_hint(context: &Context) -> Option<Box<LeaderHint>> {
     let id = context.cluster.status().leader?;
     let state = context.cluster.state();
     let record = state.nodes.get(&id);
@@ -173,7 +181,7 @@ fn leader(context: &Context) -> Option<Box<LeaderHint>> {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let again = self.again_s.map(|seconds| [(RETRY_AFTER, seconds.to_string())]);
-        (self.status, again, Json(self.body)).into_response()
+        let retry_after = self.retry_after_s.map(|seconds| [(RETRY_AFTER, seconds.to_string())]);
+        (self.status, retry_after, Json(self.body)).into_response()
     }
 }

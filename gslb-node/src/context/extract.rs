@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use bytes::Bytes;
 use gslb_api::ErrorCode;
-use gslb_model::document::input::text_of;
+use gslb_model::document::input::decode_text;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -20,21 +20,22 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
         let bytes = body_bytes(request, state).await?;
         if depth(&bytes) > DEPTH_MAX {
-            let what = format!("the body is nested more than {DEPTH_MAX} levels deep");
-            return Err(ApiError::bad_request(what));
+            let message = format!("the body is nested more than {DEPTH_MAX} levels deep");
+            return Err(ApiError::bad_request(message));
         }
         let strict: Result<T, _> = serde_json::from_slice(&bytes);
-        let read = strict.or_else(|error| {
+        let parsed = strict.or_else(|error| {
             let value = serde_json::from_slice(&bytes).map_err(|_| error)?;
             lenient_json::from_value(value)
         });
-        read.map(Self)
+        parsed
+            .map(Self)
             .map_err(|error| ApiError::bad_request(format!("cannot read the body: {error}")))
     }
 }
 
 /// Deserializes a JSON value strictly, and falls back to lenient parsing if that fails.
-pub(crate) fn read<T: DeserializeOwned>(value: Value) -> Result<T, serde_json::Error> {
+pub(crate) fn parse_json_value<T: DeserializeOwned>(value: Value) -> Result<T, serde_json::Error> {
     T::deserialize(&value).or_else(|_| lenient_json::from_value(value))
 }
 
@@ -45,7 +46,7 @@ impl<S: Send + Sync> FromRequest<S> for Text {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
-        Ok(Self(text_of(body_bytes(request, state).await?.into())))
+        Ok(Self(decode_text(body_bytes(request, state).await?.into())))
     }
 }
 
@@ -55,8 +56,8 @@ pub(crate) async fn body_bytes<S: Send + Sync>(
 ) -> Result<Bytes, ApiError> {
     Bytes::from_request(request, state).await.map_err(|rejection| {
         if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE {
-            let what = "the body is larger than this path accepts";
-            ApiError::new(rejection.status(), ErrorCode::TooLarge, what)
+            let message = "the body is larger than this path accepts";
+            ApiError::new(rejection.status(), ErrorCode::TooLarge, message)
         } else {
             ApiError::bad_request(rejection.body_text())
         }
@@ -87,17 +88,17 @@ pub(crate) const DEPTH_MAX: usize = 16;
 /// Returns the maximum nesting depth of arrays and objects in a JSON text, without parsing the text.
 pub(crate) fn depth(json: &[u8]) -> usize {
     let (mut depth, mut deepest) = (0_usize, 0);
-    let (mut in_text, mut escaped) = (false, false);
+    let (mut in_string, mut escaped) = (false, false);
     for byte in json {
         match byte {
             _ if escaped => escaped = false,
-            b'\\' if in_text => escaped = true,
-            b'"' => in_text = !in_text,
-            b'{' | b'[' if !in_text => {
+            b'\\' if in_string => escaped = true,
+            b'"' => in_string = !in_string,
+            b'{' | b'[' if !in_string => {
                 depth += 1;
                 deepest = deepest.max(depth);
             }
-            b'}' | b']' if !in_text => depth = depth.saturating_sub(1),
+            b'}' | b']' if !in_string => depth = depth.saturating_sub(1),
             _ => {}
         }
     }

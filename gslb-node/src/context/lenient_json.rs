@@ -2,20 +2,20 @@
 //!
 //! It is used only after strict parsing has failed, so it never changes the meaning of valid input.
 
-use gslb_model::document::input::{choice, flag, whole};
+use gslb_model::document::input::{choice, flag, parse_integer};
 use serde::de::value::{MapAccessDeserializer, MapDeserializer, SeqDeserializer};
 use serde::de::{DeserializeOwned, Deserializer, Error as _, IntoDeserializer, Visitor};
 use serde::forward_to_deserialize_any;
 use serde_json::{Error, Value};
 
 pub(crate) fn from_value<T: DeserializeOwned>(value: Value) -> Result<T, Error> {
-    T::deserialize(Meant(value))
+    T::deserialize(Lenient(value))
 }
 
 /// Deserializer that converts a JSON value to the requested type where possible.
-struct Meant(Value);
+struct Lenient(Value);
 
-impl IntoDeserializer<'_, Error> for Meant {
+impl IntoDeserializer<'_, Error> for Lenient {
     type Deserializer = Self;
 
     fn into_deserializer(self) -> Self {
@@ -26,7 +26,7 @@ impl IntoDeserializer<'_, Error> for Meant {
 macro_rules! numbers {
     ($($method:ident)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-            match self.0.as_str().map(whole) {
+            match self.0.as_str().map(parse_integer) {
                 Some(Ok(number)) => visitor.visit_i64(number),
                 Some(Err(why)) if !why.is_empty() => Err(Error::custom(why)),
                 _ => self.deserialize_any(visitor),
@@ -35,7 +35,7 @@ macro_rules! numbers {
     )*};
 }
 
-impl<'de> Deserializer<'de> for Meant {
+impl<'de> Deserializer<'de> for Lenient {
     type Error = Error;
 
     numbers! {
@@ -46,7 +46,7 @@ impl<'de> Deserializer<'de> for Meant {
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match self.0 {
             Value::Array(items) => {
-                visitor.visit_seq(SeqDeserializer::new(items.into_iter().map(Meant)))
+                visitor.visit_seq(SeqDeserializer::new(items.into_iter().map(Lenient)))
             }
             Value::Object(fields) => {
                 let fields = fields.into_iter().map(|(key, value)| (key, Self(value)));
@@ -120,32 +120,32 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_request_is_read_as_it_is_meant() {
-        let ask: OverrideRequest = from_value(json!({
+    fn quoted_values_and_letter_case_are_accepted() {
+        let request: OverrideRequest = from_value(json!({
             "target": 7, "pool": " WEB ", "kind": "Force-Down", "reason": "x", "for": "30 m", "permanent": "False"
         }))
         .unwrap();
-        assert_eq!((ask.target.as_str(), ask.kind), ("7", OverrideWord::ForceDown));
-        assert_eq!((ask.pool.unwrap().as_str(), ask.permanent), ("web", false));
-        let ask: ChangeRequest =
+        assert_eq!((request.target.as_str(), request.kind), ("7", OverrideWord::ForceDown));
+        assert_eq!((request.pool.unwrap().as_str(), request.permanent), ("web", false));
+        let request: ChangeRequest =
             from_value(json!({ "weight": { "region": "FRA", "weight": "20" } })).unwrap();
-        let ChangeRequest::Weight(ask) = ask else { panic!("{ask:?}") };
-        assert_eq!((ask.region.as_str(), ask.weight), ("fra", Some(20)));
+        let ChangeRequest::Weight(request) = request else { panic!("{request:?}") };
+        assert_eq!((request.region.as_str(), request.weight), ("fra", Some(20)));
         let params: ConfigParams = from_value(json!({ "dry_run": "TRUE" })).unwrap();
         assert!(params.dry_run && !params.plan);
     }
 
     #[test]
-    fn what_cannot_be_meant_is_refused() {
+    fn ambiguous_or_invalid_values_are_rejected() {
         let refused = |weight: Value| {
-            let ask = json!({ "weight": { "region": "fra", "weight": weight } });
-            from_value::<ChangeRequest>(ask).unwrap_err().to_string()
+            let request = json!({ "weight": { "region": "fra", "weight": weight } });
+            from_value::<ChangeRequest>(request).unwrap_err().to_string()
         };
         assert!(refused(json!("50.000")).contains("could mean"));
         assert!(refused(json!("99999")).contains("99999"));
         assert!(refused(json!([1])).contains("sequence"));
-        let ask = json!({ "target": "fra", "kind": "pause", "reason": "x" });
-        let error = from_value::<OverrideRequest>(ask).unwrap_err().to_string();
+        let request = json!({ "target": "fra", "kind": "pause", "reason": "x" });
+        let error = from_value::<OverrideRequest>(request).unwrap_err().to_string();
         assert!(error.contains("\"force_up\", \"force_down\" or \"drain\""), "{error}");
     }
 }

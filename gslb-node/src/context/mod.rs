@@ -30,7 +30,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-pub(crate) use caller::{Operator, Who};
+pub(crate) use caller::{Operator, Principal};
 pub(crate) use consistency::now_ms;
 pub(crate) use error::{ApiError, Result};
 pub(crate) use extract::{Body, Params, Text};

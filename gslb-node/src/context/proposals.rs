@@ -6,7 +6,7 @@ use gslb_state::{Command, Proposal, Reply, Revision};
 
 impl Context {
     /// Proposes a change without checking a role. Returns its revision, and the ID that it assigned, if any.
-    pub(crate) async fn agree(
+    pub(crate) async fn commit(
         &self,
         proposal: impl Into<Proposal>,
         origin: Origin,
@@ -14,18 +14,20 @@ impl Context {
         match self.cluster.propose(proposal, origin).await {
             Ok(Reply::Done { revision, id }) => Ok((revision, id)),
             Ok(refused) => Err(refused.into()),
-            Err(error) => Err(ApiError::propose(self, error)),
+            Err(error) => Err(ApiError::from_propose_error(self, error)),
         }
     }
 
     /// Proposes a command of a leader task, and returns whether it was applied. A refusal is not an error, because the
     /// previous leader may have made the same change.
     pub(crate) async fn propose_as_leader(&self, command: Command) -> bool {
-        let what = command.summary();
+        let change = command.summary();
         match self.cluster.propose(command, Origin::new("leader")).await {
             Ok(Reply::Done { .. }) => return true,
-            Ok(Reply::Refused { message, .. }) => tracing::debug!(what, message, "the leader's change was refused as unnecessary"),
-            Err(error) => tracing::warn!(what, %error, "the leader's change failed"),
+            Ok(Reply::Refused { message, .. }) => {
+                tracing::debug!(change, message, "the leader's change was refused as unnecessary")
+            }
+            Err(error) => tracing::warn!(change, %error, "the leader's change failed"),
         }
         false
     }

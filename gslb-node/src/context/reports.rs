@@ -4,14 +4,14 @@ use super::Context;
 use super::peers::SILENT_AFTER;
 use gslb_api::{Answers, MemberKind, NodeLine, NodeReport, NodeStatus, ObserverLine, SeatLine};
 use gslb_consensus::raft::{RaftStatus, Role};
-use gslb_state::{DesiredRole, NodeRecord, ObserverRecord, Revision, State, State as Agreed};
+use gslb_state::{DesiredRole, NodeRecord, ObserverRecord, Revision, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
 /// Interval at which an observer sends its report, even if nothing has changed.
-pub(crate) const EVERY: Duration = Duration::from_secs(2);
+pub(crate) const OBSERVER_REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Returns the report age at which an observer counts as silent, in ms. It allows for one late report.
 fn silent_after_ms(report: &NodeReport) -> u64 {
@@ -22,7 +22,7 @@ impl Context {
     /// Returns the last reports of the observers that replicate from this node, directly or through other observers.
     pub(crate) fn observer_reports(&self) -> Vec<ObserverLine> {
         let line = |observer: gslb_consensus::follow::ObserverReport| {
-            let report: NodeReport = serde_json::from_slice(&observer.said).ok()?;
+            let report: NodeReport = serde_json::from_slice(&observer.payload).ok()?;
             (report.id == observer.id)
                 .then_some(ObserverLine { heard_ms_ago: observer.age_ms, report })
         };
@@ -34,17 +34,17 @@ impl Context {
         if state.observers.is_empty() || self.cluster.is_observer() {
             return Vec::new();
         }
-        let theirs: Vec<ObserverLine> = self.listed_by_others("/v1/observers").await;
-        let mut heard: BTreeMap<u64, ObserverLine> = BTreeMap::new();
-        for line in theirs.into_iter().chain(self.observer_reports()) {
-            let newer = heard.get(&line.report.id);
-            if newer.is_none_or(|known| line.heard_ms_ago < known.heard_ms_ago) {
-                heard.insert(line.report.id, line);
+        let from_peers: Vec<ObserverLine> = self.collect_from_peers("/v1/observers").await;
+        let mut newest: BTreeMap<u64, ObserverLine> = BTreeMap::new();
+        for line in from_peers.into_iter().chain(self.observer_reports()) {
+            let existing = newest.get(&line.report.id);
+            if existing.is_none_or(|known| line.heard_ms_ago < known.heard_ms_ago) {
+                newest.insert(line.report.id, line);
             }
         }
         let status = |(id, record): (&u64, &gslb_state::ObserverRecord)| {
             let node = observer_line(*id, record);
-            let Some(ObserverLine { heard_ms_ago: ago, report }) = heard.remove(id) else {
+            let Some(ObserverLine { heard_ms_ago: ago, report }) = newest.remove(id) else {
                 return NodeStatus { node, heard: false, heard_ms_ago: None, report: None };
             };
             let ends_s = Some(report.certificate.ends_s).filter(|ends_s| *ends_s != 0);
@@ -80,21 +80,24 @@ impl Reports {
     }
 
     /// Returns the report of this node as JSON, the form in which an observer sends it upstream.
-    pub(crate) fn own_report(&self) -> Vec<u8> {
+    pub(crate) fn encoded_report(&self) -> Vec<u8> {
         serde_json::to_vec(&self.report()).unwrap_or_default()
     }
 
     /// Returns the last report of each member that is not silent, including this node. An entry is `None` if the member
     /// has not had time to respond yet.
     pub(crate) fn reachable_members(&self) -> Vec<Option<NodeReport>> {
-        let reachable =
-            self.context.others().into_iter().filter(|id| !self.context.heartbeats.is_silent(*id));
+        let reachable = self
+            .context
+            .other_members()
+            .into_iter()
+            .filter(|id| !self.context.heartbeats.is_silent(*id));
         let reports = reachable.map(|id| self.context.heartbeats.last(id).map(|last| last.report));
         reports.chain([Some(self.report())]).collect()
     }
 
     /// Returns the expiry time of a node's certificate according to its last report, in seconds since the Unix epoch.
-    pub(crate) fn certificate_end(&self, id: u64) -> Option<i64> {
+    pub(crate) fn certificate_expiry(&self, id: u64) -> Option<i64> {
         let ends_s = if id == self.context.node_id() {
             self.report().certificate.ends_s
         } else {
@@ -108,49 +111,50 @@ impl Reports {
 /// appended to the members.
 pub(crate) async fn known_nodes(
     reports: &Reports,
-    state: &Agreed,
+    state: &State,
     raft: &RaftStatus,
 ) -> (Vec<NodeStatus>, Vec<NodeStatus>) {
-    let lines = lines(state, raft);
-    let mut nodes: Vec<NodeStatus> = lines.into_iter().map(|line| node(reports, line)).collect();
-    let observed = reports.context.observers(state).await;
+    let lines = member_lines(state, raft);
+    let mut nodes: Vec<NodeStatus> =
+        lines.into_iter().map(|line| node_status(reports, line)).collect();
+    let observers = reports.context.observers(state).await;
     let is_observer = reports.context.cluster.is_observer();
     if is_observer {
         mark_reported_leader(&mut nodes);
-        nodes.push(node(reports, own_line(reports)));
+        nodes.push(node_status(reports, own_observer_line(reports)));
     }
-    (nodes, observed)
+    (nodes, observers)
 }
 
 /// Marks the leader of the latest term that the members report. An observer does not take part in Raft, so it has no
 /// other way to find the leader.
 fn mark_reported_leader(members: &mut [NodeStatus]) {
-    let latest = heard_reports(members).map(|report| (report.term, report.leader)).max();
+    let latest = reachable_reports(members).map(|report| (report.term, report.leader)).max();
     let leader = latest.and_then(|(_, leader)| leader);
     for member in members {
         member.node.leads = leader == Some(member.node.id);
     }
 }
 
-fn node(reports: &Reports, line: NodeLine) -> NodeStatus {
+fn node_status(reports: &Reports, line: NodeLine) -> NodeStatus {
     if line.id == reports.context.node_id() {
         let report = Some(reports.report());
         return NodeStatus { node: line, heard: true, heard_ms_ago: Some(0), report };
     }
     let last = reports.context.heartbeats.last(line.id);
-    let ago = last.as_ref().map(|last_heard| last_heard.at.elapsed());
+    let ago = last.as_ref().map(|last_report| last_report.at.elapsed());
     NodeStatus {
         node: line,
         heard: ago.is_some_and(|ago| ago < SILENT_AFTER),
         heard_ms_ago: ago.and_then(|ago| u64::try_from(ago.as_millis()).ok()),
-        report: last.map(|last_heard| last_heard.report),
+        report: last.map(|last_report| last_report.report),
     }
 }
 
 /// Returns the entry for this node in a node list, given that it is an observer.
-pub(crate) fn own_line(reports: &Reports) -> NodeLine {
+pub(crate) fn own_observer_line(reports: &Reports) -> NodeLine {
     let (id, name) = (reports.context.node_id(), reports.context.identity.name.clone());
-    let (member, certificate_ends_s) = (MemberKind::Observer, reports.certificate_end(id));
+    let (member, certificate_ends_s) = (MemberKind::Observer, reports.certificate_expiry(id));
     NodeLine { id, name, member, certificate_ends_s, ..NodeLine::default() }
 }
 
@@ -158,17 +162,18 @@ pub(crate) fn own_line(reports: &Reports) -> NodeLine {
 const CATCH_UP_MS: u64 = 500;
 
 /// Requests a fresh report from every member. Returns the revision that the members were given time to serve.
-pub(crate) async fn hear_all(context: &Context) -> Revision {
+pub(crate) async fn refresh_reports(context: &Context) -> Revision {
     // Give the nodes a moment to serve the latest revision, so that a change in flight does not show up as lag.
-    let at = context.cluster.state().revision();
+    let revision = context.cluster.state().revision();
     let mut own = context.served.clone();
-    let own = timeout(Duration::from_millis(CATCH_UP_MS), own.wait_for(|served| *served >= at));
-    let path = format!("/v1/node?at_least={at}&wait_ms={CATCH_UP_MS}");
-    tokio::join!(async { drop(own.await) }, context.ask_all(&path));
-    at
+    let own =
+        timeout(Duration::from_millis(CATCH_UP_MS), own.wait_for(|served| *served >= revision));
+    let path = format!("/v1/node?at_least={revision}&wait_ms={CATCH_UP_MS}");
+    tokio::join!(async { drop(own.await) }, context.poll_all(&path));
+    revision
 }
 
-pub(crate) fn lines(state: &Agreed, raft: &RaftStatus) -> Vec<NodeLine> {
+pub(crate) fn member_lines(state: &State, raft: &RaftStatus) -> Vec<NodeLine> {
     let is_observer = raft.role == Role::Observer;
     let member = |id: u64| match raft.members.iter().find(|m| m.id == id) {
         Some(member) if member.voter => MemberKind::Voter,
@@ -202,20 +207,23 @@ pub(crate) fn observer_line(id: u64, record: &ObserverRecord) -> NodeLine {
     }
 }
 
-fn role_line(state: &Agreed, id: u64) -> SeatLine {
+fn role_line(state: &State, id: u64) -> SeatLine {
     let DesiredRole { learner, drained, replaced_by } = state.desired_roles.role(id);
     SeatLine { standby: learner, drained, replaced_by }
 }
 
-pub(crate) fn heard_reports(nodes: &[NodeStatus]) -> impl Iterator<Item = &NodeReport> {
+pub(crate) fn reachable_reports(nodes: &[NodeStatus]) -> impl Iterator<Item = &NodeReport> {
     nodes.iter().filter(|node| node.heard).filter_map(|node| node.report.as_ref())
 }
 
 /// Sums one answer statistic for each region over all reachable nodes.
-pub(crate) fn answers(nodes: &[NodeStatus], of: impl Fn(&Answers) -> f64) -> BTreeMap<&str, f64> {
+pub(crate) fn answers_by_region(
+    nodes: &[NodeStatus],
+    statistic: impl Fn(&Answers) -> f64,
+) -> BTreeMap<&str, f64> {
     let mut sums = BTreeMap::new();
-    for (region, answers) in heard_reports(nodes).flat_map(|report| &report.answers) {
-        *sums.entry(region.as_str()).or_default() += of(answers);
+    for (region, answers) in reachable_reports(nodes).flat_map(|report| &report.answers) {
+        *sums.entry(region.as_str()).or_default() += statistic(answers);
     }
     sums
 }
@@ -225,7 +233,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_observer_takes_the_leader_from_the_latest_term() {
+    fn observer_takes_leader_from_latest_term() {
         let mut members =
             [(1, 4, Some(1)), (2, 5, Some(2)), (3, 5, None)].map(|(id, term, leader)| NodeStatus {
                 node: NodeLine { id, ..NodeLine::default() },

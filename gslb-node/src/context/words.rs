@@ -13,8 +13,8 @@ pub(crate) fn attribution(owner: &str, reason: &str) -> String {
     if owner.is_empty() { String::new() } else { format!(" (by {owner}: {reason})") }
 }
 
-pub(crate) fn first_and_more(things: &[impl Display]) -> String {
-    match things {
+pub(crate) fn first_and_more(items: &[impl Display]) -> String {
+    match items {
         [] => String::new(),
         [only] => only.to_string(),
         [first, others @ ..] => format!("{first} and {} more", others.len()),
@@ -22,7 +22,7 @@ pub(crate) fn first_and_more(things: &[impl Display]) -> String {
 }
 
 /// Formats a duration in a single unit: the largest of which it spans at least two.
-pub(crate) fn span_words(seconds: u64) -> String {
+pub(crate) fn format_span(seconds: u64) -> String {
     match seconds {
         172_800.. => format!("{} days", seconds / 86_400),
         7_200.. => format!("{} hours", seconds / 3_600),

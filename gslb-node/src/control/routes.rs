@@ -8,9 +8,9 @@ use super::state::{ControlSlot, Starting};
 use super::status::{endpoints, explain, overview, ready, wait};
 use crate::capacity::Capacity;
 use crate::context::{ApiError, Context};
-use crate::control::http::authenticate::{after_dns, identify, slow_down};
+use crate::control::http::authenticate::{identify, limit_anonymous, wait_for_dns};
 use crate::control::http::removed::mark_removed;
-use crate::control::http::repeats::tell_repeats;
+use crate::control::http::repeats::assign_change_id;
 use crate::health::Probes;
 use crate::hosts::HostNames;
 use crate::latency::LatencyTables;
@@ -26,7 +26,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, post, put};
 use axum::{Extension, Json, Router};
 use gslb_api::released_text::NO_SUCH_PATH;
-use gslb_api::{ErrorCode, PLACE_FILES_PATH, STAYS_PATH};
+use gslb_api::{ErrorCode, GEOIP_FILES_PATH, STAYS_PATH};
 use gslb_identity::Peer;
 use gslb_model::limits::DOCUMENT_BYTES_MAX;
 use std::sync::Arc;
@@ -41,10 +41,10 @@ const JOIN_BODY_MAX: usize = 8 << 10;
 pub(crate) fn operator_routes(control: Control) -> Router {
     let large = Router::new()
         .route("/v1/config", get(apply::export).put(apply::apply))
-        .layer(from_fn_with_state(control.clone(), tell_repeats))
+        .layer(from_fn_with_state(control.clone(), assign_change_id))
         .layer(DefaultBodyLimit::max(DOCUMENT_BYTES_MAX));
     let files = Router::new()
-        .route(&format!("{PLACE_FILES_PATH}{{name}}"), put(geoip::routes::upload))
+        .route(&format!("{GEOIP_FILES_PATH}{{name}}"), put(geoip::routes::upload))
         .route("/v1/place-data/diff", post(geoip::lookup::diff))
         .layer(DefaultBodyLimit::disable());
     let small = Router::new()
@@ -94,7 +94,7 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         .route("/metrics", get(ready::metrics))
         .route("/v1/snapshot", get(backups::archive::save))
         .merge(routes::routes())
-        .layer(from_fn_with_state(control.clone(), tell_repeats))
+        .layer(from_fn_with_state(control.clone(), assign_change_id))
         .layer(DefaultBodyLimit::max(BODY_MAX));
     for_known_callers(large.merge(files).merge(small), &control)
         .with_state(control.clone())
@@ -102,15 +102,15 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         .merge(liveness_routes(control))
         .fallback(async || ApiError::not_found(format!("{NO_SUCH_PATH}; the API is under /v1")))
         .method_not_allowed_fallback(async || {
-            let what = "this path does not support that method";
-            ApiError::new(StatusCode::METHOD_NOT_ALLOWED, ErrorCode::MethodNotAllowed, what)
+            let message = "this path does not support that method";
+            ApiError::new(StatusCode::METHOD_NOT_ALLOWED, ErrorCode::MethodNotAllowed, message)
         })
 }
 
 /// Adds the middleware for authenticated routes. The check for a removed node runs before authentication, because a
 /// removed node's users and tokens are out of date.
 fn for_known_callers(routes: Router<Control>, control: &Control) -> Router<Control> {
-    let routes = routes.layer(from_fn_with_state(control.clone(), after_dns));
+    let routes = routes.layer(from_fn_with_state(control.clone(), wait_for_dns));
     let routes = routes.layer(from_fn_with_state(control.clone(), identify));
     routes.layer(from_fn_with_state(control.clone(), mark_removed))
 }
@@ -121,7 +121,7 @@ fn join_route(control: Control) -> Router {
     Router::new()
         .route("/join", post(joining::join))
         .layer(DefaultBodyLimit::max(JOIN_BODY_MAX))
-        .layer(from_fn_with_state(control.clone(), slow_down))
+        .layer(from_fn_with_state(control.clone(), limit_anonymous))
         .with_state(control)
 }
 
@@ -147,15 +147,15 @@ pub(crate) fn peer_routes(slot: ControlSlot) -> Router {
         .route("/v1/observers", get(async |context: Arc<Context>| Json(context.observer_reports())))
         .route(
             capacity::demand::PEER_PATH,
-            get(async |capacity: Arc<Capacity>| capacity.told_demands().await),
+            get(async |capacity: Arc<Capacity>| capacity.encoded_demand_reports().await),
         )
         .route(
             latency::rtt::PEER_PATH,
-            get(async |tables: Arc<LatencyTables>| tables.told_round_trips()),
+            get(async |tables: Arc<LatencyTables>| tables.encoded_samples()),
         )
         .route(
             hosts::peers::PEER_PATH,
-            get(async |own: Arc<HostNames>| hosts::peers::told_hosts(&own)),
+            get(async |own: Arc<HostNames>| hosts::peers::encode_lookups(&own)),
         )
         .route(&format!("{}{{sha256}}", geoip::routes::PEER_PATH), get(geoip::routes::piece))
         .route(

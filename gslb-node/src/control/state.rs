@@ -6,7 +6,7 @@ use super::changes::Changes;
 use super::http::authenticate::Authenticator;
 use super::http::limits::Throttle;
 use super::status::clients::Clients;
-use super::status::metrics::Live;
+use super::status::metrics::FeatureMetrics;
 use super::status::own_report::own_report;
 use crate::anycast::Anycast;
 use crate::audit::AuditTrail;
@@ -46,7 +46,7 @@ impl Control {
         let reporting = Arc::clone(&features);
         let reports = Reports::new(Arc::clone(&context), move || own_report(&reporting));
         let clients = Arc::new(Clients::new(Arc::clone(&features)));
-        metrics.attach(Box::new(Live {
+        metrics.attach(Box::new(FeatureMetrics {
             features: Arc::clone(&features),
             clients: Arc::clone(&clients),
         }));

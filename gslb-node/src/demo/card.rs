@@ -10,7 +10,7 @@ use std::sync::Mutex;
 
 use super::endpoints::REGIONS;
 use super::files::{CLIENTS, NODES, ZONE, first_address, quoted};
-use super::ports::{Ports, SWITCH};
+use super::ports::{CONTROL_ADDRESS, Ports};
 
 /// The minimum terminal width that is assumed, in columns.
 const COLUMNS: usize = 80;
@@ -24,7 +24,7 @@ pub(super) struct Card {
     /// The shell-quoted paths of `gslb-node` and `gslbctl`.
     node: String,
     ctl: String,
-    folder: String,
+    dir: String,
     /// The `--at` argument for demo commands. Empty if the demo listens on the default address.
     at: String,
     dig: bool,
@@ -35,15 +35,15 @@ pub(super) struct Card {
 }
 
 impl Card {
-    pub(super) fn new(folder: &Path, ports: Ports, console: String) -> Self {
-        let at = ports.switch();
+    pub(super) fn new(dir: &Path, ports: Ports, console: String) -> Self {
+        let at = ports.control();
         let path = env::var_os("PATH").unwrap_or_default();
         Self {
-            node: quoted(&folder.join("gslb-node")),
-            ctl: quoted(&folder.join("gslbctl")),
-            folder: quoted(folder),
-            at: if at == SWITCH { String::new() } else { format!(" --at {at}") },
-            dig: env::split_paths(&path).any(|folder| folder.join("dig").is_file()),
+            node: quoted(&dir.join("gslb-node")),
+            ctl: quoted(&dir.join("gslbctl")),
+            dir: quoted(dir),
+            at: if at == CONTROL_ADDRESS { String::new() } else { format!(" --at {at}") },
+            dig: env::split_paths(&path).any(|dir| dir.join("dig").is_file()),
             ports,
             console,
             pids: Mutex::default(),
@@ -55,24 +55,24 @@ impl Card {
     }
 
     /// Returns the text that is printed at startup. Lines that start with two spaces can be pasted into a shell.
-    pub(super) fn first(&self) -> String {
+    pub(super) fn intro(&self) -> String {
         let mut text = format!(
             "Console: {}\n\nThree DNS nodes for {ZONE} are running on this machine. Open the console\n\
              above, and try these in another terminal:\n\n",
             self.console
         );
-        add_lines(&mut text, &self.three());
-        let (look, Self { node, at, .. }) = (self.look(1, europe()), self);
+        add_lines(&mut text, &self.first_commands());
+        let (query, Self { node, at, .. }) = (self.query_command(1, europe()), self);
         let _ = writeln!(
             text,
-            "\nTo see where a client in Germany is sent, before and after each:\n  {look}"
+            "\nTo see where a client in Germany is sent, before and after each:\n  {query}"
         );
         let _ = writeln!(text, "\nMore to try: {node} demo --more{at}\nCtrl-C ends the demo.");
         text
     }
 
     /// Returns the first three commands. Run in order, each one changes where clients in Europe are sent.
-    fn three(&self) -> [Line; 3] {
+    fn first_commands(&self) -> [Line; 3] {
         let Self { node, ctl, at, .. } = self;
         [
             (format!("{node} demo kill eu{at}"), "a region dies: its clients move within a second"),
@@ -83,15 +83,15 @@ impl Card {
 
     /// Returns the text for `--more`. Lines that start with two spaces can be pasted into a shell.
     pub(super) fn more(&self) -> String {
-        let mut text = format!("The demo's files are in {}\n\n", self.folder);
-        self.nodes(&mut text);
+        let mut text = format!("The demo's files are in {}\n\n", self.dir);
+        self.write_tables(&mut text);
         let sections = [
-            self.asking(),
-            self.more_names(),
-            self.steering(),
-            self.access(),
-            self.looking(),
-            self.killing(),
+            self.query_section(),
+            self.names_section(),
+            self.steering_section(),
+            self.access_section(),
+            self.metrics_section(),
+            self.kill_section(),
         ];
         for (title, lines) in sections {
             let _ = writeln!(text, "\n{title}");
@@ -101,7 +101,7 @@ impl Card {
     }
 
     /// Returns a command that shows where a client is sent: `dig` if it is installed, otherwise `gslbctl explain`.
-    fn look(&self, node: usize, client: Ipv4Addr) -> String {
+    fn query_command(&self, node: usize, client: Ipv4Addr) -> String {
         if self.dig {
             self.dig(node, &format!("www.{ZONE} +short +subnet={client}/24"))
         } else {
@@ -113,18 +113,18 @@ impl Card {
         format!("dig @127.0.0.1 -p {} {rest}", self.ports.dns(node).port())
     }
 
-    fn asking(&self) -> Section {
+    fn query_section(&self) -> Section {
         let lines = CLIENTS
             .iter()
             .zip(1..)
-            .map(|((_, net, country), node)| (self.look(node, *net), *country));
+            .map(|((_, net, country), node)| (self.query_command(node, *net), *country));
         (
             "Query as clients on three continents (every node gives the same answer):",
             lines.collect(),
         )
     }
 
-    fn more_names(&self) -> Section {
+    fn names_section(&self) -> Section {
         let lines = [
             (1, format!("{ZONE} +short +subnet={}/24", europe()), "the apex, by distance"),
             (
@@ -141,8 +141,8 @@ impl Card {
         ("More names:", lines.collect())
     }
 
-    fn steering(&self) -> Section {
-        let file = format!("{}/traffic.toml", self.folder);
+    fn steering_section(&self) -> Section {
+        let file = format!("{}/traffic.toml", self.dir);
         let lines = [
             ("status".to_owned(), ""),
             ("health".to_owned(), "each endpoint, as each node sees it"),
@@ -162,13 +162,13 @@ impl Card {
         ("Steer:", lines.collect())
     }
 
-    fn access(&self) -> Section {
-        let Self { node, ctl, folder, .. } = self;
-        let as_ann = format!("{node} ctl --context {folder}/ann/ctl.toml");
+    fn access_section(&self) -> Section {
+        let Self { node, ctl, dir, .. } = self;
+        let as_ann = format!("{node} ctl --context {dir}/ann/ctl.toml");
         let lines = vec![
             (format!("{ctl} whoami"), "the admin that cluster init made"),
             (
-                format!("{ctl} user add ann --role operator --region eu --out {folder}/ann"),
+                format!("{ctl} user add ann --role operator --region eu --out {dir}/ann"),
                 "a user with a role and a certificate",
             ),
             (format!("{as_ann} set-weight eu 90 --reason demo --wait"), "na would be refused"),
@@ -183,7 +183,7 @@ impl Card {
         ("Users, permissions and audit trail:", lines)
     }
 
-    fn looking(&self) -> Section {
+    fn metrics_section(&self) -> Section {
         let plain = self.ports.plain(1);
         let endpoint = format!("{}:{}", first_address("eu"), self.ports.endpoints());
         let lines = vec![
@@ -194,18 +194,18 @@ impl Card {
         ("Endpoints and metrics:", lines)
     }
 
-    fn killing(&self) -> Section {
+    fn kill_section(&self) -> Section {
         let pids = self.pids.lock().ignore_poison();
         let mut lines = Vec::new();
         if let Some(Some(pid)) = pids.first() {
-            let look = self.look(2, europe());
-            lines.push((format!("kill -9 {pid}; {look}"), "n2 answers; n1 restarts after 5 s"));
+            let query = self.query_command(2, europe());
+            lines.push((format!("kill -9 {pid}; {query}"), "n2 answers; n1 restarts after 5 s"));
         }
         lines.push((format!("{} set-weight as 50", self.ctl), "changes still work with two nodes"));
         ("Kill a node:", lines)
     }
 
-    fn nodes(&self, text: &mut String) {
+    fn write_tables(&self, text: &mut String) {
         let (ports, pids) = (self.ports, self.pids.lock().ignore_poison());
         let _ =
             writeln!(text, "node  DNS              API (mutual TLS)        metrics          pid");

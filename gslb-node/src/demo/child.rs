@@ -9,13 +9,13 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::time::timeout;
 
 /// Time that a node gets to exit before it is killed.
-const END_WITHIN: Duration = Duration::from_secs(5);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of log lines that are shown when a node exits unexpectedly.
 const LOG_LINES: usize = 8;
 
 pub(super) struct Node {
     pub(super) name: String,
-    folder: PathBuf,
+    dir: PathBuf,
     log: PathBuf,
     child: Child,
     /// The node's standard input. The node runs as long as this pipe is open. It is stored separately because
@@ -28,16 +28,16 @@ impl Node {
     ///
     /// The child has its own process group, so that Ctrl-C only reaches this process. The child exits when its standard
     /// input closes, which happens even if this process is killed.
-    pub(super) fn start(name: &str, folder: &Path) -> Result<Self, String> {
+    pub(super) fn start(name: &str, dir: &Path) -> Result<Self, String> {
         let executable =
             std::env::current_exe().map_err(|error| format!("this executable: {error}"))?;
-        let log = folder.join("log");
+        let log = dir.join("log");
         let unwritable = |error| format!("{}: {error}", log.display());
         let file = OpenOptions::new().create(true).append(true).open(&log).map_err(unwritable)?;
         let out = file.try_clone().map_err(unwritable)?;
         let mut child = Command::new(&executable)
             .arg("--config")
-            .arg(folder.join("node.toml"))
+            .arg(dir.join("node.toml"))
             .arg("--end-with-stdin")
             .stdin(Stdio::piped())
             .stdout(out)
@@ -47,7 +47,7 @@ impl Node {
             .spawn()
             .map_err(|error| format!("{}: {error}", executable.display()))?;
         let input = child.stdin.take();
-        Ok(Self { name: name.to_owned(), folder: folder.to_owned(), log, child, input })
+        Ok(Self { name: name.to_owned(), dir: dir.to_owned(), log, child, input })
     }
 
     pub(super) fn id(&self) -> Option<u32> {
@@ -55,25 +55,25 @@ impl Node {
     }
 
     /// Waits until the node exits unexpectedly. Returns an error message with the end of its log.
-    pub(super) async fn ended(&mut self) -> String {
-        let why = match self.child.wait().await {
+    pub(super) async fn wait_for_exit(&mut self) -> String {
+        let reason = match self.child.wait().await {
             Ok(status) => format!("ended: {status}"),
             Err(error) => format!("cannot be monitored: {error}"),
         };
         let text = std::fs::read_to_string(&self.log).unwrap_or_default();
         let lines: Vec<&str> = text.lines().collect();
         let last = lines.get(lines.len().saturating_sub(LOG_LINES)..).unwrap_or_default();
-        format!("node {} {why}; its log ends with:\n{}", self.name, last.join("\n"))
+        format!("node {} {reason}; its log ends with:\n{}", self.name, last.join("\n"))
     }
 
-    pub(super) fn start_again(&mut self) -> Result<(), String> {
-        *self = Self::start(&self.name, &self.folder)?;
+    pub(super) fn restart(&mut self) -> Result<(), String> {
+        *self = Self::start(&self.name, &self.dir)?;
         Ok(())
     }
 
-    pub(super) async fn end(mut self) {
+    pub(super) async fn stop(mut self) {
         drop(self.input.take());
-        if timeout(END_WITHIN, self.child.wait()).await.is_err()
+        if timeout(EXIT_TIMEOUT, self.child.wait()).await.is_err()
             && let Err(error) = self.child.kill().await
             && error.kind() != ErrorKind::InvalidInput
         {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 /// The query timeout. A local node that takes longer is not serving yet.
-const WITHIN: Duration = Duration::from_millis(250);
+const QUERY_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Returns the A records of `name` for a client in `prefix`/24. The list is empty if the query times out.
 pub(super) async fn addresses(
@@ -29,7 +29,7 @@ pub(super) async fn addresses(
     let query = query.to_vec().map_err(io::Error::other)?;
     let parse = |answer: &[u8]| Some(Message::from_vec(answer));
     let exchange = transport::over_udp(node, &query, 1_232, parse);
-    let Ok(answer) = timeout(WITHIN, exchange).await else { return Ok(Vec::new()) };
+    let Ok(answer) = timeout(QUERY_TIMEOUT, exchange).await else { return Ok(Vec::new()) };
     let answer = answer?.map_err(io::Error::other)?;
     Ok(answer.answers.iter().filter_map(|record| record.data.ip_addr()).collect())
 }

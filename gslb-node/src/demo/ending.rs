@@ -9,10 +9,10 @@ use tokio::signal::unix::SignalKind;
 
 /// Listens for SIGINT (Ctrl-C), SIGTERM, a closed standard output, and SIGHUP (closed terminal) unless run under
 /// `nohup`.
-pub(super) fn ending() -> io::Result<Signals> {
+pub(super) fn shutdown_signals() -> io::Result<Signals> {
     let signals = Signals::new()?;
     if !ignores_hangup(&fs::read_to_string("/proc/self/status").unwrap_or_default()) {
-        signals.take("SIGHUP", SignalKind::hangup())?;
+        signals.listen_for("SIGHUP", SignalKind::hangup())?;
     }
     signals.watch("standard output closed", output_closes)?;
     Ok(signals)
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hangup_that_is_ignored_stays_so() {
+    fn detects_ignored_sighup() {
         let status = |mask: &str| {
             format!("Name:\tgslb-node\nSigBlk:\t0001\nSigIgn:\t{mask}\nSigCgt:\t0001\n")
         };

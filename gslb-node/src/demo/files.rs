@@ -25,13 +25,13 @@ pub(super) fn clients() -> Vec<(&'static Region, Ipv4Addr)> {
 }
 
 /// Writes `traffic.toml` and the zone file that it refers to.
-pub(super) fn write_traffic(folder: &Path, ports: &Ports) -> Result<(), String> {
-    write(&folder.join("gslb.example.zone"), &zone())?;
-    write(&folder.join("traffic.toml"), &traffic(ports.endpoints()))
+pub(super) fn write_traffic(dir: &Path, ports: &Ports) -> Result<(), String> {
+    write(&dir.join("gslb.example.zone"), &zone())?;
+    write(&dir.join("traffic.toml"), &traffic(ports.endpoints()))
 }
 
 /// Writes the `node.toml` of node `n` (counted from 1), replacing the file that `node add` created.
-pub(super) fn write_node(folder: &Path, name: &str, n: usize, ports: &Ports) -> Result<(), String> {
+pub(super) fn write_node(dir: &Path, name: &str, n: usize, ports: &Ports) -> Result<(), String> {
     let (dns, api, raft, plain) = (ports.dns(n), ports.api(n), ports.raft(n), ports.plain(n));
     let text = format!(
         "name = \"{name}\"\nidentity = \".\"\ndata = \"data\"\n\n\
@@ -39,17 +39,17 @@ pub(super) fn write_node(folder: &Path, name: &str, n: usize, ports: &Ports) -> 
          [api]\nlisten = \"{api}\"\nplain = \"{plain}\"\n\n\
          [raft]\nlisten = \"{raft}\"\n"
     );
-    write(&folder.join("node.toml"), &text)
+    write(&dir.join("node.toml"), &text)
 }
 
 /// Creates two short commands in `dir`: a `gslb-node` symlink, and a `gslbctl` script that runs `gslb-node ctl
 /// --context DIR/ctl.toml`.
-pub(super) fn write_programs(folder: &Path, executable: &Path) -> Result<(), String> {
-    let node = folder.join("gslb-node");
+pub(super) fn write_commands(dir: &Path, executable: &Path) -> Result<(), String> {
+    let node = dir.join("gslb-node");
     symlink(executable, &node).map_err(|error| format!("{}: {error}", node.display()))?;
-    let context = quoted(&folder.join("ctl.toml"));
+    let context = quoted(&dir.join("ctl.toml"));
     let text = format!("#!/bin/sh\nexec {} ctl --context {context} \"$@\"\n", quoted(executable));
-    let path = folder.join("gslbctl");
+    let path = dir.join("gslbctl");
     write(&path, &text)?;
     let mode = fs::Permissions::from_mode(0o755);
     fs::set_permissions(&path, mode).map_err(|error| format!("{}: {error}", path.display()))
@@ -191,7 +191,7 @@ mod tests {
     use gslb_model::document;
 
     #[test]
-    fn the_traffic_file_is_without_faults() {
+    fn demo_traffic_file_is_valid() {
         let sources = |file: &str| {
             if file == "gslb.example.zone" {
                 Ok(zone().into_bytes())
@@ -200,24 +200,24 @@ mod tests {
             }
         };
         let config = document::read(&traffic(8080), Some("traffic.toml"), &sources);
-        let config = config.unwrap_or_else(|faults| panic!("{faults}"));
+        let config = config.unwrap_or_else(|errors| panic!("{errors}"));
         assert_eq!(config.endpoints().count(), 6);
         assert_eq!(config.names.len(), 5);
     }
 
     #[test]
-    fn a_path_is_quoted_where_a_shell_would_part_it() {
+    fn paths_are_quoted_when_needed() {
         assert_eq!(quoted(Path::new("/tmp/gslb-demo/a_1.b")), "/tmp/gslb-demo/a_1.b");
         assert_eq!(quoted(Path::new("/my tmp/it's")), r"'/my tmp/it'\''s'");
     }
 
     #[test]
-    fn the_built_in_place_data_puts_each_client_into_its_region() {
+    fn sample_clients_geolocate_to_their_regions() {
         let table = PlaceTable::builtin();
         let expected = [Continent::Europe, Continent::NorthAmerica, Continent::Asia];
         for ((id, net, _), continent) in CLIENTS.iter().zip(expected) {
-            let (place, _) = table.place_of(IpAddr::V4(*net));
-            assert_eq!(place.continent, Some(continent), "{id} {net}");
+            let (location, _) = table.place_of(IpAddr::V4(*net));
+            assert_eq!(location.continent, Some(continent), "{id} {net}");
         }
     }
 }

@@ -15,32 +15,32 @@ const NAME: &str = "gslb-demo";
 const LOCK: &str = "lock";
 
 /// Number of attempts to remove the directory of a killed demo.
-const TRIES: usize = 40;
-const PAUSE: Duration = Duration::from_millis(50);
+const REMOVE_ATTEMPTS: usize = 40;
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
-pub(super) struct Folder {
+pub(super) struct DemoDir {
     dir: TempDir,
-    kept: bool,
+    keep: bool,
     /// The lock file, which stays locked as long as this process runs.
     _lock: Option<File>,
 }
 
-impl Folder {
+impl DemoDir {
     /// Creates the demo's directory in `parent`, after removing the directories that killed demos left there.
-    pub(super) fn make(within: &Path, keep: bool) -> Result<Self, String> {
+    pub(super) fn create(parent: &Path, keep: bool) -> Result<Self, String> {
         let failed = |error| format!("cannot create a temporary directory: {error}");
-        remove_left(within);
+        remove_abandoned(parent);
         // Use a short name that is easy to type, unless another demo already has it.
         let make = |prefix: &str, random| {
             let mut builder = Builder::new();
             builder.prefix(prefix).rand_bytes(random).permissions(Permissions::from_mode(0o700));
-            builder.tempdir_in(within)
+            builder.tempdir_in(parent)
         };
         let dir = make(NAME, 0).or_else(|_| make(&format!("{NAME}-"), 6));
         let mut dir = dir.map_err(failed)?;
         dir.disable_cleanup(keep);
         let lock = if keep { None } else { Some(lock(dir.path()).map_err(failed)?) };
-        Ok(Self { dir, kept: keep, _lock: lock })
+        Ok(Self { dir, keep, _lock: lock })
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -48,9 +48,9 @@ impl Folder {
     }
 
     /// Removes the directory. If it is to be kept, returns its path instead.
-    pub(super) fn end(self) -> Result<Option<PathBuf>, String> {
+    pub(super) fn close(self) -> Result<Option<PathBuf>, String> {
         let path = self.path().to_owned();
-        if self.kept {
+        if self.keep {
             return Ok(Some(path));
         }
         self.dir.close().map(|()| None).map_err(|error| format!("{}: {error}", path.display()))
@@ -59,31 +59,31 @@ impl Folder {
 
 /// Creates and locks the lock file. The file gets its final name only once it is locked, or another demo could mistake
 /// this one for dead.
-fn lock(folder: &Path) -> io::Result<File> {
-    let unnamed = folder.join("lock.new");
+fn lock(dir: &Path) -> io::Result<File> {
+    let unnamed = dir.join("lock.new");
     let file = File::create(&unnamed)?;
     file.lock()?;
-    fs::rename(unnamed, folder.join(LOCK))?;
+    fs::rename(unnamed, dir.join(LOCK))?;
     Ok(file)
 }
 
 /// Removes the directories of this user's demos that are no longer running.
-fn remove_left(within: &Path) {
-    let entries = fs::read_dir(within).into_iter().flatten().flatten();
-    for entry in entries.filter(is_left) {
+fn remove_abandoned(parent: &Path) {
+    let entries = fs::read_dir(parent).into_iter().flatten().flatten();
+    for entry in entries.filter(is_abandoned) {
         // Retry, because the nodes of a killed demo keep writing for a moment until they exit. If removal still fails,
         // the next demo tries again.
-        for _ in 0..TRIES {
+        for _ in 0..REMOVE_ATTEMPTS {
             if fs::remove_dir_all(entry.path()).is_ok() || !entry.path().exists() {
                 break;
             }
-            thread::park_timeout(PAUSE);
+            thread::park_timeout(RETRY_DELAY);
         }
     }
 }
 
 /// Returns whether `entry` is the directory of a demo that was killed.
-fn is_left(entry: &DirEntry) -> bool {
+fn is_abandoned(entry: &DirEntry) -> bool {
     let named = entry.file_name().to_string_lossy().starts_with(NAME);
     // Do not follow symlinks, because any user can create one in the shared temporary directory.
     let own = rustix::process::geteuid().as_raw();
@@ -96,28 +96,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_killed_demo_left_is_removed_and_nothing_else() {
-        let within = tempfile::tempdir().unwrap();
-        let within = within.path();
-        let other = within.join("gslb-demo-notes");
+    fn removes_only_abandoned_directories() {
+        let parent = tempfile::tempdir().unwrap();
+        let parent = parent.path();
+        let other = parent.join("gslb-demo-notes");
         fs::create_dir(&other).unwrap();
-        let (lives, kept) =
-            (Folder::make(within, false).unwrap(), Folder::make(within, true).unwrap());
-        assert_eq!(lives.path(), within.join(NAME), "a name that can be typed");
-        assert_eq!(fs::metadata(lives.path()).unwrap().mode() & 0o777, 0o700);
+        let (running, kept) =
+            (DemoDir::create(parent, false).unwrap(), DemoDir::create(parent, true).unwrap());
+        assert_eq!(running.path(), parent.join(NAME), "a name that can be typed");
+        assert_eq!(fs::metadata(running.path()).unwrap().mode() & 0o777, 0o700);
         // Simulate a killed demo: its lock is released, but its directory remains.
-        let mut killed = Folder::make(within, false).unwrap();
+        let mut killed = DemoDir::create(parent, false).unwrap();
         killed.dir.disable_cleanup(true);
         let left = killed.path().to_owned();
         fs::write(left.join("ca.key"), "secret").unwrap();
         drop(killed);
         assert!(left.join("ca.key").exists());
-        let next = Folder::make(within, false).unwrap();
+        let next = DemoDir::create(parent, false).unwrap();
         assert!(!left.exists());
-        assert!(lives.path().exists() && kept.path().exists() && other.exists());
-        let kept = kept.end().unwrap().unwrap();
-        assert_eq!((lives.end().unwrap(), next.end().unwrap()), (None, None));
-        assert_eq!(fs::read_dir(within).unwrap().count(), 2);
+        assert!(running.path().exists() && kept.path().exists() && other.exists());
+        let kept = kept.close().unwrap().unwrap();
+        assert_eq!((running.close().unwrap(), next.close().unwrap()), (None, None));
+        assert_eq!(fs::read_dir(parent).unwrap().count(), 2);
         assert!(kept.exists());
     }
 }

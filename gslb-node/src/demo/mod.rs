@@ -22,6 +22,6 @@ mod run;
 mod switch;
 mod visitors;
 
-pub use ports::SWITCH;
+pub use ports::CONTROL_ADDRESS;
 pub use run::{more, run};
 pub use switch::switch;

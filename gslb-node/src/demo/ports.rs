@@ -6,11 +6,11 @@ use crate::config::try_bind;
 
 /// The control server address of the first demo on a machine. Binding the control port also reserves the demo's port
 /// range.
-pub const SWITCH: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 5300);
+pub const CONTROL_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 5300);
 
 /// Size of the port range of one demo.
 const SPAN: u16 = 20;
-const PLACES: u16 = 100;
+const MAX_DEMOS: u16 = 100;
 
 /// The port range of a demo: the control port, the ports of each node, and one port shared by all endpoints.
 #[derive(Clone, Copy, Debug)]
@@ -22,20 +22,20 @@ impl Ports {
     /// Finds the first port range that is completely free, and binds its control port. No other demo uses the range
     /// while the returned listener is open.
     pub(super) fn find() -> Option<(Self, TcpListener)> {
-        (0..PLACES).find_map(|place| {
-            let base = SWITCH.port() + place * SPAN;
-            let switch = TcpListener::bind(SocketAddr::new(SWITCH.ip(), base)).ok()?;
+        (0..MAX_DEMOS).find_map(|index| {
+            let base = CONTROL_ADDRESS.port() + index * SPAN;
+            let control = TcpListener::bind(SocketAddr::new(CONTROL_ADDRESS.ip(), base)).ok()?;
             let ports = Self { base };
             let free = |n: usize| {
                 [ports.dns(n), ports.api(n), ports.raft(n), ports.plain(n)]
                     .into_iter()
                     .all(|address| try_bind(address).is_ok())
             };
-            (1..=3).all(free).then_some((ports, switch))
+            (1..=3).all(free).then_some((ports, control))
         })
     }
 
-    pub(super) fn switch(self) -> SocketAddr {
+    pub(super) fn control(self) -> SocketAddr {
         self.at(0)
     }
 
@@ -64,6 +64,6 @@ impl Ports {
 
     fn at(self, offset: usize) -> SocketAddr {
         let offset = u16::try_from(offset).unwrap_or_default();
-        SocketAddr::new(SWITCH.ip(), self.base + offset)
+        SocketAddr::new(CONTROL_ADDRESS.ip(), self.base + offset)
     }
 }

@@ -14,12 +14,12 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::card::Card;
 use super::child::Node;
-use super::ending::ending;
+use super::ending::shutdown_signals;
 use super::endpoints::{Endpoints, REGIONS};
-use super::files::{NODES, ZONE, clients, write_node, write_programs, write_traffic};
-use super::folder::Folder;
-use super::ports::{Ports, SWITCH};
-use super::switch::{Board, ask_more, nobody, routes};
+use super::files::{NODES, ZONE, clients, write_commands, write_node, write_traffic};
+use super::folder::DemoDir;
+use super::ports::{CONTROL_ADDRESS, Ports};
+use super::switch::{ControlState, fetch_more, no_demo_error, routes};
 use super::visitors::visit;
 use gslb_api::{MemberKind, NodesReply};
 use gslb_clock as clock;
@@ -31,11 +31,11 @@ use gslbctl::node::{NewNode, add, add_founder};
 
 const CLUSTER: &str = "demo";
 /// Timeout for forming the cluster.
-const FORM_WITHIN: Duration = Duration::from_secs(30);
+const FORM_TIMEOUT: Duration = Duration::from_secs(30);
 /// Delay before a node that has exited is restarted.
-const START_AGAIN: Duration = Duration::from_secs(5);
+const RESTART_DELAY: Duration = Duration::from_secs(5);
 /// Interval for polling a node that is still starting.
-const ASK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Runs the demo until it receives a signal or its standard output is closed. With `all`, prints every example command
 /// at startup.
@@ -43,16 +43,16 @@ const ASK_EVERY: Duration = Duration::from_millis(50);
 /// # Errors
 /// Returns a message if the demo cannot run. The nodes are stopped and the files are removed in that case too.
 pub async fn run(keep: bool, all: bool) -> Result<(), String> {
-    let mut ending = ending().map_err(|error| format!("signals: {error}"))?;
-    let folder = Folder::make(&env::temp_dir(), keep)?;
+    let mut signals = shutdown_signals().map_err(|error| format!("signals: {error}"))?;
+    let dir = DemoDir::create(&env::temp_dir(), keep)?;
     let mut nodes = Vec::new();
     let ended = tokio::select! {
-        ended = show(folder.path(), &mut nodes, all) => ended,
-        _ = ending.wait() => Ok(()),
+        ended = start_and_serve(dir.path(), &mut nodes, all) => ended,
+        _ = signals.wait() => Ok(()),
     };
-    futures::future::join_all(nodes.into_iter().map(Node::end)).await;
-    if let Some(kept) = folder.end()? {
-        say(&format!("files kept in {}\n", kept.display()));
+    futures::future::join_all(nodes.into_iter().map(Node::stop)).await;
+    if let Some(kept) = dir.close()? {
+        print(&format!("files kept in {}\n", kept.display()));
     }
     ended
 }
@@ -62,10 +62,10 @@ pub async fn run(keep: bool, all: bool) -> Result<(), String> {
 /// # Errors
 /// Fails if no demo is running at the given address, or if a new demo cannot be started.
 pub async fn more(at: Option<SocketAddr>, keep: bool) -> Result<(), String> {
-    match ask_more(at.unwrap_or(SWITCH)).await? {
-        Some(text) => say(&text),
+    match fetch_more(at.unwrap_or(CONTROL_ADDRESS)).await? {
+        Some(text) => print(&text),
         None => match at {
-            Some(at) => return Err(nobody(at)),
+            Some(at) => return Err(no_demo_error(at)),
             None => return run(keep, true).await,
         },
     }
@@ -73,9 +73,9 @@ pub async fn more(at: Option<SocketAddr>, keep: bool) -> Result<(), String> {
 }
 
 /// Starts the endpoints and nodes, prints the instructions, and then keeps the nodes running.
-async fn show(folder: &Path, nodes: &mut Vec<Node>, all: bool) -> Result<(), String> {
-    let none = || cluster_error("no free ports between 5300 and 7300");
-    let (ports, switch) = Ports::find().ok_or_else(none)?;
+async fn start_and_serve(dir: &Path, nodes: &mut Vec<Node>, all: bool) -> Result<(), String> {
+    let no_ports = || cluster_error("no free ports between 5300 and 7300");
+    let (ports, control) = Ports::find().ok_or_else(no_ports)?;
     let executable = env::current_exe().map_err(|error| format!("this executable: {error}"))?;
     let mut endpoints = Vec::new();
     for region in &REGIONS {
@@ -83,60 +83,60 @@ async fn show(folder: &Path, nodes: &mut Vec<Node>, all: bool) -> Result<(), Str
         let failed = |error| format!("the endpoints of {}: {error}", region.id);
         endpoints.push((region, started.map_err(failed)?));
     }
-    write_traffic(folder, &ports)?;
-    write_programs(folder, &executable)?;
-    let formed = timeout(FORM_WITHIN, form(folder, &ports, nodes));
+    write_traffic(dir, &ports)?;
+    write_commands(dir, &executable)?;
+    let formed = timeout(FORM_TIMEOUT, form_cluster(dir, &ports, nodes));
     formed.await.map_err(|_| cluster_error("it took too long"))??;
-    let site = console(folder).await?;
-    let card = Arc::new(Card::new(folder, ports, site.address()));
-    let visited: Vec<SocketAddr> = (1..=NODES.len()).map(|n| ports.dns(n)).collect();
+    let site = console(dir).await?;
+    let card = Arc::new(Card::new(dir, ports, site.address()));
+    let dns_addresses: Vec<SocketAddr> = (1..=NODES.len()).map(|n| ports.dns(n)).collect();
     let name: Result<Name, _> = format!("www.{ZONE}.").parse();
     let name = name.map_err(|error| error.to_string())?;
-    let board = Arc::new(Board {
+    let state = Arc::new(ControlState {
         endpoints: Mutex::new(endpoints),
-        nodes: visited.clone(),
+        nodes: dns_addresses.clone(),
         name: name.clone(),
         clients: clients(),
         card: Arc::clone(&card),
     });
     tokio::select! {
-        settled = all_settled(&board, folder) => settled?,
-        error = any_ended(nodes) => return Err(error),
+        settled = wait_until_ready(&state, dir) => settled?,
+        error = wait_for_any_exit(nodes) => return Err(error),
     }
     card.set_pids(nodes.iter().map(Node::id).collect());
     let more = if all { card.more() + "\n" } else { String::new() };
-    say(&(more + &card.first()));
-    let switch = tokio_listener(switch)?;
+    print(&(more + &card.intro()));
+    let control = tokio_listener(control)?;
     tokio::select! {
-        served = axum::serve(switch, routes(board)) => {
+        served = axum::serve(control, routes(state)) => {
             served.map_err(|error| format!("control server: {error}"))
         }
-        error = watch_over(nodes, &card) => Err(error),
+        error = supervise(nodes, &card) => Err(error),
         ended = site.serve() => ended.map_err(cluster_error),
-        never = visit(&visited, &name) => match never {},
+        never = visit(&dns_addresses, &name) => match never {},
     }
 }
 
-async fn console(folder: &Path) -> Result<ConsoleSite, String> {
-    let context = Context::load(&folder.join("ctl.toml")).map_err(cluster_error)?;
+async fn console(dir: &Path) -> Result<ConsoleSite, String> {
+    let context = Context::load(&dir.join("ctl.toml")).map_err(cluster_error)?;
     let client = Client::new(&context).map_err(cluster_error)?;
     ConsoleSite::open(client, 0).await.map_err(cluster_error)
 }
 
-fn cluster_error(why: impl Display) -> String {
-    format!("cannot form the cluster: {why}")
+fn cluster_error(reason: impl Display) -> String {
+    format!("cannot form the cluster: {reason}")
 }
 
 /// Restarts nodes that exit, as a service manager would. Only returns if a node cannot be restarted.
-async fn watch_over(nodes: &mut [Node], card: &Card) -> String {
+async fn supervise(nodes: &mut [Node], card: &Card) -> String {
     loop {
-        let ends = nodes.iter_mut().map(|node| Box::pin(node.ended()));
+        let ends = nodes.iter_mut().map(|node| Box::pin(node.wait_for_exit()));
         let index = futures::future::select_all(ends).await.1;
         let Some(node) = nodes.get_mut(index) else { continue };
-        let pause = START_AGAIN.as_secs();
-        say(&format!("node {} has stopped; it restarts in {pause} s\n", node.name));
-        sleep(START_AGAIN).await;
-        if let Err(error) = node.start_again() {
+        let pause = RESTART_DELAY.as_secs();
+        print(&format!("node {} has stopped; it restarts in {pause} s\n", node.name));
+        sleep(RESTART_DELAY).await;
+        if let Err(error) = node.restart() {
             return error;
         }
         card.set_pids(nodes.iter().map(Node::id).collect());
@@ -144,10 +144,10 @@ async fn watch_over(nodes: &mut [Node], card: &Card) -> String {
 }
 
 /// Creates the cluster, starts its nodes and applies the traffic file.
-async fn form(folder: &Path, ports: &Ports, nodes: &mut Vec<Node>) -> Result<(), String> {
-    cluster::init(folder, CLUSTER, "you").map_err(cluster_error)?;
+async fn form_cluster(dir: &Path, ports: &Ports, nodes: &mut Vec<Node>) -> Result<(), String> {
+    cluster::init(dir, CLUSTER, "you").map_err(cluster_error)?;
     for (name, n) in NODES.into_iter().zip(1..) {
-        let out = folder.join(name);
+        let out = dir.join(name);
         let new = NewNode {
             observer: false,
             name: name.to_owned(),
@@ -158,20 +158,20 @@ async fn form(folder: &Path, ports: &Ports, nodes: &mut Vec<Node>) -> Result<(),
             out: out.clone(),
         };
         if n == 1 {
-            add_founder(folder, &new).map_err(cluster_error)?;
+            add_founder(dir, &new).map_err(cluster_error)?;
         } else {
-            add_when_ready(folder, &new, nodes).await?;
+            add_when_ready(dir, &new, nodes).await?;
         }
         write_node(&out, name, n, ports)?;
         nodes.push(Node::start(name, &out)?);
     }
-    let file = folder.join("traffic.toml").display().to_string();
-    gslbctl(folder, &["apply", "-f", &file]).await?;
+    let file = dir.join("traffic.toml").display().to_string();
+    gslbctl(dir, &["apply", "-f", &file]).await?;
     Ok(())
 }
 
-async fn gslbctl(folder: &Path, args: &[&str]) -> Result<Vec<u8>, String> {
-    let path = folder.join("gslbctl");
+async fn gslbctl(dir: &Path, args: &[&str]) -> Result<Vec<u8>, String> {
+    let path = dir.join("gslbctl");
     let output = Command::new(&path).args(args).kill_on_drop(true).output().await;
     let output = output.map_err(|error| format!("{}: {error}", path.display()))?;
     if output.status.success() {
@@ -182,11 +182,11 @@ async fn gslbctl(folder: &Path, args: &[&str]) -> Result<Vec<u8>, String> {
 }
 
 /// Waits until every node is a voter, so that the cluster survives the loss of any one node.
-async fn all_vote(folder: &Path) -> Result<(), String> {
-    let mut ticks = clock::ticks(ASK_EVERY);
+async fn wait_for_voters(dir: &Path) -> Result<(), String> {
+    let mut ticks = clock::ticks(POLL_INTERVAL);
     loop {
         ticks.tick().await;
-        let text = gslbctl(folder, &["node", "list", "--json"]).await?;
+        let text = gslbctl(dir, &["node", "list", "--json"]).await?;
         let reply: NodesReply = serde_json::from_slice(&text)
             .map_err(|error| cluster_error(format!("gslbctl node list: {error}")))?;
         if reply.nodes.iter().filter(|node| node.member == MemberKind::Voter).count() == NODES.len()
@@ -197,13 +197,13 @@ async fn all_vote(folder: &Path) -> Result<(), String> {
 }
 
 /// Adds a node as soon as the founding node accepts the request. Fails immediately if a running node exits.
-async fn add_when_ready(folder: &Path, new: &NewNode, nodes: &mut [Node]) -> Result<(), String> {
-    let until = Instant::now() + FORM_WITHIN;
+async fn add_when_ready(dir: &Path, new: &NewNode, nodes: &mut [Node]) -> Result<(), String> {
+    let until = Instant::now() + FORM_TIMEOUT;
     let added = async {
-        let mut ticks = clock::ticks(ASK_EVERY);
+        let mut ticks = clock::ticks(POLL_INTERVAL);
         loop {
             ticks.tick().await;
-            match add(folder, new).await {
+            match add(dir, new).await {
                 Ok(_) => return Ok(()),
                 Err(error) if Instant::now() > until => return Err(cluster_error(error)),
                 Err(_) => {}
@@ -212,25 +212,25 @@ async fn add_when_ready(folder: &Path, new: &NewNode, nodes: &mut [Node]) -> Res
     };
     tokio::select! {
         added = added => added,
-        error = any_ended(nodes) => Err(error),
+        error = wait_for_any_exit(nodes) => Err(error),
     }
 }
 
 /// Waits until every node is a voter and answers the clients of each region with that region's endpoints.
-async fn all_settled(board: &Board, folder: &Path) -> Result<(), String> {
+async fn wait_until_ready(state: &ControlState, dir: &Path) -> Result<(), String> {
     let answers = async {
         for region in &REGIONS {
-            board.settled(region, true).await?;
+            state.wait_for_answers(region, true).await?;
         }
         Ok(())
     };
-    let settled = timeout(FORM_WITHIN, async { tokio::try_join!(answers, all_vote(folder)) });
+    let settled = timeout(FORM_TIMEOUT, async { tokio::try_join!(answers, wait_for_voters(dir)) });
     let late = || cluster_error("not every node has become a voter");
     settled.await.map_err(|_| late())?.map(|_| ())
 }
 
-async fn any_ended(nodes: &mut [Node]) -> String {
-    let ends = nodes.iter_mut().map(|node| Box::pin(node.ended()));
+async fn wait_for_any_exit(nodes: &mut [Node]) -> String {
+    let ends = nodes.iter_mut().map(|node| Box::pin(node.wait_for_exit()));
     futures::future::select_all(ends).await.0
 }
 
@@ -240,7 +240,7 @@ fn tokio_listener(listener: std::net::TcpListener) -> Result<tokio::net::TcpList
     listener.map_err(|error| format!("control server: {error}"))
 }
 
-fn say(text: &str) {
+fn print(text: &str) {
     let mut out = io::stdout();
     let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());
 }

@@ -18,11 +18,11 @@ use super::dns_query::addresses;
 use super::endpoints::{Endpoints, REGIONS, Region};
 
 /// Interval for querying the nodes while waiting for their answers to change.
-const ASK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Timeout for the DNS answers to change.
-const MOVE_WITHIN: Duration = Duration::from_secs(15);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(15);
 
-pub(super) struct Board {
+pub(super) struct ControlState {
     pub(super) endpoints: Mutex<Vec<(&'static Region, Endpoints)>>,
     pub(super) nodes: Vec<SocketAddr>,
     /// The name that is queried to detect whether the answers have changed.
@@ -31,13 +31,13 @@ pub(super) struct Board {
     pub(super) card: Arc<Card>,
 }
 
-impl Board {
+impl ControlState {
     /// Waits until every node answers clients of `region` with that region's endpoints or, if `expect_local` is false,
     /// with other endpoints only. Returns the last answer.
-    pub(super) async fn settled(
+    pub(super) async fn wait_for_answers(
         &self,
         region: &Region,
-        given: bool,
+        expect_local: bool,
     ) -> Result<Vec<IpAddr>, String> {
         let Some((_, client)) = self.clients.iter().find(|(r, _)| r.id == region.id) else {
             return Ok(Vec::new());
@@ -45,52 +45,58 @@ impl Board {
         let all = async {
             let mut answer = Vec::new();
             for node in &self.nodes {
-                answer = self.node_settled(*node, *client, region, given).await;
+                answer = self.wait_for_node(*node, *client, region, expect_local).await;
             }
             answer
         };
-        timeout(MOVE_WITHIN, all).await.map_err(|_| {
-            let word = if given { "did not come back" } else { "did not move" };
-            let what = format!("the answers for clients in {} {word}", region.label);
-            format!("the nodes do not give the expected answers: {what}")
+        timeout(SETTLE_TIMEOUT, all).await.map_err(|_| {
+            let outcome = if expect_local { "did not come back" } else { "did not move" };
+            let detail = format!("the answers for clients in {} {outcome}", region.label);
+            format!("the nodes do not give the expected answers: {detail}")
         })
     }
 
-    async fn node_settled(
+    async fn wait_for_node(
         &self,
         node: SocketAddr,
         client: Ipv4Addr,
         region: &Region,
-        given: bool,
+        expect_local: bool,
     ) -> Vec<IpAddr> {
         let own = region.addresses();
-        let mut ticks = gslb_clock::ticks(ASK_EVERY);
+        let mut ticks = gslb_clock::ticks(POLL_INTERVAL);
         loop {
             ticks.tick().await;
             let found = addresses(node, &self.name, client).await.unwrap_or_default();
-            if !found.is_empty() && found.iter().all(|address| own.contains(address) == given) {
+            if !found.is_empty()
+                && found.iter().all(|address| own.contains(address) == expect_local)
+            {
                 return found;
             }
         }
     }
 }
 
-pub(super) fn routes(board: Arc<Board>) -> Router {
+pub(super) fn routes(state: Arc<ControlState>) -> Router {
     Router::new()
-        .route("/kill/{region}", post(|board, region| turn(board, region, false)))
-        .route("/revive/{region}", post(|board, region| turn(board, region, true)))
-        .route("/more", get(async |board: State<Arc<Board>>| board.card.more()))
-        .with_state(board)
+        .route("/kill/{region}", post(|state, region| set_region_up(state, region, false)))
+        .route("/revive/{region}", post(|state, region| set_region_up(state, region, true)))
+        .route("/more", get(async |state: State<Arc<ControlState>>| state.card.more()))
+        .with_state(state)
 }
 
-type Said = (StatusCode, String);
+type TextResponse = (StatusCode, String);
 
-async fn turn(board: State<Arc<Board>>, Path(region): Path<String>, up: bool) -> Said {
+async fn set_region_up(
+    state: State<Arc<ControlState>>,
+    Path(region): Path<String>,
+    up: bool,
+) -> TextResponse {
     let Some(region) = Region::find(&region) else {
         return (StatusCode::NOT_FOUND, format!("there is no region {region}: eu, na or as\n"));
     };
     let began = Instant::now();
-    let mut all = board.endpoints.lock().await;
+    let mut all = state.endpoints.lock().await;
     let Some((_, endpoints)) = all.iter_mut().find(|(r, _)| r.id == region.id) else {
         return (StatusCode::NOT_FOUND, "this region has no endpoints\n".to_owned());
     };
@@ -102,15 +108,15 @@ async fn turn(board: State<Arc<Board>>, Path(region): Path<String>, up: bool) ->
         endpoints.kill().await;
     }
     drop(all);
-    match board.settled(region, up).await {
+    match state.wait_for_answers(region, up).await {
         Ok(answer) => {
             let took = began.elapsed().as_millis();
-            let what = if up { "are up again" } else { "are down" };
+            let status = if up { "are up again" } else { "are down" };
             let text = format!(
-                "the endpoints of {} {what}; after {took} ms all three nodes send clients in {} to {}\n",
+                "the endpoints of {} {status}; after {took} ms all three nodes send clients in {} to {}\n",
                 region.id,
                 region.label,
-                places(&answer)
+                describe_regions(&answer)
             );
             (StatusCode::OK, text)
         }
@@ -119,32 +125,32 @@ async fn turn(board: State<Arc<Board>>, Path(region): Path<String>, up: bool) ->
 }
 
 /// Describes an answer by listing each of its regions with that region's addresses.
-fn places(answer: &[IpAddr]) -> String {
-    let of = |region: &Region| {
+fn describe_regions(answer: &[IpAddr]) -> String {
+    let describe = |region: &Region| {
         let own = region.addresses();
-        let given = answer.iter().filter(|address| own.contains(address));
-        let given: Vec<String> = given.map(ToString::to_string).collect();
-        (!given.is_empty()).then(|| format!("{} ({})", region.label, given.join(", ")))
+        let in_region = answer.iter().filter(|address| own.contains(address));
+        let in_region: Vec<String> = in_region.map(ToString::to_string).collect();
+        (!in_region.is_empty()).then(|| format!("{} ({})", region.label, in_region.join(", ")))
     };
-    REGIONS.iter().filter_map(of).collect::<Vec<_>>().join(" and ")
+    REGIONS.iter().filter_map(describe).collect::<Vec<_>>().join(" and ")
 }
 
 /// Kills or revives a region of the demo that listens at `at`, and prints the result.
 pub async fn switch(at: SocketAddr, region: &str, up: bool) -> Result<(), String> {
     let verb = if up { "revive" } else { "kill" };
     let text = call(at, Method::POST, &format!("{verb}/{region}")).await?;
-    let text = text.ok_or_else(|| nobody(at))?;
+    let text = text.ok_or_else(|| no_demo_error(at))?;
     let _ = io::stdout().write_all(text.as_bytes());
     Ok(())
 }
 
 /// Fetches the additional example commands from the demo at `at`. Returns `None` if no demo is running there.
-pub(super) async fn ask_more(at: SocketAddr) -> Result<Option<String>, String> {
+pub(super) async fn fetch_more(at: SocketAddr) -> Result<Option<String>, String> {
     call(at, Method::GET, "more").await
 }
 
 /// Returns the error message for an address at which no demo is running.
-pub(super) fn nobody(at: SocketAddr) -> String {
+pub(super) fn no_demo_error(at: SocketAddr) -> String {
     format!("no demo is running at {at}: use the --at address that the demo printed")
 }
 

@@ -7,7 +7,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 /// Interval between two queries.
-const EVERY: Duration = Duration::from_millis(50);
+const QUERY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Client networks from the built-in GeoIP table, each with its number of queries per round.
 const VISITORS: [([u8; 3], usize); 18] = [
@@ -33,7 +33,7 @@ const VISITORS: [([u8; 3], usize); 18] = [
 
 /// Sends queries to the nodes in turn, until the future is dropped.
 pub(super) async fn visit(nodes: &[SocketAddr], name: &Name) -> Infallible {
-    let mut ticks = gslb_clock::ticks(EVERY);
+    let mut ticks = gslb_clock::ticks(QUERY_INTERVAL);
     let round = VISITORS.iter().flat_map(|(net, times)| std::iter::repeat_n(*net, *times));
     let mut visits = round.cycle().zip(nodes.iter().cycle());
     loop {

@@ -10,7 +10,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
 /// The window for the current rate.
-pub(crate) const NOW: Duration = Duration::from_secs(5);
+pub(crate) const CURRENT_WINDOW: Duration = Duration::from_secs(5);
 
 /// Samples of monotonic counters, taken once per second and kept for one minute.
 #[derive(Default)]
@@ -40,13 +40,14 @@ impl Rates {
         let is_old = |at: &Instant| now.saturating_duration_since(*at) >= window;
         let before = samples.iter().rev().find(|(at, _)| is_old(at)).or(samples.front());
         let since = before.map_or(window, |(at, _)| now.saturating_duration_since(*at));
-        let part = (window.as_secs_f64() / since.as_secs_f64().max(f64::MIN_POSITIVE)).min(1.0);
-        let before = |region: &str| before.and_then(|(_, of)| of.get(region)).copied().unwrap_or(0);
-        let rose = |(region, n): (&String, &u64)| {
-            let rose = n.saturating_sub(before(region)) as f64 * part;
-            (region.clone(), rose.round() as u64)
+        let fraction = (window.as_secs_f64() / since.as_secs_f64().max(f64::MIN_POSITIVE)).min(1.0);
+        let before =
+            |region: &str| before.and_then(|(_, sample)| sample.get(region)).copied().unwrap_or(0);
+        let increase = |(region, n): (&String, &u64)| {
+            let delta = n.saturating_sub(before(region)) as f64 * fraction;
+            (region.clone(), delta.round() as u64)
         };
-        counters.iter().map(rose).collect()
+        counters.iter().map(increase).collect()
     }
 }
 
@@ -65,13 +66,13 @@ impl Dns {
     pub(crate) fn answer_rates(&self) -> BTreeMap<String, Answers> {
         let answers = self.answers();
         let within = |window| self.rates.within(window, Instant::now(), &answers);
-        let (last_minute, last_5_s) = (within(MINUTE), within(NOW));
-        let of_region = |(region, total): (&String, &u64)| {
+        let (last_minute, last_5_s) = (within(MINUTE), within(CURRENT_WINDOW));
+        let region_answers = |(region, total): (&String, &u64)| {
             let last_minute = last_minute.get(region).copied().unwrap_or(0);
             let last_5_s = last_5_s.get(region).copied();
             (region.clone(), Answers { total: *total, last_minute, last_5_s })
         };
-        answers.iter().map(of_region).collect()
+        answers.iter().map(region_answers).collect()
     }
 }
 
@@ -84,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn a_window_forgets_what_is_older() {
+    fn window_excludes_older_answers() {
         let (rates, start) = (Rates::default(), Instant::now());
         assert_eq!(rates.within(MINUTE, start, &counters(7)), counters(7));
         for second in 0..=90 {
@@ -92,9 +93,9 @@ mod tests {
         }
         let end = start + Duration::from_secs(90);
         assert_eq!(rates.within(MINUTE, end, &counters(900)), counters(600));
-        assert_eq!(rates.within(NOW, end, &counters(900)), counters(50));
+        assert_eq!(rates.within(CURRENT_WINDOW, end, &counters(900)), counters(50));
         // Between two samples, the increase is scaled down to the length of the window.
         let later = end + Duration::from_millis(900);
-        assert_eq!(rates.within(NOW, later, &counters(909)), counters(50));
+        assert_eq!(rates.within(CURRENT_WINDOW, later, &counters(909)), counters(50));
     }
 }

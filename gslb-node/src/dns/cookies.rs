@@ -19,45 +19,45 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 /// Interval between refreshes of the secrets.
-const LOOK: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// Refresh interval for an observer that has not received any secrets yet.
-const LOOK_FIRST: Duration = Duration::from_secs(1);
+const INITIAL_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Keeps this node's cookie secrets in sync with the cluster, and offers them to downstream observers.
-pub(crate) async fn follow(
+pub(crate) async fn sync_secrets(
     identity: Arc<Identity>,
     cluster: Cluster,
     publication: Arc<Publication>,
     offered: Arc<watch::Sender<Bytes>>,
-    given: Option<CookieSecret>,
+    configured: Option<CookieSecret>,
 ) {
     // Fallback for a node without the cluster key, and for an observer that has not received secrets yet.
-    let own = match ClusterKey::create() {
+    let fallback_key = match ClusterKey::create() {
         Ok(own) => own,
         Err(error) => return tracing::warn!(%error, "cannot generate a secret for DNS cookies"),
     };
-    let mut told: Option<CookieSecrets> = None;
+    let mut received: Option<CookieSecrets> = None;
     loop {
         if identity.observer
-            && given.is_none()
+            && configured.is_none()
             && let Ok(secrets) = cluster.fetch_cookie_secrets().await
         {
-            told = postcard::from_bytes(&secrets).ok().or(told);
+            received = postcard::from_bytes(&secrets).ok().or(received);
         }
-        let secrets = told.unwrap_or_else(|| {
+        let secrets = received.unwrap_or_else(|| {
             let key = identity.cluster_key().ok().flatten();
-            let key = key.as_ref().unwrap_or(&own);
-            let secret = |day| given.map_or_else(|| key.cookie_secret(day), |given| given.0);
+            let key = key.as_ref().unwrap_or(&fallback_key);
+            let secret = |day| configured.map_or_else(|| key.cookie_secret(day), |given| given.0);
             CookieSecrets::around(clock::unix_ms() / 1_000, secret)
         });
         publication.set_cookie_secrets(secrets);
-        if told.is_some() || given.is_some() || !identity.observer {
+        if received.is_some() || configured.is_some() || !identity.observer {
             offered.send_replace(postcard::to_stdvec(&secrets).unwrap_or_default().into());
         }
-        sleep(if identity.observer && told.is_none() && given.is_none() {
-            LOOK_FIRST
+        sleep(if identity.observer && received.is_none() && configured.is_none() {
+            INITIAL_POLL_INTERVAL
         } else {
-            LOOK
+            POLL_INTERVAL
         })
         .await;
     }

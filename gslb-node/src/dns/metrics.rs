@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 /// Reads labelled counts from a thread's counters, as pairs of label value and count.
-type By = fn(&Counters) -> Vec<(&'static str, u64)>;
+type LabelledCounts = fn(&Counters) -> Vec<(&'static str, u64)>;
 
 pub(crate) fn write(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {
     let workers = dns.counters();
-    let sum = |label, by: By| {
+    let sum = |label, by: LabelledCounts| {
         let mut sums: BTreeMap<Labels, u64> = BTreeMap::new();
         for (transport, counters) in &workers {
             for (value, count) in by(counters) {
@@ -30,8 +30,7 @@ pub(crate) fn write(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {
     for (result, count) in workers.iter().flat_map(|(_, c)| c.by_cookie()) {
         *by_cookie.entry(result).or_insert(0) += count;
     }
-    let help =
-        "Queries with a DNS cookie: only a client cookie, a valid server cookie of this cluster, or any other";
+    let help = "Queries with a DNS cookie: only a client cookie, a valid server cookie of this cluster, or any other";
     out.counters("dns_cookies", help, by("result", by_cookie))?;
     let by_region = by("region", dns.answers());
     out.counters("dns_steered", "Steered answers, by region", by_region)?;
@@ -71,14 +70,14 @@ pub(crate) fn write(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {
 
 fn write_streams(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {
     let Some(streams) = dns.streams() else { return Ok(()) };
-    let happened = [
+    let results = [
         ("accepted", streams.accepted.get()),
         ("refused", streams.refused.get()),
         ("timed_out", streams.timed_out.get()),
         ("displaced", streams.displaced.get()),
     ];
     let help = "TCP connections: accepted, refused, closed when idle, closed while idle to make room for others";
-    out.counters("dns_tcp_connections", help, by("result", happened))?;
+    out.counters("dns_tcp_connections", help, by("result", results))?;
     let help =
         "Failed attempts to accept a TCP connection, for example for lack of file descriptors";
     out.counter("dns_tcp_accepts_failed", help, streams.accept_failed.get())?;

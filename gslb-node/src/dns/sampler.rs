@@ -12,9 +12,9 @@ use gslb_data_path::answer::Counters;
 use gslb_data_path::demand::{SAMPLE_MAX, Sample, SampledQuery, WINDOW_S};
 
 /// Interval at which the workers' samples are collected.
-const EVERY: Duration = Duration::from_secs(1);
+const COLLECT_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of samples per second that fills the sample exactly within its window.
-const A_SECOND: u64 = SAMPLE_MAX as u64 / WINDOW_S;
+const SAMPLES_PER_SECOND: u64 = SAMPLE_MAX as u64 / WINDOW_S;
 
 /// The query samples of this node. Clones share the samples.
 #[derive(Clone, Default)]
@@ -44,10 +44,10 @@ impl Sampler {
     }
 
     /// Collects the workers' samples until the node stops. If `enabled` is false, no queries are sampled.
-    pub(crate) async fn follow(self, dns: Arc<Dns>, keep: bool) {
-        let (started, mut seen, mut rate) = (Instant::now(), Vec::new(), Rate::default());
+    pub(crate) async fn run(self, dns: Arc<Dns>, enabled: bool) {
+        let (started, mut batch, mut rate) = (Instant::now(), Vec::new(), Rate::default());
         let mut others = Rate::default();
-        let mut tick = clock::ticks(EVERY);
+        let mut tick = clock::ticks(COLLECT_INTERVAL);
         loop {
             tick.tick().await;
             let steered = dns.total(Counters::steered);
@@ -58,25 +58,25 @@ impl Sampler {
             });
             let (queries, others) =
                 (rate.count(steered), others.count(all.saturating_sub(steered)));
-            let every = if keep { rate.one_in(queries) } else { 0 };
+            let every = if enabled { rate.one_in(queries) } else { 0 };
             for ring in dns.samples() {
-                ring.take(&mut seen);
-                ring.note_one_in(every);
+                ring.take(&mut batch);
+                ring.sample_one_in(every);
             }
             let now_s = started.elapsed().as_secs();
-            let add = |sample: &Mutex<Sample>, queries, seen: &mut Vec<SampledQuery>| {
-                if keep {
+            let add = |sample: &Mutex<Sample>, queries, batch: &mut Vec<SampledQuery>| {
+                if enabled {
                     let mut sample = sample.lock().ignore_poison();
-                    sample.add(now_s, queries, seen);
+                    sample.add(now_s, queries, batch);
                 }
-                seen.clear();
+                batch.clear();
             };
-            add(&self.steered, queries, &mut seen);
+            add(&self.steered, queries, &mut batch);
             for names in dns.statics() {
-                names.take(&mut seen);
-                names.note_one_in(every.min(1));
+                names.take(&mut batch);
+                names.sample_one_in(every.min(1));
             }
-            add(&self.statics, others, &mut seen);
+            add(&self.statics, others, &mut batch);
         }
     }
 }
@@ -99,7 +99,7 @@ impl Rate {
     /// slowly.
     fn one_in(&mut self, queries: u64) -> u32 {
         self.smooth = queries.max(self.smooth - self.smooth.div_ceil(8));
-        u32::try_from(self.smooth.div_ceil(A_SECOND).max(1)).unwrap_or(u32::MAX)
+        u32::try_from(self.smooth.div_ceil(SAMPLES_PER_SECOND).max(1)).unwrap_or(u32::MAX)
     }
 }
 
@@ -116,11 +116,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn few_queries_are_all_noted_and_of_many_as_many_as_the_sample_takes() {
+    fn sampling_rate_adapts_to_query_rate() {
         let mut rate = Rate::default();
         assert_eq!((rate.count(50), rate.count(50), rate.count(170)), (50, 0, 120));
         assert_eq!(rate.one_in(0), 1);
-        assert_eq!(rate.one_in(A_SECOND), 1);
+        assert_eq!(rate.one_in(SAMPLES_PER_SECOND), 1);
         assert_eq!(rate.one_in(300_000), 2_753);
         // The rate decays slowly, so that a pause does not cause the next burst to be sampled in full.
         assert_eq!(rate.one_in(0), 2_409);

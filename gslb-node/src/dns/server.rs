@@ -11,7 +11,7 @@ use crate::query_log::QueryLogs;
 use gslb_api::CutNetworkLine;
 use gslb_data_path::answer::{Counters, Identity, SampleRing};
 use gslb_serve::{
-    CutNetwork, Operations, Proxies, Publication, RateLimit, Running, ServeConfig, ServeError,
+    LimitedNetwork, Operations, Proxies, Publication, RateLimit, Running, ServeConfig, ServeError,
     StreamCounters, TcpLimits, Tls,
 };
 use std::collections::BTreeMap;
@@ -55,8 +55,12 @@ impl Dns {
             tls,
             taps: logs.taps(),
             proxies: Proxies::new(&config.proxy_from),
-            rate_limit: RateLimit { answers, is_on: config.rate_limit.is_some() },
-            anycast: anycast.iter().flat_map(|of| &of.addresses).map(SocketAddr::ip).collect(),
+            rate_limit: RateLimit { answers, is_enforced: config.rate_limit.is_some() },
+            anycast: anycast
+                .iter()
+                .flat_map(|anycast| &anycast.addresses)
+                .map(SocketAddr::ip)
+                .collect(),
             identity: Identity::new(Some(name), None),
             operations: Some(operations),
             ..ServeConfig::new(config.listen.clone())
@@ -82,7 +86,7 @@ impl Dns {
     pub(super) fn answers(&self) -> BTreeMap<String, u64> {
         let workers = self.counters();
         let regions = self.publication.current().regions.clone();
-        let total = |index| workers.iter().map(|(_, counters)| counters.of_region(index)).sum();
+        let total = |index| workers.iter().map(|(_, counters)| counters.steered_to(index)).sum();
         regions.iter().zip(0_u16..).map(|(id, index)| (id.to_string(), total(index))).collect()
     }
 
@@ -130,11 +134,11 @@ impl Dns {
 
     /// Returns the networks whose answers were recently rate limited.
     pub(crate) fn cut_networks(&self) -> Vec<CutNetworkLine> {
-        let line = |cut: CutNetwork| {
+        let line = |cut: LimitedNetwork| {
             let length = if cut.network.is_ipv4() { 24 } else { 56 };
             CutNetworkLine { network: format!("{}/{length}", cut.network), percent: cut.percent }
         };
-        let cut = self.running().as_ref().map_or_else(Vec::new, Running::cut_networks);
+        let cut = self.running().as_ref().map_or_else(Vec::new, Running::limited_networks);
         cut.into_iter().map(line).collect()
     }
 

@@ -1,25 +1,25 @@
 //! Disables DNSSEC for a zone. The zone stays signed until its DS record and keys have expired from caches. This module
 //! has the leader's steps and the messages that operators see in the meantime.
 
-use crate::context::words::span_words;
+use crate::context::words::format_span;
 use gslb_api::{ParentLine, ds_seen_absent, ds_ttl_ms};
 use gslb_model::DnsName;
 use gslb_state::dnssec::{DisableStep, DisableZone, SignZone, SignedZone, UnsignZone};
-use gslb_state::{Command, State as Agreed};
+use gslb_state::{Command, State};
 use std::collections::BTreeMap;
 
 /// Returns the disable steps that are due, given the DS records observed at the parent zones.
 pub(crate) fn disable_steps(
-    state: &Agreed,
-    seen: &BTreeMap<DnsName, ParentLine>,
+    state: &State,
+    parents: &BTreeMap<DnsName, ParentLine>,
     now_ms: u64,
 ) -> Vec<Command> {
     let step = |(zone, signed): (&DnsName, &SignedZone)| {
-        let of = signed.disabling?;
-        let at_parent = seen.get(zone).filter(|line| line.failed.is_none() && line.seen_ms > 0);
+        let disabling = signed.disabling?;
+        let at_parent = parents.get(zone).filter(|line| line.failed.is_none() && line.seen_ms > 0);
         let has_ds = at_parent.map(|line| !line.keys.is_empty());
-        let (step, reason) = match (of.until_ms, has_ds) {
-            (None, _) if ds_seen_absent(of, at_parent) => {
+        let (step, reason) = match (disabling.until_ms, has_ds) {
+            (None, _) if ds_seen_absent(disabling, at_parent) => {
                 let ttl_ms = ds_ttl_ms(state, zone, at_parent);
                 (DisableStep::DsRemoved { ttl_ms }, "the parent has no DS record any more")
             }
@@ -35,7 +35,7 @@ pub(crate) fn disable_steps(
     state.dnssec.iter().filter_map(step).collect()
 }
 
-pub(crate) fn disable_notes(state: &Agreed, command: &Command) -> Vec<String> {
+pub(crate) fn disable_notes(state: &State, command: &Command) -> Vec<String> {
     let note = match command {
         Command::DisableZone(DisableZone { zone, step: DisableStep::Begin, .. }) => format!(
             "{zone} stays signed until caches have forgotten its DS record and keys. It now publishes a CDS record \
@@ -59,7 +59,7 @@ pub(crate) fn disable_notes(state: &Agreed, command: &Command) -> Vec<String> {
     vec![note]
 }
 
-pub(crate) fn disabling_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
+pub(crate) fn disabling_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let warning = |(zone, signed): (&DnsName, &SignedZone)| {
         Some(match signed.disabling?.until_ms {
             None => format!(
@@ -69,7 +69,7 @@ pub(crate) fn disabling_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
             Some(until_ms) => format!(
                 "{zone} is being disabled (DNSSEC): it stays signed for another {}, until caches have forgotten its DS record \
              and keys",
-                span_words(until_ms.saturating_sub(now_ms).div_ceil(1_000))
+                format_span(until_ms.saturating_sub(now_ms).div_ceil(1_000))
             ),
         })
     };
@@ -84,27 +84,31 @@ mod tests {
     use std::sync::Arc;
 
     #[test]
-    fn a_zone_is_disabled_as_its_parent_and_the_caches_allow() {
+    fn disable_steps_wait_for_parent_and_caches() {
         let (zone, mut state) = signed(true);
         let line = |keys: &[u16], ttl_s, failed: Option<&str>| {
             let (keys, failed) = (keys.to_vec(), failed.map(str::to_owned));
             BTreeMap::from([(zone.clone(), ParentLine { keys, ttl_s, seen_ms: 9, failed })])
         };
-        let (gone, there) = (line(&[], 3_600, None), line(&[7], 3_600, None));
-        let mut due = |until_ms: Option<Option<u64>>, seen: &BTreeMap<_, _>| {
-            let of = until_ms.map(|until_ms| Disabling { since_ms: 5, until_ms });
-            Arc::make_mut(&mut state.dnssec).get_mut(&zone).unwrap().disabling = of;
-            let steps = disable_steps(&state, seen, 1_000);
+        let (gone, present) = (line(&[], 3_600, None), line(&[7], 3_600, None));
+        let mut due = |until_ms: Option<Option<u64>>, parents: &BTreeMap<_, _>| {
+            let disabling = until_ms.map(|until_ms| Disabling { since_ms: 5, until_ms });
+            Arc::make_mut(&mut state.dnssec).get_mut(&zone).unwrap().disabling = disabling;
+            let steps = disable_steps(&state, parents, 1_000);
             assert!(steps.len() < 2);
             steps.into_iter().next().map(|command| match command {
-                Command::DisableZone(of) => of.step,
+                Command::DisableZone(disable) => disable.step,
                 other => panic!("{other:?}"),
             })
         };
         let removed = |ttl_ms| Some(DisableStep::DsRemoved { ttl_ms });
         assert_eq!(due(None, &gone), None);
-        assert_eq!(due(Some(None), &there), None);
-        assert_eq!(due(Some(None), &BTreeMap::new()), None, "without a parent watch, an operator confirms the removal");
+        assert_eq!(due(Some(None), &present), None);
+        assert_eq!(
+            due(Some(None), &BTreeMap::new()),
+            None,
+            "without a parent watch, an operator confirms the removal"
+        );
         assert_eq!(due(Some(None), &line(&[], 3_600, Some("no answer"))), None);
         assert_eq!(due(Some(None), &gone), removed(3_600_000));
         let mut stale = gone.clone();
@@ -116,10 +120,10 @@ mod tests {
             "its TTL is unknown"
         );
         assert_eq!(due(Some(Some(1_001)), &gone), None);
-        assert_eq!(due(Some(Some(1_000)), &there), Some(DisableStep::DsBack));
+        assert_eq!(due(Some(Some(1_000)), &present), Some(DisableStep::DsBack));
         assert_eq!(due(Some(Some(1_000)), &gone), Some(DisableStep::End));
         assert_eq!(due(Some(Some(1_000)), &BTreeMap::new()), Some(DisableStep::End));
-        let told = disabling_warnings(&state, 400)[0].clone();
-        assert!(told.contains("stays signed for another 1 s,"), "{told}");
+        let warning = disabling_warnings(&state, 400)[0].clone();
+        assert!(warning.contains("stays signed for another 1 s,"), "{warning}");
     }
 }

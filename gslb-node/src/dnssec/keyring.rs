@@ -42,11 +42,11 @@ struct Inner {
 
 /// Returns an upper bound for the number of signatures that the signed zones need: one for each RRset and its denial
 /// record, and those of every region for each steered name.
-pub(crate) fn needed(state: &State, keys: &ZoneKeys) -> usize {
+pub(crate) fn signatures_needed(state: &State, keys: &ZoneKeys) -> usize {
     let signed = |zone: &DnsName| keys.contains_key(zone);
     let zones = keys.keys().filter_map(|apex| state.zone(apex));
     let declared: usize = zones.map(|zone| 2 * zone.records.len() + 8).sum();
-    let records = declared + 2 * state.single_records.record_count();
+    let records = declared + 2 * state.dynamic_records.record_count();
     // Leave room for changes. The signatures of unchanged names are not used again until all names are recompiled, and
     // must not be evicted before then.
     let records =
@@ -56,15 +56,15 @@ pub(crate) fn needed(state: &State, keys: &ZoneKeys) -> usize {
         pool.map_or(0, |pool| pool.endpoints.len().min(REGIONS_MAX))
     };
     let names = state.config.names.values();
-    let names =
-        names.filter(|name| state.config.zone_of(&name.name).is_some_and(|of| signed(&of.name)));
-    let by_two = keys.values().flatten().any(|key| key.signing_too().is_some());
+    let names = names
+        .filter(|name| state.config.zone_of(&name.name).is_some_and(|zone| signed(&zone.name)));
+    let is_double_signed = keys.values().flatten().any(|key| key.second_full_signer().is_some());
     let all = records + names.map(|name| 3 * (2 + regions(name))).sum::<usize>();
-    if by_two { 2 * all } else { all }
+    if is_double_signed { 2 * all } else { all }
 }
 
-fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
-    of.lock().ignore_poison()
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().ignore_poison()
 }
 
 impl Keyring {
@@ -76,17 +76,17 @@ impl Keyring {
 
     /// Returns the keys of the signed zones in `state`. An observer passes the keys from its upstream node as
     /// `from_upstream`.
-    pub(crate) fn of(&self, state: &State, fed: Option<ZoneKeys>) -> Arc<ZoneKeys> {
-        let keys = fed.unwrap_or_else(|| {
-            let keys = self.own(state);
+    pub(crate) fn keys_for(&self, state: &State, from_upstream: Option<ZoneKeys>) -> Arc<ZoneKeys> {
+        let keys = from_upstream.unwrap_or_else(|| {
+            let keys = self.decrypt_keys(state);
             // Without a state, the signed zones are unknown. Observers must not mistake that for an empty list.
             let is_known = state.index > 0;
-            let told = if is_known { feed::told(&keys) } else { Bytes::new() };
-            self.0.store.set_zones(told);
+            let encoded = if is_known { feed::encode_zones(&keys) } else { Bytes::new() };
+            self.0.store.set_zones(encoded);
             keys
         });
         if !keys.is_empty() {
-            self.0.store.need(needed(state, &keys));
+            self.0.store.set_needed(signatures_needed(state, &keys));
         }
         let mut last = lock(&self.0.last);
         if **last != keys {
@@ -97,7 +97,7 @@ impl Keyring {
 
     /// Records that the node answers with these keys.
     pub(crate) fn note_served(&self, keys: &Arc<ZoneKeys>) {
-        lock(&self.0.served).note(keys, clock::now());
+        lock(&self.0.served).record(keys, clock::now());
     }
 
     /// Returns whether a zone lacks its key or is due to be signed for a new validity period.
@@ -114,8 +114,8 @@ impl Keyring {
     }
 
     /// Returns the signed zones whose key cannot be decrypted.
-    pub(crate) fn zones_without(&self) -> Vec<DnsName> {
-        lock(&self.0.served).zones_without()
+    pub(crate) fn zones_without_key(&self) -> Vec<DnsName> {
+        lock(&self.0.served).zones_without_key()
     }
 
     /// Returns the wall clock, which is compared with the clocks of the other voters.
@@ -124,7 +124,7 @@ impl Keyring {
     }
 
     /// Decrypts the zone keys in `state`. Only members can do this.
-    pub(crate) fn own(&self, state: &State) -> ZoneKeys {
+    pub(crate) fn decrypt_keys(&self, state: &State) -> ZoneKeys {
         let time = self.signing_time(state);
         let key = |(zone, signed): (&DnsName, &SignedZone)| {
             let (inception, expiration) = time.validity(zone);
@@ -132,22 +132,22 @@ impl Keyring {
                 let signer = self.open(public, sealed)?;
                 Some(signing::OtherKey { dnskey: dnskey.into(), signer })
             };
-            let second = signed.rollover.as_ref().map(|of| {
+            let second = signed.rollover.as_ref().map(|rollover| {
                 Some(signing::SecondKey {
-                    key: other(&of.public, &of.sealed, of.dnskey())?,
-                    signs_all: of.changes_algorithm(signed),
-                    is_published: of.is_published(),
+                    key: other(&rollover.public, &rollover.sealed, rollover.dnskey())?,
+                    signs_all: rollover.changes_algorithm(signed),
+                    is_published: rollover.is_published(),
                 })
             });
             let signing = signed.zone_signing.as_ref();
-            let for_records = signing
-                .and_then(|of| of.current.as_ref())
-                .map(|of| other(&of.public, &of.sealed, of.dnskey()));
+            let zsk = signing
+                .and_then(|signing| signing.current.as_ref())
+                .map(|key| other(&key.public, &key.sealed, key.dnskey()));
             // The zone cannot be served if any of its signing keys is unavailable.
             let signer = self.open(&signed.public, &signed.sealed);
-            let signer = signer
-                .filter(|_| !(matches!(second, Some(None)) || matches!(for_records, Some(None))));
-            let published = signing.and_then(|of| of.published());
+            let signer =
+                signer.filter(|_| !(matches!(second, Some(None)) || matches!(zsk, Some(None))));
+            let published = signing.and_then(|signing| signing.published());
             let key = signer.map(|signer| signing::ZoneKey {
                 dnskey: signed.dnskey().into(),
                 inception,
@@ -157,11 +157,11 @@ impl Keyring {
                     () if signed.ds_allowed => signing::Cds::Key,
                     () => signing::Cds::None,
                 },
-                hashes_names: signed.hides_names,
+                uses_nsec3: signed.hides_names,
                 signer,
                 second: second.flatten(),
-                for_records: for_records.flatten(),
-                published: published.map(|of| of.dnskey().into()),
+                zsk: zsk.flatten(),
+                published_zsk: published.map(|key| key.dnskey().into()),
             });
             (zone.clone(), key)
         };
@@ -185,10 +185,10 @@ impl Keyring {
             return Some(Arc::clone(known));
         }
         let cluster = self.0.identity.as_ref()?.cluster_key().ok().flatten()?;
-        match ZoneKey::open(&cluster, SigningAlgorithm::of_key(public), sealed) {
+        match ZoneKey::open(&cluster, SigningAlgorithm::from_public_key(public), sealed) {
             Ok(key) => {
                 let key: Arc<dyn Sign> =
-                    Arc::new(OpenKey { key, store: Arc::clone(&self.0.store) });
+                    Arc::new(CachingSigner { key, store: Arc::clone(&self.0.store) });
                 open.insert(public.to_vec(), Arc::clone(&key));
                 Some(key)
             }
@@ -202,14 +202,14 @@ impl Keyring {
 
 /// A decrypted key. It reuses signatures from the store, and adds the new signatures to it.
 #[derive(Debug)]
-struct OpenKey {
+struct CachingSigner {
     key: ZoneKey,
     store: Arc<SignatureStore>,
 }
 
-impl Sign for OpenKey {
+impl Sign for CachingSigner {
     fn sign(&self, data: &[u8]) -> Option<Arc<[u8]>> {
-        let name = SignatureStore::name(data);
+        let name = SignatureStore::hash_of(data);
         if let Some(signature) = self.store.get(&name) {
             return Some(signature);
         }
@@ -224,13 +224,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_that_has_no_state_yet_does_not_say_that_no_zone_is_signed() {
+    fn signed_zones_unknown_until_first_state() {
         let keyring = Keyring::default();
         // A list loaded from the data directory may be outdated.
         keyring.0.store.set_zones(Bytes::from_static(b"before"));
-        keyring.of(&State::default(), None);
+        keyring.keys_for(&State::default(), None);
         assert!(keyring.0.store.zones().borrow().is_empty());
-        keyring.of(&State { index: 1, ..State::default() }, None);
+        keyring.keys_for(&State { index: 1, ..State::default() }, None);
         assert_eq!(&keyring.0.store.zones().borrow()[..], [0], "an encoded empty list");
     }
 }

@@ -11,19 +11,19 @@ use crate::tsig;
 use gslb_api::{NodeStatus, ParentLine};
 use gslb_data_path::compile::signing::key_tag;
 use gslb_model::DnsName;
-use gslb_state::dnssec::{ConfirmDs, RecordKey, SetZoneSigning, SignedZone, Stage, StartRollover};
-use gslb_state::{Command, State as Agreed};
+use gslb_state::dnssec::{ConfirmDs, SetZoneSigning, SignedZone, Stage, StartRollover, Zsk};
+use gslb_state::{Command, State};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Interval between checks for due steps.
-const LOOK: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval between checks for scheduled key rollovers.
-const PLANNED: Duration = Duration::from_secs(60);
+const SCHEDULE_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Returns the zones whose scheduled key rollover is due.
-fn planned_rollovers(state: &Agreed, now_ms: u64) -> impl Iterator<Item = &DnsName> {
+fn planned_rollovers(state: &State, now_ms: u64) -> impl Iterator<Item = &DnsName> {
     let due = state.dnssec.iter().filter(move |(zone, signed)| {
         signed.key_plan.is_some_and(|plan| plan.due_ms() <= now_ms)
             && signed.ds_allowed
@@ -36,10 +36,10 @@ fn planned_rollovers(state: &Agreed, now_ms: u64) -> impl Iterator<Item = &DnsNa
 
 /// Returns a `ConfirmDs` command for each rollover whose parent has the DS record of the new key but not that of the
 /// old key.
-fn confirmed(state: &Agreed, seen: &BTreeMap<DnsName, ParentLine>) -> Vec<Command> {
+fn ds_confirmations(state: &State, parents: &BTreeMap<DnsName, ParentLine>) -> Vec<Command> {
     let confirm = |(zone, signed): (&DnsName, &SignedZone)| {
-        let old = signed.rollover.as_ref().filter(|of| of.stage == Stage::Previous)?;
-        let at_parent = seen.get(zone)?;
+        let old = signed.rollover.as_ref().filter(|rollover| rollover.stage == Stage::Previous)?;
+        let at_parent = parents.get(zone)?;
         let new = key_tag(&signed.dnskey());
         let old = key_tag(&old.dnskey());
         let has = |tag| at_parent.keys.contains(&tag);
@@ -56,7 +56,7 @@ fn confirmed(state: &Agreed, seen: &BTreeMap<DnsName, ParentLine>) -> Vec<Comman
 /// Takes each step of the signed zones once it is due.
 ///
 /// `passes_trial` returns whether a scheduled change of keys fits into the budget.
-pub(crate) async fn follow<F: Future<Output = bool>>(
+pub(crate) async fn run<F: Future<Output = bool>>(
     dnssec: &Dnssec,
     reports: &Reports,
     passes_trial: impl Fn(Command) -> F,
@@ -64,37 +64,39 @@ pub(crate) async fn follow<F: Future<Output = bool>>(
     let context = &dnssec.context;
     // The state index at which this leader first saw each pending step. All nodes must serve that index before the step
     // is taken.
-    let mut seen: BTreeMap<(DnsName, u64), u64> = BTreeMap::new();
-    let mut planned: Option<Instant> = None;
+    let mut first_seen_index: BTreeMap<(DnsName, u64), u64> = BTreeMap::new();
+    let mut last_schedule_check: Option<Instant> = None;
     loop {
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
         let (state, raft) = (context.cluster.state(), context.cluster.status());
         let parents = dnssec.parents();
         let disabled = disable_steps(&state, &parents, context.cluster.voters_ms());
-        for command in confirmed(&state, &parents).into_iter().chain(disabled) {
+        for command in ds_confirmations(&state, &parents).into_iter().chain(disabled) {
             context.propose_as_leader(command).await;
         }
-        if planned.is_none_or(|at| at.elapsed() >= PLANNED) {
-            planned = Some(Instant::now());
+        if last_schedule_check.is_none_or(|at| at.elapsed() >= SCHEDULE_CHECK_INTERVAL) {
+            last_schedule_check = Some(Instant::now());
             for command in planned_keys(context, &state) {
                 if passes_trial(command.clone()).await {
                     context.propose_as_leader(command).await;
                 }
             }
         }
-        let (steps, sealed_for_one) = (steps(&state), new_cluster_key(context, &state));
+        let (steps, sealed_for_one) = (steps(&state), finish_cluster_key_rotation(context, &state));
         if steps.is_empty() && sealed_for_one.is_none() {
-            seen.clear();
+            first_seen_index.clear();
             continue;
         }
         let (mut nodes, observers) = known_nodes(reports, &state, &raft).await;
-        let mut all_answer = |of: (DnsName, u64), nodes: &[NodeStatus]| {
-            let index = *seen.entry(of).or_insert(state.index);
-            nodes.iter().all(|node| node.report.as_ref().is_some_and(|of| of.served.index >= index))
+        let mut all_serve = |step_key: (DnsName, u64), nodes: &[NodeStatus]| {
+            let index = *first_seen_index.entry(step_key).or_insert(state.index);
+            nodes
+                .iter()
+                .all(|node| node.report.as_ref().is_some_and(|report| report.served.index >= index))
         };
         if let Some((issuer, commands)) = sealed_for_one
-            && all_answer((DnsName::root(), issuer), &nodes)
-            && nodes.iter().all(opens_keys)
+            && all_serve((DnsName::root(), issuer), &nodes)
+            && nodes.iter().all(can_decrypt_keys)
         {
             for command in commands {
                 context.propose_as_leader(command).await;
@@ -104,8 +106,8 @@ pub(crate) async fn follow<F: Future<Output = bool>>(
         let Some(own) = dnssec.keys.report() else { continue };
         for step in steps {
             let is_due = step.at_ms <= context.cluster.voters_ms()
-                && nodes.iter().all(|node| step.held_up(&own, node).is_none());
-            if all_answer((step.zone.clone(), step.since_ms), &nodes) && is_due {
+                && nodes.iter().all(|node| step.blocking_reason(&own, node).is_none());
+            if all_serve((step.zone.clone(), step.since_ms), &nodes) && is_due {
                 context.propose_as_leader(step.command).await;
             }
         }
@@ -115,19 +117,18 @@ pub(crate) async fn follow<F: Future<Output = bool>>(
 /// Returns the commands that finish a rotation of the cluster key, during which secrets are encrypted for two keys.
 /// Also returns the expiry time of the issuing key, which identifies the rotation. Returns `None` if no rotation is in
 /// progress.
-fn new_cluster_key(context: &Context, state: &Agreed) -> Option<(u64, Vec<Command>)> {
+fn finish_cluster_key_rotation(context: &Context, state: &State) -> Option<(u64, Vec<Command>)> {
     let (issuer, identity) = (state.joining.issuer.as_ref()?, &context.identity);
-    let of_zones = seal_for_one(state, identity).map(Command::SealZoneKeys);
-    let of_updates = tsig::keys::seal_for_one(state, identity).map(Command::SealTsigKeys);
-    let commands: Vec<Command> = of_zones.into_iter().chain(of_updates).collect();
+    let zone_keys = seal_for_one(state, identity).map(Command::SealZoneKeys);
+    let tsig_keys = tsig::keys::seal_for_one(state, identity).map(Command::SealTsigKeys);
+    let commands: Vec<Command> = zone_keys.into_iter().chain(tsig_keys).collect();
     (!commands.is_empty()).then_some((issuer.ends_s, commands))
 }
 
-fn planned_keys(context: &Context, state: &Agreed) -> Vec<Command> {
+fn planned_keys(context: &Context, state: &State) -> Vec<Command> {
     let (now_ms, mut commands) = (context.cluster.voters_ms(), Vec::new());
     let mut add =
-        |zone: &DnsName, command: &dyn Fn(RecordKey) -> Command| match new_key(context, zone, None)
-        {
+        |zone: &DnsName, command: &dyn Fn(Zsk) -> Command| match new_key(context, zone, None) {
             Ok(key) => commands.push(command(key)),
             Err(error) => {
                 let error = error.body.message;
@@ -138,15 +139,15 @@ fn planned_keys(context: &Context, state: &Agreed) -> Vec<Command> {
     // Skip the ZSK during a KSK rollover, because each key change restarts the other's wait for caches.
     let settled = state.dnssec.iter().filter(|(_, signed)| signed.rollover.is_none());
     let signings = settled.filter_map(|(zone, signed)| Some((zone, signed.zone_signing.as_ref()?)));
-    for (zone, of) in signings.filter(|(_, of)| of.is_due(now_ms)) {
+    for (zone, signing) in signings.filter(|(_, signing)| signing.is_due(now_ms)) {
         add(zone, &|key| {
-            let (zone, every_ms) = (zone.clone(), of.every_ms);
+            let (zone, every_ms) = (zone.clone(), signing.every_ms);
             let (key, reason) = (Some(key), reason());
             Command::SetZoneSigning(SetZoneSigning { zone, key, every_ms, reason })
         });
     }
     for zone in planned_rollovers(state, now_ms) {
-        add(zone, &|RecordKey { public, sealed }| {
+        add(zone, &|Zsk { public, sealed }| {
             let (zone, reason) = (zone.clone(), reason());
             Command::StartRollover(StartRollover { zone, public, sealed, reason })
         });
@@ -154,7 +155,7 @@ fn planned_keys(context: &Context, state: &Agreed) -> Vec<Command> {
     commands
 }
 
-fn opens_keys(node: &NodeStatus) -> bool {
+fn can_decrypt_keys(node: &NodeStatus) -> bool {
     node.heard && node.report.as_ref().is_some_and(|report| report.sealed.is_none())
 }
 
@@ -167,25 +168,25 @@ mod tests {
     use std::sync::Arc;
 
     #[test]
-    fn a_node_opens_keys_if_it_is_heard_and_has_the_cluster_key() {
+    fn decrypting_requires_reachable_node_with_cluster_key() {
         let mut node = node(1, BTreeMap::new());
-        assert!(opens_keys(&node));
+        assert!(can_decrypt_keys(&node));
         node.report.as_mut().unwrap().sealed = Some("it has no cluster.key".to_owned());
-        assert!(!opens_keys(&node));
+        assert!(!can_decrypt_keys(&node));
         node.report.as_mut().unwrap().sealed = None;
         node.heard = false;
-        assert!(!opens_keys(&node));
+        assert!(!can_decrypt_keys(&node));
     }
 
     /// Returns a signed zone whose scheduled rollover is due when `now_ms` is 101,000.
-    fn planned(ds_allowed: bool) -> (DnsName, Agreed) {
+    fn planned(ds_allowed: bool) -> (DnsName, State) {
         let (zone, mut state) = signed(ds_allowed);
         let plan = KeyPlan { every_ms: 1_000, from_ms: 100_000 };
-        of(&mut state, &zone).key_plan = Some(plan);
+        signed_zone_mut(&mut state, &zone).key_plan = Some(plan);
         (zone, state)
     }
 
-    fn of<'s>(state: &'s mut Agreed, zone: &DnsName) -> &'s mut SignedZone {
+    fn signed_zone_mut<'s>(state: &'s mut State, zone: &DnsName) -> &'s mut SignedZone {
         Arc::make_mut(&mut state.dnssec).get_mut(zone).unwrap()
     }
 
@@ -195,26 +196,26 @@ mod tests {
     }
 
     #[test]
-    fn a_planned_rollover_begins_when_it_is_due_and_the_one_before_is_over() {
-        let due = |state: &Agreed, now_ms| planned_rollovers(state, now_ms).count();
+    fn scheduled_rollover_waits_for_previous_rollover() {
+        let due = |state: &State, now_ms| planned_rollovers(state, now_ms).count();
         let (zone, mut state) = planned(true);
         assert_eq!((due(&state, 100_999), due(&state, 101_000)), (0, 1));
         assert_eq!(due(&planned(false).1, 101_000), 0, "the parent cannot have a DS record yet");
-        let gone = Agreed { config: Arc::default(), ..state.clone() };
+        let gone = State { config: Arc::default(), ..state.clone() };
         assert_eq!(due(&gone, 101_000), 0, "the zone is not in the traffic file");
-        of(&mut state, &zone).rollover = Some(previous());
+        signed_zone_mut(&mut state, &zone).rollover = Some(previous());
         assert_eq!(due(&state, 101_000), 0);
     }
 
     #[test]
-    fn an_old_key_goes_once_the_parent_names_it_no_more() {
+    fn ds_confirmed_when_parent_has_only_new_key() {
         let (zone, mut state) = planned(true);
         let (new, old) = (key_tag(&state.dnssec[&zone].dnskey()), key_tag(&previous().dnskey()));
-        of(&mut state, &zone).rollover = Some(previous());
+        signed_zone_mut(&mut state, &zone).rollover = Some(previous());
         let ttl_ms = |keys: &[u16], failed: Option<&str>| {
             let (keys, failed) = (keys.to_vec(), failed.map(str::to_owned));
             let seen = ParentLine { keys, ttl_s: 60, seen_ms: 1, failed };
-            let confirmed = confirmed(&state, &[(zone.clone(), seen)].into()).pop();
+            let confirmed = ds_confirmations(&state, &[(zone.clone(), seen)].into()).pop();
             confirmed.map(|command| match command {
                 Command::ConfirmDs(confirm) => confirm.ds_ttl_ms,
                 other => panic!("{other:?}"),

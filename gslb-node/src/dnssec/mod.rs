@@ -47,13 +47,13 @@ impl Dnssec {
 
     /// Returns how many served zones get SERVFAIL because their key is missing, or `None` if none does.
     pub(crate) fn zones_without_key(&self, state: &State) -> Option<usize> {
-        let without = self.keys.zones_without();
+        let without = self.keys.zones_without_key();
         let served = without.iter().filter(|zone| state.config.zones.contains_key(*zone)).count();
         (served > 0).then_some(served)
     }
 
     pub(crate) fn write_metrics(&self, out: &mut Exposition<'_>) -> fmt::Result {
-        let left = self.keys.report().map(|of| of.ends_in_s as f64);
+        let left = self.keys.report().map(|report| report.ends_in_s as f64);
         let help =
             "Time until the first signatures of signed zones expire; they are renewed every 3 days";
         out.gauge("dnssec_signatures_left_seconds", help, left)

@@ -17,42 +17,43 @@ use tokio::time::timeout;
 use crate::config::DnsServer;
 
 /// Interval between lookups: normally, and while a DS record is expected to change.
-const LOOK: (Duration, Duration) = (Duration::from_secs(300), Duration::from_secs(10));
+const POLL_INTERVALS: (Duration, Duration) = (Duration::from_secs(300), Duration::from_secs(10));
 /// Maximum number of concurrent lookups.
-const AT_ONCE: usize = 8;
+const CONCURRENT_LOOKUPS: usize = 8;
 
 /// The DS records at the parents, by zone.
 pub(crate) type ParentRecords = Arc<BTreeMap<DnsName, ParentLine>>;
 
-pub(crate) async fn follow(
+pub(crate) async fn run(
     servers: Vec<DnsServer>,
     mut states: watch::Receiver<Arc<State>>,
-    seen: watch::Sender<ParentRecords>,
+    records: watch::Sender<ParentRecords>,
 ) {
-    let at = |server: &DnsServer| match server {
+    let fixed_address = |server: &DnsServer| match server {
         DnsServer::At(address) => Some(*address),
         DnsServer::System => None,
     };
-    let fixed: Vec<SocketAddr> = servers.iter().filter_map(at).collect();
+    let fixed: Vec<SocketAddr> = servers.iter().filter_map(fixed_address).collect();
     loop {
         let state = Arc::clone(&states.borrow_and_update());
-        let before = Arc::clone(&seen.borrow());
-        let asked = zones(&state).into_iter().map(async |zone| {
+        let before = Arc::clone(&records.borrow());
+        let lookups = zones(&state).into_iter().map(async |zone| {
             let found = ds_at_parent(&zone.to_string(), &fixed).await;
             let last = before.get(&zone).cloned().unwrap_or_default();
-            (zone, told(last, found))
+            (zone, merge_lookup(last, found))
         });
-        let found = stream::iter(asked).buffer_unordered(AT_ONCE).collect::<BTreeMap<_, _>>();
-        seen.send_replace(Arc::new(found.await));
+        let found =
+            stream::iter(lookups).buffer_unordered(CONCURRENT_LOOKUPS).collect::<BTreeMap<_, _>>();
+        records.send_replace(Arc::new(found.await));
         let is_awaited = state.dnssec.values().any(|signed| {
-            signed.rollover.as_ref().is_some_and(|of| of.stage == Stage::Previous)
-                || signed.disabling.is_some_and(|of| of.until_ms.is_none())
+            signed.rollover.as_ref().is_some_and(|rollover| rollover.stage == Stage::Previous)
+                || signed.disabling.is_some_and(|disabling| disabling.until_ms.is_none())
         });
-        let pause = if is_awaited { LOOK.1 } else { LOOK.0 };
-        let is_other = |now: &Arc<State>| {
+        let pause = if is_awaited { POLL_INTERVALS.1 } else { POLL_INTERVALS.0 };
+        let has_changed = |now: &Arc<State>| {
             !Arc::ptr_eq(&now.dnssec, &state.dnssec) || zones(now) != zones(&state)
         };
-        if let Ok(Err(_)) = timeout(pause, states.wait_for(is_other)).await {
+        if let Ok(Err(_)) = timeout(pause, states.wait_for(has_changed)).await {
             return;
         }
     }
@@ -64,7 +65,7 @@ fn zones(state: &State) -> BTreeSet<DnsName> {
 }
 
 /// Merges the result of a lookup into `last`, the previous observation.
-fn told(last: ParentLine, found: Result<(BTreeSet<u16>, u32), String>) -> ParentLine {
+fn merge_lookup(last: ParentLine, found: Result<(BTreeSet<u16>, u32), String>) -> ParentLine {
     match found {
         // Keep the longest TTL seen, because caches may still hold an earlier record with that TTL.
         Ok((keys, ttl_s)) => ParentLine {
@@ -73,7 +74,7 @@ fn told(last: ParentLine, found: Result<(BTreeSet<u16>, u32), String>) -> Parent
             seen_ms: clock::unix_ms(),
             failed: None,
         },
-        Err(why) => ParentLine { failed: Some(why), ..last },
+        Err(reason) => ParentLine { failed: Some(reason), ..last },
     }
 }
 
@@ -82,13 +83,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_seen_stays_while_the_parent_is_silent_and_so_does_the_longest_ttl() {
-        let first = told(ParentLine::default(), Ok((BTreeSet::from([7]), 3_600)));
+    fn failed_lookup_keeps_records_and_longest_ttl() {
+        let first = merge_lookup(ParentLine::default(), Ok((BTreeSet::from([7]), 3_600)));
         assert_eq!((&first.keys[..], first.ttl_s, &first.failed), (&[7][..], 3_600, &None));
-        let silent = told(first.clone(), Err("no answer".to_owned()));
+        let silent = merge_lookup(first.clone(), Err("no answer".to_owned()));
         assert_eq!((&silent.keys, silent.seen_ms), (&first.keys, first.seen_ms));
         assert_eq!(silent.failed.as_deref(), Some("no answer"));
-        let gone = told(silent, Ok((BTreeSet::new(), 0)));
+        let gone = merge_lookup(silent, Ok((BTreeSet::new(), 0)));
         assert_eq!((gone.keys.len(), gone.ttl_s, gone.failed), (0, 3_600, None));
     }
 }

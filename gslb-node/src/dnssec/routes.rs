@@ -12,7 +12,7 @@ use gslb_data_path::compile::signing::key_tag;
 use gslb_model::signing::KEY_TTL;
 use gslb_model::zone::write::presentation;
 use gslb_model::{DnsName, RecordRef};
-use gslb_state::dnssec::{RecordKey, SignedZone, Stage, ZoneSigning};
+use gslb_state::dnssec::{SignedZone, Stage, ZoneSigning, Zsk};
 use std::sync::Arc;
 
 const DS: u16 = 43;
@@ -21,9 +21,9 @@ const DNSKEY: u16 = 48;
 /// Handles `GET /v1/dnssec`. Returns the zones with their signing keys.
 pub(crate) async fn signed_zones(
     dnssec: Arc<Dnssec>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<DnssecReply>> {
-    let (state, read) = dnssec.context.read(ask.consistency).await?;
+    let (state, read) = dnssec.context.read(params.consistency).await?;
     let mut zones: Vec<&DnsName> = state.config.zones.keys().chain(state.dnssec.keys()).collect();
     zones.sort_unstable();
     zones.dedup();
@@ -53,36 +53,37 @@ fn key_line(zone: &DnsName, signed: &SignedZone) -> ZoneKeyLine {
         tag: key_tag(&dnskey),
         algorithm: signed.algorithm.to_string(),
         since_ms: signed.since_ms,
-        ds_from_ms: signed.forgotten_ms,
+        ds_from_ms: signed.unsigned_cached_until_ms,
         ds_allowed: signed.ds_allowed,
         ds: record(DS, &ds_rdata(zone.wire(), &dnskey)),
         dnskey: record(DNSKEY, &dnskey),
         names_hidden: signed.hides_names,
-        disabling: signed
-            .disabling
-            .map(|of| DisablingLine { since_ms: of.since_ms, until_ms: of.until_ms }),
+        disabling: signed.disabling.map(|disabling| DisablingLine {
+            since_ms: disabling.since_ms,
+            until_ms: disabling.until_ms,
+        }),
         zone_key: signed.zone_signing.as_ref().map(zone_signing_line),
         every_ms: signed.key_plan.map(|plan| plan.every_ms),
         next_rollover_ms: signed.key_plan.map(|plan| plan.due_ms()),
-        rollover: signed.rollover.as_ref().map(|of| RolloverLine {
-            tag: key_tag(&of.dnskey()),
-            stage: match of.stage {
+        rollover: signed.rollover.as_ref().map(|rollover| RolloverLine {
+            tag: key_tag(&rollover.dnskey()),
+            stage: match rollover.stage {
                 Stage::Next => RolloverStage::Next,
                 Stage::Previous => RolloverStage::Previous,
                 Stage::Retired => RolloverStage::Retired,
                 Stage::Signing => RolloverStage::Signing,
                 Stage::Leaving => RolloverStage::Leaving,
             },
-            since_ms: of.since_ms,
-            until_ms: (of.stage != Stage::Previous).then_some(of.until_ms),
+            since_ms: rollover.since_ms,
+            until_ms: (rollover.stage != Stage::Previous).then_some(rollover.until_ms),
         }),
     }
 }
 
-fn zone_signing_line(of: &ZoneSigning) -> ZoneSigningLine {
-    let tag = |key: &Option<RecordKey>| key.as_ref().map(|key| key_tag(&key.dnskey()));
-    let (next, previous) = (tag(&of.next), tag(&of.previous));
-    let until_ms = of.is_changing().then_some(of.until_ms);
-    let (every_ms, next_ms) = (of.every_ms, of.due_ms());
-    ZoneSigningLine { tag: tag(&of.current), next, previous, until_ms, every_ms, next_ms }
+fn zone_signing_line(signing: &ZoneSigning) -> ZoneSigningLine {
+    let tag = |key: &Option<Zsk>| key.as_ref().map(|key| key_tag(&key.dnskey()));
+    let (next, previous) = (tag(&signing.next), tag(&signing.previous));
+    let until_ms = signing.is_changing().then_some(signing.until_ms);
+    let (every_ms, next_ms) = (signing.every_ms, signing.due_ms());
+    ZoneSigningLine { tag: tag(&signing.current), next, previous, until_ms, every_ms, next_ms }
 }

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 /// the oldest listed zone.
 const CHANGED_MAX: usize = 1_000;
 /// Longest time for which any record is cached. Older key changes need not be reported individually.
-const CACHED: Duration = Duration::from_millis(CACHED_MS_MAX);
+const CACHE_TIME_MAX: Duration = Duration::from_millis(CACHED_MS_MAX);
 
 /// The keys that are served, and the time since when each has been served.
 #[derive(Default)]
@@ -26,14 +26,14 @@ pub(crate) struct ServedKeys {
     changed: VecDeque<(DnsName, Instant)>,
 }
 
-fn known(key: Option<&signing::ZoneKey>) -> Vec<u8> {
+fn dnskey_bytes(key: Option<&signing::ZoneKey>) -> Vec<u8> {
     let Some(key) = key else { return Vec::new() };
-    let others = key.for_records.iter().chain(key.signing_too());
-    key.dnskeys().chain(others.map(|of| &*of.dnskey)).flatten().copied().collect()
+    let others = key.zsk.iter().chain(key.second_full_signer());
+    key.dnskeys().chain(others.map(|other| &*other.dnskey)).flatten().copied().collect()
 }
 
 impl ServedKeys {
-    pub(crate) fn note(&mut self, keys: &Arc<ZoneKeys>, now: Instant) {
+    pub(crate) fn record(&mut self, keys: &Arc<ZoneKeys>, now: Instant) {
         let before = std::mem::replace(&mut self.keys, Arc::clone(keys));
         if self.since.is_none() {
             self.since = Some(now);
@@ -43,15 +43,16 @@ impl ServedKeys {
             return;
         }
         for (zone, key) in keys.iter() {
-            let is_same =
-                before.get(zone).is_some_and(|of| known(of.as_ref()) == known(key.as_ref()));
+            let is_same = before.get(zone).is_some_and(|previous| {
+                dnskey_bytes(previous.as_ref()) == dnskey_bytes(key.as_ref())
+            });
             if !is_same {
-                self.changed.retain(|(of, _)| of != zone);
+                self.changed.retain(|(listed, _)| listed != zone);
                 self.changed.push_front((zone.clone(), now));
             }
         }
-        let is_old = |of: Option<&(DnsName, Instant)>| {
-            of.is_some_and(|(_, at)| now.saturating_duration_since(*at) > CACHED)
+        let is_old = |entry: Option<&(DnsName, Instant)>| {
+            entry.is_some_and(|(_, at)| now.saturating_duration_since(*at) > CACHE_TIME_MAX)
         };
         while self.changed.len() > CHANGED_MAX || is_old(self.changed.back()) {
             self.since = self.changed.pop_back().map(|(_, at)| at);
@@ -59,7 +60,7 @@ impl ServedKeys {
     }
 
     /// Returns the zones that have no key and are therefore answered with SERVFAIL.
-    pub(crate) fn zones_without(&self) -> Vec<DnsName> {
+    pub(crate) fn zones_without_key(&self) -> Vec<DnsName> {
         let without = self.keys.iter().filter(|(_, key)| key.is_none());
         without.map(|(zone, _)| zone.clone()).collect()
     }
@@ -68,17 +69,17 @@ impl ServedKeys {
     /// is signed.
     pub(crate) fn report(&self, time_s: u64, now: Instant) -> Option<SigningReport> {
         let ends_s = self.keys.values().flatten().map(|key| u64::from(key.expiration)).min()?;
-        let mut told = Vec::new();
+        let mut hash_input = Vec::new();
         for (zone, key) in self.keys.iter() {
-            told.extend(zone.wire());
-            told.extend(known(key.as_ref()));
+            hash_input.extend(zone.wire());
+            hash_input.extend(dnskey_bytes(key.as_ref()));
         }
         let for_s = |at: Instant| now.saturating_duration_since(at).as_secs();
         let changed = self.changed.iter();
         let changed =
             changed.map(|(zone, at)| ServedZone { zone: zone.to_string(), for_s: for_s(*at) });
         Some(SigningReport {
-            keys: hex(&sha256(&told)),
+            keys: hex(&sha256(&hash_input)),
             ends_in_s: ends_s.saturating_sub(time_s),
             for_s: self.since.map_or(0, for_s),
             changed: changed.collect(),
@@ -97,11 +98,11 @@ mod tests {
             inception: 0,
             expiration,
             cds: signing::Cds::None,
-            hashes_names: false,
+            uses_nsec3: false,
             signer: FedSigner::strict(&Arc::default()),
             second: None,
-            for_records: None,
-            published: None,
+            zsk: None,
+            published_zsk: None,
         })
     }
 
@@ -110,32 +111,32 @@ mod tests {
     }
 
     #[test]
-    fn each_zone_is_as_old_as_its_keys_and_signatures_made_anew_change_nothing() {
+    fn key_age_is_per_zone_and_survives_resigning() {
         let begin = Instant::now();
         let at = |s: u64| begin + Duration::from_secs(s);
         let mut served = ServedKeys::default();
         assert_eq!(served.report(0, begin), None);
-        let mut keys: ZoneKeys = (0..3_000).map(|of| (zone(of), key(1, 900))).collect();
-        served.note(&Arc::new(keys.clone()), begin);
+        let mut keys: ZoneKeys = (0..3_000).map(|number| (zone(number), key(1, 900))).collect();
+        served.record(&Arc::new(keys.clone()), begin);
         let ages = |served: &ServedKeys, now| {
             let report = served.report(100, now).unwrap();
-            [0, 1, 2].map(|of| report.served_for_s(&zone(of)))
+            [0, 1, 2].map(|number| report.served_for_s(&zone(number)))
         };
         assert_eq!(ages(&served, at(50)), [50, 50, 50]);
         keys.insert(zone(0), key(2, 900));
-        served.note(&Arc::new(keys.clone()), at(60));
+        served.record(&Arc::new(keys.clone()), at(60));
         keys.insert(zone(0), key(2, 500));
         keys.insert(zone(1), key(1, 500));
-        served.note(&Arc::new(keys.clone()), at(70));
+        served.record(&Arc::new(keys.clone()), at(70));
         assert_eq!(ages(&served, at(100)), [40, 100, 100]);
         assert_eq!(served.report(100, at(100)).unwrap().ends_in_s, 400);
         // Change more zones than are reported individually.
-        (2..3_000).for_each(|of| drop(keys.insert(zone(of), key(3, 900))));
-        served.note(&Arc::new(keys), at(100));
+        (2..3_000).for_each(|number| drop(keys.insert(zone(number), key(3, 900))));
+        served.record(&Arc::new(keys), at(100));
         let report = served.report(100, at(130)).unwrap();
         assert_eq!(report.changed.len(), CHANGED_MAX);
         assert!(
-            (0..3_000).all(|of| report.served_for_s(&zone(of)) == 30),
+            (0..3_000).all(|number| report.served_for_s(&zone(number)) == 30),
             "the reported age is never too high"
         );
     }

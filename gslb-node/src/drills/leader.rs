@@ -2,9 +2,9 @@
 //! served.
 
 use crate::capacity::Capacity;
-use crate::capacity::projection::exceeded;
+use crate::capacity::projection::exceeded_share;
 use crate::context::Context;
-use crate::context::peers::ASK_WITHIN;
+use crate::context::peers::PEER_TIMEOUT;
 use crate::serving::Serving;
 use gslb_clock as clock;
 use gslb_consensus::raft::Origin;
@@ -17,9 +17,9 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 /// Interval at which abort conditions are re-evaluated while the served revision is unchanged, in seconds.
-const ASK_ANEW_S: u64 = 5;
+const REEVALUATE_AFTER_S: u64 = 5;
 /// Poll interval of the leader task while the replicated state is unchanged.
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The features that the leader reads to supervise drills.
 pub(crate) struct Supervisor<'a> {
@@ -31,40 +31,40 @@ pub(crate) struct Supervisor<'a> {
 pub(crate) async fn watch(supervisor: &Supervisor<'_>) {
     let mut states = supervisor.context.cluster.watch();
     // Recompute the traffic shares when the served revision changes, and periodically because the demand may change.
-    let mut judged = None;
+    let mut last_evaluated = None;
     loop {
         let drills = Arc::clone(&states.borrow_and_update().drills);
         let served = (
             supervisor.context.served(),
-            supervisor.context.started.elapsed().as_secs() / ASK_ANEW_S,
+            supervisor.context.started.elapsed().as_secs() / REEVALUATE_AFTER_S,
         );
-        if judged != Some(served) && !drills.running.is_empty() {
+        if last_evaluated != Some(served) && !drills.running.is_empty() {
             for drill in drills.running.values() {
-                judge(supervisor, drill).await;
+                check_abort_condition(supervisor, drill).await;
             }
-            judged = Some(served);
+            last_evaluated = Some(served);
         }
-        start_what_is_due(supervisor, &drills).await;
+        start_due_drills(supervisor, &drills).await;
         let ended = drills.ended.iter().rev().take(1).map(AsRef::as_ref);
         if let Some(drill) =
-            drills.running.values().chain(ended).find(|drill| unnoted(drill).is_some())
+            drills.running.values().chain(ended).find(|drill| unrecorded_step(drill).is_some())
         {
-            note_step(supervisor, drill).await;
+            record_step(supervisor, drill).await;
         }
         tokio::select! {
             changed = states.changed() => if changed.is_err() { return },
-            () = sleep(LOOK) => {}
+            () = sleep(POLL_INTERVAL) => {}
         }
     }
 }
 
 /// Starts the weekly drills that are due. A drill that is too late or is refused is recorded as skipped. Each
 /// occurrence is started or skipped only once, even if the leader changes.
-async fn start_what_is_due(supervisor: &Supervisor<'_>, drills: &Drills) {
+async fn start_due_drills(supervisor: &Supervisor<'_>, drills: &Drills) {
     let now_ms = clock::unix_ms();
     for (name, schedule) in &drills.schedules {
         let Some(due_ms) = schedule.due_ms(now_ms) else { continue };
-        let why = if schedule.is_in_time(due_ms, now_ms) {
+        let reason = if schedule.is_in_time(due_ms, now_ms) {
             let start = Command::StartDrill(schedule.start(name, due_ms));
             if let Err(refused) = supervisor.capacity.refuse_overload(&start.clone().into()).await {
                 skip(supervisor, name, due_ms, refused.message().to_owned()).await;
@@ -83,41 +83,41 @@ async fn start_what_is_due(supervisor: &Supervisor<'_>, drills: &Drills) {
         } else {
             "no leader could start it in time".to_owned()
         };
-        skip(supervisor, name, due_ms, why).await;
+        skip(supervisor, name, due_ms, reason).await;
     }
 }
 
-async fn skip(supervisor: &Supervisor<'_>, name: &str, due_ms: u64, why: String) {
-    tracing::warn!(name, why, "scheduled drill skipped");
+async fn skip(supervisor: &Supervisor<'_>, name: &str, due_ms: u64, reason: String) {
+    tracing::warn!(name, reason, "scheduled drill skipped");
     let name = name.to_owned();
     supervisor
         .context
-        .propose_as_leader(Command::SkipSchedule(SkipSchedule { name, due_ms, why }))
+        .propose_as_leader(Command::SkipSchedule(SkipSchedule { name, due_ms, reason }))
         .await;
 }
 
 /// Aborts a drill if the traffic shares after its latest step meet its abort condition.
-async fn judge(supervisor: &Supervisor<'_>, drill: &Drill) {
+async fn check_abort_condition(supervisor: &Supervisor<'_>, drill: &Drill) {
     let Some(condition) = &drill.abort_if else { return };
-    let (served, shares) = shares(supervisor).await;
+    let (served, shares) = current_shares(supervisor).await;
     // Wait until this node serves the latest step, because earlier shares do not reflect that step.
     if drill.taken.last().is_none_or(|last| served < last.revision) {
         return;
     }
-    if let Some(why) = exceeded(Condition::tests(condition), &shares) {
+    if let Some(reason) = exceeded_share(Condition::tests(condition), &shares) {
         let taken = u32::try_from(drill.taken.len()).unwrap_or(u32::MAX);
         supervisor
             .context
-            .propose_as_leader(Command::AbortDrill(AbortDrill { id: drill.id, taken, why }))
+            .propose_as_leader(Command::AbortDrill(AbortDrill { id: drill.id, taken, reason }))
             .await;
     }
 }
 
 /// Records when each node served the first unrecorded step of a drill, and the resulting traffic shares.
-async fn note_step(supervisor: &Supervisor<'_>, drill: &Drill) {
-    let Some((position, step)) = unnoted(drill) else { return };
+async fn record_step(supervisor: &Supervisor<'_>, drill: &Drill) {
+    let Some((position, step)) = unrecorded_step(drill) else { return };
     let (served_ms, shares) =
-        tokio::join!(served_ms(supervisor, step), shares_of(supervisor, step));
+        tokio::join!(served_ms(supervisor, step), shares_after(supervisor, step));
     // If a later step exists, the current shares belong to that step and are not recorded.
     let later = drill.taken.get(position + 1).is_some();
     let note = NoteDrill {
@@ -135,55 +135,57 @@ async fn served_ms(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap<u6
         let ms = clock::unix_ms().saturating_sub(step.at_ms);
         u32::try_from(ms).unwrap_or(u32::MAX)
     };
-    let at = step.revision;
-    let path = format!("/v1/node?at_least={at}&wait_ms=1000");
+    let revision = step.revision;
+    let path = format!("/v1/node?at_least={revision}&wait_ms=1000");
     let state = supervisor.context.cluster.state();
-    let asked = state.nodes.keys().map(async |id| {
+    let polls = state.nodes.keys().map(async |id| {
         let serves = if *id == supervisor.context.node_id() {
-            serves(supervisor, at).await
+            serves(supervisor, revision).await
         } else {
             supervisor
                 .context
-                .ask(*id, &path, ASK_WITHIN)
+                .fetch_report(*id, &path, PEER_TIMEOUT)
                 .await
-                .is_some_and(|report| report.served >= at)
+                .is_some_and(|report| report.served >= revision)
         };
         serves.then(|| (*id, since()))
     });
-    futures::future::join_all(asked).await.into_iter().flatten().collect()
+    futures::future::join_all(polls).await.into_iter().flatten().collect()
 }
 
 /// Returns the traffic share of each region once this node serves a step. The result is empty after a timeout.
-async fn shares_of(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap<RegionId, u16> {
+async fn shares_after(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap<RegionId, u16> {
     if !serves(supervisor, step.revision).await {
         return BTreeMap::new();
     }
-    let (_, shares) = shares(supervisor).await;
-    let known = |(id, share): (String, u16)| Some((id.parse().ok()?, share));
-    shares.into_iter().filter_map(known).collect()
+    let (_, shares) = current_shares(supervisor).await;
+    let parse = |(id, share): (String, u16)| Some((id.parse().ok()?, share));
+    shares.into_iter().filter_map(parse).collect()
 }
 
 /// Returns the served revision and each region's traffic share. The shares come from the measured demand if there are
 /// enough queries, and otherwise weight all client classes of a name equally.
-async fn shares(supervisor: &Supervisor<'_>) -> (Revision, BTreeMap<String, u16>) {
-    let (served, decided) = supervisor.serving.shares();
+async fn current_shares(supervisor: &Supervisor<'_>) -> (Revision, BTreeMap<String, u16>) {
+    let (served, unweighted) = supervisor.serving.shares();
     let state = supervisor.context.cluster.state();
-    (served, supervisor.capacity.asked_shares(&state).await.unwrap_or(decided))
+    (served, supervisor.capacity.measured_shares(&state).await.unwrap_or(unweighted))
 }
 
 /// Waits briefly for this node to serve a revision, and returns whether it does.
-async fn serves(supervisor: &Supervisor<'_>, at: Revision) -> bool {
+async fn serves(supervisor: &Supervisor<'_>, revision: Revision) -> bool {
     let mut served = supervisor.context.served.clone();
-    timeout(ASK_WITHIN, served.wait_for(|served| *served >= at)).await.is_ok_and(|s| s.is_ok())
+    timeout(PEER_TIMEOUT, served.wait_for(|served| *served >= revision))
+        .await
+        .is_ok_and(|s| s.is_ok())
 }
 
 /// Returns the first step of a drill whose results are not recorded yet, ignoring steps that are too old to measure.
-fn unnoted(drill: &Drill) -> Option<(usize, &TakenStep)> {
+fn unrecorded_step(drill: &Drill) -> Option<(usize, &TakenStep)> {
     let now_ms = clock::unix_ms();
-    let is_fresh = |step: &TakenStep| now_ms.saturating_sub(step.at_ms) < FRESH_MS;
+    let is_fresh = |step: &TakenStep| now_ms.saturating_sub(step.at_ms) < STEP_AGE_MS_MAX;
     let mut steps = drill.taken.iter().enumerate();
     steps.find(|(_, step)| step.note.is_none() && is_fresh(step))
 }
 
 /// Age of a step after which the time when nodes began to serve it can no longer be measured, in ms.
-const FRESH_MS: u64 = 10_000;
+const STEP_AGE_MS_MAX: u64 = 10_000;

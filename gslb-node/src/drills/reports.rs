@@ -1,21 +1,21 @@
 //! Builds drill reports, and warnings about running and aborted drills.
 
-use crate::context::words::{node_name, span_words};
+use crate::context::words::{format_span, node_name};
 use crate::context::{Context, Params, Result, now_ms};
 use axum::Json;
 use gslb_api::{DrillEnd, DrillRefusal, DrillReport, DrillStep, DrillsReply, ReadParams};
-use gslb_state::State as Agreed;
+use gslb_state::State;
 use gslb_state::anycast::SiteDrill;
-use gslb_state::drill::plan::WHOLE;
+use gslb_state::drill::plan::FULL_SHARE;
 use gslb_state::drill::{Drill, End, Ended, Phase, Refusal, TakenStep};
 use std::sync::Arc;
 
 /// `GET /v1/drills`: lists the running drills and the drills that ended recently.
 pub(crate) async fn list(
     context: Arc<Context>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<DrillsReply>> {
-    let (state, read) = context.read(ask.consistency).await?;
+    let (state, read) = context.read(params.consistency).await?;
     Ok(Json(DrillsReply {
         revision: state.revision(),
         read,
@@ -25,12 +25,12 @@ pub(crate) async fn list(
     }))
 }
 
-pub(crate) fn running(state: &Agreed) -> Vec<DrillReport> {
+pub(crate) fn running(state: &State) -> Vec<DrillReport> {
     let regions = state.drills.running.values().map(|drill| report(state, drill));
     regions.chain(state.site_drills.running.iter().map(site_report)).collect()
 }
 
-fn ended(state: &Agreed) -> Vec<DrillReport> {
+fn ended(state: &State) -> Vec<DrillReport> {
     let regions = state.drills.ended.iter().map(|drill| report(state, drill));
     let sites = state.site_drills.ended.iter().map(|drill| site_report(drill));
     let mut ended: Vec<DrillReport> = regions.chain(sites).collect();
@@ -39,17 +39,17 @@ fn ended(state: &Agreed) -> Vec<DrillReport> {
 }
 
 /// How long the warning about an aborted drill is shown, in ms.
-const TOLD_MS: u64 = 3_600_000;
+const ABORT_WARNING_MS: u64 = 3_600_000;
 
 /// Returns warnings for running drills, with their remaining time, and for recently aborted drills.
-pub(crate) fn drill_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
-    let told = state.drills.running.values().map(|drill| {
-        let left = drill.ends_ms().unwrap_or(now_ms).saturating_sub(now_ms);
-        let left = span_words(left.div_ceil(1_000));
+pub(crate) fn drill_warnings(state: &State, now_ms: u64) -> Vec<String> {
+    let region_drills = state.drills.running.values().map(|drill| {
+        let remaining = drill.ends_ms().unwrap_or(now_ms).saturating_sub(now_ms);
+        let remaining = format_span(remaining.div_ceil(1_000));
         let (scope, phase, kept) = (drill.scope(), drill.phase(), f64::from(drill.keep) / 10.0);
         let Drill { id, owner, reason, .. } = drill;
         format!(
-            "drill {id} is running on {scope}: {phase}, traffic at {kept:.1} %, ends in {left} (by {owner}: {reason})"
+            "drill {id} is running on {scope}: {phase}, traffic at {kept:.1} %, ends in {remaining} (by {owner}: {reason})"
         )
     });
     // Warn about an aborted drill only if it is the latest drill of its region.
@@ -61,22 +61,22 @@ pub(crate) fn drill_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
     let ended = state.drills.ended.iter().filter(|drill| is_last(drill)).filter_map(|drill| {
         let ended = drill.ended.as_ref().filter(|ended| ended.how == End::Aborted)?;
         let ago_ms = now_ms.saturating_sub(ended.at_ms);
-        let (id, scope, why) = (drill.id, drill.scope(), &ended.why);
-        let ago = span_words(ago_ms / 1_000);
-        let told = format!(
-            "drill {id} on {scope} was aborted {ago} ago: {why} (gslbctl drill report {id})"
+        let (id, scope, reason) = (drill.id, drill.scope(), &ended.reason);
+        let ago = format_span(ago_ms / 1_000);
+        let warning = format!(
+            "drill {id} on {scope} was aborted {ago} ago: {reason} (gslbctl drill report {id})"
         );
-        (ago_ms < TOLD_MS).then_some(told)
+        (ago_ms < ABORT_WARNING_MS).then_some(warning)
     });
-    let of_site = state.site_drills.running.iter().map(|drill| {
-        let left = span_words(drill.ends_ms().saturating_sub(now_ms).div_ceil(1_000));
+    let site_drills = state.site_drills.running.iter().map(|drill| {
+        let remaining = format_span(drill.ends_ms().saturating_sub(now_ms).div_ceil(1_000));
         let SiteDrill { id, site, owner, reason, .. } = drill;
-        format!("drill {id} is running on site {site}, ends in {left} (by {owner}: {reason})")
+        format!("drill {id} is running on site {site}, ends in {remaining} (by {owner}: {reason})")
     });
-    told.chain(of_site).chain(ended).collect()
+    region_drills.chain(site_drills).chain(ended).collect()
 }
 
-fn report(state: &Agreed, drill: &Drill) -> DrillReport {
+fn report(state: &State, drill: &Drill) -> DrillReport {
     let step = |step: &TakenStep| {
         let note = step.note.clone().unwrap_or_default();
         DrillStep {
@@ -87,8 +87,12 @@ fn report(state: &Agreed, drill: &Drill) -> DrillReport {
             shares: note.shares.iter().map(|(region, s)| (region.to_string(), *s)).collect(),
         }
     };
-    let refused =
-        |Refusal { at_ms, actor, change, why }| DrillRefusal { at_ms, actor, change, why };
+    let refused = |Refusal { at_ms, actor, change, reason }| DrillRefusal {
+        at_ms,
+        actor,
+        change,
+        why: reason,
+    };
     DrillReport {
         id: drill.id,
         region: drill.region.to_string(),
@@ -111,7 +115,7 @@ fn report(state: &Agreed, drill: &Drill) -> DrillReport {
         refused_more: drill.refused_more,
         ended: drill.ended.as_ref().map(end),
         record: drill.record,
-        seal: (drill.phase() == Phase::Ended).then(|| drill.seal()),
+        seal: (drill.phase() == Phase::Ended).then(|| drill.report_hash()),
     }
 }
 
@@ -128,7 +132,7 @@ fn site_report(drill: &SiteDrill) -> DrillReport {
         reason: drill.reason.clone(),
         schedule: None,
         phase: if is_over { Phase::Ended } else { Phase::Holding }.to_string(),
-        kept_per_mille: if is_over { WHOLE } else { 0 },
+        kept_per_mille: if is_over { FULL_SHARE } else { 0 },
         for_ms: drill.for_ms,
         ramp_ms: 0,
         abort_if: None,
@@ -141,11 +145,11 @@ fn site_report(drill: &SiteDrill) -> DrillReport {
         refused_more: 0,
         ended: drill.ended.as_ref().map(end),
         record: drill.record,
-        seal: is_over.then(|| drill.seal()),
+        seal: is_over.then(|| drill.report_hash()),
     }
 }
 
 fn end(ended: &Ended) -> DrillEnd {
-    let Ended { how, why, at_ms, revision } = ended.clone();
-    DrillEnd { how, why, at_ms, revision }
+    let Ended { how, reason, at_ms, revision } = ended.clone();
+    DrillEnd { how, why: reason, at_ms, revision }
 }

@@ -68,7 +68,7 @@ pub(super) fn write_structure(data: &Path, header: Header, state: &State) -> io:
     (latency.next, latency.before) = (None, Arc::default());
     Arc::make_mut(&mut structure.places).next = None;
     let bytes = postcard::to_extend(&header, vec![FORMAT]).map_err(io::Error::other)?;
-    replace(data, STRUCTURE, &structure.encode_behind(bytes))
+    replace(data, STRUCTURE, &structure.encode_after(bytes))
 }
 
 pub(super) fn write_traffic(data: &Path, state: &State) -> io::Result<()> {

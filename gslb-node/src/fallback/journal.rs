@@ -73,7 +73,8 @@ impl Journal {
         } else {
             // Inherit the crash count of overlapping entries, because after a restart the same change may be built
             // together with other changes.
-            let overlaps = |entry: &&Entry| entry.suspects.iter().any(|one| suspects.contains(one));
+            let overlaps =
+                |entry: &&Entry| entry.suspects.iter().any(|suspect| suspects.contains(suspect));
             let deaths = self.entries.iter().filter(overlaps).map(|entry| entry.deaths).max();
             let deaths = deaths.unwrap_or(0).min(DEATHS_MAX - 1);
             if self.entries.len() == ENTRIES_MAX {
@@ -93,7 +94,7 @@ impl Journal {
     }
 
     /// Clears the single crashes of parts that are now served successfully. The next write stores the result.
-    pub(super) fn acquit(&mut self, served: &Versions) {
+    pub(super) fn clear_served(&mut self, served: &Versions) {
         let cleared = self.entries.iter_mut().filter(|entry| entry.deaths < DEATHS_MAX);
         cleared.filter(|entry| entry.is_in(served)).for_each(|entry| entry.deaths = 0);
     }

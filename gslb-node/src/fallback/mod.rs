@@ -31,15 +31,15 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use crate::compiling::aside;
+use crate::compiling::run_low_priority;
 use files::Header;
 use journal::Journal;
 use parts::{Suspect, Versions};
 
 /// Ratio of the pause after writing the state to the duration of the write. It limits the write load, because every DNS
 /// update changes the state.
-const REST_FACTOR: u32 = 100;
-const SHORTEST_REST: Duration = Duration::from_secs(1);
+const PAUSE_FACTOR: u32 = 100;
+const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// A shared handle to the build journal and the last working state.
 #[derive(Clone)]
@@ -50,7 +50,7 @@ struct Shared {
     /// Whether any build has failed. Crashes are only counted at startup, so this value never changes.
     has_failures: bool,
     journal: Mutex<Journal>,
-    worked: Mutex<Worked>,
+    last_good: Mutex<LastGood>,
     /// The versions of the state in the file. The lock is held while the file is written.
     stored: Mutex<Versions>,
     changed: Notify,
@@ -59,7 +59,7 @@ struct Shared {
 
 /// The last state that was served successfully.
 #[derive(Clone)]
-struct Worked {
+struct LastGood {
     header: Header,
     /// The state. `None` until this process has served a state or has loaded the stored state.
     state: Option<Arc<State>>,
@@ -86,7 +86,7 @@ impl Fallback {
             data: data.to_owned(),
             has_failures,
             journal: Mutex::new(journal),
-            worked: Mutex::new(Worked { header, state }),
+            last_good: Mutex::new(LastGood { header, state }),
             stored: Mutex::new(header.versions),
             changed: Notify::new(),
             traffic_changed: Notify::new(),
@@ -99,20 +99,20 @@ impl Fallback {
         if active.is_empty() && next.is_empty() {
             return Arc::clone(committed);
         }
-        let worked = self.worked_state();
+        let last_good = self.last_good_state();
         let mut state = State { is_partial: false, ..State::clone(committed) };
         for part in active.into_iter().chain(committed.is_partial.then_some(ServingPart::Latency)) {
             match part {
                 ServingPart::Configuration | ServingPart::Records => {
-                    state = with_zones_of(&state, &worked).state;
+                    state = with_zones_of(&state, &last_good).state;
                 }
-                ServingPart::Keys => state.dnssec = Arc::clone(&worked.dnssec),
+                ServingPart::Keys => state.dnssec = Arc::clone(&last_good.dnssec),
                 ServingPart::Geoip => {
-                    Arc::make_mut(&mut state.places).active = worked.places.active.clone()
+                    Arc::make_mut(&mut state.places).active = last_good.places.active.clone()
                 }
                 ServingPart::Latency => {
                     Arc::make_mut(&mut state.latency).measured =
-                        Arc::clone(&worked.latency.measured);
+                        Arc::clone(&last_good.latency.measured);
                 }
             }
         }
@@ -126,9 +126,9 @@ impl Fallback {
     }
 
     /// Returns the last working state. The first call blocks if the state has to be read from its file.
-    fn worked_state(&self) -> Arc<State> {
-        let mut worked = lock(&self.0.worked);
-        let Worked { header, state } = &mut *worked;
+    fn last_good_state(&self) -> Arc<State> {
+        let mut last_good = lock(&self.0.last_good);
+        let LastGood { header, state } = &mut *last_good;
         Arc::clone(state.get_or_insert_with(|| {
             let stored = files::read_state(&self.0.data);
             if stored.is_none() {
@@ -152,15 +152,15 @@ impl Fallback {
         if !self.0.has_failures && !state.is_partial {
             return BTreeSet::new();
         }
-        let (versions, worked) = (Versions::new(state), lock(&self.0.worked).header.versions);
-        let skipped = match versions.differs(&worked, ServingPart::Configuration) {
+        let (versions, last_good) = (Versions::new(state), lock(&self.0.last_good).header.versions);
+        let skipped = match versions.differs(&last_good, ServingPart::Configuration) {
             true => ServingPart::Configuration,
             false => ServingPart::Records,
         };
         let journal = lock(&self.0.journal);
         let parts = journal.failed(&versions).map(|suspect| suspect.part);
         parts
-            .filter(|part| versions.differs(&worked, *part))
+            .filter(|part| versions.differs(&last_good, *part))
             .chain(state.is_partial.then_some(skipped))
             .collect()
     }
@@ -184,8 +184,8 @@ impl Fallback {
 
     /// Records that the node begins to load or build `state`. Blocks on file I/O.
     pub(crate) fn attempt(&self, state: &State) -> Attempt {
-        let worked = lock(&self.0.worked).clone();
-        let suspects = Versions::new(state).suspects(&worked.header.versions);
+        let last_good = lock(&self.0.last_good).clone();
+        let suspects = Versions::new(state).suspects(&last_good.header.versions);
         let is_suspect = |part| suspects.iter().any(|suspect| suspect.part == part);
         let is_large = !suspects.is_empty() && !is_suspect(ServingPart::Records);
         if is_large {
@@ -194,7 +194,7 @@ impl Fallback {
             });
         }
         // The new configuration drops the health and the drains of the endpoints that it removes.
-        if let Some(state) = worked.state.filter(|_| is_suspect(ServingPart::Configuration)) {
+        if let Some(state) = last_good.state.filter(|_| is_suspect(ServingPart::Configuration)) {
             self.store_traffic(&state);
         }
         if !suspects.is_empty() {
@@ -215,29 +215,30 @@ impl Fallback {
 
     /// Returns the revision up to which every change has been served.
     pub(crate) fn revision(&self) -> Revision {
-        lock(&self.0.worked).header.revision
+        lock(&self.0.last_good).header.revision
     }
 
     /// Records that the node serves `state`, with every change up to `revision`.
     pub(crate) fn note_served(&self, state: &Arc<State>, revision: Revision) {
         let versions = Versions::new(state);
-        let mut worked = lock(&self.0.worked);
-        let known = worked.header.revision;
+        let mut last_good = lock(&self.0.last_good);
+        let known = last_good.header.revision;
         // While a node replays its log, it may serve states that are older than the stored one.
         if state.index == 0 || (revision.history == known.history && revision < known) {
             return;
         }
-        *worked = Worked { header: Header { revision, versions }, state: Some(Arc::clone(state)) };
-        drop(worked);
-        lock(&self.0.journal).acquit(&versions);
+        *last_good =
+            LastGood { header: Header { revision, versions }, state: Some(Arc::clone(state)) };
+        drop(last_good);
+        lock(&self.0.journal).clear_served(&versions);
         self.0.changed.notify_one();
         self.0.traffic_changed.notify_one();
     }
 
     /// Records a new traffic state for the structure that is served.
     pub(crate) fn note_traffic(&self, state: &Arc<State>) {
-        let mut worked = lock(&self.0.worked);
-        if let Some(known) = &mut worked.state
+        let mut last_good = lock(&self.0.last_good);
+        if let Some(known) = &mut last_good.state
             && has_same_structure(known, state)
         {
             *known = Arc::clone(state);
@@ -246,31 +247,31 @@ impl Fallback {
     }
 
     /// Writes the state to its file after each change, until the node stops.
-    pub(crate) async fn keep_in_file(self) {
+    pub(crate) async fn persist(self) {
         loop {
             self.0.changed.notified().await;
             let (fallback, began) = (self.clone(), clock::now());
-            let _ = aside(move || fallback.store(|stored, now| stored != now)).await;
+            let _ = run_low_priority(move || fallback.store(|stored, now| stored != now)).await;
             let took = clock::now().saturating_duration_since(began);
-            sleep((took * REST_FACTOR).max(SHORTEST_REST)).await;
+            sleep((took * PAUSE_FACTOR).max(PAUSE_MIN)).await;
         }
     }
 
     /// Writes the traffic state to its file after each change. An observer needs this, because it may crash before
     /// [`Self::attempt`].
-    pub(crate) async fn keep_traffic_in_file(self) {
+    pub(crate) async fn persist_traffic(self) {
         let mut written: Option<State> = None;
         loop {
             self.0.traffic_changed.notified().await;
-            let Some(state) = lock(&self.0.worked).state.clone() else { continue };
+            let Some(state) = lock(&self.0.last_good).state.clone() else { continue };
             if written.as_ref().is_some_and(|written| has_same_traffic(written, &state)) {
                 continue;
             }
             // Remember only the traffic state. A full copy would keep an old configuration in memory.
             written = Some(with_structure_of(&state, &State::default()).state);
             let fallback = self.clone();
-            let _ = aside(move || fallback.store_traffic(&state)).await;
-            sleep(SHORTEST_REST).await;
+            let _ = run_low_priority(move || fallback.store_traffic(&state)).await;
+            sleep(PAUSE_MIN).await;
         }
     }
 
@@ -284,7 +285,7 @@ impl Fallback {
     /// Writes the state if `is_due` returns true for the stored and the current versions. Blocks on file I/O.
     fn store(&self, is_due: impl Fn(&Versions, &Versions) -> bool) {
         let mut stored = lock(&self.0.stored);
-        let Worked { header, state } = lock(&self.0.worked).clone();
+        let LastGood { header, state } = lock(&self.0.last_good).clone();
         let Some(state) = state.filter(|_| is_due(&stored, &header.versions)) else { return };
         match files::write_structure(&self.0.data, header, &state) {
             Ok(()) => *stored = header.versions,

@@ -79,9 +79,9 @@ impl Versions {
     }
 
     /// Lists the parts that differ from `last_good`. Records are suspected only if nothing else differs.
-    pub(super) fn suspects(&self, worked: &Self) -> Vec<Suspect> {
+    pub(super) fn suspects(&self, last_good: &Self) -> Vec<Suspect> {
         let mut parts: Vec<_> =
-            PARTS.into_iter().filter(|part| self.differs(worked, *part)).collect();
+            PARTS.into_iter().filter(|part| self.differs(last_good, *part)).collect();
         if parts.len() > 1 {
             parts.retain(|part| *part != ServingPart::Records);
         }

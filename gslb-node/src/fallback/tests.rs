@@ -1,6 +1,6 @@
 use super::*;
-use crate::probe::declared;
-use gslb_state::feed::PlaceFile;
+use crate::probe::parse_config;
+use gslb_state::feed::GeoIpFileInfo;
 use gslb_state::places::Rollout;
 use gslb_state::{EndpointState, Health};
 
@@ -17,7 +17,7 @@ const OLD: &str = r#"
 "#;
 
 fn configured(text: &str, index: u64) -> State {
-    State { config: declared(text), config_index: index, index, ..State::default() }
+    State { config: parse_config(text), config_index: index, index, ..State::default() }
 }
 
 fn without_f2(index: u64) -> State {
@@ -92,7 +92,7 @@ fn success_or_an_orderly_stop_resets_the_count() {
 #[test]
 fn failed_geoip_files_do_not_hold_back_the_configuration() {
     let (_data, fallback) = serving(&Arc::new(configured(OLD, 5)));
-    let file = PlaceFile { name: "city.mmdb".into(), bytes: 1, sha256: [1; 32] };
+    let file = GeoIpFileInfo { name: "city.mmdb".into(), bytes: 1, sha256: [1; 32] };
     let rollout = Rollout { files: vec![file], ..Rollout::default() };
     let mut killer = configured(OLD, 5);
     Arc::make_mut(&mut killer.places).active = rollout.clone();
@@ -121,7 +121,7 @@ fn damaged_files_count_as_missing() {
 }
 
 #[test]
-fn a_partial_state_gets_its_structure_from_the_stored_one() {
+fn partial_state_uses_stored_structure() {
     let worked = down(configured(OLD, 5), "f2");
     let (data, fallback) = serving(&worked);
     fallback.store(|_, _| true);

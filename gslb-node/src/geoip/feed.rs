@@ -10,22 +10,22 @@ use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::files::PlaceReport;
+use super::files::GeoipReport;
 
 /// Initial delay before a failed download is retried.
-const AGAIN: Duration = Duration::from_secs(2);
+const RETRY_DELAY_MIN: Duration = Duration::from_secs(2);
 /// Maximum delay before a failed download is retried.
-const SELDOM: Duration = Duration::from_secs(120);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(120);
 
 /// Offers the GeoIP files in use to observers after every change, until the node stops.
-pub(crate) async fn offer(shelf: Arc<PlaceFileStore>, mut reports: watch::Receiver<PlaceReport>) {
+pub(crate) async fn offer(store: Arc<PlaceFileStore>, mut reports: watch::Receiver<GeoipReport>) {
     loop {
         let report = reports.borrow_and_update().clone();
         // Rejected files have overwritten the files in use, so keep the previous offer.
         if report.refused.is_none() {
-            let shelf = Arc::clone(&shelf);
+            let store = Arc::clone(&store);
             let offered =
-                spawn_blocking(move || shelf.offer(&report.edition, &report.label, &report.files));
+                spawn_blocking(move || store.offer(&report.edition, &report.label, &report.files));
             match offered.await {
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => {
@@ -42,18 +42,18 @@ pub(crate) async fn offer(shelf: Arc<PlaceFileStore>, mut reports: watch::Receiv
 
 /// Downloads the GeoIP files that the upstream node offers, after every change.
 pub(crate) async fn fetch(cluster: Cluster, files: watch::Sender<Vec<PathBuf>>) {
-    let Some(mut places) = cluster.fed_places() else { return };
+    let Some(mut offers) = cluster.fed_places() else { return };
     // Also handle an offer that arrived before this task started.
-    places.mark_changed();
+    offers.mark_changed();
     loop {
-        if places.changed().await.is_err() {
+        if offers.changed().await.is_err() {
             return;
         }
-        let mut pause = AGAIN;
+        let mut pause = RETRY_DELAY_MIN;
         loop {
             // An offer can arrive before the upstream node is accepted as the replication source, so wait for that.
-            cluster.is_fed().await;
-            let offered = places.borrow_and_update().clone();
+            cluster.wait_until_fed().await;
+            let offered = offers.borrow_and_update().clone();
             if offered.edition.is_empty() {
                 // The upstream node has no valid GeoIP data yet.
                 break;
@@ -65,11 +65,11 @@ pub(crate) async fn fetch(cluster: Cluster, files: watch::Sender<Vec<PathBuf>>) 
                     files.send_replace(paths);
                     break;
                 }
-                Err(why) => {
-                    tracing::warn!(label, edition, why, "cannot download GeoIP data; retrying");
+                Err(reason) => {
+                    tracing::warn!(label, edition, reason, "cannot download GeoIP data; retrying");
                     // Wait before the retry, unless a new offer arrives.
-                    let _ = timeout(pause, places.changed()).await;
-                    pause = (pause * 2).min(SELDOM);
+                    let _ = timeout(pause, offers.changed()).await;
+                    pause = (pause * 2).min(RETRY_DELAY_MAX);
                 }
             }
         }

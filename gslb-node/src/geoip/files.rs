@@ -6,25 +6,25 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-use super::tables::PlaceTables;
+use super::tables::GeoipTables;
 use crate::telemetry::Metrics;
 use crate::watched_files::WatchedFiles;
 use gslb_clock as clock;
 
 /// Interval at which the files are checked for changes.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Keeps the GeoIP table in sync with the files. The old table stays in use if new files are invalid.
-pub(crate) struct PlaceFiles {
+pub(crate) struct GeoipFiles {
     files: WatchedFiles,
     /// An optional source of paths that replace the watched files, such as an observer's downloads.
     source: Option<watch::Receiver<Vec<PathBuf>>>,
-    pub(crate) tables: watch::Sender<PlaceTables>,
-    pub(crate) reports: watch::Sender<PlaceReport>,
+    pub(crate) tables: watch::Sender<GeoipTables>,
+    pub(crate) reports: watch::Sender<GeoipReport>,
     metrics: Metrics,
 }
 
-impl PlaceFiles {
+impl GeoipFiles {
     /// Creates the watcher with an empty table. [`Self::load_first`] loads the files.
     pub(crate) fn new(files: &[PathBuf], metrics: &Metrics) -> Self {
         let table = PlaceTable::empty();
@@ -32,7 +32,7 @@ impl PlaceFiles {
             files: WatchedFiles::new(files.to_vec()),
             source: None,
             reports: watch::Sender::new(report_of(&table, &[])),
-            tables: watch::Sender::new(PlaceTables::new(table)),
+            tables: watch::Sender::new(GeoipTables::new(table)),
             metrics: metrics.clone(),
         }
     }
@@ -49,7 +49,7 @@ impl PlaceFiles {
     /// the problem and answers with the default region order of each name.
     pub(crate) fn load_first(&mut self) {
         match read(&self.files.paths) {
-            Ok(table) => self.use_from_now_on(table),
+            Ok(table) => self.activate(table),
             Err(error) => {
                 tracing::error!(%error, "no GeoIP data: every client is treated as unknown");
                 self.note_refused(error.to_string());
@@ -58,11 +58,11 @@ impl PlaceFiles {
         tracing::info!(data = self.tables.borrow().own.edition().label, "GeoIP data");
     }
 
-    pub(crate) async fn follow(mut self) {
+    pub(crate) async fn watch_files(mut self) {
         if self.files.paths.is_empty() && self.source.is_none() {
             return std::future::pending().await;
         }
-        let mut ticks = clock::ticks(LOOK);
+        let mut ticks = clock::ticks(POLL_INTERVAL);
         loop {
             ticks.tick().await;
             if let Some(source) = &mut self.source
@@ -70,7 +70,7 @@ impl PlaceFiles {
             {
                 self.files.paths = source.borrow_and_update().clone();
             }
-            if self.files.are_new() {
+            if self.files.poll_replaced() {
                 self.load().await;
             }
         }
@@ -82,32 +82,32 @@ impl PlaceFiles {
         if !self.files.note_read() {
             return;
         }
-        let why = match read {
+        let reason = match read {
             Ok(Ok(table)) => {
                 tracing::info!(data = table.edition().label, "new GeoIP data");
-                return self.use_from_now_on(table);
+                return self.activate(table);
             }
             Ok(Err(error)) => error.to_string(),
             Err(error) => error.to_string(),
         };
-        tracing::error!(error = why, "new GeoIP data rejected; still using the old data");
-        self.note_refused(why);
+        tracing::error!(error = reason, "new GeoIP data rejected; still using the old data");
+        self.note_refused(reason);
     }
 
-    fn use_from_now_on(&self, table: PlaceTable) {
+    fn activate(&self, table: PlaceTable) {
         self.reports.send_replace(report_of(&table, &self.files.paths));
         self.tables.send_modify(|tables| tables.own = Arc::new(table));
     }
 
-    fn note_refused(&self, why: String) {
-        self.metrics.places_refused();
-        self.reports.send_modify(|report| report.refused = Some(why));
+    fn note_refused(&self, reason: String) {
+        self.metrics.geoip_refused();
+        self.reports.send_modify(|report| report.refused = Some(reason));
     }
 }
 
 /// The status of this node's GeoIP data.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct PlaceReport {
+pub(crate) struct GeoipReport {
     /// ID of the data in use. It is equal on all nodes that locate clients identically.
     pub(crate) edition: String,
     pub(crate) label: String,
@@ -126,9 +126,9 @@ fn read(files: &[PathBuf]) -> Result<PlaceTable, geo::LoadError> {
     if files.is_empty() { Ok(PlaceTable::builtin()) } else { PlaceTable::load(files) }
 }
 
-pub(crate) fn report_of(table: &PlaceTable, files: &[PathBuf]) -> PlaceReport {
+pub(crate) fn report_of(table: &PlaceTable, files: &[PathBuf]) -> GeoipReport {
     let edition = table.edition();
-    PlaceReport {
+    GeoipReport {
         edition: edition.id.to_string(),
         label: edition.label.clone(),
         built_s: edition.build_epoch_s,
@@ -144,29 +144,30 @@ mod tests {
     use std::fs;
 
     #[test]
-    fn without_files_the_built_in_table_is_used_and_called_coarse() {
-        let mut places = PlaceFiles::new(&[], &Metrics::default());
-        places.load_first();
-        let report = places.reports.borrow().clone();
+    fn builtin_coarse_table_is_used_without_files() {
+        let mut geoip = GeoipFiles::new(&[], &Metrics::default());
+        geoip.load_first();
+        let report = geoip.reports.borrow().clone();
         assert!(report.label.contains("coarse"), "{report:?}");
         assert_eq!(report.refused, None);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_file_that_is_no_good_is_refused_and_the_table_before_kept() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("city.mmdb");
+    async fn invalid_file_keeps_previous_table() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("city.mmdb");
         let metrics = Metrics::default();
-        let mut places = PlaceFiles::new(std::slice::from_ref(&file), &metrics);
-        places.load_first();
-        let (tables, mut reports) = (places.tables.subscribe(), places.reports.subscribe());
+        let mut geoip = GeoipFiles::new(std::slice::from_ref(&file), &metrics);
+        geoip.load_first();
+        let (tables, mut reports) = (geoip.tables.subscribe(), geoip.reports.subscribe());
         assert!(reports.borrow_and_update().refused.as_ref().unwrap().contains("cannot be read"));
-        let follow = tokio::spawn(places.follow());
+        let task = tokio::spawn(geoip.watch_files());
         fs::write(&file, "no database").unwrap();
-        let sound = |r: &PlaceReport| r.refused.as_ref().is_some_and(|w| w.contains("not a valid"));
-        reports.wait_for(sound).await.unwrap();
+        let is_invalid =
+            |r: &GeoipReport| r.refused.as_ref().is_some_and(|w| w.contains("not a valid"));
+        reports.wait_for(is_invalid).await.unwrap();
         assert!(!tables.has_changed().unwrap());
         assert!(metrics.encode().contains("gslb_place_data_refused_total 2"));
-        follow.abort();
+        task.abort();
     }
 }

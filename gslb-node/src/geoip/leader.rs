@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(crate) async fn follow(reports: &Reports) {
+pub(crate) async fn run(reports: &Reports) {
     loop {
         sleep(POLL_INTERVAL).await;
         let places = reports.context.cluster.state().places.clone();

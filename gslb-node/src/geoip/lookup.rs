@@ -2,7 +2,7 @@
 
 use super::Geoip;
 use super::routes::may_roll_out;
-use crate::context::budget::off_requests;
+use crate::context::budget::run_low_priority;
 use crate::context::{ApiError, Operator, Params, Result};
 use axum::Json;
 use axum::body::{Body as Upload, HttpBody as _};
@@ -13,7 +13,7 @@ use gslb_api::{LookupParams, LookupReply, PlaceDiff, PlaceDiffParams};
 use gslb_consensus::follow::PLACE_FILE_BYTES_MAX;
 use gslb_consensus::raft::free_bytes;
 use gslb_data_path::compile::Compiler;
-use gslb_data_path::demand::place_diff;
+use gslb_data_path::demand::geoip_diff;
 use gslb_state::{RefusalCode, Reply};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -27,18 +27,19 @@ const FAILED: &str = "cannot read the GeoIP data: see the node's log";
 /// Handles `GET /v1/place-data/lookup`. Returns the location that this node uses to steer an address.
 pub(crate) async fn lookup(
     geoip: Arc<Geoip>,
-    Params(ask): Params<LookupParams>,
+    Params(params): Params<LookupParams>,
 ) -> Result<Json<LookupReply>> {
-    let address = ask.address.to_canonical();
-    let look = move || {
+    let address = params.address.to_canonical();
+    let locate = move || {
         let (table, state) = (geoip.table(), geoip.context.cluster.state());
         let (place, prefix) = table.place_of(address);
-        let declared = state.config.places.iter().map(|of| of.prefix);
-        let declared = declared.filter(|of| of.contains(address)).max_by_key(|of| of.length());
+        let declared = state.config.places.iter().map(|declared| declared.prefix);
+        let declared =
+            declared.filter(|prefix| prefix.contains(address)).max_by_key(|prefix| prefix.length());
         let data = table.edition().label.clone();
         LookupReply { address, place: place.clone(), prefix, declared, data }
     };
-    Ok(Json(off_requests(FAILED, look).await?))
+    Ok(Json(run_low_priority(FAILED, locate).await?))
 }
 
 /// Handles `POST /v1/place-data/diff`. Returns which of this node's clients would move with the GeoIP files in the
@@ -48,32 +49,33 @@ pub(crate) async fn lookup(
 pub(crate) async fn diff(
     geoip: Arc<Geoip>,
     operator: Operator,
-    Params(ask): Params<PlaceDiffParams>,
+    Params(params): Params<PlaceDiffParams>,
     body: Upload,
 ) -> Result<Json<PlaceDiff>> {
     may_roll_out(&geoip, &operator)?;
     let lengths: Option<Vec<u32>> =
-        ask.lengths.split(',').map(|of| of.trim().parse().ok()).collect();
+        params.lengths.split(',').map(|length| length.trim().parse().ok()).collect();
     let lengths =
         lengths.ok_or_else(|| ApiError::bad_request("`lengths`: expected numbers with commas"))?;
     let total: u64 = lengths.iter().copied().map(u64::from).sum();
     if total > PLACE_FILE_BYTES_MAX {
-        let what = format!("the files are larger than {} MiB together", PLACE_FILE_BYTES_MAX >> 20);
-        return Err(ApiError::bad_request(what));
+        let message =
+            format!("the files are larger than {} MiB together", PLACE_FILE_BYTES_MAX >> 20);
+        return Err(ApiError::bad_request(message));
     }
     if body.size_hint().exact().is_some_and(|length| length != total) {
         return Err(wrong_length());
     }
     // Run one comparison at a time, because each needs disk space and memory.
     let turn = geoip.context.queues.turn("place data diff".to_owned()).await;
-    let folder = geoip.store.folder().map_err(disk_error)?;
+    let store_dir = geoip.store.directory().map_err(disk_error)?;
     let reserved_bytes = geoip.context.cluster.status().space.wanted_bytes;
-    if let Err(refusal) = check_space(total, reserved_bytes, free_bytes(folder)) {
+    if let Err(refusal) = check_space(total, reserved_bytes, free_bytes(store_dir)) {
         // Read the body first, or a client that is still sending would get a closed connection instead of the refusal.
         discard(body, total).await;
         return Err(refusal);
     }
-    let directory = TempDir::new_in(folder).map_err(disk_error)?;
+    let directory = TempDir::new_in(store_dir).map_err(disk_error)?;
     let paths = save_files(body, &lengths, directory.path()).await?;
     let context = Arc::clone(&geoip.context);
     let compare = move || {
@@ -81,8 +83,8 @@ pub(crate) async fn diff(
         let invalid = |error: LoadError| ApiError::bad_request(format!("a file: {}", error.fault));
         let new = Arc::new(PlaceTable::load(&paths).map_err(invalid)?);
         let state = geoip.context.cluster.state();
-        let new = Compiler::new(0).places(&state, &new).map_err(ApiError::internal)?;
-        Ok(Json(place_diff(&state, &geoip.sampler.sample(), &geoip.table(), &new)))
+        let new = Compiler::new(0).patched_geoip(&state, &new).map_err(ApiError::internal)?;
+        Ok(Json(geoip_diff(&state, &geoip.sampler.sample(), &geoip.table(), &new)))
     };
     context.within_memory("comparing these files", compare).await?
 }
@@ -155,7 +157,7 @@ mod tests {
     use std::fs;
 
     #[tokio::test]
-    async fn a_body_is_split_into_files_and_must_match_their_lengths() {
+    async fn body_is_split_by_lengths() {
         let directory = tempfile::tempdir().unwrap();
         let body = || {
             let pieces = ["ab", "", "cde", "f"].map(Ok::<_, io::Error>);
@@ -174,10 +176,10 @@ mod tests {
     async fn a_refused_diff_leaves_no_file() {
         let node = TestNode::start().await;
         let path = "/v1/place-data/diff?lengths=4";
-        let message = node.refused("POST", path, "junk", (400, "bad_request")).await;
+        let message = node.request_refused("POST", path, "junk", (400, "bad_request")).await;
         assert!(message.starts_with("a file: is not a valid MaxMind DB file"), "{message}");
         assert_eq!(
-            fs::read_dir(node.control.features.geoip.store.folder().unwrap()).unwrap().count(),
+            fs::read_dir(node.control.features.geoip.store.directory().unwrap()).unwrap().count(),
             0
         );
     }

@@ -20,17 +20,17 @@ pub(crate) mod warnings;
 use crate::context::Context;
 use crate::dns::sampler::Sampler;
 use crate::telemetry::Exposition;
-use files::PlaceReport;
+use files::GeoipReport;
 use geo::PlaceTable;
 use gslb_api::PlaceEdition;
 use gslb_clock as clock;
 use gslb_consensus::follow::PlaceStore;
 use gslb_state::State;
-use rollout::PlaceRollout;
+use rollout::GeoipRollout;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use tables::PlaceTables;
+use tables::GeoipTables;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -39,10 +39,10 @@ pub(crate) struct Geoip {
     sampler: Sampler,
     /// The GeoIP files that are rolled out to all nodes.
     pub(crate) store: PlaceStore,
-    tables: watch::Receiver<PlaceTables>,
+    tables: watch::Receiver<GeoipTables>,
     /// The GeoIP table in use, overlaid with the prefixes that operators have declared.
     served: watch::Receiver<Arc<PlaceTable>>,
-    pub(crate) report: watch::Receiver<PlaceReport>,
+    pub(crate) report: watch::Receiver<GeoipReport>,
     build_started: watch::Receiver<Option<Instant>>,
     /// The log index of the active rollout, if this node lacked its files when a file was uploaded. Otherwise 0.
     rollout_in_repair: AtomicU64,
@@ -52,7 +52,7 @@ impl Geoip {
     pub(crate) fn new(
         context: Arc<Context>,
         sampler: Sampler,
-        rollout: &PlaceRollout,
+        rollout: &GeoipRollout,
         served: watch::Receiver<Arc<PlaceTable>>,
     ) -> Self {
         Self {

@@ -5,41 +5,41 @@ use geo::PlaceTable;
 use gslb_consensus::follow::PlaceStore;
 use gslb_consensus::raft::Cluster;
 use gslb_state::State;
-use gslb_state::feed::PlaceFile;
+use gslb_state::feed::GeoIpFileInfo;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use super::files::{PlaceFiles, PlaceReport, report_of};
+use super::files::{GeoipFiles, GeoipReport, report_of};
 use super::routes::piece_from_members;
-use super::tables::{PlaceTables, RolledOut};
-use crate::compiling::{Compiling, aside};
+use super::tables::{GeoipTables, RolledOut};
+use crate::compiling::{SharedCompiler, run_low_priority};
 use crate::fallback::Fallback;
 
 /// Delay before a failed fetch or load is retried.
-const AGAIN: Duration = Duration::from_secs(2);
+const RETRY_DELAY: Duration = Duration::from_secs(2);
 
-pub(crate) struct PlaceRollout {
+pub(crate) struct GeoipRollout {
     cluster: Cluster,
-    compiling: Compiling,
+    compiling: SharedCompiler,
     fallback: Fallback,
     /// Start time of the current fetch, load or build. `None` while idle.
     pub(super) build_started: watch::Sender<Option<Instant>>,
     pub(crate) store: PlaceStore,
-    pub(super) tables: watch::Sender<PlaceTables>,
+    pub(super) tables: watch::Sender<GeoipTables>,
     /// The status of the node's own GeoIP files.
-    own: watch::Receiver<PlaceReport>,
+    own: watch::Receiver<GeoipReport>,
     /// The status of the GeoIP data that the node steers by.
-    pub(crate) reports: watch::Sender<PlaceReport>,
+    pub(crate) reports: watch::Sender<GeoipReport>,
 }
 
-impl PlaceRollout {
+impl GeoipRollout {
     pub(crate) fn new(
-        own: &PlaceFiles,
+        own: &GeoipFiles,
         cluster: &Cluster,
-        compiling: &Compiling,
+        compiling: &SharedCompiler,
         fallback: &Fallback,
         data: &Path,
     ) -> Self {
@@ -56,28 +56,31 @@ impl PlaceRollout {
     }
 
     /// Loads the rollouts in the replicated state as they change, until the node stops.
-    pub(crate) async fn follow(mut self) {
+    pub(crate) async fn run(mut self) {
         let mut states = self.cluster.watch();
-        let mut told = None;
+        let mut last_error = None;
         loop {
             let committed = Arc::clone(&states.borrow_and_update());
             let state = self.fallback.filter(&committed);
             self.build_started.send_replace(Some(Instant::now()));
             let loaded = self.load(&state).await;
             self.build_started.send_replace(None);
-            let is_whole = loaded.is_ok();
-            if !is_whole {
+            let is_loaded = loaded.is_ok();
+            if !is_loaded {
                 self.tables.send_if_modified(|tables| {
                     !std::mem::replace(&mut tables.has_load_failed, true)
                 });
             }
-            if let Err(why) = &loaded
-                && told.as_ref() != Some(why)
+            if let Err(reason) = &loaded
+                && last_error.as_ref() != Some(reason)
             {
-                tracing::error!(error = why, "cannot load the GeoIP data for all nodes; retrying");
+                tracing::error!(
+                    error = reason,
+                    "cannot load the GeoIP data for all nodes; retrying"
+                );
             }
             self.report(&state, loaded.as_ref().err());
-            told = loaded.err();
+            last_error = loaded.err();
             let is_changed = |now: &Arc<State>| now.places != committed.places;
             tokio::select! {
                 changed = states.wait_for(is_changed) => if changed.is_err() { return },
@@ -90,7 +93,7 @@ impl PlaceRollout {
                              nodes take precedence");
                     }
                 }
-                () = sleep(AGAIN), if !is_whole => {}
+                () = sleep(RETRY_DELAY), if !is_loaded => {}
             }
         }
     }
@@ -109,18 +112,20 @@ impl PlaceRollout {
             self.load_files(next).await?;
         }
         // The previous files stay in use until the active ones are loaded.
-        let is_needed = |files: &[PlaceFile]| {
+        let is_needed = |files: &[GeoIpFileInfo]| {
             files == places.active.files
                 || places.next.as_ref().is_some_and(|next| files == next.files)
                 || (active.is_err() && places.before.as_deref() == Some(files))
         };
-        self.tables.send_if_modified(|tables| tables.keep(is_needed));
+        self.tables.send_if_modified(|tables| tables.retain(is_needed));
         if let Some(next) = next {
-            let table = Arc::clone(self.tables.borrow().of(&next));
+            let table = Arc::clone(self.tables.borrow().table_for(&next));
             let (compiling, fallback) = (self.compiling.clone(), self.fallback.clone());
             // Errors are reported when the files become active.
-            let _ = aside(move || fallback.attempting(&next, || compiling.try_next(&next, &table)))
-                .await;
+            let _ = run_low_priority(move || {
+                fallback.attempting(&next, || compiling.try_next(&next, &table))
+            })
+            .await;
         }
         active
     }
@@ -128,11 +133,11 @@ impl PlaceRollout {
     /// Fetches and loads the active files of `state`, unless they are loaded already.
     async fn load_files(&self, state: &State) -> Result<(), String> {
         let files = &state.places.active.files;
-        if self.tables.borrow().has(files) {
+        if self.tables.borrow().is_loaded(files) {
             return Ok(());
         }
-        let ask = |hash, from| piece_from_members(&self.cluster, hash, from);
-        let paths = self.store.download(files, &ask).await?;
+        let fetch_piece = |hash, from| piece_from_members(&self.cluster, hash, from);
+        let paths = self.store.download(files, &fetch_piece).await?;
         self.store.add_edition(files, self.needed_files()).await?;
         let tried = self.tables.borrow().tried.clone().filter(|tried| tried.files == *files);
         if let Some(tried) = tried {
@@ -141,7 +146,8 @@ impl PlaceRollout {
         }
         let (to_load, fallback, state) = (paths.clone(), self.fallback.clone(), state.clone());
         let table =
-            aside(move || fallback.attempting(&state, || PlaceTable::load(&to_load))).await?;
+            run_low_priority(move || fallback.attempting(&state, || PlaceTable::load(&to_load)))
+                .await?;
         let table = Arc::new(table.map_err(|error| error.to_string())?);
         let loaded = RolledOut { files: files.clone(), paths, table };
         self.tables.send_modify(|tables| tables.add(loaded));
@@ -150,7 +156,7 @@ impl PlaceRollout {
 
     /// Returns the files of the pending, the active and the previous rollout, and any files that the node has fallen
     /// back to.
-    fn needed_files(&self) -> Vec<PlaceFile> {
+    fn needed_files(&self) -> Vec<GeoIpFileInfo> {
         let committed = self.cluster.state();
         let served = self.fallback.filter(&committed);
         committed.places.file_sets().chain(served.places.file_sets()).flatten().cloned().collect()
@@ -160,14 +166,17 @@ impl PlaceRollout {
         let places = &state.places;
         let tables = self.tables.borrow();
         let mut report = match tables.rolled_out(&places.active.files) {
-            Some(of) => report_of(&of.table, &of.paths),
+            Some(loaded) => report_of(&loaded.table, &loaded.paths),
             None => self.own.borrow().clone(),
         };
-        if let Some(why) = refused {
-            report.refused = Some(why.clone());
+        if let Some(reason) = refused {
+            report.refused = Some(reason.clone());
         }
-        report.next =
-            places.next.as_ref().filter(|next| tables.has(&next.files)).map(|next| next.index);
+        report.next = places
+            .next
+            .as_ref()
+            .filter(|next| tables.is_loaded(&next.files))
+            .map(|next| next.index);
         self.reports.send_if_modified(|known| std::mem::replace(known, report) != *known);
     }
 }

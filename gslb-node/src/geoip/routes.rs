@@ -7,7 +7,7 @@
 //! ```
 
 use super::Geoip;
-use crate::context::reports::{Reports, hear_all, heard_reports, known_nodes};
+use crate::context::reports::{Reports, known_nodes, reachable_reports, refresh_reports};
 use crate::context::{ApiError, Operator, Params, Result};
 use axum::Json;
 use axum::body::{Body, HttpBody as _};
@@ -23,7 +23,7 @@ use gslb_consensus::follow::{FollowError, PLACE_FILE_BYTES_MAX};
 use gslb_consensus::raft::Cluster;
 use gslb_model::digest::{hex, unhex_hash};
 use gslb_state::Command;
-use gslb_state::feed::PlaceFile;
+use gslb_state::feed::GeoIpFileInfo;
 use gslb_state::places::{RollOutPlaces, Rollout, names};
 use serde::Deserialize;
 use std::path::PathBuf;
@@ -53,8 +53,9 @@ pub(crate) async fn upload(
         return Err(too_large());
     }
     let store = geoip.store.clone();
-    let disk = |error: std::io::Error| ApiError::internal(format!("cannot store the file: {error}"));
-    let written = NamedTempFile::new_in(store.folder().map_err(disk)?).map_err(disk)?;
+    let disk =
+        |error: std::io::Error| ApiError::internal(format!("cannot store the file: {error}"));
+    let written = NamedTempFile::new_in(store.directory().map_err(disk)?).map_err(disk)?;
     let mut file = tokio::fs::File::from_std(written.reopen().map_err(disk)?);
     let (mut stream, mut bytes) = (body.into_data_stream(), 0);
     while let Some(piece) = stream.next().await {
@@ -71,16 +72,16 @@ pub(crate) async fn upload(
         geoip.rollout_in_repair.store(state.places.active.index, Ordering::Relaxed);
     }
     let limits = geoip.context.budget().exploring_limits();
-    let take = move || {
+    let validate_and_store = move || {
         let path = written.path().to_owned();
-        let no_place =
+        let invalid =
             |error: geo::LoadError| ApiError::bad_request(format!("{name} {}", error.fault));
         // A file that is too large to check here is refused later by the trial of its rollout, which reports the cost.
         let loaded = gslb_budget::run(limits, || PlaceTable::load(from_ref(&path)).map(drop));
-        loaded.result.unwrap_or(Ok(())).map_err(no_place)?;
-        store.take(&path, &name).map_err(ApiError::bad_request)
+        loaded.result.unwrap_or(Ok(())).map_err(invalid)?;
+        store.import(&path, &name).map_err(ApiError::bad_request)
     };
-    let taken = spawn_blocking(take).await.map_err(ApiError::internal)??;
+    let taken = spawn_blocking(validate_and_store).await.map_err(ApiError::internal)??;
     Ok(Json(line(&taken)))
 }
 
@@ -103,7 +104,7 @@ pub(crate) fn repaired_rollout(
         && geoip.rollout_in_repair.swap(0, Ordering::Relaxed) == state.places.active.index;
     is_repair.then(|| {
         let change = format!("supply the missing GeoIP files {}", names(files));
-        tracing::info!(by = operator.who.name, change, "repaired the active rollout");
+        tracing::info!(by = operator.principal.name, change, "repaired the active rollout");
         Applied::new(state.revision(), change)
     })
 }
@@ -113,18 +114,18 @@ pub(crate) fn repaired_rollout(
 pub(crate) fn may_roll_out(geoip: &Geoip, operator: &Operator) -> Result<()> {
     let (files, reason) = (Vec::new(), String::new());
     let roll_out = Command::RollOutPlaces(RollOutPlaces { files, reason });
-    let who = &operator.who;
-    Ok(geoip.context.cluster.state().may(&who.name, &who.grant, &roll_out.into())?)
+    let who = &operator.principal;
+    Ok(geoip.context.cluster.state().authorize(&who.name, &who.grant, &roll_out.into())?)
 }
 
 /// Handles `GET /v1/place-data`. Returns the GeoIP data that the nodes use, and the pending rollout.
 pub(crate) async fn place_data(
     reports: Arc<Reports>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<PlaceDataReply>> {
     let began = Instant::now();
-    hear_all(&reports.context).await;
-    let (state, read) = reports.context.read(ask.consistency).await?;
+    refresh_reports(&reports.context).await;
+    let (state, read) = reports.context.read(params.consistency).await?;
     let (members, observers) =
         known_nodes(&reports, &state, &reports.context.cluster.status()).await;
     // A member counts as reachable for a few seconds after it stops, but its last report may predate a rollout.
@@ -142,26 +143,26 @@ pub(crate) async fn place_data(
     Ok(Json(PlaceDataReply {
         revision: state.revision(),
         read,
-        active: rollout(&state.places.active),
-        next: state.places.next.as_ref().map(rollout),
+        active: rollout_line(&state.places.active),
+        next: state.places.next.as_ref().map(rollout_line),
         before: state.places.before.as_ref().map(|files| files.iter().map(line).collect()),
-        nodes: heard_reports(&nodes).map(node).collect(),
+        nodes: reachable_reports(&nodes).map(node).collect(),
         unreachable,
     }))
 }
 
-fn rollout(of: &Rollout) -> RolloutLine {
-    let files = of.files.iter().map(line).collect();
-    let (by, reason) = (of.by.clone(), of.reason.clone());
-    RolloutLine { files, by, reason, at_ms: of.at_ms, id: of.index }
+fn rollout_line(rollout: &Rollout) -> RolloutLine {
+    let files = rollout.files.iter().map(line).collect();
+    let (by, reason) = (rollout.by.clone(), rollout.reason.clone());
+    RolloutLine { files, by, reason, at_ms: rollout.at_ms, id: rollout.index }
 }
 
-fn line(file: &PlaceFile) -> PlaceFileLine {
+fn line(file: &GeoIpFileInfo) -> PlaceFileLine {
     PlaceFileLine { name: file.name.clone(), sha256: hex(&file.sha256), bytes: file.bytes }
 }
 
 #[derive(Deserialize)]
-pub(crate) struct From {
+pub(crate) struct PieceParams {
     #[serde(default)]
     from: u64,
 }
@@ -170,10 +171,10 @@ pub(crate) struct From {
 pub(crate) async fn piece(
     geoip: Arc<Geoip>,
     Path(sha256): Path<String>,
-    Params(ask): Params<From>,
+    Params(params): Params<PieceParams>,
 ) -> Result<Vec<u8>> {
     let sha256 = unhex_hash(&sha256).ok_or_else(|| ApiError::bad_request("expected a SHA-256"))?;
-    geoip.store.read(sha256, ask.from).await.map_err(ApiError::not_found)
+    geoip.store.read(sha256, params.from).await.map_err(ApiError::not_found)
 }
 
 /// Fetches a piece of a file from the first member that has it.
@@ -198,9 +199,9 @@ pub(crate) fn piece_from_members(
 
 impl Geoip {
     /// Returns the paths of uploaded GeoIP files. Files that were uploaded to another member are fetched first.
-    pub(crate) async fn geoip_paths(&self, files: &[PlaceFile]) -> Result<Vec<PathBuf>> {
-        let ask = |hash, from| piece_from_members(&self.context.cluster, hash, from);
+    pub(crate) async fn geoip_paths(&self, files: &[GeoIpFileInfo]) -> Result<Vec<PathBuf>> {
+        let fetch_piece = |hash, from| piece_from_members(&self.context.cluster, hash, from);
         let missing = |error| ApiError::not_found(format!("{error}; upload the file again"));
-        self.store.download(files, &ask).await.map_err(missing)
+        self.store.download(files, &fetch_piece).await.map_err(missing)
     }
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The subdivisions and cities of one country in the GeoIP data.
 #[derive(Default)]
-struct Known<'t> {
+struct CountryNames<'t> {
     subdivisions: Names<'t>,
     cities: Names<'t>,
 }
@@ -22,7 +22,7 @@ const SUGGESTIONS_MAX: usize = 50;
 /// Returns a note for each rule that can match no client, because the GeoIP data lacks the rule's subdivision or city.
 ///
 /// This is no reason to refuse a configuration, because GeoIP data differs between nodes and editions.
-pub(crate) fn unknown_places(config: &Config, table: &PlaceTable) -> Vec<String> {
+pub(crate) fn unknown_location_notes(config: &Config, table: &PlaceTable) -> Vec<String> {
     let filters = config.policies.values().flat_map(|p| p.filters.iter().map(move |f| (p, f)));
     let rules = filters.flat_map(|(policy, filter)| match filter {
         Filter::Geo(Geo { rules }) => rules.iter().map(|rule| (&policy.id, &rule.places)).collect(),
@@ -38,10 +38,10 @@ pub(crate) fn unknown_places(config: &Config, table: &PlaceTable) -> Vec<String>
         has_cities |= place.city.is_some();
     }
     let countries = narrow.iter().filter_map(|(_, places)| country(places));
-    let known = known(countries.collect(), table.places());
+    let known = names_by_country(countries.collect(), table.places());
     let declared = declared_names(config);
     let is_declared = |name: &str| declared.contains(&name.to_ascii_lowercase());
-    let (mut notes, mut blind) = (BTreeSet::new(), BTreeMap::<_, Vec<&Selector>>::new());
+    let (mut notes, mut unmatchable) = (BTreeSet::new(), BTreeMap::<_, Vec<&Selector>>::new());
     for (policy, places) in narrow {
         let lacking = match places {
             Selector::Subdivision(_, part) if !has_subdivisions && !is_declared(part.as_str()) => {
@@ -51,7 +51,7 @@ pub(crate) fn unknown_places(config: &Config, table: &PlaceTable) -> Vec<String>
             _ => None,
         };
         if let Some(lacking) = lacking {
-            blind.entry((policy, lacking)).or_default().push(places);
+            unmatchable.entry((policy, lacking)).or_default().push(places);
             continue;
         }
         let unknown = country(places).and_then(|country| missing(known.get(&country)?, places));
@@ -67,7 +67,7 @@ pub(crate) fn unknown_places(config: &Config, table: &PlaceTable) -> Vec<String>
             ));
         }
     }
-    notes.extend(blind.into_iter().map(|((policy, lacking), rules)| {
+    notes.extend(unmatchable.into_iter().map(|((policy, lacking), rules)| {
         let rules = first_and_more(&rules);
         format!(
             "policy {policy}: the GeoIP data of this node contains no {lacking}, so no client matches the rule for \
@@ -84,8 +84,11 @@ fn country(places: &Selector) -> Option<Country> {
     }
 }
 
-fn known(countries: BTreeSet<Country>, all: &[Place]) -> BTreeMap<Country, Known<'_>> {
-    let mut known: BTreeMap<Country, Known<'_>> = BTreeMap::new();
+fn names_by_country(
+    countries: BTreeSet<Country>,
+    all: &[Place],
+) -> BTreeMap<Country, CountryNames<'_>> {
+    let mut known: BTreeMap<Country, CountryNames<'_>> = BTreeMap::new();
     for place in all {
         let Some(country) = place.country.filter(|country| countries.contains(country)) else {
             continue;
@@ -108,7 +111,10 @@ fn declared_names(config: &Config) -> BTreeSet<String> {
 
 /// Returns the name in a rule and the known names of its kind. Returns `None` if the name is known, or if no names of
 /// that kind are known.
-fn missing<'k>(known: &'k Known<'_>, places: &'k Selector) -> Option<(&'k str, &'k Names<'k>)> {
+fn missing<'k>(
+    known: &'k CountryNames<'_>,
+    places: &'k Selector,
+) -> Option<(&'k str, &'k Names<'k>)> {
     let (name, all) = match places {
         Selector::Subdivision(_, part) => (part.as_str(), &known.subdivisions),
         Selector::City(_, city) => (city.as_str(), &known.cities),
@@ -151,11 +157,11 @@ mod tests {
              rules = [{{ {rule}, regions = [\"fra\"] }}]\n\
              [[places]]\nprefix = \"10.9.0.0/16\"\ncity = \"Our Office\"\n"
         );
-        unknown_places(&declared(&text).config, table)
+        unknown_location_notes(&declared(&text).config, table)
     }
 
     #[test]
-    fn a_city_or_subdivision_that_the_data_does_not_have_is_noted_with_what_is_meant() {
+    fn unknown_location_is_noted_with_suggestion() {
         for (rule, meant) in [
             (
                 "country = \"IN\", city = \"Mumbay\"",
@@ -171,18 +177,18 @@ mod tests {
 
     #[test]
     fn data_without_any_city_or_subdivision_is_noted() {
-        for (rule, what) in [
+        for (rule, expected) in [
             ("country = \"US\", subdivision = \"CA\"", "contains no subdivision codes"),
             ("country = \"US\", city = \"Seattle\"", "contains no cities"),
         ] {
             let notes = notes_by(&PlaceTable::empty(), rule);
-            assert!(notes.len() == 1 && notes[0].contains(what), "{rule}: {notes:?}");
+            assert!(notes.len() == 1 && notes[0].contains(expected), "{rule}: {notes:?}");
         }
         assert_eq!(notes_by(&PlaceTable::empty(), "country = \"US\""), [""; 0]);
     }
 
     #[test]
-    fn what_the_data_has_or_knows_nothing_of_is_not_noted() {
+    fn known_or_unverifiable_location_is_not_noted() {
         for rule in [
             "country = \"in\", city = \"mumbai\"",
             "country = \"US\", subdivision = \"HI\"",

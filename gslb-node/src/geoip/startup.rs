@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use gslb_model::digest::hex;
-use gslb_state::feed::PlaceFile;
+use gslb_state::feed::GeoIpFileInfo;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -51,7 +51,7 @@ async fn unavailable_file(geoip: &Geoip) -> String {
 
 /// Returns false if neither this node nor a reachable member has the file, for example after restoring a backup that
 /// lacks it.
-async fn may_be_available(geoip: &Geoip, file: &PlaceFile) -> bool {
+async fn may_be_available(geoip: &Geoip, file: &GeoIpFileInfo) -> bool {
     if geoip.store.contains(file) {
         return true;
     }

@@ -2,13 +2,13 @@
 
 use geo::PlaceTable;
 use gslb_state::State;
-use gslb_state::feed::PlaceFile;
+use gslb_state::feed::GeoIpFileInfo;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The tables loaded from this node's own files and from the active and pending rollouts.
 #[derive(Clone, Debug)]
-pub(crate) struct PlaceTables {
+pub(crate) struct GeoipTables {
     pub(crate) own: Arc<PlaceTable>,
     rolled_out: Vec<RolledOut>,
     /// The table that the trial of a rollout has loaded. It is not in use yet.
@@ -19,32 +19,32 @@ pub(crate) struct PlaceTables {
 
 #[derive(Clone, Debug)]
 pub(crate) struct RolledOut {
-    pub(crate) files: Vec<PlaceFile>,
+    pub(crate) files: Vec<GeoIpFileInfo>,
     pub(crate) paths: Vec<PathBuf>,
     pub(crate) table: Arc<PlaceTable>,
 }
 
-impl PlaceTables {
+impl GeoipTables {
     pub(crate) fn new(own: PlaceTable) -> Self {
         Self { own: Arc::new(own), rolled_out: Vec::new(), tried: None, has_load_failed: false }
     }
 
     /// Returns the table for `state`. Until the files of its rollout are loaded, returns the table that was used
     /// before.
-    pub(crate) fn of(&self, state: &State) -> &Arc<PlaceTable> {
+    pub(crate) fn table_for(&self, state: &State) -> &Arc<PlaceTable> {
         let files = &state.places.active.files;
         match self.rolled_out(files).or(self.rolled_out.first()) {
-            Some(of) if !files.is_empty() => &of.table,
+            Some(loaded) if !files.is_empty() => &loaded.table,
             _ => &self.own,
         }
     }
 
-    pub(crate) fn rolled_out(&self, files: &[PlaceFile]) -> Option<&RolledOut> {
-        self.rolled_out.iter().find(|of| of.files == files)
+    pub(crate) fn rolled_out(&self, files: &[GeoIpFileInfo]) -> Option<&RolledOut> {
+        self.rolled_out.iter().find(|loaded| loaded.files == files)
     }
 
     /// Returns whether `files` are loaded. An empty list means the node's own data, which is always loaded.
-    pub(crate) fn has(&self, files: &[PlaceFile]) -> bool {
+    pub(crate) fn is_loaded(&self, files: &[GeoIpFileInfo]) -> bool {
         files.is_empty() || self.rolled_out(files).is_some()
     }
 
@@ -54,9 +54,9 @@ impl PlaceTables {
     }
 
     /// Drops the rolled-out tables whose files `is_needed` rejects. Returns whether any table was dropped.
-    pub(crate) fn keep(&mut self, is_needed: impl Fn(&[PlaceFile]) -> bool) -> bool {
+    pub(crate) fn retain(&mut self, is_needed: impl Fn(&[GeoIpFileInfo]) -> bool) -> bool {
         let before = self.rolled_out.len();
-        self.rolled_out.retain(|of| is_needed(&of.files));
+        self.rolled_out.retain(|loaded| is_needed(&loaded.files));
         self.rolled_out.len() < before
     }
 }

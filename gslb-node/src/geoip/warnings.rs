@@ -1,30 +1,30 @@
 //! Warnings about GeoIP data that differs between nodes, was rejected, or is missing.
 
-use crate::context::reports::heard_reports;
+use crate::context::reports::reachable_reports;
 use gslb_api::{NodeReport, NodeStatus};
 use gslb_state::State;
 use gslb_state::places::names;
 use std::collections::BTreeSet;
 
 pub(crate) fn differing_warnings(nodes: &[NodeStatus]) -> Vec<String> {
-    let editions: BTreeSet<&str> = heard_reports(nodes).map(|r| r.places.id.as_str()).collect();
+    let editions: BTreeSet<&str> = reachable_reports(nodes).map(|r| r.places.id.as_str()).collect();
     if editions.len() < 2 {
         return Vec::new();
     }
     let label = |r: &NodeReport| format!("{} on {}", r.places.label, r.name);
-    let list = heard_reports(nodes).map(label).collect::<Vec<_>>().join(", ");
+    let list = reachable_reports(nodes).map(label).collect::<Vec<_>>().join(", ");
     vec![format!(
         "the nodes use different GeoIP data and may give different answers: {list}. Install the same files on all"
     )]
 }
 
 pub(crate) fn refused_warnings(nodes: &[NodeStatus]) -> Vec<String> {
-    let serving = heard_reports(nodes).filter(|report| !report.places.lacks_rollout);
+    let serving = reachable_reports(nodes).filter(|report| !report.places.lacks_rollout);
     let refused = serving.filter_map(|r| Some((r, r.places.refused.as_ref()?)));
     refused
-        .map(|(r, why)| {
+        .map(|(r, reason)| {
             let (name, label) = (&r.name, &r.places.label);
-            format!("node {name} rejected its new GeoIP data and still uses {label}: {why}")
+            format!("node {name} rejected its new GeoIP data and still uses {label}: {reason}")
         })
         .collect()
 }
@@ -42,5 +42,5 @@ pub(crate) fn missing_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<Strin
             "node {name} steers by {label} instead of the rolled-out GeoIP files ({files}): {reason}"
         )
     };
-    heard_reports(nodes).filter(|report| report.places.lacks_rollout).map(warning).collect()
+    reachable_reports(nodes).filter(|report| report.places.lacks_rollout).map(warning).collect()
 }

@@ -18,8 +18,9 @@ pub(crate) fn write_probes(probes: &Probes, out: &mut Exposition<'_>) -> fmt::Re
     let labels = |(endpoint, monitor): &(EndpointId, MonitorId)| -> Labels {
         vec![("endpoint", endpoint.to_string()), ("monitor", monitor.to_string())]
     };
-    let times = measured.iter().flat_map(|(target, of)| {
-        let kinds = [("ewma", of.rtt_us_ewma), ("p50", of.rtt_us_p50), ("p99", of.rtt_us_p99)];
+    let times = measured.iter().flat_map(|(target, stats)| {
+        let kinds =
+            [("ewma", stats.rtt_us_ewma), ("p50", stats.rtt_us_p50), ("p99", stats.rtt_us_p99)];
         kinds.map(|(kind, us)| {
             let mut labels = labels(target);
             labels.push(("of", kind.to_owned()));
@@ -28,13 +29,13 @@ pub(crate) fn write_probes(probes: &Probes, out: &mut Exposition<'_>) -> fmt::Re
     });
     let help = "Response time of the latest successful probes, average and percentiles";
     out.gauges("probe_response_seconds", help, times)?;
-    let part = |of: &Measured| f64::from(of.errors_permille) / 1_000.0;
-    let errors = measured.iter().map(|(target, of)| (labels(target), part(of)));
+    let error_ratio = |stats: &Measured| f64::from(stats.errors_permille) / 1_000.0;
+    let errors = measured.iter().map(|(target, stats)| (labels(target), error_ratio(stats)));
     out.gauges("probe_error_ratio", "Failures among the last 64 probes", errors)?;
-    let flaps = measured.iter().map(|(target, of)| (labels(target), f64::from(of.flaps)));
+    let flaps = measured.iter().map(|(target, stats)| (labels(target), f64::from(stats.flaps)));
     let help = "How often this node's verdict went down again before it was stable";
     out.gauges("probe_flaps", help, flaps)?;
-    let warned = measured.iter().filter(|(_, of)| of.warning.is_some());
+    let warned = measured.iter().filter(|(_, stats)| stats.warning.is_some());
     let warned = warned.map(|(target, _)| (labels(target), 1.0));
     let help = "1 if a probe passed with a warning, such as a certificate that expires soon";
     out.gauges("probe_warning", help, warned)?;
@@ -46,16 +47,16 @@ pub(crate) fn write_probes(probes: &Probes, out: &mut Exposition<'_>) -> fmt::Re
 }
 
 pub(crate) fn write_health(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
-    let checks = Checks::agreed(state);
+    let checks = Checks::from_state(state);
     let checked = state.config.pools.values().filter(|pool| pool.monitor.is_some());
     let regions = checked.flat_map(|pool| {
         let checks = &checks;
-        pool.endpoints_by_region().into_iter().map(move |(region, here)| {
+        pool.endpoints_by_region().into_iter().map(move |(region, endpoints)| {
             let labels = vec![("pool", pool.id.to_string()), ("region", region.to_string())];
-            let needs = pool.needs(here.len());
+            let needs = pool.required_endpoints(endpoints.len());
             let works =
                 |endpoint: &&Endpoint| checks.result(pool, &endpoint.id) != CheckResult::Failing;
-            (labels, f64::from(here.into_iter().filter(works).count() >= needs))
+            (labels, f64::from(endpoints.into_iter().filter(works).count() >= needs))
         })
     });
     let help = "1 while enough endpoints of a pool pass their health checks in a region, by the committed health and \
@@ -71,28 +72,29 @@ pub(crate) fn write_health(state: &State, out: &mut Exposition<'_>) -> fmt::Resu
 }
 
 /// Removes the probe metrics of endpoints that this node no longer probes. Runs until the node stops.
-pub(crate) async fn forget_probes(
+pub(crate) async fn prune_probe_metrics(
     metrics: Metrics,
     node: u64,
     mut states: watch::Receiver<Arc<State>>,
 ) {
-    let keep = |probed: &BTreeMap<TargetId, Target>| {
-        metrics.keep_probes(&probed.keys().map(|(endpoint, _)| endpoint.as_str()).collect());
+    let retain = |probed: &BTreeMap<TargetId, Target>| {
+        metrics.retain_probes(&probed.keys().map(|(endpoint, _)| endpoint.as_str()).collect());
     };
     loop {
         let state = Arc::clone(&states.borrow_and_update());
-        let (config, probing_nodes) = (Arc::clone(&state.config), ProbingNodes::of(&state));
+        let (config, probing_nodes) = (Arc::clone(&state.config), ProbingNodes::from_state(&state));
         let probed =
             targets(&state, &|endpoint, monitor| probing_nodes.probes(node, endpoint, monitor));
-        keep(&probed);
+        retain(&probed);
         let same = |state: &State| {
-            Arc::ptr_eq(&state.config, &config) && ProbingNodes::of(state) == probing_nodes
+            Arc::ptr_eq(&state.config, &config) && ProbingNodes::from_state(state) == probing_nodes
         };
         // A probe that was in flight can recreate the metrics of its endpoint, so prune again after the probe timeout.
-        let ended = Duration::from_millis(2 * TIMEOUT_MS_MAX);
-        let soon = timeout(ended, states.wait_for(|state| !same(state))).await.is_ok();
-        if !soon {
-            keep(&probed);
+        let grace_period = Duration::from_millis(2 * TIMEOUT_MS_MAX);
+        let has_changed =
+            timeout(grace_period, states.wait_for(|state| !same(state))).await.is_ok();
+        if !has_changed {
+            retain(&probed);
         }
         if states.wait_for(|state| !same(state)).await.is_err() {
             return;

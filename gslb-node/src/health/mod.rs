@@ -36,21 +36,21 @@ impl Probes {
 
     /// Returns the measurements of each probe, as the API reports them.
     pub(crate) fn lines(&self) -> Vec<ProbeLine> {
-        let line = |((endpoint, monitor), of): ((EndpointId, MonitorId), Measured)| ProbeLine {
+        let line = |((endpoint, monitor), stats): ((EndpointId, MonitorId), Measured)| ProbeLine {
             node: self.context.node_id(),
             endpoint: endpoint.to_string(),
             monitor: monitor.to_string(),
-            phase: of.phase.into(),
-            flaps: of.flaps,
-            probes: of.probes,
-            rtt_us_ewma: of.rtt_us_ewma,
-            rtt_us_p50: of.rtt_us_p50,
-            rtt_us_p99: of.rtt_us_p99,
-            errors_permille: of.errors_permille,
-            reason: of.reason,
-            warning: of.warning,
-            servers_up: of.level,
-            load: of.load,
+            phase: stats.phase.into(),
+            flaps: stats.flaps,
+            probes: stats.probes,
+            rtt_us_ewma: stats.rtt_us_ewma,
+            rtt_us_p50: stats.rtt_us_p50,
+            rtt_us_p99: stats.rtt_us_p99,
+            errors_permille: stats.errors_permille,
+            reason: stats.reason,
+            warning: stats.warning,
+            servers_up: stats.level,
+            load: stats.load,
         };
         self.measures.all().into_iter().map(line).collect()
     }

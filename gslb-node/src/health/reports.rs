@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-use crate::probe::{Hears, Sink};
+use crate::probe::{PeerCheck, Sink};
 use crate::telemetry::Metrics;
 
 /// Timeout for a health report or a reachability check. A report that times out is dropped, because the next report
 /// carries all remaining differences.
-const WITHIN: Duration = Duration::from_secs(2);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns a sink that proposes this node's health reports. The reports share one client ID, and their sequence numbers
 /// make each report apply only once.
@@ -24,23 +24,23 @@ pub fn sink(cluster: &Cluster, metrics: &Metrics) -> Sink {
         let (actor, caller) = (format!("node {node}"), Caller::default());
         let origin = Origin { client, seq, actor, caller };
         Box::pin(async move {
-            let why = match cluster.propose_within(command, origin, WITHIN).await {
+            let reason = match cluster.propose_within(command, origin, REQUEST_TIMEOUT).await {
                 Ok(Reply::Done { revision, .. }) => return Ok(revision),
                 Ok(Reply::Refused { message, .. }) => message,
                 Err(error) => error.to_string(),
             };
             metrics.report_failed();
-            Err(why)
+            Err(reason)
         })
     })
 }
 
-pub(crate) fn hears(cluster: &Cluster) -> Hears {
+pub(crate) fn reachability_check(cluster: &Cluster) -> PeerCheck {
     let cluster = cluster.clone();
     Arc::new(move |node| {
         let peer = cluster.peer(node);
-        Box::pin(
-            async move { matches!(timeout(WITHIN, peer.get("/v1/node")).await, Ok(Ok((200, _)))) },
-        )
+        Box::pin(async move {
+            matches!(timeout(REQUEST_TIMEOUT, peer.get("/v1/node")).await, Ok(Ok((200, _))))
+        })
     })
 }

@@ -1,7 +1,7 @@
 //! API handlers for probe measurements, health transitions, frozen verdicts and the heartbeats of push monitors.
 
 use super::Probes;
-use crate::context::peers::ASK_WITHIN;
+use crate::context::peers::PEER_TIMEOUT;
 use crate::context::{ApiError, Context, Operator, Params, Result, now_ms};
 use axum::Json;
 use axum::extract::Path;
@@ -9,16 +9,16 @@ use axum::http::StatusCode;
 use futures::future::join_all;
 use gslb_api::{FrozenPool, ProbeLine, PulseReply, ReadParams, TurnLine, TurnsReply};
 use gslb_model::{EndpointId, PoolId};
-use gslb_state::{HealthTransition, Role, State as Agreed};
+use gslb_state::{HealthTransition, Role, State};
 use std::sync::Arc;
 use tokio::time::timeout;
 
 /// `GET /v1/turns`: lists the health transitions with their reasons, newest first.
 pub(crate) async fn transitions(
     context: Arc<Context>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<TurnsReply>> {
-    let (state, read) = context.read(ask.consistency).await?;
+    let (state, read) = context.read(params.consistency).await?;
     let line = |transition: &HealthTransition| TurnLine {
         index: transition.index,
         at_ms: transition.at_ms,
@@ -46,58 +46,64 @@ pub(crate) async fn heartbeat(
     let unknown = || ApiError::not_found(format!("there is no endpoint {endpoint}"));
     let id: EndpointId = endpoint.parse().map_err(|_| unknown())?;
     let region = &state.config.endpoint(&id).ok_or_else(unknown)?.1.region;
-    let grant = &operator.who.grant;
+    let grant = &operator.principal.grant;
     let is_outside = grant.is_limited() && !grant.regions.contains(region);
     if grant.role < Role::Operator || (grant.role == Role::Operator && is_outside) {
-        let who = &operator.who.name;
-        let what = format!("{who} is {grant}; push reports need the role operator for {region}");
-        return Err(ApiError::forbidden(what));
+        let name = &operator.principal.name;
+        let message =
+            format!("{name} is {grant}; push reports need the role operator for {region}");
+        return Err(ApiError::forbidden(message));
     }
     let own = probes.pushed.beat(&id).then_some(probes.context.node_id());
-    let told =
-        join_all(probes.context.others().into_iter().map(|node| tell(&probes.context, node, &id)))
-            .await;
-    let heard_by: Vec<u64> = own.into_iter().chain(told.into_iter().flatten()).collect();
+    let forwarded = join_all(
+        probes
+            .context
+            .other_members()
+            .into_iter()
+            .map(|node| forward_heartbeat(&probes.context, node, &id)),
+    )
+    .await;
+    let heard_by: Vec<u64> = own.into_iter().chain(forwarded.into_iter().flatten()).collect();
     if heard_by.is_empty() {
-        let what = format!("{id} has no push monitor: see `kind = \"push\"`");
-        return Err(ApiError::not_found(what));
+        let message = format!("{id} has no push monitor: see `kind = \"push\"`");
+        return Err(ApiError::not_found(message));
     }
     Ok(Json(PulseReply { heard_by }))
 }
 
 /// Forwards an endpoint's heartbeat to another node. Returns the ID of that node if it recorded the heartbeat.
-async fn tell(context: &Context, node: u64, endpoint: &EndpointId) -> Option<u64> {
+async fn forward_heartbeat(context: &Context, node: u64, endpoint: &EndpointId) -> Option<u64> {
     if context.heartbeats.is_silent(node) {
         return None;
     }
     let (peer, path) = (context.cluster.peer(node), format!("/v1/pulses/{endpoint}"));
-    let told = timeout(ASK_WITHIN, peer.post(&path, "")).await;
-    matches!(told, Ok(Ok((200, _)))).then_some(node)
+    let response = timeout(PEER_TIMEOUT, peer.post(&path, "")).await;
+    matches!(response, Ok(Ok((200, _)))).then_some(node)
 }
 
 /// Returns the probe measurements of all reachable nodes.
-pub(crate) async fn measured(probes: &Probes) -> Vec<ProbeLine> {
+pub(crate) async fn all_measurements(probes: &Probes) -> Vec<ProbeLine> {
     let mut all = probes.lines();
     let others = probes
         .context
-        .others()
+        .other_members()
         .into_iter()
         .filter(|node| !probes.context.heartbeats.is_silent(*node));
-    let asked = join_all(others.map(|node| measured_by(&probes.context, node))).await;
-    all.extend(asked.into_iter().flatten());
+    let remote = join_all(others.map(|node| fetch_measurements(&probes.context, node))).await;
+    all.extend(remote.into_iter().flatten());
     all.sort_by_cached_key(|line| (line.endpoint.clone(), line.monitor.clone(), line.node));
     all
 }
 
-async fn measured_by(context: &Context, node: u64) -> Vec<ProbeLine> {
+async fn fetch_measurements(context: &Context, node: u64) -> Vec<ProbeLine> {
     let peer = context.cluster.peer(node);
-    match timeout(ASK_WITHIN, peer.get("/v1/probes")).await {
+    match timeout(PEER_TIMEOUT, peer.get("/v1/probes")).await {
         Ok(Ok((200, body))) => serde_json::from_slice(&body).unwrap_or_default(),
         _ => Vec::new(),
     }
 }
 
-pub(crate) fn frozen(state: &Agreed) -> Vec<FrozenPool> {
+pub(crate) fn frozen(state: &State) -> Vec<FrozenPool> {
     let frozen = state.brakes.pools.keys().filter_map(|id| Some((id, state.brakes.since(id)?)));
     let line = |(id, since_ms): (&PoolId, u64)| FrozenPool {
         pool: id.to_string(),
@@ -111,6 +117,6 @@ pub(crate) async fn peer_heartbeat(
     probes: Arc<Probes>,
     Path(endpoint): Path<String>,
 ) -> StatusCode {
-    let heard = endpoint.parse().is_ok_and(|id| probes.pushed.beat(&id));
-    if heard { StatusCode::OK } else { StatusCode::NOT_FOUND }
+    let is_recorded = endpoint.parse().is_ok_and(|id| probes.pushed.beat(&id));
+    if is_recorded { StatusCode::OK } else { StatusCode::NOT_FOUND }
 }

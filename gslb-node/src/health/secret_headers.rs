@@ -8,27 +8,27 @@ use gslb_state::{Grant, State};
 use std::collections::BTreeMap;
 
 pub(crate) fn withheld_warnings(state: &State) -> Vec<String> {
-    let told = |(monitor, endpoints): (&MonitorId, Vec<&EndpointId>)| {
+    let warning = |(monitor, endpoints): (&MonitorId, Vec<&EndpointId>)| {
         format!(
             "probes of {} do not send the secret headers of monitor {monitor}: somebody who may not change the \
              monitor set the address. Whoever may change it can check the address and apply the configuration again",
             first_and_more(&endpoints)
         )
     };
-    withheld(state, None).into_iter().map(told).collect()
+    withheld(state, None).into_iter().map(warning).collect()
 }
 
 /// Returns notes on the endpoints that lose or gain secret headers if a caller with `grant` applies a configuration.
-pub(crate) fn withheld_notes(now: &State, put: &PutConfig, grant: &Grant) -> Vec<String> {
-    let next = now.put_by(put, grant);
-    let lost = withheld(&next, Some(now)).into_iter().map(|(monitor, endpoints)| {
+pub(crate) fn withheld_notes(current: &State, put: &PutConfig, grant: &Grant) -> Vec<String> {
+    let next = current.with_config_put_by(put, grant);
+    let lost = withheld(&next, Some(current)).into_iter().map(|(monitor, endpoints)| {
         format!(
             "probes of {} will not send the secret headers of monitor {monitor}, which you may not change: the check \
              may fail until somebody who may change it applies the configuration",
             first_and_more(&endpoints)
         )
     });
-    let sent = withheld(now, Some(&next)).into_iter().filter_map(|(monitor, mut endpoints)| {
+    let sent = withheld(current, Some(&next)).into_iter().filter_map(|(monitor, mut endpoints)| {
         endpoints.retain(|id| next.config.endpoint(id).is_some());
         let names = (!endpoints.is_empty()).then(|| first_and_more(&endpoints))?;
         Some(format!(

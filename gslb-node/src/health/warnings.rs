@@ -1,15 +1,15 @@
 //! Warnings about health checks: probing nodes that disagree, paused probes and frozen verdicts.
 
 use super::routes::frozen;
-use crate::context::words::{attribution, first_and_more, node_name, span_words};
+use crate::context::words::{attribution, first_and_more, format_span, node_name};
 use gslb_api::{FrozenPool, NodeStatus};
 use gslb_model::{EndpointId, PoolId, RegionId};
-use gslb_state::{ProbePause, State, State as Agreed};
+use gslb_state::{ProbePause, State};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Time for which a probing node must disagree before a warning appears, in ms. Shorter disagreements appear only in
 /// `gslbctl health`.
-const LONG_MS: u64 = 600_000;
+const DISSENT_WARNING_MS: u64 = 600_000;
 
 #[derive(Default)]
 struct Dissent<'s> {
@@ -26,11 +26,12 @@ pub(crate) fn dispute_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let pools = state.config.pools.values();
     let disputes = pools.flat_map(|pool| state.disputes(pool).map(|endpoint| (&pool.id, endpoint)));
     for (pool, endpoint) in disputes {
-        let agreed = state.health.agreed.get(endpoint);
-        let (up, agreed_since) = agreed.map_or((true, 0), |health| (health.up, health.since_ms));
-        for (node, vote) in state.counted(endpoint).filter(|(_, vote)| vote.up != up) {
-            let since = vote.since_ms.max(agreed_since);
-            if now_ms.saturating_sub(since) <= LONG_MS {
+        let committed = state.health.agreed.get(endpoint);
+        let (up, committed_since) =
+            committed.map_or((true, 0), |health| (health.up, health.since_ms));
+        for (node, vote) in state.live_votes(endpoint).filter(|(_, vote)| vote.up != up) {
+            let since = vote.since_ms.max(committed_since);
+            if now_ms.saturating_sub(since) <= DISSENT_WARNING_MS {
                 continue;
             }
             let dissent = by_node.entry((node, vote.up)).or_default();
@@ -41,20 +42,20 @@ pub(crate) fn dispute_warnings(state: &State, now_ms: u64) -> Vec<String> {
             }
         }
     }
-    let told = by_node.into_iter().map(|((node, up), of)| {
+    let warnings = by_node.into_iter().map(|((node, up), dissent)| {
         let name = node_name(state, node);
-        let (since, reason) = of.first.unwrap_or_default();
+        let (since, reason) = dissent.first.unwrap_or_default();
         let word = if up { "up" } else { "down" };
-        let pools = of.pools.iter().map(|pool| pool.as_str()).collect::<Vec<_>>().join(", ");
+        let pools = dissent.pools.iter().map(|pool| pool.as_str()).collect::<Vec<_>>().join(", ");
         format!(
             "node {name} has seen {} {word} for {} ({reason}), unlike the other nodes: check the \
              network from {name} to there (gslbctl health). Until this is resolved, answers from pool \
              {pools} have the short TTL (ttl_min)",
-            first_and_more(&of.endpoints),
-            span_words(now_ms.saturating_sub(since) / 1_000)
+            first_and_more(&dissent.endpoints),
+            format_span(now_ms.saturating_sub(since) / 1_000)
         )
     });
-    told.collect()
+    warnings.collect()
 }
 
 /// Returns warnings for nodes that are reachable but whose probe verdicts are ignored.
@@ -62,34 +63,34 @@ pub(crate) fn probing_node_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<
     if state.config.pools.values().all(|pool| pool.monitor.is_none()) {
         return Vec::new();
     }
-    let is_out = |node: &&NodeStatus| {
+    let is_ignored = |node: &&NodeStatus| {
         let probing_node = state.health.probing_nodes.get(&node.node.id);
         node.heard && probing_node.is_some_and(|probing_node| !probing_node.live)
     };
-    let told = nodes.iter().filter(is_out).map(|node| {
+    let warnings = nodes.iter().filter(is_ignored).map(|node| {
         format!(
             "the probe results of node {} are ignored. If this persists, check that it reaches one of \
              its `references`",
             node.node.name
         )
     });
-    told.collect()
+    warnings.collect()
 }
 
 pub(crate) fn pause_warnings(state: &State, now_ms: u64) -> Vec<String> {
-    let told = |(region, of): (&RegionId, &ProbePause)| {
-        let left = span_words(of.ends_ms.saturating_sub(now_ms).div_ceil(1_000));
-        let by = attribution(&of.owner, &of.reason);
+    let warning = |(region, pause): (&RegionId, &ProbePause)| {
+        let remaining = format_span(pause.ends_ms.saturating_sub(now_ms).div_ceil(1_000));
+        let by = attribution(&pause.owner, &pause.reason);
         format!(
-            "health checks of region {region} are paused for another {left}{by}: its endpoints keep \
+            "health checks of region {region} are paused for another {remaining}{by}: its endpoints keep \
              their state. gslbctl pause-probes {region} --clear ends it"
         )
     };
-    state.probe_pauses.iter().map(told).collect()
+    state.probe_pauses.iter().map(warning).collect()
 }
 
-pub(crate) fn frozen_alarms(state: &Agreed) -> Vec<String> {
-    let told = frozen(state).into_iter().map(|FrozenPool { pool, held, .. }| {
+pub(crate) fn frozen_alarms(state: &State) -> Vec<String> {
+    let warnings = frozen(state).into_iter().map(|FrozenPool { pool, held, .. }| {
         let (count, mut held) = (held.len(), held);
         if count > 5 {
             held.truncate(4);
@@ -103,7 +104,7 @@ pub(crate) fn frozen_alarms(state: &Agreed) -> Vec<String> {
              itself. If they are really down: gslbctl unfreeze {pool} --reason \"...\""
         )
     });
-    told.collect()
+    warnings.collect()
 }
 
 #[cfg(test)]
@@ -143,19 +144,19 @@ mod tests {
     }
 
     #[test]
-    fn a_probing_node_that_differs_for_long_is_told_once_with_all_that_it_says() {
+    fn long_disagreement_warns_once_per_node() {
         let state = disputed();
         assert_eq!(dispute_warnings(&state, 15 * MINUTE), Vec::<String>::new());
         let one = dispute_warnings(&state, 15 * MINUTE + 1);
-        let told = "node n3 has seen web-fra-1 down for 10 minutes (no route to host)";
-        assert!(one.len() == 1 && one[0].starts_with(told), "{one:?}");
+        let expected = "node n3 has seen web-fra-1 down for 10 minutes (no route to host)";
+        assert!(one.len() == 1 && one[0].starts_with(expected), "{one:?}");
         let both = dispute_warnings(&state, 20 * MINUTE);
         assert!(both.len() == 1 && both[0].contains("web-fra-1 and 1 more down"), "{both:?}");
         assert!(both[0].contains("answers from pool web have the short TTL"), "{both:?}");
     }
 
     #[test]
-    fn a_probing_node_that_is_silent_says_nothing_different() {
+    fn silent_probing_node_causes_no_dispute_warning() {
         let mut state = disputed();
         let health = Arc::make_mut(&mut state.health);
         health.probing_nodes.get_mut(&3).unwrap().live = false;

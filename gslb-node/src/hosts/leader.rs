@@ -1,7 +1,7 @@
 //! The leader task that collects the nodes' lookup results and commits the addresses of host names.
 
-use super::peers::found_hosts;
-use super::{Found, HostNames, agreed, foreign_names};
+use super::peers::collect_lookups;
+use super::{HostNames, LookupResult, foreign_names, merge_lookups};
 use crate::context::Context;
 use gslb_model::DnsName;
 use gslb_state::Command;
@@ -11,12 +11,12 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(crate) async fn follow(context: &Context, own: &HostNames) {
+pub(crate) async fn commit_addresses(context: &Context, own: &HostNames) {
     let mut names: (Option<Arc<_>>, BTreeSet<DnsName>) = (None, BTreeSet::new());
     loop {
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
         let state = context.cluster.state();
         if names.0.as_ref().is_none_or(|known| !Arc::ptr_eq(known, &state.config)) {
             names = (Some(Arc::clone(&state.config)), foreign_names(&state.config));
@@ -25,12 +25,13 @@ pub(crate) async fn follow(context: &Context, own: &HostNames) {
         if names.is_empty() && state.hosts.is_empty() {
             continue;
         }
-        let told = found_hosts(context, own).await;
+        let reports = collect_lookups(context, own).await;
         let mut hosts: BTreeMap<DnsName, Option<Vec<_>>> = BTreeMap::new();
         for name in names {
-            let found: Vec<&Found> = told.iter().filter_map(|of| of.get(name)).collect();
+            let found: Vec<&LookupResult> =
+                reports.iter().filter_map(|report| report.get(name)).collect();
             let before = state.hosts.get(name);
-            let now = agreed(before, &found, state.nodes.len());
+            let now = merge_lookups(before, &found, state.nodes.len());
             if now.as_ref() != before {
                 hosts.insert(name.clone(), now);
             }

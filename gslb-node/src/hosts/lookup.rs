@@ -21,12 +21,12 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
 /// Lower and upper bound on the time between two lookups of a name, regardless of its TTL.
-const SOONEST: Duration = Duration::from_secs(5);
-const LATEST: Duration = Duration::from_secs(300);
+const MIN_INTERVAL: Duration = Duration::from_secs(5);
+const MAX_INTERVAL: Duration = Duration::from_secs(300);
 /// Maximum number of concurrent lookups.
-const AT_ONCE: usize = 64;
+const MAX_CONCURRENT_LOOKUPS: usize = 64;
 /// Interval at which the system's resolver configuration is reloaded.
-const SETTINGS: Duration = Duration::from_secs(60);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Returns the external host names that must be resolved for a configuration.
 pub(crate) fn foreign_names(config: &Config) -> BTreeSet<DnsName> {
@@ -34,22 +34,22 @@ pub(crate) fn foreign_names(config: &Config) -> BTreeSet<DnsName> {
         HostName::Foreign(name) => Some(name),
         HostName::Own(_) => None,
     };
-    config.looked_up().into_iter().filter_map(|(_, _, host)| foreign(&host)).collect()
+    config.hosts_to_resolve().into_iter().filter_map(|(_, _, host)| foreign(&host)).collect()
 }
 
 /// Keeps resolving the host names that the current configuration needs, until the node stops.
-pub async fn follow(
+pub async fn run_lookups(
     found: Arc<HostNames>,
     mut states: watch::Receiver<Arc<State>>,
     servers: Vec<DnsServer>,
 ) {
     let resolver = Arc::new(Resolver { servers, current: Mutex::default() });
-    let permits = Arc::new(Semaphore::new(AT_ONCE));
+    let permits = Arc::new(Semaphore::new(MAX_CONCURRENT_LOOKUPS));
     let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<DnsName, AbortHandle>::new());
     loop {
         let state = Arc::clone(&states.borrow_and_update());
         let names = foreign_names(&state.config);
-        found.begin(&names, &state.hosts);
+        found.set_names(&names, &state.hosts);
         running.retain(|name, task| {
             let stays = names.contains(name);
             if !stays {
@@ -88,32 +88,32 @@ async fn look_up(
             Ok(found) => {
                 let pause =
                     found.valid_until().saturating_duration_since(Instant::now().into_std());
-                host_names.note(&name, Some(found.iter().collect()));
+                host_names.record_answer(&name, Some(found.iter().collect()));
                 pause
             }
             Err(error) if error.is_nx_domain() => {
-                host_names.note(&name, None);
-                SOONEST
+                host_names.record_answer(&name, None);
+                MIN_INTERVAL
             }
             // The previously resolved addresses are kept.
             Err(error) => {
-                host_names.fail(&name, in_words(&error));
-                SOONEST
+                host_names.record_failure(&name, describe_error(&error));
+                MIN_INTERVAL
             }
         };
-        sleep(pause.clamp(SOONEST, LATEST)).await;
+        sleep(pause.clamp(MIN_INTERVAL, MAX_INTERVAL)).await;
     }
 }
 
-fn in_words(error: &NetError) -> String {
+fn describe_error(error: &NetError) -> String {
     match error {
-        NetError::Dns(DnsError::NoRecordsFound(of))
-            if of.response_code == ResponseCode::NoError =>
+        NetError::Dns(DnsError::NoRecordsFound(no_records))
+            if no_records.response_code == ResponseCode::NoError =>
         {
             "it has no addresses".to_owned()
         }
-        NetError::Dns(DnsError::NoRecordsFound(of)) => {
-            format!("the resolver says {}", of.response_code)
+        NetError::Dns(DnsError::NoRecordsFound(no_records)) => {
+            format!("the resolver says {}", no_records.response_code)
         }
         error => error.to_string(),
     }
@@ -129,27 +129,27 @@ impl Resolver {
     fn current(&self) -> Result<TokioResolver, NetError> {
         let mut current = self.current.lock().ignore_poison();
         if let Some((since, resolver)) = &*current
-            && since.elapsed() < SETTINGS
+            && since.elapsed() < RELOAD_INTERVAL
         {
             return Ok(resolver.clone());
         }
-        let made = self.make()?;
-        *current = Some((Instant::now(), made.clone()));
-        Ok(made)
+        let resolver = self.build()?;
+        *current = Some((Instant::now(), resolver.clone()));
+        Ok(resolver)
     }
 
-    fn make(&self) -> Result<TokioResolver, NetError> {
+    fn build(&self) -> Result<TokioResolver, NetError> {
         let named = self.servers.iter().filter_map(|server| match server {
             DnsServer::System => None,
             DnsServer::At(address) => Some(address),
         });
         let server = |address: &std::net::SocketAddr| {
-            let ways = [ConnectionConfig::udp(), ConnectionConfig::tcp()];
-            let ways = ways.map(|mut way| {
-                way.port = address.port();
-                way
+            let transports = [ConnectionConfig::udp(), ConnectionConfig::tcp()];
+            let transports = transports.map(|mut transport| {
+                transport.port = address.port();
+                transport
             });
-            NameServerConfig::new(address.ip(), true, ways.into())
+            NameServerConfig::new(address.ip(), true, transports.into())
         };
         let servers: Vec<NameServerConfig> = named.map(server).collect();
         let mut builder = if servers.is_empty() {

@@ -14,7 +14,7 @@ mod lookup;
 pub(crate) mod peers;
 pub(crate) mod warnings;
 
-pub(crate) use agree::agreed;
-pub use found::{Found, HostNames};
-pub use lookup::follow;
+pub(crate) use agree::merge_lookups;
+pub use found::{HostNames, LookupResult};
 pub(crate) use lookup::foreign_names;
+pub use lookup::run_lookups;

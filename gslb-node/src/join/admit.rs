@@ -18,21 +18,21 @@ pub enum Place {
     /// An existing `node.toml`, which names the identity directory.
     File(PathBuf),
     /// One directory for all files. A `node.toml` is created in it if there is none.
-    Folder(PathBuf),
+    Directory(PathBuf),
 }
 
 impl Place {
     fn file(&self) -> PathBuf {
         match self {
             Self::File(file) => file.clone(),
-            Self::Folder(folder) => folder.join("node.toml"),
+            Self::Directory(dir) => dir.join("node.toml"),
         }
     }
 
-    fn identity(&self) -> Result<PathBuf, JoinError> {
+    fn identity_dir(&self) -> Result<PathBuf, JoinError> {
         let file = self.file();
         match self {
-            Self::Folder(folder) if !file.exists() => Ok(folder.clone()),
+            Self::Directory(dir) if !file.exists() => Ok(dir.clone()),
             _ => config::load(&file).map(|config| config.identity).map_err(JoinError::Config),
         }
     }
@@ -43,24 +43,24 @@ impl Place {
 /// # Errors
 /// Returns the reason why the node cannot join, with a remedy. Files written before the error are reused by the next
 /// attempt.
-pub async fn join(address: &str, token: &Path, place: &Place) -> Result<PathBuf, JoinError> {
-    let folder = place.identity()?;
-    if folder.join("identity.toml").exists() {
+pub async fn join(address: &str, token: &Path, destination: &Place) -> Result<PathBuf, JoinError> {
+    let dir = destination.identity_dir()?;
+    if dir.join("identity.toml").exists() {
         // The node has already joined, so the token file may be gone. If it still exists, check that it matches this
         // node and cluster.
-        let identity = Identity::load(&folder)?;
+        let identity = Identity::load(&dir)?;
         if let Ok(token) = TokenFile::load(token) {
-            check_same(&token, &identity.cluster_uuid, &identity.name)?;
+            check_token_matches(&token, &identity.cluster_uuid, &identity.name)?;
         }
-        return Ok(place.file());
+        return Ok(destination.file());
     }
     let token = TokenFile::load(token).map_err(JoinError::Token)?;
-    let key = NodeKey::load_or_create(&folder)?;
+    let key = NodeKey::load_or_create(&dir)?;
     let mut addresses = vec![address.to_owned()];
     addresses.extend(token.members.iter().filter(|member| *member != address).cloned());
     let reply = request_join(&token, &addresses, &key.request()?).await?;
-    check_same(&token, &reply.cluster_uuid, &reply.name)?;
-    if let Place::Folder(_) = place {
+    check_token_matches(&token, &reply.cluster_uuid, &reply.name)?;
+    if let Place::Directory(_) = destination {
         let text = starter_file(Starter {
             name: &reply.name,
             raft: &reply.raft,
@@ -70,20 +70,20 @@ pub async fn join(address: &str, token: &Path, place: &Place) -> Result<PathBuf,
             // by NAT.
             listen: config::is_elsewhere(&reply.api).then_some(Ipv4Addr::UNSPECIFIED.into()),
         });
-        write_new(&place.file(), &text)
-            .map_err(|e| JoinError::File(format!("{}: {e}", place.file().display())))?;
+        write_new(&destination.file(), &text)
+            .map_err(|e| JoinError::File(format!("{}: {e}", destination.file().display())))?;
     }
-    settle(&folder, reply)?;
-    Ok(place.file())
+    save_identity(&dir, reply)?;
+    Ok(destination.file())
 }
 
 /// Writes the identity files. `identity.toml`, which marks the identity as complete, is written last.
-fn settle(folder: &Path, reply: JoinReply) -> Result<(), JoinError> {
+fn save_identity(dir: &Path, reply: JoinReply) -> Result<(), JoinError> {
     let key = ClusterKey::from_hex(&reply.cluster_key);
     let key =
         key.ok_or_else(|| JoinError::Refused("the reply contains no cluster key".to_owned()))?;
-    key.save(folder)?;
-    save_members(&reply.members, folder)?;
+    key.save(dir)?;
+    save_members(&reply.members, dir)?;
     let admission = Admission {
         cluster: reply.cluster,
         cluster_uuid: reply.cluster_uuid,
@@ -92,15 +92,15 @@ fn settle(folder: &Path, reply: JoinReply) -> Result<(), JoinError> {
         ca_pem: reply.authorities,
         cert_pem: reply.certificate,
     };
-    admission.save(folder)?;
-    Identity::load(folder).map(drop).map_err(JoinError::Identity)
+    admission.save(dir)?;
+    Identity::load(dir).map(drop).map_err(JoinError::Identity)
 }
 
-fn check_same(token: &TokenFile, cluster_uuid: &str, node: &str) -> Result<(), JoinError> {
+fn check_token_matches(token: &TokenFile, cluster_uuid: &str, node: &str) -> Result<(), JoinError> {
     if token.cluster_uuid != cluster_uuid {
-        let what =
+        let message =
             format!("it is for cluster {}, but this node belongs to another one", token.cluster);
-        return Err(JoinError::Token(what));
+        return Err(JoinError::Token(message));
     }
     if token.node != node {
         return Err(JoinError::Token(format!("it is for node {}, not for {node}", token.node)));
@@ -109,8 +109,8 @@ fn check_same(token: &TokenFile, cluster_uuid: &str, node: &str) -> Result<(), J
 }
 
 fn write_new(path: &Path, text: &str) -> io::Result<()> {
-    if let Some(folder) = path.parent() {
-        fs::create_dir_all(folder)?;
+    if let Some(dir) = path.parent() {
+        fs::create_dir_all(dir)?;
     }
     match OpenOptions::new().write(true).create_new(true).open(path) {
         Ok(mut file) => file.write_all(text.as_bytes()).and_then(|()| file.sync_all()),

@@ -28,14 +28,14 @@ impl JoinError {
 impl fmt::Display for JoinError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Config(faults) => faults.fmt(f),
-            Self::Token(why) => write!(f, "cannot use the token file: {why}"),
+            Self::Config(errors) => errors.fmt(f),
+            Self::Token(reason) => write!(f, "cannot use the token file: {reason}"),
             Self::Identity(error) => write!(f, "cannot use the identity directory: {error}"),
-            Self::File(why) => f.write_str(why),
-            Self::Unreachable(why) => {
-                write!(f, "cannot join through any node of the cluster: {why}")
+            Self::File(reason) => f.write_str(reason),
+            Self::Unreachable(reason) => {
+                write!(f, "cannot join through any node of the cluster: {reason}")
             }
-            Self::Refused(why) => write!(f, "the cluster refused this node: {why}"),
+            Self::Refused(reason) => write!(f, "the cluster refused this node: {reason}"),
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::error::JoinError;
 use gslb_api::{ErrorBody, JoinReply, JoinRequest, released_text};
 use gslb_consensus::dial::with_causes;
-use gslb_identity::{TlsTrouble, TokenFile, tls_trouble};
+use gslb_identity::{TlsTrouble, TokenFile, explain_tls_error};
 use reqwest::{Client, StatusCode};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::CertificateDer;
@@ -11,15 +11,15 @@ use rustls_pki_types::pem::PemObject;
 use std::time::Duration;
 
 /// The connection timeout. A node that does not accept a connection within this time is skipped.
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for the whole request. It must exceed the 10 s for which the cluster retries internally.
-const WITHIN: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-enum Said {
-    In(Box<JoinReply>),
+enum JoinOutcome {
+    Admitted(Box<JoinReply>),
     /// This node is unreachable or cannot admit nodes right now. Another node may succeed.
-    NotHere(String),
-    No(String),
+    TryNext(String),
+    Refused(String),
 }
 
 /// Sends the join request to each of `addresses` in turn, until a node admits or refuses this node.
@@ -29,25 +29,25 @@ pub(super) async fn request_join(
     request: &str,
 ) -> Result<JoinReply, JoinError> {
     let client = client(token)?;
-    let ask = JoinRequest { token: token.token.clone(), request: request.to_owned() };
-    let mut why = Vec::new();
+    let body = JoinRequest { token: token.token.clone(), request: request.to_owned() };
+    let mut errors = Vec::new();
     for address in addresses {
-        match ask_one(&client, address, &ask).await {
-            Said::In(reply) => return Ok(*reply),
-            Said::NotHere(what) => why.push(format!("{address}: {what}")),
-            Said::No(what) => return Err(JoinError::Refused(what)),
+        match try_node(&client, address, &body).await {
+            JoinOutcome::Admitted(reply) => return Ok(*reply),
+            JoinOutcome::TryNext(message) => errors.push(format!("{address}: {message}")),
+            JoinOutcome::Refused(message) => return Err(JoinError::Refused(message)),
         }
     }
-    Err(JoinError::Unreachable(why.join("; ")))
+    Err(JoinError::Unreachable(errors.join("; ")))
 }
 
 /// Builds an HTTP client that only trusts servers with a certificate from the cluster's CA.
 fn client(token: &TokenFile) -> Result<Client, JoinError> {
-    let broken = |what: &dyn std::fmt::Display| JoinError::Token(format!("authority: {what}"));
+    let broken = |error: &dyn std::fmt::Display| JoinError::Token(format!("authority: {error}"));
     let mut roots = RootCertStore::empty();
-    for authority in CertificateDer::pem_slice_iter(token.authority.as_bytes()) {
-        let authority = authority.map_err(|error| broken(&error))?;
-        roots.add(authority).map_err(|error| broken(&error))?;
+    for ca in CertificateDer::pem_slice_iter(token.authority.as_bytes()) {
+        let ca = ca.map_err(|error| broken(&error))?;
+        roots.add(ca).map_err(|error| broken(&error))?;
     }
     if roots.is_empty() {
         return Err(broken(&"it contains no certificate"));
@@ -60,8 +60,8 @@ fn client(token: &TokenFile) -> Result<Client, JoinError> {
         .with_no_client_auth();
     Client::builder()
         .tls_backend_preconfigured(config)
-        .connect_timeout(CONNECT_WITHIN)
-        .timeout(WITHIN)
+        .connect_timeout(CONNECT_TIMEOUT)
+        .timeout(REQUEST_TIMEOUT)
         .redirect(reqwest::redirect::Policy::none())
         .no_proxy()
         .https_only(true)
@@ -69,40 +69,42 @@ fn client(token: &TokenFile) -> Result<Client, JoinError> {
         .map_err(|error| broken(&error))
 }
 
-async fn ask_one(client: &Client, address: &str, ask: &JoinRequest) -> Said {
-    let answer = match client.post(format!("https://{address}/join")).json(ask).send().await {
+async fn try_node(client: &Client, address: &str, request: &JoinRequest) -> JoinOutcome {
+    let answer = match client.post(format!("https://{address}/join")).json(request).send().await {
         Ok(answer) => answer,
         Err(error) => {
-            let why = match tls_trouble(&error) {
+            let reason = match explain_tls_error(&error) {
                 Some(TlsTrouble::OtherCluster) => {
                     "it belongs to another cluster than the token: check the address".to_owned()
                 }
                 _ => with_causes(&error),
             };
-            return Said::NotHere(why);
+            return JoinOutcome::TryNext(reason);
         }
     };
     let status = answer.status();
     let body = match answer.bytes().await {
         Ok(body) => body,
-        Err(error) => return Said::NotHere(with_causes(&error)),
+        Err(error) => return JoinOutcome::TryNext(with_causes(&error)),
     };
     if status == StatusCode::OK {
         return match serde_json::from_slice(&body) {
-            Ok(reply) => Said::In(Box::new(reply)),
+            Ok(reply) => JoinOutcome::Admitted(Box::new(reply)),
             // Do not include the response body in the error, because it may contain the cluster key.
-            Err(_) => Said::NotHere("cannot read its answer: does it run a newer version?".into()),
+            Err(_) => {
+                JoinOutcome::TryNext("cannot read its answer: does it run a newer version?".into())
+            }
         };
     }
     let error = serde_json::from_slice::<ErrorBody>(&body).ok();
     let lacks_route = error.as_ref().is_some_and(released_text::is_unknown_path);
-    let what = error.map_or_else(|| format!("it answered {status}"), |error| error.message);
+    let message = error.map_or_else(|| format!("it answered {status}"), |error| error.message);
     match status {
         // Try another node if this one lags behind, cannot sign certificates, or runs a version without the join route.
-        StatusCode::NOT_FOUND if lacks_route => Said::NotHere(what),
+        StatusCode::NOT_FOUND if lacks_route => JoinOutcome::TryNext(message),
         StatusCode::SERVICE_UNAVAILABLE
         | StatusCode::GATEWAY_TIMEOUT
-        | StatusCode::TOO_MANY_REQUESTS => Said::NotHere(what),
-        _ => Said::No(what),
+        | StatusCode::TOO_MANY_REQUESTS => JoinOutcome::TryNext(message),
+        _ => JoinOutcome::Refused(message),
     }
 }

@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::compiling::{Compiling, aside};
+use crate::compiling::{SharedCompiler, run_low_priority};
 use crate::fallback::Fallback;
-use crate::geoip::tables::PlaceTables;
+use crate::geoip::tables::GeoipTables;
 
 /// This node's progress in building pending latency tables. Clones share their state.
 #[derive(Clone, Default)]
@@ -37,10 +37,10 @@ impl BuildProgress {
     /// Builds the serving set for each pending latency table, until the node stops.
     pub(crate) async fn build_latency_tables(
         self,
-        compiling: Compiling,
+        compiling: SharedCompiler,
         fallback: Fallback,
         mut states: watch::Receiver<Arc<State>>,
-        tables: watch::Receiver<PlaceTables>,
+        tables: watch::Receiver<GeoipTables>,
     ) {
         loop {
             let has_unbuilt = |state: &Arc<State>| self.lock().unbuilt_table(state).is_some();
@@ -57,12 +57,13 @@ impl BuildProgress {
                 continue;
             }
             Arc::make_mut(&mut next.latency).measured = Arc::clone(&table);
-            let (compiling, places) = (compiling.clone(), Arc::clone(tables.borrow().of(&next)));
+            let (compiling, geoip) =
+                (compiling.clone(), Arc::clone(tables.borrow().table_for(&next)));
             self.lock().latency_since = Some(Instant::now());
             // A failed build counts as finished, because waiting would not change the result.
             let fallback = fallback.clone();
-            let build = move || fallback.attempting(&next, || compiling.try_next(&next, &places));
-            if let Err(error) = aside(build).await.flatten() {
+            let build = move || fallback.attempting(&next, || compiling.try_next(&next, &geoip));
+            if let Err(error) = run_low_priority(build).await.flatten() {
                 tracing::warn!(error, "cannot build the next latency table");
             }
             let mut progress = self.lock();
@@ -92,15 +93,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_latency_table_is_reported_as_pending_until_that_table_is_built() {
+    async fn table_is_pending_until_built() {
         let (progress, first) = (BuildProgress::default(), with_next_table());
         assert_eq!(progress.building_ms(&State::default()), None);
         assert_eq!(progress.building_ms(&first), Some(0));
 
         // With the senders dropped, the task returns once it has nothing left to build.
         let (_, states) = watch::channel(Arc::clone(&first));
-        let (_, tables) = watch::channel(PlaceTables::new(geo::PlaceTable::empty()));
-        let compiling = Compiling::new(0);
+        let (_, tables) = watch::channel(GeoipTables::new(geo::PlaceTable::empty()));
+        let compiling = SharedCompiler::new(0);
         let data = tempfile::tempdir().unwrap();
         let fallback = Fallback::open(data.path());
         progress.clone().build_latency_tables(compiling, fallback, states, tables).await;

@@ -19,9 +19,9 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
 /// Minimum interval between latency tables, in ms.
-const EVERY_MS: u64 = 600_000;
+const TABLE_INTERVAL_MS: u64 = 600_000;
 /// Interval between checks of whether a table is due.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Number of rows per second that a member of an older release is assumed to build.
 const UNREPORTED_ROWS_PER_S: u64 = 10_000;
@@ -68,11 +68,11 @@ impl NewestTable {
     }
 }
 
-pub(crate) async fn follow(tables: &LatencyTables, reports: &Reports, admission: &Admission) {
-    let (mut looked, mut is_due): (Option<Instant>, bool) = (None, false);
+pub(crate) async fn run(tables: &LatencyTables, reports: &Reports, admission: &Admission) {
+    let (mut last_estimate, mut is_due): (Option<Instant>, bool) = (None, false);
     let mut newest = NewestTable(Arc::clone(&tables.context.cluster.state().latency.measured));
     loop {
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
         let state = tables.context.cluster.state();
         let latency = &state.latency;
         is_due |= newest.was_rolled_back(latency);
@@ -93,34 +93,34 @@ pub(crate) async fn follow(tables: &LatencyTables, reports: &Reports, admission:
             }
             continue;
         }
-        let every = Duration::from_millis(EVERY_MS);
-        let is_new = unix_ms().saturating_sub(latency.at_ms) < EVERY_MS;
-        let is_early = is_new || looked.is_some_and(|at| at.elapsed() < every);
+        let interval = Duration::from_millis(TABLE_INTERVAL_MS);
+        let is_new = unix_ms().saturating_sub(latency.at_ms) < TABLE_INTERVAL_MS;
+        let is_early = is_new || last_estimate.is_some_and(|at| at.elapsed() < interval);
         let is_forced = admission.trials.latency_override.take();
         let is_refused = admission.refusals.is_recent(&Subject::Latency);
         if (is_refused || (!latency.measured.is_empty() && is_early)) && !(is_due || is_forced) {
             continue;
         }
-        (looked, is_due) = (Some(Instant::now()), false);
-        let samples = tables.all_round_trips().await;
-        let (places, before) = (tables.geoip.table(), latency.measured.clone());
+        (last_estimate, is_due) = (Some(Instant::now()), false);
+        let samples = tables.cluster_samples().await;
+        let (geoip, before) = (tables.geoip.table(), latency.measured.clone());
         let config = state.config.clone();
         let work = move || {
-            let place_of = |network: geo::Prefix| places.place_of(network.address()).0.clone();
-            let samples = Samples::new(&config.regions, samples, place_of);
+            let locate = |network: geo::Prefix| geoip.place_of(network.address()).0.clone();
+            let samples = Samples::new(&config.regions, samples, locate);
             let measured = samples.estimate(&before, hour());
             measured.differs(&before).then(|| Arc::new(measured))
         };
         if let Ok(Some(measured)) = spawn_blocking(work).await
             && admission.try_latency(&measured, is_forced).await
         {
-            put(&tables.context, &measured).await;
+            propose_table(&tables.context, &measured).await;
         }
     }
 }
 
-async fn put(context: &Context, measured: &Measured) {
-    let (chunks, put) = PutMeasured::of(measured);
+async fn propose_table(context: &Context, measured: &Measured) {
+    let (chunks, put) = PutMeasured::with_chunks(measured);
     for bytes in chunks {
         if !context.propose_as_leader(Command::StageChunk(StageChunk { bytes })).await {
             return;
@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rollback_that_was_resumed_between_two_polls_is_detected() {
+    fn detects_rollback_resumed_between_polls() {
         let (old, new) = (Arc::<Measured>::default(), Arc::<Measured>::default());
         let latency = |measured: &Arc<Measured>, next: Option<&Arc<Measured>>| Latency {
             measured: Arc::clone(measured),

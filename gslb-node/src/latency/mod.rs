@@ -17,7 +17,7 @@ use std::sync::Arc;
 pub(crate) struct LatencyTables {
     context: Arc<Context>,
     geoip: Arc<Geoip>,
-    samples: rtt::RoundTrips,
+    samples: rtt::RttSamples,
     pub(crate) builds: builds::BuildProgress,
 }
 
@@ -26,7 +26,7 @@ impl LatencyTables {
         Self {
             context,
             geoip,
-            samples: rtt::RoundTrips::default(),
+            samples: rtt::RttSamples::default(),
             builds: builds::BuildProgress::default(),
         }
     }

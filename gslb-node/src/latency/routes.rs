@@ -8,7 +8,7 @@ use gslb_api::{
     DetourLine, LatencyReply, LatencyReport, LatencyTaken, MeasuredLatency, MeasuredNetwork,
     ReadParams, RolledBack,
 };
-use gslb_model::latency::{Detour, Measured, Sample, least_tenths};
+use gslb_model::latency::{Detour, Measured, Sample, min_rtt_tenths};
 use gslb_state::Role;
 use std::sync::Arc;
 
@@ -22,34 +22,34 @@ pub(crate) async fn report(
     Body(report): Body<LatencyReport>,
 ) -> Result<Json<LatencyTaken>> {
     let state = tables.context.cluster.state();
-    let (who, grant, id) = (&operator.who.name, &operator.who.grant, &report.region);
+    let (who, grant, id) = (&operator.principal.name, &operator.principal.grant, &report.region);
     let is_outside = grant.is_limited() && !grant.regions.contains(id);
     if grant.role == Role::Viewer || is_outside {
-        let what = format!("{who} is {grant}; this needs the role reporter for {id}");
-        return Err(ApiError::forbidden(what));
+        let message = format!("{who} is {grant}; this needs the role reporter for {id}");
+        return Err(ApiError::forbidden(message));
     }
     let Some(region) = state.config.regions.get(id) else {
         return Err(ApiError::not_found(format!("there is no region {id}")));
     };
     if report.networks.len() > NETWORKS_MAX {
-        let what = format!("a report may have at most {NETWORKS_MAX} networks: send several");
-        return Err(ApiError::bad_request(what));
+        let message = format!("a report may have at most {NETWORKS_MAX} networks: send several");
+        return Err(ApiError::bad_request(message));
     }
-    let (places, hour) = (tables.geoip.table(), hour());
+    let (geoip, hour) = (tables.geoip.table(), hour());
     let (mut samples, mut taken) = (Vec::new(), LatencyTaken::default());
     for MeasuredNetwork { clients, ms, connections } in report.networks {
-        let site = if clients.address().is_ipv4() { 24 } else { 48 };
-        if clients.length() != site {
-            let what = format!("{clients}: expected a /24 of IPv4 or a /48 of IPv6 addresses");
-            return Err(ApiError::bad_request(what));
+        let prefix_length = if clients.address().is_ipv4() { 24 } else { 48 };
+        if clients.length() != prefix_length {
+            let message = format!("{clients}: expected a /24 of IPv4 or a /48 of IPv6 addresses");
+            return Err(ApiError::bad_request(message));
         }
         if !(0.0..=6_000.0).contains(&ms) {
             return Err(ApiError::bad_request(format!("{ms} is not within 0 to 6000 ms")));
         }
         let tenths = (ms * 10.0).round() as u16;
         // Store impossibly low RTTs too: if a region reports many of them, its other samples are distrusted as well.
-        let (place, _) = places.place_of(clients.address());
-        if u32::from(tenths) >= least_tenths(place, region) {
+        let (place, _) = geoip.place_of(clients.address());
+        if u32::from(tenths) >= min_rtt_tenths(place, region) {
             taken.taken += 1;
         } else {
             taken.impossible += 1;
@@ -65,31 +65,34 @@ pub(crate) async fn report(
 /// nearest.
 pub(crate) async fn latency(
     context: Arc<Context>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<LatencyReply>> {
-    let (state, read) = context.read(ask.consistency).await?;
+    let (state, read) = context.read(params.consistency).await?;
     let latency = &state.latency;
     let rolled_back = latency.held.as_ref();
     Ok(Json(LatencyReply {
         revision: state.revision(),
         read,
-        measured: told(&latency.measured),
+        measured: summarize(&latency.measured),
         at_ms: Some(latency.at_ms).filter(|at| *at > 0),
-        rolled_back: rolled_back
-            .map(|of| RolledBack { by: of.by.clone(), reason: of.reason.clone() }),
+        rolled_back: rolled_back.map(|rollback| RolledBack {
+            by: rollback.by.clone(),
+            reason: rollback.reason.clone(),
+        }),
     }))
 }
 
-pub(crate) fn told(measured: &Measured) -> MeasuredLatency {
-    let weight = |of: &Detour| f64::from(of.per_mille);
+pub(crate) fn summarize(measured: &Measured) -> MeasuredLatency {
+    let weight = |detour: &Detour| f64::from(detour.per_mille);
     let all: f64 = measured.detours.iter().map(weight).sum();
-    let gain: f64 = measured.detours.iter().map(|of| weight(of) * f64::from(of.gain_tenths)).sum();
-    let line = |of: &Detour| DetourLine {
-        country: of.country.map(|code| code.to_string()),
-        nearest: of.nearest.to_string(),
-        fastest: of.fastest.to_string(),
-        gain_ms: f64::from(of.gain_tenths) / 10.0,
-        percent: weight(of) / 10.0,
+    let gain: f64 =
+        measured.detours.iter().map(|detour| weight(detour) * f64::from(detour.gain_tenths)).sum();
+    let line = |detour: &Detour| DetourLine {
+        country: detour.country.map(|code| code.to_string()),
+        nearest: detour.nearest.to_string(),
+        fastest: detour.fastest.to_string(),
+        gain_ms: f64::from(detour.gain_tenths) / 10.0,
+        percent: weight(detour) / 10.0,
     };
     MeasuredLatency {
         reporting: measured.reporting.iter().map(ToString::to_string).collect(),

@@ -15,43 +15,43 @@ use std::sync::Mutex;
 /// Path at which a member serves its RTT samples to other members.
 pub(crate) const PEER_PATH: &str = "/v1/round-trips";
 /// Maximum number of samples that a node keeps for all reporters. A sample takes about 100 bytes.
-const MOST: usize = 200_000;
+const SAMPLES_MAX: usize = 200_000;
 /// How long a sample is used, in hours.
-const COUNTS_H: u32 = 24;
+const SAMPLE_MAX_AGE_H: u32 = 24;
 
 /// Identifies a sample by the name of the load balancer, the client network and the region.
 type Key = (String, Prefix, RegionId);
 
 #[derive(Default)]
-pub(crate) struct RoundTrips(Mutex<HashMap<Key, Sample>>);
+pub(crate) struct RttSamples(Mutex<HashMap<Key, Sample>>);
 
-impl RoundTrips {
+impl RttSamples {
     /// Stores the samples of a load balancer. Once the store is full, only existing samples are updated.
     pub(crate) fn add(&self, reporter: &str, samples: Vec<Sample>) {
         let mut known = self.0.lock().ignore_poison();
         for sample in samples {
-            let by = (reporter.to_owned(), sample.network, sample.region.clone());
-            if known.len() < MOST || known.contains_key(&by) {
-                known.insert(by, sample);
+            let key = (reporter.to_owned(), sample.network, sample.region.clone());
+            if known.len() < SAMPLES_MAX || known.contains_key(&key) {
+                known.insert(key, sample);
             }
         }
     }
 
     /// Drops samples that are older than a day, and returns the remaining samples with their reporters.
-    fn told(&self, hour: u32) -> Vec<(String, Sample)> {
+    fn recent(&self, hour: u32) -> Vec<(String, Sample)> {
         let mut known = self.0.lock().ignore_poison();
-        known.retain(|_, sample| sample.hour + COUNTS_H > hour);
+        known.retain(|_, sample| sample.hour + SAMPLE_MAX_AGE_H > hour);
         known.iter().map(|((reporter, ..), sample)| (reporter.clone(), sample.clone())).collect()
     }
 }
 
 /// Keeps the newest sample for each reporter, network and region. Duplicates occur when a reporter switches to another
 /// node.
-fn newest(told: impl Iterator<Item = (String, Sample)>) -> Vec<Sample> {
+fn newest(reported: impl Iterator<Item = (String, Sample)>) -> Vec<Sample> {
     let mut all: HashMap<Key, Sample> = HashMap::new();
-    for (reporter, sample) in told {
-        let by = (reporter, sample.network, sample.region.clone());
-        let known = all.entry(by).or_insert_with(|| sample.clone());
+    for (reporter, sample) in reported {
+        let key = (reporter, sample.network, sample.region.clone());
+        let known = all.entry(key).or_insert_with(|| sample.clone());
         if (known.hour, known.connections) < (sample.hour, sample.connections) {
             *known = sample;
         }
@@ -60,13 +60,13 @@ fn newest(told: impl Iterator<Item = (String, Sample)>) -> Vec<Sample> {
 }
 
 impl LatencyTables {
-    pub(crate) fn told_round_trips(&self) -> Vec<u8> {
-        postcard::to_stdvec(&self.samples.told(hour())).unwrap_or_default()
+    pub(crate) fn encoded_samples(&self) -> Vec<u8> {
+        postcard::to_stdvec(&self.samples.recent(hour())).unwrap_or_default()
     }
 
     /// Collects the RTT samples of all reachable members.
-    pub(crate) async fn all_round_trips(&self) -> Vec<Sample> {
-        let theirs = self.context.others().into_iter().map(|id| {
+    pub(crate) async fn cluster_samples(&self) -> Vec<Sample> {
+        let theirs = self.context.other_members().into_iter().map(|id| {
             let peer = self.context.cluster.peer(id);
             async move { peer.get(PEER_PATH).await }
         });
@@ -74,7 +74,7 @@ impl LatencyTables {
         let theirs = answers.filter(|(status, _)| *status == 200).flat_map(|(_, body)| {
             postcard::from_bytes::<Vec<(String, Sample)>>(&body).unwrap_or_default()
         });
-        newest(self.samples.told(hour()).into_iter().chain(theirs))
+        newest(self.samples.recent(hour()).into_iter().chain(theirs))
     }
 }
 
@@ -93,14 +93,15 @@ mod tests {
     }
 
     #[test]
-    fn what_a_load_balancer_sends_again_counts_once_and_a_day_long() {
-        let (one, two) = (RoundTrips::default(), RoundTrips::default());
+    fn repeated_samples_count_once_and_expire() {
+        let (one, two) = (RttSamples::default(), RttSamples::default());
         one.add("lb-1", vec![sample("192.0.2.0/24", 5, 100), sample("198.51.100.0/24", 5, 70)]);
         one.add("lb-1", vec![sample("192.0.2.0/24", 9, 100)]);
         one.add("lb-2", vec![sample("192.0.2.0/24", 3, 100)]);
         two.add("lb-1", vec![sample("192.0.2.0/24", 11, 101)]);
-        let told = one.told(101).into_iter().chain(two.told(101));
-        let mut counts: Vec<u32> = newest(told).iter().map(|of| of.connections).collect();
+        let reported = one.recent(101).into_iter().chain(two.recent(101));
+        let mut counts: Vec<u32> =
+            newest(reported).iter().map(|sample| sample.connections).collect();
         counts.sort_unstable();
         assert_eq!(counts, [3, 11]);
     }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// Interval at which a node checks whether it is the leader.
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs the leader's tasks whenever this node is the leader. The tasks and their local state are dropped when
 /// leadership ends.
@@ -30,21 +30,21 @@ pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>) {
         tokio::select! {
             () = until_leading(context, false) => {}
             () = drills::leader::watch(&supervisor) => return,
-            () = hosts::leader::follow(context, host_names) => return,
-            () = latency::leader::follow(latency, &reports, admission) => return,
+            () = hosts::leader::commit_addresses(context, host_names) => return,
+            () = latency::leader::run(latency, &reports, admission) => return,
             () = capacity::leader::load_shedding::watch(capacity) => return,
-            () = anycast::leader::follow(context) => return,
-            () = geoip::leader::follow(&reports) => return,
-            () = zones::secondary::leader::follow(zones) => return,
-            () = zones::primary::serials::follow(zones) => return,
-            () = capacity::leader::server_shares::follow(capacity) => return,
-            () = dnssec::leader::follow(dnssec, &reports, passes_trial) => return,
+            () = anycast::leader::record_observers(context) => return,
+            () = geoip::leader::run(&reports) => return,
+            () = zones::secondary::leader::run(zones) => return,
+            () = zones::primary::serials::run(zones) => return,
+            () = capacity::leader::server_shares::reconcile(capacity) => return,
+            () = dnssec::leader::run(dnssec, &reports, passes_trial) => return,
         }
     }
 }
 
-async fn until_leading(context: &Context, leads: bool) {
-    while (context.cluster.status().role == Role::Leader) != leads {
-        sleep(LOOK).await;
+async fn until_leading(context: &Context, is_leader: bool) {
+    while (context.cluster.status().role == Role::Leader) != is_leader {
+        sleep(POLL_INTERVAL).await;
     }
 }

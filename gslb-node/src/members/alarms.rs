@@ -1,8 +1,8 @@
 //! Alarms about the members of the cluster, each with advice for the operator.
 
 use super::Members;
-use super::upgrade::generations;
-use crate::context::words::span_words;
+use super::upgrade::upgrade_alarms;
+use crate::context::words::format_span;
 use gslb_api::MemberKind;
 use gslb_state::{Generation, Revision};
 use std::collections::BTreeSet;
@@ -10,11 +10,11 @@ use std::collections::BTreeSet;
 impl Members<'_> {
     /// Returns the alarms about current and imminent problems of the members, the most urgent first. `revision` and
     /// `generation` are the revision and the format generation of the replicated state.
-    pub(crate) fn alarms(&self, at: Revision, generation: Generation) -> Vec<String> {
+    pub(crate) fn alarms(&self, revision: Revision, generation: Generation) -> Vec<String> {
         let mut alarms: Vec<String> = self.quorum().into_iter().collect();
-        alarms.extend(self.silence());
-        alarms.extend(generations(self.nodes, generation));
-        alarms.extend(self.ailments(at));
+        alarms.extend(self.connectivity_alarms());
+        alarms.extend(upgrade_alarms(self.nodes, generation));
+        alarms.extend(self.self_reported_alarms(revision));
         alarms.extend(self.lost_entries());
         alarms.extend(self.clocks());
         alarms.extend(self.node_roles());
@@ -36,11 +36,11 @@ impl Members<'_> {
     }
 
     fn clocks(&self) -> impl Iterator<Item = String> {
-        self.reports().flat_map(|report| &report.clocks_apart_s).map(move |(id, by)| {
-            let (node, how) = (self.name(*id), if *by > 0 { "ahead of" } else { "behind" });
-            let span = span_words(by.unsigned_abs());
+        self.reports().flat_map(|report| &report.clocks_apart_s).map(move |(id, offset_s)| {
+            let (node, direction) = (self.name(*id), if *offset_s > 0 { "ahead of" } else { "behind" });
+            let span = format_span(offset_s.unsigned_abs());
             format!(
-                "the clock of node {node} is {span} {how} the others. The cluster goes by the other \
+                "the clock of node {node} is {span} {direction} the others. The cluster goes by the other \
                  clocks. Correct the clock (chronyc tracking, timedatectl)"
             )
         })
@@ -48,25 +48,25 @@ impl Members<'_> {
 
     /// Returns an alarm for each node that is drained or is waiting to be replaced.
     fn node_roles(&self) -> Vec<String> {
-        let mut told = Vec::new();
+        let mut alarms = Vec::new();
         for status in self.nodes {
             let (node, role) = (&status.node.name, status.node.seat);
             if role.drained {
-                told.push(format!(
+                alarms.push(format!(
                     "node {node} is drained: it cannot be leader, and /readyz answers 503. To end \
                      this: gslbctl node drain {node} --clear"
                 ));
             }
-            if let Some(by) = role.replaced_by
+            if let Some(successor) = role.replaced_by
                 && status.node.member == MemberKind::Voter
             {
-                let by = self.name(by);
-                told.push(format!(
-                    "node {node} will be replaced by {by} as soon as {by} has caught up"
+                let successor = self.name(successor);
+                alarms.push(format!(
+                    "node {node} will be replaced by {successor} as soon as {successor} has caught up"
                 ));
             }
         }
-        told
+        alarms
     }
 }
 
@@ -80,15 +80,15 @@ pub(crate) mod tests {
     use gslb_consensus::raft::{Member, RaftStatus, Role, Timers};
     use std::collections::BTreeMap;
 
-    const AT: Revision = Revision { history: 1, index: 40 };
+    const REVISION: Revision = Revision { history: 1, index: 40 };
 
     /// Test fixture: a cluster of voters as node 1 sees it, initially healthy.
-    struct Seen {
+    struct TestCluster {
         nodes: Vec<NodeStatus>,
         raft: RaftStatus,
     }
 
-    impl Seen {
+    impl TestCluster {
         fn new(voters: u64) -> Self {
             let member = |id| Member { id, voter: true, raft: String::new() };
             let raft = RaftStatus {
@@ -108,8 +108,8 @@ pub(crate) mod tests {
                 disk: DiskPace::default(),
                 clocks_apart_s: BTreeMap::new(),
             };
-            let way = Way { heard: true, rtt_ms: Some(1), ..Way::default() };
-            let ways = |id| (1..=voters).filter(|o| *o != id).map(|o| (o, way.clone())).collect();
+            let link = Way { heard: true, rtt_ms: Some(1), ..Way::default() };
+            let ways = |id| (1..=voters).filter(|o| *o != id).map(|o| (o, link.clone())).collect();
             let nodes = (1..=voters).map(|id| node(id, ways(id))).collect();
             Self { nodes, raft }
         }
@@ -119,10 +119,10 @@ pub(crate) mod tests {
         }
 
         /// Makes the requests from node `from` to node `id` fail.
-        fn misses(mut self, by: usize, id: usize, missed: Miss) -> Self {
-            let way = Way { missed: Some(missed), ..Way::default() };
-            self.report(by).ways.insert(id as u64, way);
-            if by == 1 {
+        fn with_failed_link(mut self, from: usize, id: usize, missed: Miss) -> Self {
+            let link = Way { missed: Some(missed), ..Way::default() };
+            self.report(from).ways.insert(id as u64, link);
+            if from == 1 {
                 let node = &mut self.nodes[id - 1];
                 (node.heard, node.heard_ms_ago) = (false, Some(12_000));
             }
@@ -130,17 +130,17 @@ pub(crate) mod tests {
         }
 
         /// Makes node `id` unreachable from all other nodes.
-        fn lost(mut self, id: usize, missed: Miss) -> Self {
-            for by in (1..=self.nodes.len()).filter(|by| *by != id) {
-                self = self.misses(by, id, missed);
+        fn with_unreachable(mut self, id: usize, missed: Miss) -> Self {
+            for from in (1..=self.nodes.len()).filter(|from| *from != id) {
+                self = self.with_failed_link(from, id, missed);
             }
             self
         }
 
-        fn told(&self) -> Vec<String> {
+        fn alarms(&self) -> Vec<String> {
             let timers = Timers::Region;
             let (nodes, raft, when_stale) = (&self.nodes, &self.raft, WhenStale::Serve);
-            Members { nodes, raft, timers, when_stale }.alarms(AT, Generation::NEWEST)
+            Members { nodes, raft, timers, when_stale }.alarms(REVISION, Generation::NEWEST)
         }
     }
 
@@ -163,8 +163,8 @@ pub(crate) mod tests {
             term: 1,
             ways,
             reads_generation: Generation::NEWEST,
-            revision: AT,
-            served: AT,
+            revision: REVISION,
+            served: REVISION,
             ..NodeReport::default()
         };
         NodeStatus { node, heard: true, heard_ms_ago: Some(0), report: Some(report) }
@@ -172,10 +172,10 @@ pub(crate) mod tests {
 
     /// Asserts that there is one alarm for each expected text. In an expected text, `...` matches any omitted part.
     #[track_caller]
-    fn assert_told(seen: &Seen, wanted: &[&str]) {
-        let told = seen.told();
-        assert_eq!(told.len(), wanted.len(), "{told:#?}");
-        for (line, parts) in told.iter().zip(wanted) {
+    fn assert_alarms(cluster: &TestCluster, expected: &[&str]) {
+        let alarms = cluster.alarms();
+        assert_eq!(alarms.len(), expected.len(), "{alarms:#?}");
+        for (line, parts) in alarms.iter().zip(expected) {
             for part in parts.split(" ... ") {
                 assert!(line.contains(part), "{part:?} is not in {line:?}");
             }
@@ -183,59 +183,68 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_cluster_that_is_well_has_nothing_to_tell() {
-        assert_told(&Seen::new(3), &[]);
+    fn healthy_cluster_has_no_alarms() {
+        assert_alarms(&TestCluster::new(3), &[]);
     }
 
     #[test]
-    fn an_upgrade_is_told_until_it_is_finished_and_who_is_left_behind() {
+    fn unfinished_upgrade_and_outdated_node_alarm() {
         let [first, second]: [Generation; 2] = [1, 2].map(|at| at.to_string().parse().unwrap());
-        let told = |reads: [Option<u16>; 3], at| {
-            let mut seen = Seen::new(3);
+        let upgrade_alarms_for = |reads: [Option<u16>; 3], at| {
+            let mut cluster = TestCluster::new(3);
             for (id, reads) in (1..).zip(reads) {
                 match reads {
                     Some(reads) => {
-                        seen.report(id).reads_generation = reads.to_string().parse().unwrap();
+                        cluster.report(id).reads_generation = reads.to_string().parse().unwrap();
                     }
-                    None => seen.nodes[id - 1].heard = false,
+                    None => cluster.nodes[id - 1].heard = false,
                 }
             }
-            generations(&seen.nodes, at)
+            upgrade_alarms(&cluster.nodes, at)
         };
-        assert_eq!(told([Some(1); 3], first), [""; 0]);
-        assert_eq!(told([Some(2); 3], second), [""; 0]);
-        assert_eq!(told([Some(2); 3], first), [""; 0], "the generation is about to be raised");
-        assert_eq!(told([Some(2), Some(2), None], second), [""; 0]);
-        let unfinished = told([Some(1), Some(2), None], first);
+        assert_eq!(upgrade_alarms_for([Some(1); 3], first), [""; 0]);
+        assert_eq!(upgrade_alarms_for([Some(2); 3], second), [""; 0]);
+        assert_eq!(
+            upgrade_alarms_for([Some(2); 3], first),
+            [""; 0],
+            "the generation is about to be raised"
+        );
+        assert_eq!(upgrade_alarms_for([Some(2), Some(2), None], second), [""; 0]);
+        let unfinished = upgrade_alarms_for([Some(1), Some(2), None], first);
         let wanted = "the upgrade is not finished: n1 runs an older version, n3 is unreachable. ";
         assert!(unfinished[0].starts_with(wanted), "{unfinished:?}");
-        let lost = told([Some(2), Some(1), Some(2)], second);
+        let lost = upgrade_alarms_for([Some(2), Some(1), Some(2)], second);
         assert!(lost[0].starts_with("node n2 runs a version that is too old"), "{lost:?}");
         assert_eq!((unfinished.len(), lost.len()), (1, 1));
     }
 
     #[test]
-    fn a_silent_voter_is_told_with_how_many_more_may_be_lost_and_why_it_is_silent() {
-        let refused = Seen::new(3).lost(2, Miss::Refused);
-        assert_told(
+    fn unreachable_voter_alarm_gives_margin_and_cause() {
+        let refused = TestCluster::new(3).with_unreachable(2, Miss::Refused);
+        assert_alarms(
             &refused,
             &[
                 "1 of 3 voters unreachable or stopped: n2. If one more fails ... gslbctl node replace",
                 "node n2 has been unreachable for 12 s ... 192.0.2.2:8054 refuses ... Start it ... code 3",
             ],
         );
-        let frozen = Seen::new(5).lost(2, Miss::Silence);
+        let frozen = TestCluster::new(5).with_unreachable(2, Miss::Silence);
         let down = "node n2 has been unreachable ... is down or hangs ... Check the machine";
-        assert_told(&frozen, &["1 of 5 voters unreachable or stopped: n2. 1 more can fail", down]);
-        let other = Seen::new(5).lost(4, Miss::Distrust);
-        assert_told(&other, &["stopped: n4", "certificates do not match ... clocks"]);
+        assert_alarms(
+            &frozen,
+            &["1 of 5 voters unreachable or stopped: n2. 1 more can fail", down],
+        );
+        let other = TestCluster::new(5).with_unreachable(4, Miss::Distrust);
+        assert_alarms(&other, &["stopped: n4", "certificates do not match ... clocks"]);
     }
 
     #[test]
-    fn a_lost_quorum_is_told_with_who_is_missing_and_the_way_out() {
-        let mut seen = Seen::new(3).lost(2, Miss::Silence).lost(3, Miss::Silence);
-        seen.raft.leader = None;
-        let told = seen.told();
+    fn lost_quorum_alarm_names_missing_nodes_and_remedy() {
+        let mut cluster = TestCluster::new(3)
+            .with_unreachable(2, Miss::Silence)
+            .with_unreachable(3, Miss::Silence);
+        cluster.raft.leader = None;
+        let alarms = cluster.alarms();
         for part in [
             "no leader: changes are refused",
             "needs 2 of 3 voters; n1 reaches 1, including itself",
@@ -243,57 +252,57 @@ pub(crate) mod tests {
             "new addresses, list these as `peers`",
             "gslbctl snapshot restore --help",
         ] {
-            assert!(told[0].contains(part), "{told:#?}");
+            assert!(alarms[0].contains(part), "{alarms:#?}");
         }
-        seen.raft.leader = Some(1);
-        let told = seen.told();
-        assert!(told[0].starts_with("changes may be refused. A quorum needs 2"), "{told:#?}");
-        let mut election = Seen::new(3).lost(2, Miss::Refused);
+        cluster.raft.leader = Some(1);
+        let alarms = cluster.alarms();
+        assert!(alarms[0].starts_with("changes may be refused. A quorum needs 2"), "{alarms:#?}");
+        let mut election = TestCluster::new(3).with_unreachable(2, Miss::Refused);
         election.raft.leader = None;
-        let told = election.told();
+        let alarms = election.alarms();
         assert!(
-            told[0].contains("2 of 3 voters are reachable, so an election is in progress"),
-            "{told:?}"
+            alarms[0].contains("2 of 3 voters are reachable, so an election is in progress"),
+            "{alarms:?}"
         );
-        let mut old = Seen::new(3);
+        let mut old = TestCluster::new(3);
         old.raft.quorum_age_ms = Some(9_000);
-        let told = old.told();
-        assert!(told[0].starts_with("no quorum for 9 s, as seen from this node"), "{told:?}");
+        let alarms = old.alarms();
+        assert!(alarms[0].starts_with("no quorum for 9 s, as seen from this node"), "{alarms:?}");
     }
 
     #[test]
-    fn a_way_that_is_cut_is_told_as_such_and_not_as_a_dead_node() {
+    fn broken_link_is_not_reported_as_dead_node() {
         // Node 1, which handles the request, cannot reach node 2, but node 3 can.
-        let seen = Seen::new(3).misses(1, 2, Miss::Silence);
-        assert_told(
-            &seen,
+        let cluster = TestCluster::new(3).with_failed_link(1, 2, Miss::Silence);
+        assert_alarms(
+            &cluster,
             &[
                 "stopped: n2",
                 "node n1 cannot reach n2 (192.0.2.2:8054), although other nodes can ... firewalls",
             ],
         );
         // The link between two other nodes is broken in one direction only.
-        let seen = Seen::new(3).misses(2, 3, Miss::Silence);
-        assert_told(&seen, &["node n2 cannot reach n3 ... between the two"]);
+        let cluster = TestCluster::new(3).with_failed_link(2, 3, Miss::Silence);
+        assert_alarms(&cluster, &["node n2 cannot reach n3 ... between the two"]);
     }
 
     #[test]
-    fn a_way_that_is_long_is_told_with_the_timers_that_fit() {
-        let mut seen = Seen::new(3);
+    fn high_rtt_alarm_suggests_suitable_timers() {
+        let mut cluster = TestCluster::new(3);
         for (by, to) in [(1, 3), (3, 1)] {
-            seen.report(by).ways.get_mut(&to).unwrap().rtt_ms = Some(80 + to);
+            cluster.report(by).ways.get_mut(&to).unwrap().rtt_ms = Some(80 + to);
         }
-        assert_told(
-            &seen,
+        assert_alarms(
+            &cluster,
             &["between n1 and n3 83 ms: ... \"region\" allow at most 25 ms ... \"continent\""],
         );
-        seen.report(1).ways.get_mut(&2).unwrap().rtt_ms = Some(900);
-        assert_told(&seen, &["n1 and n2 900 ms, n1 and n3 83 ms ... gslbctl node demote"]);
+        cluster.report(1).ways.get_mut(&2).unwrap().rtt_ms = Some(900);
+        assert_alarms(&cluster, &["n1 and n2 900 ms, n1 and n3 83 ms ... gslbctl node demote"]);
     }
 
     #[test]
-    fn what_a_node_says_is_wrong_with_itself_is_told_with_what_to_do() {
-        let mut seen = Seen::new(3);
+    fn self_reported_problems_alarm_with_advice() {
+        let mut cluster = TestCluster::new(3);
         let slow = DiskPace {
             last_minute: 30,
             slow: 7,
@@ -301,14 +310,14 @@ pub(crate) mod tests {
             limit_ms: 50,
             ..DiskPace::default()
         };
-        seen.report(1).disk = slow;
-        seen.report(2).role = "stopped".into();
-        seen.report(2).halted = Some("Input/output error".into());
-        seen.report(2).served = Revision { history: 1, index: 3 };
-        seen.report(3).halted = Some("entry 7: unknown command".into());
-        seen.report(3).version = "0.9.0".into();
-        assert_told(
-            &seen,
+        cluster.report(1).disk = slow;
+        cluster.report(2).role = "stopped".into();
+        cluster.report(2).halted = Some("Input/output error".into());
+        cluster.report(2).served = Revision { history: 1, index: 3 };
+        cluster.report(3).halted = Some("entry 7: unknown command".into());
+        cluster.report(3).version = "0.9.0".into();
+        assert_alarms(
+            &cluster,
             &[
                 "stopped: n2. If one more",
                 "node n1: its disk is slow ... 7 of 30 log writes ... more than 50 ms ... iostat",
@@ -317,16 +326,16 @@ pub(crate) mod tests {
                 "0.9.0 on n3; 1.0.0 on n1, n2 ... one at a time",
             ],
         );
-        let mut seen = Seen::new(3);
+        let mut cluster = TestCluster::new(3);
         let full = Space { level: SpaceLevel::Full, ..Space::default() };
-        (seen.report(2).space, seen.report(2).halted) = (full, Some(full.to_string()));
-        seen.report(3).served = Revision { history: 1, index: 39 };
-        seen.report(3).subtracted = vec!["f1".into(), "f2".into()];
-        seen.report(3).backup_failed = Some("no room".into());
-        seen.report(3).sealed = Some("it has none".into());
-        seen.report(3).audit_missing = Some("records 3 to 9 are not here".into());
-        assert_told(
-            &seen,
+        (cluster.report(2).space, cluster.report(2).halted) = (full, Some(full.to_string()));
+        cluster.report(3).served = Revision { history: 1, index: 39 };
+        cluster.report(3).subtracted = vec!["f1".into(), "f2".into()];
+        cluster.report(3).backup_failed = Some("no room".into());
+        cluster.report(3).sealed = Some("it has none".into());
+        cluster.report(3).audit_missing = Some("records 3 to 9 are not here".into());
+        assert_alarms(
+            &cluster,
             &[
                 "node n2: the disk is full ... Free up ",
                 "node n3 removed f1, f2 from its answers without a quorum, because its own probes fail",
@@ -339,12 +348,12 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_node_whose_data_was_emptied_or_swapped_is_told_as_such() {
-        let mut seen = Seen::new(3);
-        seen.report(2).is_stranger = true;
-        seen.report(2).served = Revision::default();
-        assert_told(
-            &seen,
+    fn wrong_data_directory_alarm() {
+        let mut cluster = TestCluster::new(3);
+        cluster.report(2).is_stranger = true;
+        cluster.report(2).served = Revision::default();
+        assert_alarms(
+            &cluster,
             &[
                 "1 of 3 voters unreachable or stopped: n2",
                 "node n2 has the wrong data folder ... Put the old folder back ... gslbctl node remove n2",
@@ -353,22 +362,22 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_disk_that_loses_what_was_confirmed_is_reported_once() {
-        let mut seen = Seen::new(3);
+    fn lost_log_entries_are_reported_once() {
+        let mut cluster = TestCluster::new(3);
         for id in [1, 3] {
-            seen.report(id).lost_entries = BTreeSet::from([2]);
+            cluster.report(id).lost_entries = BTreeSet::from([2]);
         }
-        assert_told(&seen, &["node n2 lost changes ... hdparm -W 0"]);
+        assert_alarms(&cluster, &["node n2 lost changes ... hdparm -W 0"]);
     }
 
     #[test]
-    fn a_clock_that_is_apart_is_told_with_what_to_do() {
-        assert_eq!(span_words(400 * 86_400 + 7), "400 days");
-        assert_eq!((span_words(3), span_words(7_200)), ("3 s".to_owned(), "2 hours".to_owned()));
-        let mut seen = Seen::new(3);
-        seen.report(1).clocks_apart_s = BTreeMap::from([(2, -34_560_000)]);
-        assert_told(
-            &seen,
+    fn clock_skew_alarm_gives_advice() {
+        assert_eq!(format_span(400 * 86_400 + 7), "400 days");
+        assert_eq!((format_span(3), format_span(7_200)), ("3 s".to_owned(), "2 hours".to_owned()));
+        let mut cluster = TestCluster::new(3);
+        cluster.report(1).clocks_apart_s = BTreeMap::from([(2, -34_560_000)]);
+        assert_alarms(
+            &cluster,
             &[
                 "the clock of node n2 is 400 days behind the others ... Correct the clock (chronyc tracking",
             ],
@@ -376,12 +385,12 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_an_operator_asked_of_a_node_is_told_until_it_is_over() {
-        let mut seen = Seen::new(3);
-        seen.nodes[0].node.seat = SeatLine { drained: true, ..SeatLine::default() };
-        seen.nodes[1].node.seat = SeatLine { replaced_by: Some(1), ..SeatLine::default() };
-        assert_told(
-            &seen,
+    fn drained_and_replaced_nodes_alarm() {
+        let mut cluster = TestCluster::new(3);
+        cluster.nodes[0].node.seat = SeatLine { drained: true, ..SeatLine::default() };
+        cluster.nodes[1].node.seat = SeatLine { replaced_by: Some(1), ..SeatLine::default() };
+        assert_alarms(
+            &cluster,
             &[
                 "gslbctl node drain n1 --clear",
                 "node n2 will be replaced by n1 as soon as n1 has caught up",

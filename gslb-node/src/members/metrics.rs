@@ -36,15 +36,15 @@ pub(crate) fn write_raft(cluster: &Cluster, out: &mut Exposition<'_>) -> fmt::Re
     let state = cluster.state();
     let name =
         |id: &u64| state.nodes.get(id).map_or_else(|| id.to_string(), |record| record.name.clone());
-    let apart = status.clocks_apart_s.iter().map(|(id, by_s)| (name(id), *by_s as f64));
+    let skew = status.clocks_apart_s.iter().map(|(id, offset_s)| (name(id), *offset_s as f64));
     let help =
         "On the leader: how far ahead a node's clock is, if more than 2 s from the voters' median";
-    out.gauges("clock_apart_seconds", help, by("node", apart))?;
+    out.gauges("clock_apart_seconds", help, by("node", skew))?;
     let help = "Observers that follow this node";
     out.gauge("feed_followers", help, cluster.followers() as f64)?;
     if let Some(feed) = cluster.feed_status() {
-        let is_fed = f64::from(feed.upstream.is_some());
-        out.gauge("feed_connected", "1 while this observer follows a node", is_fed)?;
+        let is_connected = f64::from(feed.upstream.is_some());
+        out.gauge("feed_connected", "1 while this observer follows a node", is_connected)?;
         let help = "How often this observer had to fetch the whole state again";
         out.counter("feed_resyncs", help, feed.resyncs)?;
     }
@@ -53,8 +53,8 @@ pub(crate) fn write_raft(cluster: &Cluster, out: &mut Exposition<'_>) -> fmt::Re
 }
 
 pub(crate) fn write_generation(cluster: &Cluster, out: &mut Exposition<'_>) -> fmt::Result {
-    let at = cluster.state().generation.number();
-    out.gauge("generation", "Format generation that the cluster writes", f64::from(at))?;
+    let current = cluster.state().generation.number();
+    out.gauge("generation", "Format generation that the cluster writes", f64::from(current))?;
     let newest = f64::from(Generation::NEWEST.number());
     out.gauge("generation_read", "Newest format generation that this node reads", newest)
 }

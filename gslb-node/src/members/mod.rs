@@ -14,7 +14,7 @@ mod unreachable;
 mod upgrade;
 
 use crate::config::WhenStale;
-use crate::context::reports::heard_reports;
+use crate::context::reports::reachable_reports;
 use gslb_api::{NodeReport, NodeRole, NodeStatus};
 use gslb_consensus::raft::{RaftStatus, Timers};
 
@@ -35,12 +35,12 @@ impl Members<'_> {
         self.status(id).map_or("its address", |n| n.node.raft.as_str())
     }
 
-    pub(crate) fn hears(&self, id: u64) -> bool {
+    pub(crate) fn is_reachable(&self, id: u64) -> bool {
         self.status(id).is_some_and(|n| n.heard)
     }
 
     pub(crate) fn reports(&self) -> impl Iterator<Item = &NodeReport> {
-        heard_reports(self.nodes)
+        reachable_reports(self.nodes)
     }
 
     /// Returns the voters that are unreachable or unable to vote, and the total number of voters.

@@ -8,7 +8,7 @@ use gslb_state::{Generation, Revision};
 const RESYNC_RECENT_MS: u64 = 10 * 60 * 1_000;
 
 /// Returns the warnings about observers. `revision` is the revision of the replicated state.
-pub(crate) fn warnings(observers: &[NodeStatus], at: Revision) -> Vec<String> {
+pub(crate) fn warnings(observers: &[NodeStatus], revision: Revision) -> Vec<String> {
     let mut warnings = Vec::new();
     for status in observers {
         let name = &status.node.name;
@@ -35,10 +35,10 @@ pub(crate) fn warnings(observers: &[NodeStatus], at: Revision) -> Vec<String> {
                  it, up to an hour after it was last reachable"
             ));
         }
-        if report.served < at && !has_failed_build(report) {
+        if report.served < revision && !has_failed_build(report) {
             let served = report.served;
             warnings.push(format!(
-                "observer {name} is behind: it serves revision {served}, the cluster is at {at}"
+                "observer {name} is behind: it serves revision {served}, the cluster is at {revision}"
             ));
         }
         if report.space.level != SpaceLevel::Roomy {
@@ -53,7 +53,7 @@ pub(crate) fn warnings(observers: &[NodeStatus], at: Revision) -> Vec<String> {
                  since its start): its log says why"
             ));
         }
-        if feed.places.as_ref().is_some_and(|fed| *fed != report.places.id) {
+        if feed.places.as_ref().is_some_and(|upstream| *upstream != report.places.id) {
             warnings.push(format!(
                 "observer {name} uses other place data than the node that it follows: give it the \
                  same files, or set [place] from = \"feed\""
@@ -83,18 +83,19 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_an_observer_is_said_in_words() {
-        let fed = |places: &str| FeedLine { places: Some(places.into()), ..FeedLine::default() };
+    fn observer_problems_cause_warnings() {
+        let feed_with =
+            |places: &str| FeedLine { places: Some(places.into()), ..FeedLine::default() };
         let resynced = |resynced_ms_ago| {
-            status(true, Some(report(FeedLine { resyncs: 2, resynced_ms_ago, ..fed("a") })))
+            status(true, Some(report(FeedLine { resyncs: 2, resynced_ms_ago, ..feed_with("a") })))
         };
         let cases = [
             (status(false, None), Some("is not connected")),
             (
-                status(false, Some(report(fed("a")))),
+                status(false, Some(report(feed_with("a")))),
                 Some("has been unreachable for 90 s: it is down, or answers from revision 0.7"),
             ),
-            (status(true, Some(report(fed("b")))), Some("other place data")),
+            (status(true, Some(report(feed_with("b")))), Some("other place data")),
             (resynced(Some(0)), Some("had to fetch the whole state again 90 s ago")),
             (resynced(Some(RESYNC_RECENT_MS - 90_001)), Some("(2 times since its start)")),
             (resynced(Some(RESYNC_RECENT_MS - 90_000)), None),
@@ -102,17 +103,22 @@ mod tests {
             (
                 status(
                     true,
-                    Some(NodeReport { reads_generation: Generation::FIRST, ..report(fed("a")) }),
+                    Some(NodeReport {
+                        reads_generation: Generation::FIRST,
+                        ..report(feed_with("a"))
+                    }),
                 ),
                 Some("observer edge runs an older version: upgrade it"),
             ),
-            (status(true, Some(report(fed("a")))), None),
+            (status(true, Some(report(feed_with("a")))), None),
         ];
-        for (status, wanted) in cases {
-            let told = warnings(std::slice::from_ref(&status), Revision { history: 0, index: 7 });
-            match wanted {
-                Some(wanted) => assert!(told.len() == 1 && told[0].contains(wanted), "{told:?}"),
-                None => assert!(told.is_empty(), "{told:?}"),
+        for (status, expected) in cases {
+            let actual = warnings(std::slice::from_ref(&status), Revision { history: 0, index: 7 });
+            match expected {
+                Some(expected) => {
+                    assert!(actual.len() == 1 && actual[0].contains(expected), "{actual:?}")
+                }
+                None => assert!(actual.is_empty(), "{actual:?}"),
             }
         }
     }

@@ -14,64 +14,64 @@ impl Members<'_> {
     /// Returns an alarm if the cluster has no quorum, or if some voters are lost and the quorum is at risk.
     pub(crate) fn quorum(&self) -> Option<String> {
         let meanwhile = if self.has_state() {
-            format!("changes are refused; {}", self.when_stale.in_words())
+            format!("changes are refused; {}", self.when_stale.describe())
         } else {
             "changes are refused, and this node has no data yet to answer DNS queries".to_owned()
         };
-        let (lost, of) = self.lost_voters();
+        let (lost, voters) = self.lost_voters();
         match self.raft.quorum_age_ms {
             _ if self.raft.leader.is_none() => {
-                Some(format!("no leader: {meanwhile}. {}", self.way_out(&lost, of)))
+                Some(format!("no leader: {meanwhile}. {}", self.recovery_advice(&lost, voters)))
             }
             Some(ms) if ms > QUORUM_AGE_MS_MAX => {
-                let (seconds, way_out) = (ms / 1_000, self.way_out(&lost, of));
+                let (seconds, advice) = (ms / 1_000, self.recovery_advice(&lost, voters));
                 Some(format!(
-                    "no quorum for {seconds} s, as seen from this node: {meanwhile}. {way_out}"
+                    "no quorum for {seconds} s, as seen from this node: {meanwhile}. {advice}"
                 ))
             }
             _ if lost.is_empty() => None,
-            _ => Some(self.margin(&lost, of)),
+            _ => Some(self.margin(&lost, voters)),
         }
     }
 
     /// Returns whether this node has any data from which to answer DNS queries. A node that never joined has no data.
     fn has_state(&self) -> bool {
-        let asked = self.reports().find(|report| report.id == self.raft.node_id);
+        let own_report = self.reports().find(|report| report.id == self.raft.node_id);
         self.raft.applied_index > 0
-            && asked.is_none_or(|report| report.served > Revision::default())
+            && own_report.is_none_or(|report| report.served > Revision::default())
     }
 
-    fn way_out(&self, lost: &[u64], of: usize) -> String {
-        let (needed, heard) = (of / 2 + 1, of - lost.len());
-        if of == 0 {
+    fn recovery_advice(&self, lost: &[u64], voters: usize) -> String {
+        let (needed, reachable) = (voters / 2 + 1, voters - lost.len());
+        if voters == 0 {
             return "This node has not joined: it waits until the other nodes reach it. Check that they run, and \
                     that its address in [raft] is the one that `gslbctl node add` was given"
                 .to_owned();
         }
-        if heard >= needed {
+        if reachable >= needed {
             return format!(
-                "{heard} of {of} voters are reachable, so an election is in progress. If it takes \
+                "{reachable} of {voters} voters are reachable, so an election is in progress. If it takes \
                  longer than half a minute, look for errors in the logs of the nodes"
             );
         }
-        let (asked, names) = (self.name(self.raft.node_id), self.names(lost));
+        let (own_name, names) = (self.name(self.raft.node_id), self.names(lost));
         format!(
-            "A quorum needs {needed} of {of} voters; {asked} reaches {heard}, including itself. If \
-             {names} are running, {asked} is cut off: check its network. Otherwise start them again. \
+            "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself. If \
+             {names} are running, {own_name} is cut off: check its network. Otherwise start them again. \
              If they have new addresses, list these as `peers` in [raft] of every node.toml, and restart \
              the nodes. If they are lost for good: gslbctl snapshot restore --help"
         )
     }
 
-    fn margin(&self, lost: &[u64], of: usize) -> String {
-        if of - lost.len() < of / 2 + 1 {
+    fn margin(&self, lost: &[u64], voters: usize) -> String {
+        if voters - lost.len() < voters / 2 + 1 {
             // Raft has not detected the loss of the quorum yet, or it reaches more voters than this node's heartbeats
             // do.
-            return format!("changes may be refused. {}", self.way_out(lost, of));
+            return format!("changes may be refused. {}", self.recovery_advice(lost, voters));
         }
-        let spare = (of.saturating_sub(1) / 2).saturating_sub(lost.len());
+        let spare = (voters.saturating_sub(1) / 2).saturating_sub(lost.len());
         let (count, names) = (lost.len(), self.names(lost));
-        let lost = format!("{count} of {of} voters unreachable or stopped: {names}");
+        let lost = format!("{count} of {voters} voters unreachable or stopped: {names}");
         match spare {
             0 => format!(
                 "{lost}. If one more fails, changes are refused. Start it again, or add a node and run gslbctl \

@@ -1,7 +1,7 @@
 //! Alarms for problems that nodes report about themselves, each with advice for the operator.
 
 use super::Members;
-use crate::context::words::span_words;
+use crate::context::words::format_span;
 use crate::serving::warnings::has_failed_build;
 use gslb_api::{DiskPace, NodeReport, NodeRole, SIGNATURES_LOW_S, SpaceLevel};
 use gslb_state::Revision;
@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 impl Members<'_> {
     /// Returns alarms for the problems that the nodes report about themselves. `revision` is the revision of the
     /// replicated state.
-    pub(crate) fn ailments(&self, at: Revision) -> Vec<String> {
-        let of_each = self.reports().flat_map(|report| ailments(report, at));
-        of_each.chain(self.versions()).collect()
+    pub(crate) fn self_reported_alarms(&self, revision: Revision) -> Vec<String> {
+        let per_node = self.reports().flat_map(|report| node_alarms(report, revision));
+        per_node.chain(self.versions()).collect()
     }
 
     fn versions(&self) -> Option<String> {
@@ -30,21 +30,21 @@ impl Members<'_> {
     }
 }
 
-fn ailments(report: &NodeReport, at: Revision) -> Vec<String> {
+fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
     let name = &report.name;
-    let mut told = Vec::new();
+    let mut alarms = Vec::new();
     if report.space.level != SpaceLevel::Roomy {
-        told.push(format!("node {name}: {}", report.space));
+        alarms.push(format!("node {name}: {}", report.space));
     }
     if report.is_stranger {
-        told.push(format!(
+        alarms.push(format!(
             "node {name} has the wrong data folder: not the one with which it joined the cluster. It \
              gets no updates and cannot vote. Put the old folder back; if it is lost: gslbctl node \
              remove {name}, then add a new node (gslbctl node add)"
         ));
     }
     if let Some(stray) = report.stray {
-        told.push(format!(
+        alarms.push(format!(
             "node {stray} still runs although it was removed, or dates from before the cluster was \
              restored. It contacts node {name} and gives outdated answers. Stop it and empty its \
              folders"
@@ -53,75 +53,75 @@ fn ailments(report: &NodeReport, at: Revision) -> Vec<String> {
     match &report.halted {
         // The disk space alarm above already covers a full disk.
         Some(_) if report.space.level == SpaceLevel::Full => {}
-        Some(why) if report.role == NodeRole::Stopped => told.push(format!(
-            "node {name} gets no updates, but still answers DNS queries: {why}. It retries at least \
+        Some(reason) if report.role == NodeRole::Stopped => alarms.push(format!(
+            "node {name} gets no updates, but still answers DNS queries: {reason}. It retries at least \
              once a minute; if this persists, check the disk of its data folder (dmesg, smartctl -a, \
              gslb-node data verify)"
         )),
-        Some(why) => told.push(format!(
-            "node {name} gets no updates: {why}. It still answers, with outdated data. Upgrade it to \
+        Some(reason) => alarms.push(format!(
+            "node {name} gets no updates: {reason}. It still answers, with outdated data. Upgrade it to \
              the version of the others"
         )),
         None => {}
     }
-    told.extend(slow_disk(name, &report.disk));
+    alarms.extend(slow_disk(name, &report.disk));
     if !report.subtracted.is_empty() {
-        let whose = match report.feed {
+        let source = match report.feed {
             None => "its own probes",
             Some(_) => "probes of the node that it follows",
         };
-        told.push(format!(
-            "node {name} removed {} from its answers without a quorum, because {whose} fail (when_stale in \
+        alarms.push(format!(
+            "node {name} removed {} from its answers without a quorum, because {source} fail (when_stale in \
              node.toml). This ends once the nodes agree on it again",
             report.subtracted.join(", ")
         ));
     }
-    if let Some(why) = &report.backup_failed {
-        told.push(format!("node {name} could not save its backup: {why}"));
+    if let Some(reason) = &report.backup_failed {
+        alarms.push(format!("node {name} could not save its backup: {reason}"));
     }
-    if let Some(why) = &report.sealed {
-        told.push(format!(
-            "node {name} cannot open the cluster's keys: {why}. No node can join through it, and signed zones may \
+    if let Some(reason) = &report.sealed {
+        alarms.push(format!(
+            "node {name} cannot open the cluster's keys: {reason}. No node can join through it, and signed zones may \
              get SERVFAIL from it, at the latest after a restart. Copy cluster.key to its identity folder (mode 0600): \
              from a healthy node or, after gslbctl cluster rotate-key, from the cluster's folder. If the keys were lost in \
              a restore: gslbctl cluster issuer, and for each signed zone gslbctl dnssec disable ZONE --force"
         ));
     }
-    told.extend(old_signatures(report));
-    if let Some(says) = &report.audit_missing {
-        told.push(format!(
-            "node {name} lacks part of the audit trail: {says}. It keeps trying; gslbctl audit verify \
+    alarms.extend(old_signatures(report));
+    if let Some(message) = &report.audit_missing {
+        alarms.push(format!(
+            "node {name} lacks part of the audit trail: {message}. It keeps trying; gslbctl audit verify \
              shows the progress"
         ));
     }
-    told.extend(behind(report, at));
-    told
+    alarms.extend(behind(report, revision));
+    alarms
 }
 
 /// Returns an alarm for a node that does not serve `revision`, unless another warning gives the reason.
-fn behind(report: &NodeReport, at: Revision) -> Option<String> {
+fn behind(report: &NodeReport, revision: Revision) -> Option<String> {
     let is_explained = report.halted.is_some() || report.is_stranger || has_failed_build(report);
     let NodeReport { name, served, .. } = report;
     let advice = match &report.pending {
-        Some(pending) if pending.traffic_served >= at => {
+        Some(pending) if pending.traffic_served >= revision => {
             "It is building a large change; its health, drains and weights are current"
         }
         _ => "If this persists, check its log and its network to the leader",
     };
-    (*served < at && !is_explained).then(|| {
+    (*served < revision && !is_explained).then(|| {
         format!(
-            "node {name} is behind: it serves revision {served}, the cluster is at {at}. {advice}"
+            "node {name} is behind: it serves revision {served}, the cluster is at {revision}. {advice}"
         )
     })
 }
 
 fn old_signatures(report: &NodeReport) -> Option<String> {
-    let of = report.signing.as_ref().filter(|of| of.ends_in_s < SIGNATURES_LOW_S)?;
+    let signing = report.signing.as_ref().filter(|signing| signing.ends_in_s < SIGNATURES_LOW_S)?;
     Some(format!(
         "node {}: its DNSSEC signatures expire in {}, then resolvers answer SERVFAIL. They were not renewed: check its \
          log, its clock, and the node that it follows",
         report.name,
-        span_words(of.ends_in_s)
+        format_span(signing.ends_in_s)
     ))
 }
 

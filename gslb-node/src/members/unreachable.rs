@@ -8,7 +8,7 @@
 //! ```
 
 use super::Members;
-use crate::context::words::span_words;
+use crate::context::words::format_span;
 use gslb_api::{MemberKind, Miss, NodeStatus, Way};
 use gslb_consensus::raft::Timers;
 use std::collections::BTreeMap;
@@ -16,16 +16,17 @@ use std::time::Duration;
 
 impl Members<'_> {
     /// Returns alarms for nodes that cannot reach each other, with the likely cause.
-    pub(crate) fn silence(&self) -> Vec<String> {
-        let mut told: Vec<String> = self.nodes.iter().filter_map(|n| self.missing(n)).collect();
-        told.extend(self.cut_ways());
-        told.extend(self.long_ways());
-        told
+    pub(crate) fn connectivity_alarms(&self) -> Vec<String> {
+        let mut alarms: Vec<String> =
+            self.nodes.iter().filter_map(|n| self.unreachable_alarm(n)).collect();
+        alarms.extend(self.broken_link_alarms());
+        alarms.extend(self.slow_link_alarm());
+        alarms
     }
 
-    fn missing(&self, status: &NodeStatus) -> Option<String> {
+    fn unreachable_alarm(&self, status: &NodeStatus) -> Option<String> {
         let (id, name) = (status.node.id, &status.node.name);
-        if status.heard || self.is_heard_by_another(id) {
+        if status.heard || self.is_reached_by_peer(id) {
             return None;
         }
         if status.node.member == MemberKind::Added {
@@ -36,67 +37,67 @@ impl Members<'_> {
             ));
         }
         let since = match status.heard_ms_ago {
-            Some(ms) => format!("has been unreachable for {}", span_words(ms / 1_000)),
+            Some(ms) => format!("has been unreachable for {}", format_span(ms / 1_000)),
             None => "is unreachable".to_owned(),
         };
         let address = self.address(id);
-        let asked = self.reports().find(|report| report.id == self.raft.node_id);
-        let why = match asked.and_then(|report| report.ways.get(&id)) {
+        let own_report = self.reports().find(|report| report.id == self.raft.node_id);
+        let reason = match own_report.and_then(|report| report.ways.get(&id)) {
             Some(Way { missed: Some(Miss::Refused), .. }) => format!(
                 "{address} refuses connections, so gslb-node is not running there. Start it; if it \
                  exits at once, its log says why (exit code 3: run gslb-node data verify)"
             ),
-            Some(Way { missed: Some(Miss::Distrust), why, .. }) => format!(
+            Some(Way { missed: Some(Miss::Distrust), why: reason, .. }) => format!(
                 "{address} answers, but {}. Check the clocks (timedatectl) and identity folders of both nodes",
-                why.as_deref().unwrap_or("the certificates do not match")
+                reason.as_deref().unwrap_or("the certificates do not match")
             ),
             _ => format!(
                 "no reply from {address}: the machine is down or hangs, or the network is broken. \
                  Check the machine, then routes and firewalls"
             ),
         };
-        Some(format!("node {name} {since}: {why}"))
+        Some(format!("node {name} {since}: {reason}"))
     }
 
     /// Returns an alarm for each link that is down although the nodes at both ends are running.
-    fn cut_ways(&self) -> Vec<String> {
-        let mut told = Vec::new();
+    fn broken_link_alarms(&self) -> Vec<String> {
+        let mut alarms = Vec::new();
         for report in self.reports() {
-            for (id, way) in report.ways.iter().filter(|(_, way)| !way.heard) {
-                let alive = self.hears(*id) || self.is_heard_by_another(*id);
-                if way.missed.is_none() || !alive {
+            for (id, link) in report.ways.iter().filter(|(_, link)| !link.heard) {
+                let alive = self.is_reachable(*id) || self.is_reached_by_peer(*id);
+                if link.missed.is_none() || !alive {
                     continue;
                 }
                 let (from, to, address) = (&report.name, self.name(*id), self.address(*id));
-                told.push(format!(
+                alarms.push(format!(
                     "node {from} cannot reach {to} ({address}), although other nodes can: check \
                      routes and firewalls between the two"
                 ));
             }
         }
-        told
+        alarms
     }
 
-    fn long_ways(&self) -> Option<String> {
+    fn slow_link_alarm(&self) -> Option<String> {
         let limit = self.timers.longest_round_trip();
-        let mut long: BTreeMap<(u64, u64), u64> = BTreeMap::new();
+        let mut slow_links: BTreeMap<(u64, u64), u64> = BTreeMap::new();
         for report in self.reports() {
-            for (id, way) in report.ways.iter().filter(|(_, way)| way.heard) {
+            for (id, link) in report.ways.iter().filter(|(_, link)| link.heard) {
                 let ends = (report.id.min(*id), report.id.max(*id));
-                let Some(ms) = way.rtt_ms.filter(|ms| Duration::from_millis(*ms) > limit) else {
+                let Some(ms) = link.rtt_ms.filter(|ms| Duration::from_millis(*ms) > limit) else {
                     continue;
                 };
-                let longest = long.entry(ends).or_default();
+                let longest = slow_links.entry(ends).or_default();
                 *longest = ms.max(*longest);
             }
         }
-        let worst = *long.values().max()?;
-        let way = |((a, b), ms): (&(u64, u64), &u64)| {
+        let worst = *slow_links.values().max()?;
+        let describe = |((a, b), ms): (&(u64, u64), &u64)| {
             format!("{} and {} {ms} ms", self.name(*a), self.name(*b))
         };
-        let ways = long.iter().map(way).collect::<Vec<_>>().join(", ");
+        let links = slow_links.iter().map(describe).collect::<Vec<_>>().join(", ");
         let (timers, limit) = (self.timers.name(), limit.as_millis());
-        let patient = match Timers::for_round_trip(Duration::from_millis(worst)) {
+        let advice = match Timers::for_round_trip(Duration::from_millis(worst)) {
             Some(fit) => format!(
                 "set timers = \"{}\" in [raft] of every node, and restart them one by one",
                 fit.name()
@@ -104,13 +105,13 @@ impl Members<'_> {
             None => "make these nodes non-voting (gslbctl node demote)".to_owned(),
         };
         Some(format!(
-            "high round-trip time between {ways}: the timers \"{timers}\" allow at most {limit} ms, \
-             so the leader may change needlessly. Check the network, or {patient}"
+            "high round-trip time between {links}: the timers \"{timers}\" allow at most {limit} ms, \
+             so the leader may change needlessly. Check the network, or {advice}"
         ))
     }
 
     /// Returns whether any reachable node reports that it reaches node `id`.
-    fn is_heard_by_another(&self, id: u64) -> bool {
-        self.reports().any(|report| report.ways.get(&id).is_some_and(|way| way.heard))
+    fn is_reached_by_peer(&self, id: u64) -> bool {
+        self.reports().any(|report| report.ways.get(&id).is_some_and(|link| link.heard))
     }
 }

@@ -5,34 +5,34 @@ use gslb_state::Generation;
 
 /// Returns an alarm that names the members that block an upgrade of the format generation. Otherwise returns an alarm
 /// for each member that is too old to read the current generation.
-pub(crate) fn generations(nodes: &[NodeStatus], at: Generation) -> Vec<String> {
+pub(crate) fn upgrade_alarms(nodes: &[NodeStatus], current: Generation) -> Vec<String> {
     let members = || nodes.iter().filter(|status| status.node.member != MemberKind::Added);
     let reads = |status: &NodeStatus| {
         let report = status.report.as_ref().filter(|_| status.heard);
         report.map(|report| report.reads_generation)
     };
     let newest = members().filter_map(reads).max().unwrap_or_default();
-    let told = |status: &NodeStatus| match reads(status) {
+    let blocking_reason = |status: &NodeStatus| match reads(status) {
         None => Some(format!("{} is unreachable", status.node.name)),
         Some(reads) if reads < newest => {
             Some(format!("{} runs an older version", status.node.name))
         }
         Some(_) => None,
     };
-    let behind: Vec<String> = members().filter_map(told).collect();
-    if newest > at && !behind.is_empty() {
+    let behind: Vec<String> = members().filter_map(blocking_reason).collect();
+    if newest > current && !behind.is_empty() {
         return vec![format!(
             "the upgrade is not finished: {}. Until all nodes run the new version, its new features \
              are refused, and you can still go back to the old version",
             behind.join(", ")
         )];
     }
-    let lost = members().filter(|status| reads(status).is_some_and(|reads| reads < at));
-    let lost = lost.map(|status| {
+    let too_old = members().filter(|status| reads(status).is_some_and(|reads| reads < current));
+    let too_old = too_old.map(|status| {
         format!(
-            "node {} runs a version that is too old for the cluster, which writes generation {at}. Upgrade it",
+            "node {} runs a version that is too old for the cluster, which writes generation {current}. Upgrade it",
             status.node.name
         )
     });
-    lost.collect()
+    too_old.collect()
 }

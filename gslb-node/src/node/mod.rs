@@ -20,7 +20,7 @@ mod start_error;
 pub(crate) mod wiring;
 
 pub use crate::health::reports::sink as report_sink;
-pub use gslb_serve::keep_no_large_blocks;
+pub use gslb_serve::limit_malloc_thresholds;
 pub use running_node::RunningNode;
 pub(crate) use signals::Signals;
 pub use start_error::StartError;

@@ -3,22 +3,23 @@
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Number of file descriptors that probes, TCP clients and the cluster may need at the same time.
-const ENOUGH: u64 = 16_384;
+const RECOMMENDED_LIMIT: u64 = 16_384;
 
 /// Raises the soft limit of this process to the hard limit, because shells usually allow only 1,024 files. Warns if the
 /// limit is still low.
-pub(super) fn allow() {
+pub(super) fn raise_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current != maximum
         && setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).is_err()
     {
         tracing::warn!(?current, "cannot raise the limit of open files");
     }
-    if let Some(most) = getrlimit(Resource::Nofile).current.filter(|most| *most < ENOUGH) {
+    if let Some(most) = getrlimit(Resource::Nofile).current.filter(|most| *most < RECOMMENDED_LIMIT)
+    {
         tracing::warn!(
             most,
             "the limit of open files is low, so probes of many endpoints may fail. Allow at least \
-             {ENOUGH} (ulimit -n, LimitNOFILE=)"
+             {RECOMMENDED_LIMIT} (ulimit -n, LimitNOFILE=)"
         );
     }
 }
@@ -28,8 +29,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_limit_is_raised_as_far_as_it_may() {
-        allow();
+    fn soft_limit_is_raised_to_hard_limit() {
+        raise_limit();
         let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
         assert_eq!(current, maximum);
     }

@@ -3,10 +3,10 @@
 use super::open_files;
 use super::sockets::Sockets;
 use super::start_error::StartError;
-use crate::config::{NodeConfig, writable};
+use crate::config::{NodeConfig, ensure_writable};
 use crate::control;
 use crate::dnssec::signatures::Signatures;
-use crate::geoip::files::PlaceFiles;
+use crate::geoip::files::GeoipFiles;
 use crate::telemetry::{Metrics, start_log};
 use gslb_consensus::follow;
 use gslb_consensus::raft::{Cluster, ClusterConfig, FeedConfig, Gate};
@@ -23,15 +23,16 @@ pub(super) fn prepare(
     config: NodeConfig,
 ) -> Result<(Arc<NodeConfig>, Arc<Identity>, Sockets), StartError> {
     start_log(&config.log.filter, config.log.is_json).map_err(StartError::Log)?;
-    let identity = identity(&config)?;
-    writable(&config.data).map_err(|error| StartError::Folder(config.data.clone(), error))?;
-    open_files::allow();
+    let identity = load_identity(&config)?;
+    ensure_writable(&config.data)
+        .map_err(|error| StartError::Directory(config.data.clone(), error))?;
+    open_files::raise_limit();
     let sockets = Sockets::open(&config)?;
     Ok((Arc::new(config), Arc::new(identity), sockets))
 }
 
 /// Loads the identity, and checks that the configured name and role match it.
-fn identity(config: &NodeConfig) -> Result<Identity, StartError> {
+fn load_identity(config: &NodeConfig) -> Result<Identity, StartError> {
     let identity = Identity::load(&config.identity).map_err(StartError::Identity)?;
     match &config.name {
         Some(name) if *name != identity.name => {
@@ -43,7 +44,7 @@ fn identity(config: &NodeConfig) -> Result<Identity, StartError> {
         _ if identity.observer && config.backup.is_some() => Err(StartError::Role(
             "this node is an observer, which makes no backups: remove [backup]",
         )),
-        _ if !identity.observer && (!config.observe_from.is_empty() || config.places_from_feed) => {
+        _ if !identity.observer && (!config.observe_from.is_empty() || config.geoip_from_feed) => {
             Err(StartError::Role(
                 "this node is a member, not an observer: remove [observe] and [place] from",
             ))
@@ -61,21 +62,21 @@ pub(super) fn seed() -> Result<u64, StartError> {
 
 /// Returns the watcher of the node's GeoIP files, which are configured or downloaded from the feed. Also returns the
 /// sender for the paths of new downloads.
-pub(super) fn place_files(
+pub(super) fn geoip_files(
     config: &NodeConfig,
     metrics: &Metrics,
-) -> (PlaceFiles, watch::Sender<Vec<PathBuf>>) {
-    let files = if config.places_from_feed {
+) -> (GeoipFiles, watch::Sender<Vec<PathBuf>>) {
+    let files = if config.geoip_from_feed {
         follow::stored_places(&config.data)
     } else {
         config.databases.clone()
     };
-    let places = PlaceFiles::new(&files, metrics);
+    let geoip = GeoipFiles::new(&files, metrics);
     let fetched = watch::Sender::new(files);
-    if config.places_from_feed {
-        (places.with_source(fetched.subscribe()), fetched)
+    if config.geoip_from_feed {
+        (geoip.with_source(fetched.subscribe()), fetched)
     } else {
-        (places, fetched)
+        (geoip, fetched)
     }
 }
 
@@ -100,8 +101,8 @@ pub(super) fn cluster_config(
         clock: signatures.keys.clock(),
         gate: Some(gate),
         feed: FeedConfig {
-            from: config.observe_from.clone(),
-            shelf: Arc::default(),
+            upstreams: config.observe_from.clone(),
+            geoip_files: Arc::default(),
             signatures: Arc::clone(&signatures.store),
             cookies: Arc::default(),
             probes: watch::Sender::default(),
@@ -114,17 +115,18 @@ pub(super) fn cluster_config(
 pub(super) async fn open_all(
     config: ClusterConfig,
     listener: std::net::TcpListener,
-    mut places: PlaceFiles,
-) -> Result<(Cluster, PlaceFiles, Trail), StartError> {
+    mut geoip: GeoipFiles,
+) -> Result<(Cluster, GeoipFiles, Trail), StartError> {
     let audit = config.data_dir.join("audit");
-    let broken = |error: tokio::task::JoinError| StartError::System(error.to_string());
+    let join_error = |error: tokio::task::JoinError| StartError::System(error.to_string());
     let loading = spawn_blocking(move || {
-        places.load_first();
-        places
+        geoip.load_first();
+        geoip
     });
-    let started = spawn_blocking(move || Cluster::start(config, listener)).await.map_err(broken)?;
+    let started =
+        spawn_blocking(move || Cluster::start(config, listener)).await.map_err(join_error)?;
     let cluster = started.map_err(StartError::Cluster)?;
     // Open the audit trail only after Raft has locked the data directory.
-    let trail = Trail::open(&audit).map_err(|error| StartError::Folder(audit, error))?;
-    Ok((cluster, loading.await.map_err(broken)?, trail))
+    let trail = Trail::open(&audit).map_err(|error| StartError::Directory(audit, error))?;
+    Ok((cluster, loading.await.map_err(join_error)?, trail))
 }

@@ -9,16 +9,16 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 
-use super::opening::{cluster_config, open_all, place_files, prepare, seed};
-use super::signals::{Signals, input_ends};
+use super::opening::{cluster_config, geoip_files, open_all, prepare, seed};
+use super::signals::{Signals, wait_for_stdin_eof};
 use super::start_error::StartError;
 use super::wiring::Wiring;
 use super::{observing, removal};
-use crate::anycast::{Announcer, Parts, forget_routes};
-use crate::capacity::demand::tell_demand;
+use crate::anycast::{Announcer, AnnouncerParams, forget_routes};
+use crate::capacity::demand::report_demand;
 use crate::certificates::dns_over_tls::DnsCertificate;
 use crate::certificates::files::Certificates;
-use crate::compiling::Compiling;
+use crate::compiling::SharedCompiler;
 use crate::config::{NodeConfig, WhenStale};
 use crate::context::Context;
 use crate::context::peers::Heartbeats;
@@ -28,12 +28,12 @@ use crate::dns::server::Dns;
 use crate::dnssec::signatures::Signatures;
 use crate::fallback::Fallback;
 use crate::features::Features;
-use crate::geoip::files::PlaceFiles;
-use crate::geoip::rollout::PlaceRollout;
-use crate::health::metrics::forget_probes;
-use crate::health::own_probes::{Alone, OwnProbes};
+use crate::geoip::files::GeoipFiles;
+use crate::geoip::rollout::GeoipRollout;
+use crate::health::metrics::prune_probe_metrics;
+use crate::health::own_probes::{OwnProbes, QuorumLoss};
 use crate::probe::{
-    Hosts, Network, Outlets, ProbeRates, Reporter, Scheduler, TlsSettings, Watcher,
+    Network, Outlets, ProbeRates, ReferenceHosts, Reporter, Scheduler, TlsSettings, Watcher,
 };
 use crate::serving::{Lanes, Serving, Sources};
 use crate::telemetry::Metrics;
@@ -46,7 +46,7 @@ use gslb_listener::Queues;
 use tokio::time::Instant;
 
 /// Maximum age of the last contact with a quorum for the state to count as fresh, in ms.
-const SHORT_MS: u64 = 1_000;
+const FRESH_QUORUM_AGE_MS: u64 = 1_000;
 
 pub struct RunningNode {
     config: Arc<NodeConfig>,
@@ -70,24 +70,26 @@ impl RunningNode {
     /// Returns the reason why the node cannot start.
     pub async fn start(config: NodeConfig) -> Result<Self, StartError> {
         let (config, identity, sockets) = prepare(config)?;
-        let of_dns = config.dns.tls.as_ref().map(DnsCertificate::load).transpose();
-        let of_dns = of_dns.map_err(StartError::DnsCertificate)?;
-        let certificates = Certificates::new(Arc::clone(&identity), of_dns);
+        let dns_certificate = config.dns.tls.as_ref().map(DnsCertificate::load).transpose();
+        let dns_certificate = dns_certificate.map_err(StartError::DnsCertificate)?;
+        let certificates = Certificates::new(Arc::clone(&identity), dns_certificate);
         let (metrics, slot) = (Metrics::default(), ControlSlot::default());
-        let (places, fetched) = place_files(&config, &metrics);
-        let tables = places.tables.subscribe();
+        let (geoip_watcher, fetched) = geoip_files(&config, &metrics);
+        let tables = geoip_watcher.tables.subscribe();
         let signatures = Signatures::load(&config.data, &identity);
-        let compiling = Compiling::new(seed()?);
+        let compiling = SharedCompiler::new(seed()?);
         let Signatures { store, keys, .. } = &signatures;
-        let trials = Trials::new(config.budget, &compiling, &places.tables, store, keys);
+        let trials = Trials::new(config.budget, &compiling, &geoip_watcher.tables, store, keys);
         let cluster = cluster_config(&config, &identity, &slot, trials.gate(), &signatures);
         let feed = cluster.feed.clone();
-        let (cluster, places, trail) = open_all(cluster, sockets.raft, places).await?;
-        let alone = Alone::default();
-        let (own, states) = (alone.counting.subscribe(), cluster.watch());
-        let signatures = signatures.fed_by(identity.observer.then_some(&cluster));
+        let (cluster, geoip_watcher, trail) =
+            open_all(cluster, sockets.raft, geoip_watcher).await?;
+        let alone = QuorumLoss::default();
+        let (own, states) = (alone.effective.subscribe(), cluster.watch());
+        let signatures = signatures.with_feed(identity.observer.then_some(&cluster));
         let (fallback, sampler) = (Fallback::open(&config.data), Sampler::default());
-        let rollout = PlaceRollout::new(&places, &cluster, &compiling, &fallback, &config.data);
+        let rollout =
+            GeoipRollout::new(&geoip_watcher, &cluster, &compiling, &fallback, &config.data);
         let sources = Sources { states, tables, own, fallback };
         let lanes = Lanes::new(sources, &compiling, signatures, feed.probes, &sampler, &metrics)
             .map_err(StartError::System)?;
@@ -112,12 +114,12 @@ impl RunningNode {
         let _ = slot.set(node.control.clone());
         node.wait_for_state(alone.lost.clone());
         node.start_cookies(feed.cookies);
-        node.follow_files(places, rollout, certificates);
+        node.start_file_watchers(geoip_watcher, rollout, certificates);
         node.start_parent_watch();
         node.start_demand(sampler);
         node.start_anycast();
-        node.start_feeding(feed.shelf, fetched);
-        node.tasks.spawn(lanes.run(node.cluster().timers().clocks_read()));
+        node.start_feeding(feed.geoip_files, fetched);
+        node.tasks.spawn(lanes.run(node.cluster().timers().clock_check_duration()));
         node.start_backups();
         node.start_probes(alone);
         node.start_api(sockets.api, sockets.plain)?;
@@ -153,7 +155,7 @@ impl RunningNode {
     pub async fn run(mut self, with_stdin: bool) -> Result<(), StartError> {
         let signals = Signals::new().and_then(|signals| {
             if with_stdin {
-                signals.watch("standard input ended", input_ends)?;
+                signals.watch("standard input ended", wait_for_stdin_eof)?;
             }
             Ok(signals)
         });
@@ -161,18 +163,18 @@ impl RunningNode {
             Ok(signals) => self.serve(signals).await,
             Err(error) => Err(StartError::System(error.to_string())),
         };
-        self.end().await;
+        self.shut_down().await;
         ended
     }
 
-    fn follow_files(
+    fn start_file_watchers(
         &mut self,
-        places: PlaceFiles,
-        rollout: PlaceRollout,
+        geoip_watcher: GeoipFiles,
+        rollout: GeoipRollout,
         certificates: Certificates,
     ) {
-        self.tasks.spawn(places.follow());
-        self.tasks.spawn(rollout.follow());
+        self.tasks.spawn(geoip_watcher.watch_files());
+        self.tasks.spawn(rollout.run());
         let Serving { compiling, fallback, tables, .. } = &*self.features.serving;
         let states = self.cluster().watch();
         self.tasks.spawn(self.features.latency.builds.clone().build_latency_tables(
@@ -181,7 +183,7 @@ impl RunningNode {
             states,
             tables.clone(),
         ));
-        self.tasks.spawn(certificates.follow());
+        self.tasks.spawn(certificates.watch_files());
     }
 
     fn start_anycast(&mut self) {
@@ -199,7 +201,7 @@ impl RunningNode {
         } else {
             self.config.site.clone()
         };
-        let parts = Parts {
+        let parts = AnnouncerParams {
             config,
             node,
             site,
@@ -213,7 +215,7 @@ impl RunningNode {
     fn start_demand(&mut self, sampler: Sampler) {
         let dns = Arc::clone(&self.features.dns);
         self.tasks.spawn(Arc::clone(&dns).sample_answer_rates());
-        self.tasks.spawn(sampler.follow(dns, self.config.dns.sample_clients));
+        self.tasks.spawn(sampler.run(dns, self.config.dns.sample_clients));
     }
 
     async fn serve(&mut self, mut signals: Signals) -> Result<(), StartError> {
@@ -240,7 +242,7 @@ impl RunningNode {
         while removed.wait_for(|removed| !removed).await.is_ok() {
             // If a quorum has just been reached, clear the stale flag now, so that the first answers are not treated as
             // stale.
-            if self.cluster().status().quorum_age_ms.is_some_and(|age| age < SHORT_MS) {
+            if self.cluster().status().quorum_age_ms.is_some_and(|age| age < FRESH_QUORUM_AGE_MS) {
                 self.features.serving.publication.set_stale(Staleness::Fresh);
             }
             let addresses = self.features.dns.open().map_err(StartError::Dns)?;
@@ -254,7 +256,7 @@ impl RunningNode {
 
     /// Shuts the node down. Withdraws anycast routes first, then closes DNS so that no accepted query goes unanswered,
     /// and stops the cluster last.
-    async fn end(mut self) {
+    async fn shut_down(mut self) {
         self.features.serving.fallback.close();
         if let Some(anycast) = self.features.anycast.announcer.get() {
             anycast.leave().await;
@@ -293,16 +295,22 @@ impl RunningNode {
         if self.config.dns.cookies {
             let identity = Arc::clone(self.identity());
             let publication = Arc::clone(&self.features.serving.publication);
-            let (cluster, given) = (self.cluster(), self.config.dns.cookie_secret);
-            self.tasks.spawn(dns::cookies::follow(identity, cluster, publication, offered, given));
+            let (cluster, configured) = (self.cluster(), self.config.dns.cookie_secret);
+            self.tasks.spawn(dns::cookies::sync_secrets(
+                identity,
+                cluster,
+                publication,
+                offered,
+                configured,
+            ));
         }
     }
 
     fn start_parent_watch(&mut self) {
-        let seen = self.features.dnssec.parent_records.clone();
+        let records = self.features.dnssec.parent_records.clone();
         let servers = self.config.dns.parents.clone();
         if !servers.is_empty() {
-            self.tasks.spawn(dnssec::parent_watch::follow(servers, self.cluster().watch(), seen));
+            self.tasks.spawn(dnssec::parent_watch::run(servers, self.cluster().watch(), records));
         }
     }
 
@@ -318,12 +326,12 @@ impl RunningNode {
     }
 
     /// Starts the health probes. An observer does not probe, and receives the results of its upstream node instead.
-    fn start_probes(&mut self, Alone { lost, counting }: Alone) {
+    fn start_probes(&mut self, QuorumLoss { lost, effective: counting }: QuorumLoss) {
         let when = self.config.dns.when_stale;
         let (cluster, node) = (self.cluster(), self.identity().node_id);
         if self.identity().observer {
             if when == WhenStale::Failover {
-                self.tasks.spawn(health::own_probes::follow(cluster, counting));
+                self.tasks.spawn(health::own_probes::relay_upstream_verdicts(cluster, counting));
             }
             return;
         }
@@ -341,11 +349,11 @@ impl RunningNode {
         let tls = Arc::new(TlsSettings::new(self.config.probe_certificate.clone()));
         let scheduler = Scheduler::new(node, ProbeRates::default(), outlets, Arc::clone(&tls));
         self.tasks.spawn(scheduler.run(cluster.watch()));
-        self.tasks.spawn(forget_probes(self.features.metrics.clone(), node, cluster.watch()));
+        self.tasks.spawn(prune_probe_metrics(self.features.metrics.clone(), node, cluster.watch()));
         let sink = health::reports::sink(&cluster, &self.features.metrics);
-        let hosts = Hosts::new(self.config.references.clone());
+        let hosts = ReferenceHosts::new(self.config.references.clone());
         self.tasks.spawn(hosts.clone().learn());
-        let (references, hears) = (hosts.references(), health::reports::hears(&cluster));
+        let (references, hears) = (hosts.as_check(), health::reports::reachability_check(&cluster));
         let states = cluster.watch();
         let reporter = Reporter::new(
             node,
@@ -373,17 +381,17 @@ impl RunningNode {
 
     /// Starts offering GeoIP files to downstream observers. On an observer, also starts reporting to the upstream node
     /// and, if configured, downloading its GeoIP files.
-    fn start_feeding(&mut self, shelf: Arc<PlaceFileStore>, fetched: watch::Sender<Vec<PathBuf>>) {
-        self.tasks.spawn(geoip::feed::offer(shelf, self.features.geoip.report.clone()));
+    fn start_feeding(&mut self, store: Arc<PlaceFileStore>, fetched: watch::Sender<Vec<PathBuf>>) {
+        self.tasks.spawn(geoip::feed::offer(store, self.features.geoip.report.clone()));
         if !self.identity().observer {
             return;
         }
-        if self.config.places_from_feed {
+        if self.config.geoip_from_feed {
             self.tasks.spawn(geoip::feed::fetch(self.cluster(), fetched));
         }
-        self.tasks.spawn(self.features.serving.fallback.clone().keep_traffic_in_file());
-        self.tasks.spawn(tell_demand(Arc::clone(&self.features.capacity)));
-        let anycast = self.features.anycast.announcer.get().map(Announcer::watch_own);
+        self.tasks.spawn(self.features.serving.fallback.clone().persist_traffic());
+        self.tasks.spawn(report_demand(Arc::clone(&self.features.capacity)));
+        let anycast = self.features.anycast.announcer.get().map(Announcer::watch_health);
         self.tasks.spawn(observing::report(Arc::clone(&self.control.reports), anycast));
     }
 
@@ -407,18 +415,18 @@ impl RunningNode {
         // These tasks run only on members. In particular, an observer's certificate is renewed by an operator, because
         // the cluster only signs certificates of members.
         if !self.identity().observer {
-            self.tasks.spawn(audit.keep_trail());
-            self.tasks.spawn(Arc::clone(audit).mend_trail());
-            self.tasks.spawn(Arc::clone(capacity).keep_load_history(Arc::clone(reports)));
+            self.tasks.spawn(audit.write_trail());
+            self.tasks.spawn(Arc::clone(audit).maintain_trail());
+            self.tasks.spawn(Arc::clone(capacity).record_load_history(Arc::clone(reports)));
             self.tasks.spawn(leader::lead(Arc::clone(&self.features), Arc::clone(reports)));
             self.tasks.spawn(certificates::renewal::run(Arc::clone(context)));
             self.tasks
                 .spawn(notify_secondaries(Arc::clone(zones), self.config.own_dns_addresses()));
             let resolvers = self.config.dns.resolvers.clone();
             let found = Arc::clone(host_names);
-            self.tasks.spawn(hosts::follow(found, context.cluster.watch(), resolvers));
+            self.tasks.spawn(hosts::run_lookups(found, context.cluster.watch(), resolvers));
         }
-        self.tasks.spawn(removal::follow(Arc::clone(context), self.removed.clone()));
+        self.tasks.spawn(removal::watch_removal(Arc::clone(context), self.removed.clone()));
         self.tasks.spawn(Arc::clone(context).send_heartbeats());
         Ok(())
     }

@@ -16,12 +16,12 @@ impl Signals {
     pub(crate) fn new() -> io::Result<Self> {
         let (sender, first) = mpsc::channel(1);
         let signals = Self { sender, first };
-        signals.take("SIGINT", SignalKind::interrupt())?;
-        signals.take("SIGTERM", SignalKind::terminate())?;
+        signals.listen_for("SIGINT", SignalKind::interrupt())?;
+        signals.listen_for("SIGTERM", SignalKind::terminate())?;
         Ok(signals)
     }
 
-    pub(crate) fn take(&self, name: &'static str, kind: SignalKind) -> io::Result<()> {
+    pub(crate) fn listen_for(&self, name: &'static str, kind: SignalKind) -> io::Result<()> {
         let (mut signal, sender) = (signal(kind)?, self.sender.clone());
         tokio::spawn(async move {
             signal.recv().await;
@@ -51,7 +51,7 @@ impl Signals {
 }
 
 /// Reads standard input until end of file, then returns true.
-pub(super) fn input_ends() -> bool {
+pub(super) fn wait_for_stdin_eof() -> bool {
     let mut buffer = [0; 64];
     while matches!(stdin().lock().read(&mut buffer), Ok(read) if read > 0) {}
     true

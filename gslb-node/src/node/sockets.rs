@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, TcpListener};
 
 use super::start_error::StartError;
-use crate::config::{NodeConfig, in_words, try_bind};
+use crate::config::{NodeConfig, describe_bind_error, try_bind};
 
 /// The sockets that are open from startup. The DNS sockets open later, once there is a state to serve.
 pub(super) struct Sockets {
@@ -17,8 +17,8 @@ impl Sockets {
     pub(super) fn open(config: &NodeConfig) -> Result<Self, StartError> {
         for address in &config.dns.listen {
             try_bind(*address).map_err(|error| {
-                let why = in_words(&error);
-                StartError::Listen { what: "cannot answer DNS", address: *address, why }
+                let reason = describe_bind_error(&error);
+                StartError::Listen { what: "cannot answer DNS", address: *address, reason }
             })?;
         }
         for address in config.dns.tls.iter().flat_map(|tls| &tls.listen) {
@@ -36,5 +36,9 @@ fn listen(what: &'static str, address: SocketAddr) -> Result<TcpListener, StartE
         listener.set_nonblocking(true)?;
         Ok(listener)
     });
-    listener.map_err(|error| StartError::Listen { what, address, why: in_words(&error) })
+    listener.map_err(|error| StartError::Listen {
+        what,
+        address,
+        reason: describe_bind_error(&error),
+    })
 }

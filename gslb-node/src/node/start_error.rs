@@ -20,11 +20,11 @@ pub enum StartError {
     },
     /// The configuration file has settings that do not fit the node's role as a member or an observer.
     Role(&'static str),
-    Folder(PathBuf, io::Error),
+    Directory(PathBuf, io::Error),
     Listen {
         what: &'static str,
         address: SocketAddr,
-        why: String,
+        reason: String,
     },
     Dns(ServeError),
     DnsCertificate(String),
@@ -42,7 +42,7 @@ impl StartError {
             | Self::Role(_)
             | Self::DnsCertificate(_)
             | Self::Cluster(raft::StartError::Identity(_)) => 2,
-            Self::Folder(..) | Self::Cluster(raft::StartError::Open(_)) => 3,
+            Self::Directory(..) | Self::Cluster(raft::StartError::Open(_)) => 3,
             Self::Listen { .. } | Self::Dns(_) | Self::Cluster(_) | Self::System(_) => 1,
         }
     }
@@ -51,7 +51,7 @@ impl StartError {
 impl fmt::Display for StartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Log(why) => f.write_str(why),
+            Self::Log(reason) => f.write_str(reason),
             Self::Identity(error) => write!(f, "cannot use the node's identity: {error}"),
             Self::Name { file, identity } => {
                 write!(
@@ -59,15 +59,17 @@ impl fmt::Display for StartError {
                     "the configuration names node {file}, but the identity directory belongs to node {identity}"
                 )
             }
-            Self::Role(what) => f.write_str(what),
-            Self::Folder(folder, error) => {
-                write!(f, "cannot write to the data directory {}: {error}", folder.display())
+            Self::Role(message) => f.write_str(message),
+            Self::Directory(directory, error) => {
+                write!(f, "cannot write to the data directory {}: {error}", directory.display())
             }
-            Self::Listen { what, address, why } => write!(f, "{what} at {address}: {why}"),
+            Self::Listen { what, address, reason } => write!(f, "{what} at {address}: {reason}"),
             Self::Dns(error) => error.fmt(f),
-            Self::DnsCertificate(why) => write!(f, "cannot use the files of [dns.tls]: {why}"),
+            Self::DnsCertificate(reason) => {
+                write!(f, "cannot use the files of [dns.tls]: {reason}")
+            }
             Self::Cluster(error) => write!(f, "{error}"),
-            Self::System(why) => write!(f, "the operating system refused: {why}"),
+            Self::System(reason) => write!(f, "the operating system refused: {reason}"),
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::dns::server::Dns;
 use crate::dnssec::Dnssec;
 use crate::features::Features;
 use crate::geoip::Geoip;
-use crate::geoip::rollout::PlaceRollout;
+use crate::geoip::rollout::GeoipRollout;
 use crate::health::Probes;
 use crate::latency::LatencyTables;
 use crate::serving::Lanes;
@@ -32,7 +32,7 @@ pub(crate) struct Wiring<'a> {
     /// The data directory.
     pub(crate) data: &'a Path,
     pub(crate) lanes: &'a Lanes,
-    pub(crate) rollout: &'a PlaceRollout,
+    pub(crate) rollout: &'a GeoipRollout,
     pub(crate) sampler: Sampler,
     pub(crate) trail: Trail,
     pub(crate) trials: Arc<Trials>,

@@ -8,14 +8,14 @@ use super::observation::Observation;
 use super::target::Target;
 
 /// Maximum number of other addresses that are probed concurrently after one address fails.
-const OTHERS: usize = 3;
+const MAX_FALLBACKS: usize = 3;
 
 /// One prober for each address of a target. The target is up if any address passes.
 pub(super) struct Addresses {
     probers: Vec<Prober>,
     /// Index of the address to probe first, normally the last one that passed. While it passes, no other address is
     /// probed.
-    passed: usize,
+    preferred: usize,
 }
 
 impl Addresses {
@@ -27,17 +27,17 @@ impl Addresses {
             }
             Some((_, addresses)) => {
                 let port = target.address.port();
-                let at = |ip: &IpAddr| {
+                let prober_for = |ip: &IpAddr| {
                     prober(&Target { address: SocketAddr::new(*ip, port), ..target.clone() })
                 };
-                addresses.iter().map(at).collect()
+                addresses.iter().map(prober_for).collect()
             }
         };
-        Self { probers, passed: 0 }
+        Self { probers, preferred: 0 }
     }
 
     pub(super) async fn probe(&mut self) -> Observation {
-        let (before, from) = self.probers.split_at(self.passed.min(self.probers.len()));
+        let (before, from) = self.probers.split_at(self.preferred.min(self.probers.len()));
         let mut in_order = from.iter().chain(before);
         let Some(first) = in_order.next() else {
             return Observation::failed("no address to probe", std::time::Duration::ZERO);
@@ -46,18 +46,21 @@ impl Addresses {
         if first.ok {
             return first;
         }
-        let others = join_all(in_order.take(OTHERS).map(Prober::probe)).await;
+        let others = join_all(in_order.take(MAX_FALLBACKS).map(Prober::probe)).await;
         // Report the failure with the strongest evidence, because this node may have no route to some of the addresses.
-        let most = others.iter().max_by_key(|observation| observation.evidence);
-        let failed = most.filter(|of| of.evidence > first.evidence).cloned().unwrap_or(first);
+        let strongest = others.iter().max_by_key(|observation| observation.evidence);
+        let failed = strongest
+            .filter(|observation| observation.evidence > first.evidence)
+            .cloned()
+            .unwrap_or(first);
         match others.into_iter().zip(1..).find(|(observation, _)| observation.ok) {
             Some((observation, steps)) => {
-                self.passed = (self.passed + steps) % self.probers.len();
+                self.preferred = (self.preferred + steps) % self.probers.len();
                 observation
             }
             None => {
                 // Rotate the starting address, so that addresses beyond the fallback limit are probed too.
-                self.passed = (self.passed + 1) % self.probers.len();
+                self.preferred = (self.preferred + 1) % self.probers.len();
                 failed
             }
         }
@@ -68,8 +71,8 @@ impl Addresses {
 mod tests {
     use super::*;
     use crate::probe::check::Checker;
-    use crate::probe::declared;
     use crate::probe::observation::Passed;
+    use crate::probe::parse_config;
     use crate::probe::target::targets;
     use futures::FutureExt;
     use gslb_state::State;
@@ -77,7 +80,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     #[tokio::test]
-    async fn a_host_name_is_up_while_any_of_its_addresses_answers() {
+    async fn host_name_is_up_if_any_address_passes() {
         let text = "regions = [{ id = \"eu\" }]\nmonitors = [{ id = \"m\", kind = \"tcp\", port = 1 }]\n\
                     [[pools]]\nid = \"web\"\nmonitor = \"m\"\n\
                     endpoints = [{ id = \"a\", region = \"eu\", alias = \"lb.example.net\" }]\n";
@@ -88,13 +91,13 @@ mod tests {
             let is_well = target.address.ip()
                 == IpAddr::from([192, 0, 2, answers.load(Ordering::Relaxed) as u8]);
             let result = if is_well {
-                Ok(Passed::because("connected"))
+                Ok(Passed::with_reason("connected"))
             } else {
                 Err("refused".to_owned().into())
             };
             async move { result }.boxed()
         });
-        let mut state = State { config: declared(text), ..State::default() };
+        let mut state = State { config: parse_config(text), ..State::default() };
         let unknown = targets(&state, &|_, _| true);
         assert!(unknown.is_empty(), "nothing is probed before its addresses are known");
         let name = "lb.example.net".parse().unwrap();
@@ -110,7 +113,11 @@ mod tests {
         while !addresses.probe().await.ok {}
         let so_far = probes.load(Ordering::Relaxed);
         assert!(addresses.probe().await.ok);
-        assert_eq!(probes.load(Ordering::Relaxed), so_far + 1, "the other addresses are not probed");
+        assert_eq!(
+            probes.load(Ordering::Relaxed),
+            so_far + 1,
+            "the other addresses are not probed"
+        );
         well.store(9, Ordering::Relaxed);
         assert!(!addresses.probe().await.ok);
         let gone = probes_at(Vec::new()).probe().await;

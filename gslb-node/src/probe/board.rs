@@ -11,7 +11,7 @@ use super::failure::Evidence;
 
 /// This node's own verdict on an endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Held {
+pub struct OwnVerdict {
     pub up: bool,
     /// The reason reported by the probe that last changed the verdict.
     pub reason: String,
@@ -26,47 +26,48 @@ pub struct Rule {
     invert: bool,
     total: usize,
     /// Whether the monitor has a single probe, whose verdict and reason are used unchanged.
-    plain: bool,
+    is_single: bool,
 }
 
 impl Rule {
-    pub fn of(monitor: &Monitor) -> Self {
+    pub fn from_monitor(monitor: &Monitor) -> Self {
         match &monitor.check {
             Check::Calculated(calculated) => Self {
                 need: calculated.need,
                 invert: monitor.invert,
                 total: calculated.of.len(),
-                plain: false,
+                is_single: false,
             },
             // For other monitors, the prober has already applied `invert` to the probe result.
-            _ => Self { need: Need::All, invert: false, total: 1, plain: true },
+            _ => Self { need: Need::All, invert: false, total: 1, is_single: true },
         }
     }
 
     /// Combines the probes' verdicts. Returns `None` while the missing results could still change the outcome.
-    fn verdict(&self, probes: &BTreeMap<MonitorId, Held>) -> Option<Held> {
-        if self.plain {
+    fn verdict(&self, probes: &BTreeMap<MonitorId, OwnVerdict>) -> Option<OwnVerdict> {
+        if self.is_single {
             return probes.values().next().cloned();
         }
-        let ups = probes.values().filter(|held| held.up).count();
+        let ups = probes.values().filter(|verdict| verdict.up).count();
         let decides = |ups: usize| self.need.decides(ups, probes.len() - ups, self.total);
         let up = decides(ups)? != self.invert;
         // Use the strongest evidence level at which the failures of at least that level alone make the endpoint down.
-        let is_down_by = |least: &Evidence| {
-            let others = probes.values().filter(|held| held.up || held.evidence < *least);
+        let is_down_by = |minimum: &Evidence| {
+            let others =
+                probes.values().filter(|verdict| verdict.up || verdict.evidence < *minimum);
             !up && !self.invert && decides(others.count()) == Some(false)
         };
         let evidence = [Evidence::Refusal, Evidence::Silence].into_iter().find(is_down_by);
         let downs: Vec<String> = probes
             .iter()
-            .filter(|(_, held)| !held.up)
-            .map(|(monitor, held)| format!("{monitor}: {}", held.reason))
+            .filter(|(_, verdict)| !verdict.up)
+            .map(|(monitor, verdict)| format!("{monitor}: {}", verdict.reason))
             .collect();
         let mut reason = format!("{ups} of {} up", self.total);
         if !downs.is_empty() {
             reason = format!("{reason}; {}", downs.join("; "));
         }
-        Some(Held { up, reason, evidence: evidence.unwrap_or_default() })
+        Some(OwnVerdict { up, reason, evidence: evidence.unwrap_or_default() })
     }
 }
 
@@ -89,12 +90,12 @@ pub struct Renewals {
 #[derive(Debug)]
 struct Entry {
     rule: Rule,
-    probes: BTreeMap<MonitorId, Held>,
+    probes: BTreeMap<MonitorId, OwnVerdict>,
 }
 
 impl Board {
     /// Sets the rule of every probed endpoint. Endpoints without a rule are removed from the board.
-    pub fn follow(&self, rules: BTreeMap<EndpointId, Rule>) {
+    pub fn set_rules(&self, rules: BTreeMap<EndpointId, Rule>) {
         self.with(|endpoints| {
             endpoints.retain(|id, _| rules.contains_key(id));
             for (id, rule) in rules {
@@ -108,10 +109,10 @@ impl Board {
         self.changes.send_modify(|count| *count += 1);
     }
 
-    pub fn set_verdict(&self, endpoint: &EndpointId, monitor: &MonitorId, held: Held) {
+    pub fn set_verdict(&self, endpoint: &EndpointId, monitor: &MonitorId, verdict: OwnVerdict) {
         self.with(|endpoints| {
             if let Some(entry) = endpoints.get_mut(endpoint) {
-                entry.probes.insert(monitor.clone(), held);
+                entry.probes.insert(monitor.clone(), verdict);
             }
         });
         self.changes.send_modify(|count| *count += 1);
@@ -120,11 +121,11 @@ impl Board {
     /// Records the evidence of another failure of a probe that is already down, if it is stronger than the recorded
     /// evidence.
     pub fn confirm_failure(&self, endpoint: &EndpointId, monitor: &MonitorId, evidence: Evidence) {
-        let says_more = self.with(|endpoints| {
+        let strengthened = self.with(|endpoints| {
             let probe = endpoints.get_mut(endpoint)?.probes.get_mut(monitor)?;
             (!probe.up && probe.evidence < evidence).then(|| probe.evidence = evidence)
         });
-        if says_more.is_some() {
+        if strengthened.is_some() {
             self.changes.send_modify(|count| *count += 1);
         }
     }
@@ -138,7 +139,7 @@ impl Board {
         });
     }
 
-    pub fn all(&self) -> BTreeMap<EndpointId, Held> {
+    pub fn all(&self) -> BTreeMap<EndpointId, OwnVerdict> {
         self.with(|endpoints| {
             let verdict = |(id, entry): (&EndpointId, &Entry)| {
                 Some((id.clone(), entry.rule.verdict(&entry.probes)?))
@@ -148,7 +149,7 @@ impl Board {
     }
 
     pub fn verdicts(&self) -> BTreeMap<EndpointId, bool> {
-        self.all().into_iter().map(|(id, held)| (id, held.up)).collect()
+        self.all().into_iter().map(|(id, verdict)| (id, verdict.up)).collect()
     }
 
     /// Requests a reset of all verdicts, and waits until the scheduler has discarded the old ones.
@@ -187,25 +188,26 @@ mod tests {
     impl Board {
         /// Sets the verdict of a probe, with inconclusive evidence.
         pub fn set(&self, endpoint: &EndpointId, monitor: &MonitorId, up: bool, reason: &str) {
-            let held = Held { up, reason: reason.to_owned(), evidence: Evidence::Doubtful };
-            self.set_verdict(endpoint, monitor, held);
+            let verdict =
+                OwnVerdict { up, reason: reason.to_owned(), evidence: Evidence::Doubtful };
+            self.set_verdict(endpoint, monitor, verdict);
         }
     }
 
     fn board(need: Need, invert: bool, total: usize) -> (Board, EndpointId) {
         let board = Board::default();
         let id: EndpointId = "e".parse().unwrap();
-        let rule = Rule { need, invert, total, plain: false };
-        board.follow(BTreeMap::from([(id.clone(), rule)]));
+        let rule = Rule { need, invert, total, is_single: false };
+        board.set_rules(BTreeMap::from([(id.clone(), rule)]));
         (board, id)
     }
 
     #[test]
-    fn a_calculated_verdict_comes_when_the_missing_ones_cannot_change_it() {
+    fn calculated_verdict_waits_until_decided() {
         let (board, id) = board(Need::Count(2), false, 3);
         let set = |monitor: &str, up, reason| {
             board.set(&id, &monitor.parse().unwrap(), up, reason);
-            board.all().remove(&id).map(|held| (held.up, held.reason))
+            board.all().remove(&id).map(|verdict| (verdict.up, verdict.reason))
         };
         assert_eq!(set("a", true, "HTTP 200"), None);
         assert_eq!(set("b", false, "refused"), None);
@@ -218,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_calculated_verdict_says_as_much_as_the_failures_that_it_needs() {
+    fn calculated_evidence_follows_deciding_failures() {
         use Evidence::{Doubtful, Refusal, Silence};
         for (need, invert, failures, evidence) in [
             (Need::All, false, [Some(Refusal), None], Refusal),
@@ -235,24 +237,24 @@ mod tests {
                 board.set(&id, &monitor, failure.is_none(), "x");
                 board.confirm_failure(&id, &monitor, failure.unwrap_or_default());
             }
-            let held = &board.all()[&id];
-            assert_eq!((held.up, held.evidence), (false, evidence), "{need:?} {failures:?}");
+            let verdict = &board.all()[&id];
+            assert_eq!((verdict.up, verdict.evidence), (false, evidence), "{need:?} {failures:?}");
         }
     }
 
     #[test]
-    fn later_failures_can_only_say_more() {
+    fn later_failures_only_strengthen_evidence() {
         let (board, id) = board(Need::All, false, 1);
         let monitor = "a".parse().unwrap();
         let (changes, evidence) = (board.watch(), || board.all()[&id].evidence);
         board.set(&id, &monitor, false, "no answer within 2s");
-        for (seen, kept, signals) in [
+        for (seen, expected, signals) in [
             (Evidence::Silence, Evidence::Silence, 3),
             (Evidence::Refusal, Evidence::Refusal, 4),
             (Evidence::Doubtful, Evidence::Refusal, 4),
         ] {
             board.confirm_failure(&id, &monitor, seen);
-            assert_eq!((evidence(), *changes.borrow()), (kept, signals));
+            assert_eq!((evidence(), *changes.borrow()), (expected, signals));
         }
         board.set(&id, &monitor, true, "connected");
         board.confirm_failure(&id, &monitor, Evidence::Refusal);
@@ -260,13 +262,13 @@ mod tests {
     }
 
     #[test]
-    fn an_endpoint_that_is_no_longer_probed_is_forgotten() {
+    fn unprobed_endpoint_is_removed() {
         let (board, id) = board(Need::All, false, 1);
         let other: EndpointId = "other".parse().unwrap();
         board.set(&other, &"a".parse().unwrap(), true, "x");
         assert!(board.all().is_empty(), "the endpoint has no rule");
         board.set(&id, &"a".parse().unwrap(), true, "x");
-        board.follow(BTreeMap::new());
+        board.set_rules(BTreeMap::new());
         assert!(board.all().is_empty());
     }
 }

@@ -45,24 +45,24 @@ impl Failure {
 
     /// Builds a failure from an error. The reason is the message of its root cause, usually from the operating system
     /// or the TLS library.
-    pub(super) fn of(error: &(dyn Error + 'static)) -> Self {
+    pub(super) fn from_error(error: &(dyn Error + 'static)) -> Self {
         let chain = || successors(Some(error), |error| (*error).source());
         let reason = chain().last().map(ToString::to_string).unwrap_or_default();
-        let of_system = chain().filter_map(|error| error.downcast_ref::<io::Error>());
-        let evidence = of_system.map(Evidence::of_error).max().unwrap_or_default();
+        let io_errors = chain().filter_map(|error| error.downcast_ref::<io::Error>());
+        let evidence = io_errors.map(Evidence::from_io_error).max().unwrap_or_default();
         Self { reason, evidence }
     }
 }
 
 impl Evidence {
-    fn of_error(error: &io::Error) -> Self {
-        let is_short = [Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::NOMEM]
+    fn from_io_error(error: &io::Error) -> Self {
+        let is_exhausted = [Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::NOMEM]
             .iter()
-            .any(|of| error.raw_os_error() == Some(of.raw_os_error()));
-        if is_short { Self::NotTried } else { Self::of(error.kind()) }
+            .any(|errno| error.raw_os_error() == Some(errno.raw_os_error()));
+        if is_exhausted { Self::NotTried } else { Self::from_kind(error.kind()) }
     }
 
-    fn of(kind: ErrorKind) -> Self {
+    fn from_kind(kind: ErrorKind) -> Self {
         match kind {
             ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset => Self::Refusal,
             ErrorKind::TimedOut => Self::Silence,
@@ -75,7 +75,7 @@ impl Evidence {
 
 impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
-        Self { reason: error.to_string(), evidence: Evidence::of_error(&error) }
+        Self { reason: error.to_string(), evidence: Evidence::from_io_error(&error) }
     }
 }
 
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refused_and_reset_connections_and_server_errors_are_the_endpoints_own() {
+    fn errors_and_statuses_map_to_evidence() {
         for (kind, evidence) in [
             (ErrorKind::ConnectionRefused, Evidence::Refusal),
             (ErrorKind::ConnectionReset, Evidence::Refusal),
@@ -108,7 +108,7 @@ mod tests {
         ] {
             let error = || io::Error::new(kind, "why");
             assert_eq!(Failure::from(error()).evidence, evidence, "{kind}");
-            assert_eq!(Failure::of(&error()).evidence, evidence, "{kind}");
+            assert_eq!(Failure::from_error(&error()).evidence, evidence, "{kind}");
         }
         let full = io::Error::from_raw_os_error(Errno::MFILE.raw_os_error());
         assert_eq!(Failure::from(full).evidence, Evidence::NotTried);

@@ -44,7 +44,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn jitter_only_shortens_and_by_an_eighth_at_most() {
+    fn jitter_shortens_by_at_most_an_eighth() {
         let full = Duration::from_secs(8);
         let mut jitter = Jitter::new(7, "web-fra-1");
         let (mut least, mut most) = (full, Duration::ZERO);
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn targets_and_nodes_are_not_in_step() {
+    fn start_offsets_differ_by_target_and_node() {
         let firsts = |seed: u64| -> Vec<Duration> {
             let start =
                 |n: u32| Jitter::new(seed, &format!("web-{n}")).within(Duration::from_secs(1));

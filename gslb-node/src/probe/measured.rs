@@ -12,10 +12,10 @@ use super::target::TargetId;
 use super::verdict::Phase;
 
 /// Number of recent results from which the percentiles and the error rate are computed.
-const KEPT: usize = 64;
+const WINDOW_SIZE: usize = 64;
 
 /// How long the load that a load balancer reported remains valid.
-const FRESH: Duration = Duration::from_secs(120);
+const LOAD_MAX_AGE: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Measured {
@@ -47,7 +47,7 @@ struct Window {
     results: Vec<u32>,
     next: usize,
     /// Time at which the load was last reported.
-    loaded: Option<Instant>,
+    load_reported_at: Option<Instant>,
     /// The latest values, except for those that are computed from `results` on demand.
     known: Measured,
 }
@@ -55,7 +55,7 @@ struct Window {
 const FAILURE: u32 = u32::MAX;
 
 impl Window {
-    fn note(&mut self, observation: &Observation, phase: Phase, flaps: u32) {
+    fn record(&mut self, observation: &Observation, phase: Phase, flaps: u32) {
         let took = u32::try_from(observation.took.as_micros()).unwrap_or(FAILURE - 1);
         let result = if observation.ok { took.min(FAILURE - 1) } else { FAILURE };
         let known = &mut self.known;
@@ -68,14 +68,14 @@ impl Window {
             Some(slot) => *slot = result,
             None => self.results.push(result),
         }
-        self.next = (self.next + 1) % KEPT;
+        self.next = (self.next + 1) % WINDOW_SIZE;
         known.probes += 1;
         (known.phase, known.flaps) = (phase, flaps);
         known.reason.clone_from(&observation.reason);
         known.warning.clone_from(&observation.warning);
         known.level = observation.level.or(known.level);
         known.load = observation.load;
-        self.loaded = known.load.map(|_| clock::now());
+        self.load_reported_at = known.load.map(|_| clock::now());
     }
 
     fn measured(&self) -> Measured {
@@ -94,7 +94,8 @@ impl Window {
             errors_permille: u16::try_from(permille).unwrap_or(1_000),
             // Drop an outdated load value, which occurs while probes are paused.
             load: self.known.load.filter(|_| {
-                self.loaded.is_some_and(|at| clock::now().saturating_duration_since(at) < FRESH)
+                self.load_reported_at
+                    .is_some_and(|at| clock::now().saturating_duration_since(at) < LOAD_MAX_AGE)
             }),
             ..self.known.clone()
         }
@@ -107,14 +108,20 @@ pub struct Measures {
 }
 
 impl Measures {
-    pub(super) fn note(&self, target: TargetId, seen: &Observation, phase: Phase, flaps: u32) {
-        self.with(|targets| targets.entry(target).or_default().note(seen, phase, flaps));
+    pub(super) fn record(
+        &self,
+        target: TargetId,
+        observation: &Observation,
+        phase: Phase,
+        flaps: u32,
+    ) {
+        self.with(|targets| targets.entry(target).or_default().record(observation, phase, flaps));
     }
 
     /// Records, as a warning, why a probe result was inconclusive and did not count.
-    pub(super) fn doubt(&self, target: TargetId, why: &str) {
+    pub(super) fn record_inconclusive(&self, target: TargetId, reason: &str) {
         self.with(|targets| {
-            targets.entry(target).or_default().known.warning = Some(why.to_owned())
+            targets.entry(target).or_default().known.warning = Some(reason.to_owned())
         });
     }
 
@@ -143,11 +150,11 @@ mod tests {
     }
 
     #[test]
-    fn percentiles_and_errors_are_of_the_last_results() {
+    fn statistics_cover_only_recent_results() {
         let measures = Measures::default();
-        let passed = |us| Observation::passed(Passed::because("ok"), Duration::from_micros(us));
+        let passed = |us| Observation::passed(Passed::with_reason("ok"), Duration::from_micros(us));
         for us in 1..=100 {
-            measures.note(target(), &passed(us), Phase::Up, 0);
+            measures.record(target(), &passed(us), Phase::Up, 0);
         }
         let now = &measures.all()[&target()];
         // The last 64 probes took 37 to 100 µs.
@@ -155,7 +162,7 @@ mod tests {
         assert!((80..=100).contains(&now.rtt_us_ewma), "{now:?}");
         for _ in 0..16 {
             let failed = Observation::failed("HTTP 500", Duration::from_secs(1));
-            measures.note(target(), &failed, Phase::Down, 3);
+            measures.record(target(), &failed, Phase::Down, 3);
         }
         let now = &measures.all()[&target()];
         assert_eq!((now.errors_permille, now.probes, now.flaps), (250, 116, 3));

@@ -37,17 +37,17 @@ mod trust;
 mod verdict;
 
 pub use board::{Board, Rule};
-pub use check::{Checker, Prober, ask_soa};
+pub use check::{Checker, Prober, query_soa};
 pub use failure::{Evidence, Failure};
 pub use heartbeats::Heartbeats;
 pub use measured::{Measured, Measures};
 pub use network::Network;
 pub use observation::{Observation, Passed};
-pub use references::{Hosts, References};
-pub use reporter::{Hears, Reporter, Sink};
+pub use references::{ReferenceCheck, ReferenceHosts};
+pub use reporter::{PeerCheck, Reporter, Sink};
 pub use scheduler::{Outlets, ProbeRates, Scheduler, Watcher};
 #[cfg(test)]
-pub(crate) use target::declared;
+pub(crate) use target::parse_config;
 pub use target::{Target, TargetId, targets};
 pub use tls::TlsSettings;
 pub use verdict::{Phase, Verdict};

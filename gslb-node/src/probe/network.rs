@@ -10,58 +10,59 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::check::Prober;
-use super::references::Hosts;
+use super::references::ReferenceHosts;
 use super::target::{Target, targets};
 use super::tls::TlsSettings;
 
 /// Time after which an endpoint that has not responded counts as unreachable.
-const WITHIN: Duration = Duration::from_secs(3);
+const REACH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Tests this node's own network, using reference hosts or endpoints.
 pub struct Network {
-    references: Hosts,
+    references: ReferenceHosts,
     tls: Arc<TlsSettings>,
 }
 
 impl Network {
-    pub fn new(references: Hosts, tls: Arc<TlsSettings>) -> Self {
+    pub fn new(references: ReferenceHosts, tls: Arc<TlsSettings>) -> Self {
         Self { references, tls }
     }
 
     /// Returns whether a reference host is reachable. Without usable references, returns whether any of `endpoints`
     /// passes a probe now.
-    pub async fn is_well(&self, state: &State, endpoints: &BTreeSet<EndpointId>) -> bool {
-        if let Some(is_reached) = self.references.reach().await {
+    pub async fn is_working(&self, state: &State, endpoints: &BTreeSet<EndpointId>) -> bool {
+        if let Some(is_reached) = self.references.any_reachable().await {
             return is_reached;
         }
         let mine = |endpoint: &EndpointId, _: &Monitor| endpoints.contains(endpoint);
         let targets = targets(state, &mine);
         // Some endpoints cannot be tested here, so assume that the network works: a push endpoint has recently sent a
         // heartbeat, and an endpoint with an inverted monitor is not expected to respond.
-        let is_asked = |of: &Target| of.monitor.check.is_sent() && !of.monitor.invert;
-        if targets.values().any(|target| !is_asked(target)) {
+        let is_testable =
+            |target: &Target| target.monitor.check.sends_probes() && !target.monitor.invert;
+        if targets.values().any(|target| !is_testable(target)) {
             return true;
         }
         let probers: Vec<Prober> =
             targets.values().map(|target| Prober::new(target, &self.tls)).collect();
         let probes: FuturesUnordered<_> = probers.iter().map(Prober::probe).collect();
         let passed = probes.any(|observation| ready(observation.ok));
-        timeout(WITHIN, passed).await.unwrap_or(false)
+        timeout(REACH_TIMEOUT, passed).await.unwrap_or(false)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::probe::declared;
+    use crate::probe::parse_config;
     use std::net::TcpListener;
 
     #[tokio::test]
-    async fn a_reference_or_without_any_an_endpoint_shows_that_the_network_is_well() {
+    async fn reference_or_endpoint_proves_network_works() {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
-        let there = server.local_addr().unwrap().port();
+        let port = server.local_addr().unwrap().port();
         let text = format!(
-            "[[regions]]\nid = \"eu\"\n[[monitors]]\nid = \"m\"\nkind = \"tcp\"\nport = {there}\n\
+            "[[regions]]\nid = \"eu\"\n[[monitors]]\nid = \"m\"\nkind = \"tcp\"\nport = {port}\n\
              [[monitors]]\nid = \"p\"\nkind = \"push\"\n\
              [[pools]]\nid = \"web\"\nmonitor = \"m\"\nendpoints = [\n\
              {{ id = \"there\", region = \"eu\", address = \"192.0.2.1\", probe = \"127.0.0.1\" }},\n\
@@ -69,15 +70,15 @@ mod tests {
              [[pools]]\nid = \"own\"\nmonitor = \"p\"\nendpoints = [\n\
              {{ id = \"beats\", region = \"eu\", address = \"192.0.2.3\" }},\n]\n"
         );
-        let state = State { config: declared(&text), ..State::default() };
+        let state = State { config: parse_config(&text), ..State::default() };
         // Port 1 on loopback is closed, and a refused connection counts as a response from a reference.
-        let reached = Hosts::new(vec!["127.0.0.1:1".to_owned()]);
+        let reached = ReferenceHosts::new(vec!["127.0.0.1:1".to_owned()]);
         reached.clone().learn().await;
         let (with, without) = (
             Network::new(reached, Arc::default()),
-            Network::new(Hosts::new(Vec::new()), Arc::default()),
+            Network::new(ReferenceHosts::new(Vec::new()), Arc::default()),
         );
-        for (network, endpoints, is_well) in [
+        for (network, endpoints, expected) in [
             (&with, &["gone"][..], true),
             (&with, &[], true),
             (&without, &[], false),
@@ -86,9 +87,9 @@ mod tests {
             (&without, &["beats"], true),
         ] {
             let ids = endpoints.iter().map(|id| id.parse().unwrap()).collect();
-            assert_eq!(network.is_well(&state, &ids).await, is_well, "{endpoints:?}");
+            assert_eq!(network.is_working(&state, &ids).await, expected, "{endpoints:?}");
         }
-        let lost = Network::new(Hosts::lost(), Arc::default());
-        assert!(!lost.is_well(&state, &["there".parse().unwrap()].into()).await);
+        let lost = Network::new(ReferenceHosts::lost(), Arc::default());
+        assert!(!lost.is_working(&state, &["there".parse().unwrap()].into()).await);
     }
 }

@@ -19,7 +19,7 @@ pub struct Passed {
 }
 
 impl Passed {
-    pub fn because(reason: impl Into<String>) -> Self {
+    pub fn with_reason(reason: impl Into<String>) -> Self {
         Self { reason: reason.into(), warning: None, level: None, load: None }
     }
 }
@@ -39,26 +39,28 @@ pub struct Observation {
 impl Observation {
     pub fn passed(passed: Passed, took: Duration) -> Self {
         let Passed { reason, warning, level, load } = passed;
-        let (reason, warning, evidence) = (short(reason), warning.map(short), Evidence::Doubtful);
+        let (reason, warning, evidence) =
+            (shorten(reason), warning.map(shorten), Evidence::Doubtful);
         Self { ok: true, reason, took, warning, evidence, level, load }
     }
 
     pub fn failed(failure: impl Into<Failure>, took: Duration) -> Self {
         let Failure { reason, evidence } = failure.into();
-        let (reason, warning, level, load) = (short(reason), None, None, None);
+        let (reason, warning, level, load) = (shorten(reason), None, None, None);
         Self { ok: false, reason, took, warning, evidence, level, load }
     }
 
     /// Swaps success and failure, for a monitor with `invert`.
     pub fn inverted(self) -> Self {
-        let (reason, evidence) = (short(format!("inverted: {}", self.reason)), Evidence::Doubtful);
+        let (reason, evidence) =
+            (shorten(format!("inverted: {}", self.reason)), Evidence::Doubtful);
         Self { ok: !self.ok, reason, evidence, ..self }
     }
 }
 
 /// Reduces a reason to a single line of at most [`REASON_LEN_MAX`] bytes.
-fn short(reason: String) -> String {
-    let reason = without_numbers(&reason);
+fn shorten(reason: String) -> String {
+    let reason = strip_os_error_codes(&reason);
     let mut line: String = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     if line.len() > REASON_LEN_MAX {
         let end = (0..=REASON_LEN_MAX).rev().find(|at| line.is_char_boundary(*at)).unwrap_or(0);
@@ -68,21 +70,21 @@ fn short(reason: String) -> String {
 }
 
 /// Removes the "(os error N)" suffixes from a reason, because the number only repeats the message.
-fn without_numbers(reason: &str) -> String {
-    let mut words = String::with_capacity(reason.len());
+fn strip_os_error_codes(reason: &str) -> String {
+    let mut stripped = String::with_capacity(reason.len());
     let mut rest = reason;
     while let Some((before, after)) = rest.split_once(" (os error ") {
-        words.push_str(before);
+        stripped.push_str(before);
         let number = after.trim_start_matches(|c: char| c.is_ascii_digit());
         match number.strip_prefix(')') {
             Some(after) => rest = after,
             None => {
-                words.push_str(" (os error ");
+                stripped.push_str(" (os error ");
                 rest = after;
             }
         }
     }
-    words + rest
+    stripped + rest
 }
 
 #[cfg(test)]
@@ -90,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reason_is_one_short_line() {
+    fn reason_is_truncated_to_one_line() {
         let long = format!("a\nb{}", "\u{e9}".repeat(100));
         let observation = Observation::failed(long, Duration::ZERO);
         assert!(observation.reason.starts_with("a b\u{e9}"));
@@ -99,13 +101,13 @@ mod tests {
     }
 
     #[test]
-    fn errors_of_the_system_are_told_without_their_numbers() {
-        for (error, told) in [
+    fn os_error_codes_are_stripped() {
+        for (error, expected) in [
             ("Connection refused (os error 111)", "Connection refused"),
             ("a: b (os error 1); c: d (os error 22)", "a: b; c: d"),
             ("HTTP 200 (os error x)", "HTTP 200 (os error x)"),
         ] {
-            assert_eq!(Observation::failed(error, Duration::ZERO).reason, told);
+            assert_eq!(Observation::failed(error, Duration::ZERO).reason, expected);
         }
     }
 }

@@ -14,27 +14,27 @@ use tokio::time::{sleep, timeout};
 
 /// Time after which a reference that has not responded counts as unreachable. It is long enough to survive one lost
 /// packet.
-const WITHIN: Duration = Duration::from_secs(3);
+const REACH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Initial delay between attempts to reach a reference that has never been reached.
-const AGAIN: Duration = Duration::from_secs(5);
+const RETRY_MIN: Duration = Duration::from_secs(5);
 
 /// Maximum delay between attempts to reach a reference that has never been reached.
-const SELDOM: Duration = Duration::from_secs(300);
+const RETRY_MAX: Duration = Duration::from_secs(300);
 
 /// A callback that returns whether any of the node's references is reachable, or `None` if the node has no usable
 /// reference.
-pub type References = Arc<dyn Fn() -> BoxFuture<'static, Option<bool>> + Send + Sync>;
+pub type ReferenceCheck = Arc<dyn Fn() -> BoxFuture<'static, Option<bool>> + Send + Sync>;
 
 /// A host that the node can reach whenever its own network works.
 struct Reference {
     /// The reference's address, as `host:port`.
     name: String,
-    seen: Mutex<Seen>,
+    state: Mutex<ReferenceState>,
 }
 
 #[derive(Default)]
-struct Seen {
+struct ReferenceState {
     /// The addresses from the last successful lookup. They are kept because the resolver may fail together with the
     /// network.
     addresses: Vec<SocketAddr>,
@@ -42,19 +42,19 @@ struct Seen {
 }
 
 #[derive(Clone)]
-pub struct Hosts(Arc<Vec<Reference>>);
+pub struct ReferenceHosts(Arc<Vec<Reference>>);
 
-impl Hosts {
+impl ReferenceHosts {
     /// Creates the set of references from `host:port` strings.
     pub fn new(names: Vec<String>) -> Self {
-        let reference = |name| Reference { name, seen: Mutex::default() };
+        let reference = |name| Reference { name, state: Mutex::default() };
         Self(Arc::new(names.into_iter().map(reference).collect()))
     }
 
     /// Retries until every reference has been reached once. A reference that has never been reached may be
     /// misconfigured, so it is ignored.
     pub async fn learn(self) {
-        let mut pause = AGAIN;
+        let mut pause = RETRY_MIN;
         loop {
             let mut missing = Vec::new();
             for host in self.0.iter().filter(|host| !host.was_reached()) {
@@ -65,7 +65,7 @@ impl Hosts {
             if missing.is_empty() {
                 return;
             }
-            if pause == AGAIN {
+            if pause == RETRY_MIN {
                 let hosts = missing.join(", ");
                 tracing::warn!(
                     hosts,
@@ -73,57 +73,57 @@ impl Hosts {
                 );
             }
             sleep(pause).await;
-            pause = (pause * 2).min(SELDOM);
+            pause = (pause * 2).min(RETRY_MAX);
         }
     }
 
-    pub fn references(&self) -> References {
+    pub fn as_check(&self) -> ReferenceCheck {
         let hosts = self.clone();
         Arc::new(move || {
             let hosts = hosts.clone();
-            Box::pin(async move { hosts.reach().await })
+            Box::pin(async move { hosts.any_reachable().await })
         })
     }
 
     /// Returns whether any reference is reachable now, or `None` if no reference has ever been reached.
-    pub(super) async fn reach(&self) -> Option<bool> {
+    pub(super) async fn any_reachable(&self) -> Option<bool> {
         let known = self.0.iter().filter(|host| host.was_reached());
-        let looks: FuturesUnordered<_> = known.map(Reference::is_reached).collect();
-        if looks.is_empty() { None } else { Some(looks.any(ready).await) }
+        let attempts: FuturesUnordered<_> = known.map(Reference::is_reached).collect();
+        if attempts.is_empty() { None } else { Some(attempts.any(ready).await) }
     }
 }
 
 impl Reference {
-    fn with<T>(&self, act: impl FnOnce(&mut Seen) -> T) -> T {
-        act(&mut self.seen.lock().ignore_poison())
+    fn with<T>(&self, act: impl FnOnce(&mut ReferenceState) -> T) -> T {
+        act(&mut self.state.lock().ignore_poison())
     }
 
     fn was_reached(&self) -> bool {
-        self.with(|seen| seen.was_reached)
+        self.with(|state| state.was_reached)
     }
 
     /// Returns whether the reference responds at its cached addresses or at freshly resolved ones.
     async fn is_reached(&self) -> bool {
-        let before = self.with(|seen| seen.addresses.clone());
-        let anew = async {
+        let before = self.with(|state| state.addresses.clone());
+        let fresh = async {
             let found = lookup_host(&self.name).await.map(Iterator::collect::<Vec<_>>);
             let found = found.unwrap_or_default();
             if !found.is_empty() {
-                self.with(|seen| seen.addresses.clone_from(&found));
+                self.with(|state| state.addresses.clone_from(&found));
             }
             answers(found).await
         };
         let either = async {
-            let (before, anew) = (answers(before), anew);
-            tokio::pin!(before, anew);
+            let (before, fresh) = (answers(before), fresh);
+            tokio::pin!(before, fresh);
             tokio::select! {
-                is_there = &mut before => is_there || anew.await,
-                is_there = &mut anew => is_there || before.await,
+                is_there = &mut before => is_there || fresh.await,
+                is_there = &mut fresh => is_there || before.await,
             }
         };
-        let is_reached = timeout(WITHIN, either).await.unwrap_or(false);
+        let is_reached = timeout(REACH_TIMEOUT, either).await.unwrap_or(false);
         if is_reached {
-            self.with(|seen| seen.was_reached = true);
+            self.with(|state| state.was_reached = true);
         }
         is_reached
     }
@@ -147,7 +147,7 @@ mod tests {
     /// A host name that cannot be resolved.
     const NOWHERE: &str = "no such host:1";
 
-    impl Hosts {
+    impl ReferenceHosts {
         /// Returns a set with one reference that was reached before and is now unreachable.
         pub(crate) fn lost() -> Self {
             Self(Arc::new(vec![host(NOWHERE, true)]))
@@ -155,12 +155,12 @@ mod tests {
     }
 
     fn host(name: &str, was_reached: bool) -> Reference {
-        let seen = Mutex::new(Seen { addresses: Vec::new(), was_reached });
-        Reference { name: name.to_owned(), seen }
+        let state = Mutex::new(ReferenceState { addresses: Vec::new(), was_reached });
+        Reference { name: name.to_owned(), state }
     }
 
     #[tokio::test]
-    async fn one_that_answers_is_enough_and_refusing_is_an_answer() {
+    async fn any_responding_reference_is_enough() {
         // Port 1 on loopback is closed, so connections to it are refused.
         let here = "127.0.0.1:1";
         for (hosts, reached) in [
@@ -171,15 +171,17 @@ mod tests {
             (vec![host(NOWHERE, false)], None),
             (vec![host(NOWHERE, true), host(here, false)], Some(false)),
         ] {
-            let names: Vec<_> =
-                hosts.iter().map(|of| (of.name.clone(), of.was_reached())).collect();
-            assert_eq!(Hosts(Arc::new(hosts)).references()().await, reached, "{names:?}");
+            let names: Vec<_> = hosts
+                .iter()
+                .map(|reference| (reference.name.clone(), reference.was_reached()))
+                .collect();
+            assert_eq!(ReferenceHosts(Arc::new(hosts)).as_check()().await, reached, "{names:?}");
         }
     }
 
     #[tokio::test]
-    async fn what_is_there_is_learnt_at_the_start() {
-        let hosts = Hosts::new(vec!["127.0.0.1:1".to_owned()]);
+    async fn reachable_references_are_learned_at_startup() {
+        let hosts = ReferenceHosts::new(vec!["127.0.0.1:1".to_owned()]);
         hosts.clone().learn().await;
         assert!(hosts.0[0].was_reached());
     }

@@ -10,9 +10,9 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::board::{Board, Held};
+use super::board::{Board, OwnVerdict};
 use super::failure::Evidence;
-use super::references::References;
+use super::references::ReferenceCheck;
 
 /// The batching window. The first change is reported immediately, and changes within this time after it go into one
 /// report.
@@ -20,12 +20,12 @@ pub(super) const BATCH: Duration = Duration::from_millis(20);
 /// Initial delay before a report that was not accepted is retried.
 const RETRY_FIRST: Duration = Duration::from_millis(50);
 /// Maximum delay before a report that was not accepted is retried.
-const RETRY_LAST: Duration = Duration::from_secs(1);
+const RETRY_MAX: Duration = Duration::from_secs(1);
 /// Maximum time to wait for an accepted report to appear in the local state, before it is sent again.
-const SETTLE: Duration = Duration::from_secs(5);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Interval for checking the references while none of them is reachable.
-const LOOK: Duration = Duration::from_secs(1);
+const REFERENCE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A callback that proposes a probing node's command under the given sequence number. Returns the revision at which the
 /// command was accepted, or an error message.
@@ -33,7 +33,7 @@ pub type Sink =
     Arc<dyn Fn(u64, Command) -> BoxFuture<'static, Result<Revision, String>> + Send + Sync>;
 
 /// A callback that returns whether the node with the given ID responds to this node.
-pub type Hears = Arc<dyn Fn(u64) -> BoxFuture<'static, bool> + Send + Sync>;
+pub type PeerCheck = Arc<dyn Fn(u64) -> BoxFuture<'static, bool> + Send + Sync>;
 
 /// Compares this node's verdicts with its committed votes, and reports the difference.
 ///
@@ -51,8 +51,8 @@ pub struct Reporter {
     board: Arc<Board>,
     states: watch::Receiver<Arc<State>>,
     sink: Sink,
-    references: References,
-    hears: Hears,
+    references: ReferenceCheck,
+    peer_check: PeerCheck,
 }
 
 impl Reporter {
@@ -63,10 +63,10 @@ impl Reporter {
         board: Arc<Board>,
         states: watch::Receiver<Arc<State>>,
         sink: Sink,
-        references: References,
-        hears: Hears,
+        references: ReferenceCheck,
+        peer_check: PeerCheck,
     ) -> Self {
-        Self { node, incarnation, seq: 0, board, states, sink, references, hears }
+        Self { node, incarnation, seq: 0, board, states, sink, references, peer_check }
     }
 
     /// Runs until the sender of the committed state is dropped.
@@ -76,31 +76,35 @@ impl Reporter {
         loop {
             verdicts_changed.borrow_and_update();
             let state = Arc::clone(&self.states.borrow_and_update());
-            self.outdo_earlier_starts(&state);
+            self.raise_incarnation(&state);
             let own = self.board.all();
             let changes = difference(&state, self.node, self.incarnation, &own);
-            let doubted = doubted(&state, self.node, &own, changes.as_deref());
-            let calls_down = changes.iter().flatten().any(|(_, up, _)| !up);
-            let is_silent = |(_, held): &(&EndpointId, &Held)| held.evidence == Evidence::Silence;
+            let unconfirmed = unconfirmed_failures(&state, self.node, &own, changes.as_deref());
+            let reports_down = changes.iter().flatten().any(|(_, up, _)| !up);
+            let is_silent =
+                |(_, verdict): &(&EndpointId, &OwnVerdict)| verdict.evidence == Evidence::Silence;
             // With new verdicts to send, check the references only if the node might abstain. Confirming timeouts can
             // wait, because it only matters once the brake has frozen a pool.
-            let asks = match &changes {
-                Some(_) => calls_down && self.may_abstain(),
-                None => doubted.iter().any(is_silent),
+            let checks_references = match &changes {
+                Some(_) => reports_down && self.may_abstain(),
+                None => unconfirmed.iter().any(is_silent),
             };
-            let reached = if asks { (self.references)().await } else { None };
-            if calls_down && reached == Some(false) && self.is_alone().await {
+            let reached = if checks_references { (self.references)().await } else { None };
+            if reports_down && reached == Some(false) && self.is_isolated().await {
                 self.abstain().await;
                 continue;
             }
-            let least = if reached == Some(true) { Evidence::Silence } else { Evidence::Refusal };
-            let confirmed: Vec<_> =
-                doubted.into_iter().filter(|(_, held)| held.evidence >= least).collect();
+            let min_evidence =
+                if reached == Some(true) { Evidence::Silence } else { Evidence::Refusal };
+            let confirmed: Vec<_> = unconfirmed
+                .into_iter()
+                .filter(|(_, verdict)| verdict.evidence >= min_evidence)
+                .collect();
             if changes.is_none() && confirmed.is_empty() {
                 tokio::select! {
                     _ = verdicts_changed.changed() => {}
                     changed = self.states.changed() => if changed.is_err() { return },
-                    () = sleep_until(Instant::now() + LOOK), if reached == Some(false) => {}
+                    () = sleep_until(Instant::now() + REFERENCE_POLL_INTERVAL), if reached == Some(false) => {}
                 }
                 continue;
             }
@@ -110,7 +114,7 @@ impl Reporter {
             match (self.sink)(self.seq, report).await {
                 Ok(revision) => {
                     pause = RETRY_FIRST;
-                    if !self.shows(revision, sent + SETTLE).await {
+                    if !self.wait_for_revision(revision, sent + APPLY_TIMEOUT).await {
                         return;
                     }
                     sleep_until(sent + BATCH).await;
@@ -120,17 +124,22 @@ impl Reporter {
                         tracing::warn!(seq = self.seq, "health report rejected: {error}; retrying");
                     }
                     sleep_until(Instant::now() + pause).await;
-                    pause = (pause * 2).min(RETRY_LAST);
+                    pause = (pause * 2).min(RETRY_MAX);
                 }
             }
         }
     }
 
     /// Builds the next report from the changed verdicts and the confirmed failures.
-    fn report(&self, mut changes: Vec<Verdict>, confirmed: &[(&EndpointId, &Held)]) -> Command {
+    fn report(
+        &self,
+        mut changes: Vec<Verdict>,
+        confirmed: &[(&EndpointId, &OwnVerdict)],
+    ) -> Command {
         let known: BTreeSet<EndpointId> = changes.iter().map(|(id, _, _)| id.clone()).collect();
         let again = confirmed.iter().filter(|(id, _)| !known.contains(*id));
-        changes.extend(again.map(|(id, held)| ((*id).clone(), held.up, held.reason.clone())));
+        changes
+            .extend(again.map(|(id, verdict)| ((*id).clone(), verdict.up, verdict.reason.clone())));
         let (node, incarnation, seq) = (self.node, self.incarnation, self.seq);
         let report = Report { node, incarnation, seq, changes };
         if confirmed.is_empty() {
@@ -152,10 +161,10 @@ impl Reporter {
                 // Ignore errors: if this node cannot reach the leader either, the leader expires its votes anyway.
                 let _ = (self.sink)(self.seq, Command::ExpireProbingNode(expire)).await;
             }
-            sleep_until(Instant::now() + LOOK).await;
+            sleep_until(Instant::now() + REFERENCE_POLL_INTERVAL).await;
             let is_cut_off = self.may_abstain()
                 && (self.references)().await == Some(false)
-                && self.is_alone().await;
+                && self.is_isolated().await;
             if !is_cut_off {
                 break;
             }
@@ -168,21 +177,21 @@ impl Reporter {
 
     /// Returns whether this node would be allowed to abstain if no reference were reachable.
     fn may_abstain(&self) -> bool {
-        self.must_be_silent().is_some()
+        self.required_unreachable_nodes().is_some()
     }
 
     /// Returns whether unreachable references should be blamed on this node's own network.
-    async fn is_alone(&self) -> bool {
+    async fn is_isolated(&self) -> bool {
         // Recompute the list for each node, because other nodes may have started to abstain in the meantime.
-        let mut asked = BTreeSet::new();
-        while let Some(silent) = self.must_be_silent() {
-            let Some(node) = silent.into_iter().find(|node| !asked.contains(node)) else {
+        let mut checked = BTreeSet::new();
+        while let Some(silent) = self.required_unreachable_nodes() {
+            let Some(node) = silent.into_iter().find(|node| !checked.contains(node)) else {
                 return true;
             };
-            if (self.hears)(node).await {
+            if (self.peer_check)(node).await {
                 return false;
             }
-            asked.insert(node);
+            checked.insert(node);
         }
         false
     }
@@ -193,10 +202,12 @@ impl Reporter {
     /// Otherwise it is more likely that the references have failed, and some node has to keep reporting failed
     /// endpoints. The exception is a site that has most of the nodes: if all nodes at other sites are really
     /// unreachable, and not just abstaining too, then this site is the one that is cut off.
-    fn must_be_silent(&self) -> Option<Vec<u64>> {
+    fn required_unreachable_nodes(&self) -> Option<Vec<u64>> {
         let state = self.states.borrow();
         let site = |node: &u64| state.sites.get(node).map_or("", String::as_str);
-        let is_live = |node: &u64| state.health.probing_nodes.get(node).is_some_and(|of| of.live);
+        let is_live = |node: &u64| {
+            state.health.probing_nodes.get(node).is_some_and(|probing_node| probing_node.live)
+        };
         let others = || state.nodes.keys().filter(|node| **node != self.node);
         let live: Vec<&u64> = others().filter(|node| is_live(node)).collect();
         let sites: BTreeSet<&str> = live.iter().map(|node| site(node)).collect();
@@ -217,7 +228,7 @@ impl Reporter {
     ///
     /// Incarnations come from the node's clock, which may have been ahead earlier or be behind now. Reports with an
     /// older incarnation would be rejected as coming from a previous start.
-    fn outdo_earlier_starts(&mut self, state: &State) {
+    fn raise_incarnation(&mut self, state: &State) {
         let known = state
             .health
             .probing_nodes
@@ -231,7 +242,7 @@ impl Reporter {
 
     /// Waits until the local state reaches `revision` or the deadline passes. Returns `false` if the state's sender was
     /// dropped.
-    async fn shows(&mut self, revision: Revision, deadline: Instant) -> bool {
+    async fn wait_for_revision(&mut self, revision: Revision, deadline: Instant) -> bool {
         let reached = self.states.wait_for(|state| state.revision() >= revision);
         !matches!(timeout_at(deadline, reached).await, Ok(Err(_)))
     }
@@ -242,24 +253,26 @@ type Verdict = (EndpointId, bool, String);
 
 /// Returns the endpoints that this node finds down with strong evidence, but whose committed votes are not confirmed
 /// yet. Only includes endpoints that are reported anyway, or whose pool is frozen by the brake.
-fn doubted<'o>(
+fn unconfirmed_failures<'o>(
     state: &State,
     node: u64,
-    own: &'o BTreeMap<EndpointId, Held>,
+    own: &'o BTreeMap<EndpointId, OwnVerdict>,
     changes: Option<&[Verdict]>,
-) -> Vec<(&'o EndpointId, &'o Held)> {
+) -> Vec<(&'o EndpointId, &'o OwnVerdict)> {
     if state.generation < Generation::FOURTEENTH {
         return Vec::new();
     }
-    let changes: BTreeSet<&EndpointId> = changes.into_iter().flatten().map(|of| &of.0).collect();
-    let is_held = |id: &EndpointId| {
+    let changes: BTreeSet<&EndpointId> =
+        changes.into_iter().flatten().map(|change| &change.0).collect();
+    let is_in_frozen_pool = |id: &EndpointId| {
         let vote = state.health.votes.get(id).and_then(|votes| votes.get(&node));
         let pool = state.config.endpoint(id).map(|(pool, _)| &pool.id);
         vote.is_some_and(|vote| !vote.up && !vote.is_confirmed)
             && pool.is_some_and(|pool| state.brakes.since(pool).is_some())
     };
-    let down = own.iter().filter(|(_, held)| !held.up && held.evidence > Evidence::Doubtful);
-    down.filter(|(id, _)| changes.contains(id) || is_held(id)).collect()
+    let down =
+        own.iter().filter(|(_, verdict)| !verdict.up && verdict.evidence > Evidence::Doubtful);
+    down.filter(|(id, _)| changes.contains(id) || is_in_frozen_pool(id)).collect()
 }
 
 /// Returns the verdicts that differ from this node's committed votes, or `None` if no report is needed.
@@ -267,18 +280,18 @@ fn difference(
     state: &State,
     node: u64,
     incarnation: u64,
-    own: &BTreeMap<EndpointId, Held>,
+    own: &BTreeMap<EndpointId, OwnVerdict>,
 ) -> Option<Vec<Verdict>> {
     let probing_node =
         state.health.probing_nodes.get(&node).filter(|probing_node| probing_node.live);
     let counts = probing_node.is_some_and(|probing_node| probing_node.incarnation >= incarnation);
-    let agreed = |id: &EndpointId| {
+    let committed_vote = |id: &EndpointId| {
         state.health.votes.get(id).and_then(|votes| votes.get(&node)).map(|vote| vote.up)
     };
     let mut changes: Vec<_> = own
         .iter()
-        .filter(|(id, held)| !counts || agreed(id) != Some(held.up))
-        .map(|(id, held)| (id.clone(), held.up, held.reason.clone()))
+        .filter(|(id, verdict)| !counts || committed_vote(id) != Some(verdict.up))
+        .map(|(id, verdict)| (id.clone(), verdict.up, verdict.reason.clone()))
         .collect();
     if !changes.is_empty() {
         let monitored = state.config.endpoints().filter(|(pool, _)| pool.monitor.is_some());
@@ -287,8 +300,9 @@ fn difference(
     }
     // If a monitor limits its `vantages`, a node is only assigned probes after its first report, so send one even if it
     // is empty.
-    let is_chosen = || state.config.monitors.values().any(|monitor| monitor.vantages.is_some());
-    let says = !changes.is_empty() || (probing_node.is_none() && is_chosen());
+    let limits_vantages =
+        || state.config.monitors.values().any(|monitor| monitor.vantages.is_some());
+    let needs_report = !changes.is_empty() || (probing_node.is_none() && limits_vantages());
     // A node that was removed, or has not been added yet, has no vote.
-    (says && state.nodes.contains_key(&node)).then_some(changes)
+    (needs_report && state.nodes.contains_key(&node)).then_some(changes)
 }

@@ -16,7 +16,7 @@ use super::measured::Measures;
 use super::observation::Observation;
 use super::pace::Pace;
 use super::target::{Target, TargetId, rules, targets};
-use super::task::{Shared, listen_for_ever, probe_for_ever};
+use super::task::{Shared, await_heartbeats, run_probes};
 use super::tls::TlsSettings;
 
 /// Maximum number of concurrent probes. A probe that waits for a permit starts late, but delays no other probe.
@@ -60,11 +60,11 @@ pub struct Scheduler {
     paces: BTreeMap<IpAddr, Arc<Pace>>,
     rates: ProbeRates,
     node: u64,
-    followed: Option<Followed>,
+    last_inputs: Option<TargetInputs>,
 }
 
 /// The parts of the state that determine the targets.
-type Followed = (Arc<Config>, Arc<BTreeSet<EndpointId>>, ProbingNodes, Arc<Pauses>, Arc<Hosts>);
+type TargetInputs = (Arc<Config>, Arc<BTreeSet<EndpointId>>, ProbingNodes, Arc<Pauses>, Arc<Hosts>);
 
 type Pauses = BTreeMap<RegionId, ProbePause>;
 
@@ -82,15 +82,15 @@ impl Drop for Running {
 
 impl Scheduler {
     pub fn new(node: u64, rates: ProbeRates, outlets: Outlets, tls: Arc<TlsSettings>) -> Self {
-        Self::checked_by(None, node, rates, outlets, tls)
+        Self::with_checker(None, node, rates, outlets, tls)
     }
 
     /// Like `new`, but probes call `checker` instead of using the network.
     pub fn simulated(node: u64, outlets: Outlets, checker: Checker) -> Self {
-        Self::checked_by(Some(checker), node, ProbeRates::default(), outlets, Arc::default())
+        Self::with_checker(Some(checker), node, ProbeRates::default(), outlets, Arc::default())
     }
 
-    fn checked_by(
+    fn with_checker(
         checker: Option<Checker>,
         node: u64,
         rates: ProbeRates,
@@ -101,7 +101,7 @@ impl Scheduler {
         let pace = Pace::new(rates.node);
         let shared = Arc::new(Shared { seed: node, outlets, tls, checker, permits, hung, pace });
         let (running, paces) = (BTreeMap::new(), BTreeMap::new());
-        Self { shared, running, paces, rates, node, followed: None }
+        Self { shared, running, paces, rates, node, last_inputs: None }
     }
 
     /// Keeps the probes in line with the committed state, until the state's sender is dropped.
@@ -111,11 +111,11 @@ impl Scheduler {
         loop {
             let wanted = renewals.borrow_and_update().wanted;
             if wanted > renewals.borrow().done {
-                self.forget_all();
+                self.reset_all();
                 board.renewed(wanted);
             }
             let state = Arc::clone(&states.borrow_and_update());
-            self.follow(&state);
+            self.reconcile(&state);
             tokio::select! {
                 changed = states.changed() => if changed.is_err() { return },
                 // This cannot fail, because the board outlives the loop.
@@ -125,7 +125,7 @@ impl Scheduler {
     }
 
     /// Stops every probe and discards its verdict and measurements, so that all probes start from scratch.
-    fn forget_all(&mut self) {
+    fn reset_all(&mut self) {
         let Outlets { board, measures, .. } = &self.shared.outlets;
         for (id, running) in take(&mut self.running) {
             // Stop the task first, or it could still write a verdict.
@@ -133,38 +133,37 @@ impl Scheduler {
             board.forget(&id.0, &id.1);
             measures.forget(&id);
         }
-        self.followed = None;
+        self.last_inputs = None;
     }
 
     /// Starts, updates and stops probes to match the targets that `state` assigns to this node.
-    pub fn follow(&mut self, state: &State) {
-        let (config, probing_nodes) = (&state.config, ProbingNodes::of(state));
-        let is_followed = |(known, withheld, among, pauses, hosts): &Followed| {
+    pub fn reconcile(&mut self, state: &State) {
+        let (config, probing_nodes) = (&state.config, ProbingNodes::from_state(state));
+        let is_unchanged = |(known, withheld, nodes, pauses, hosts): &TargetInputs| {
             Arc::ptr_eq(known, config)
                 && *withheld == state.secrets_withheld
-                && *among == probing_nodes
+                && *nodes == probing_nodes
                 && *pauses == state.probe_pauses
                 && *hosts == state.hosts
         };
-        if self.followed.as_ref().is_some_and(is_followed) {
+        if self.last_inputs.as_ref().is_some_and(is_unchanged) {
             return;
         }
-        let mine = |endpoint: &EndpointId, monitor: &Monitor| {
+        let is_assigned = |endpoint: &EndpointId, monitor: &Monitor| {
             probing_nodes.probes(self.node, endpoint, monitor)
         };
-        let (mut wanted, rules) = (targets(state, &mine), rules(config, &mine));
+        let (mut wanted, rules) = (targets(state, &is_assigned), rules(config, &is_assigned));
         for target in wanted.values_mut() {
-            target.rests = state.is_probe_paused(&target.endpoint);
+            target.is_paused = state.is_probe_paused(&target.endpoint);
         }
         let (withheld, pauses) =
             (Arc::clone(&state.secrets_withheld), Arc::clone(&state.probe_pauses));
         let hosts = Arc::clone(&state.hosts);
-        self.followed = Some((Arc::clone(config), withheld, probing_nodes, pauses, hosts));
+        self.last_inputs = Some((Arc::clone(config), withheld, probing_nodes, pauses, hosts));
         let Outlets { board, measures, .. } = &self.shared.outlets;
         self.running.retain(|id, running| {
-            let stays = wanted
-                .get(id)
-                .is_some_and(|target| running.target.borrow().checks_the_same(target));
+            let stays =
+                wanted.get(id).is_some_and(|target| running.target.borrow().has_same_check(target));
             if !stays {
                 // Stop the task first, or it could still write a verdict for the old target.
                 running.task.abort();
@@ -173,7 +172,7 @@ impl Scheduler {
             }
             stays
         });
-        board.follow(rules);
+        board.set_rules(rules);
         let addresses: BTreeSet<IpAddr> = wanted.values().map(|t| t.address.ip()).collect();
         self.paces.retain(|address, _| addresses.contains(address));
         for (id, target) in wanted {
@@ -200,9 +199,9 @@ impl Scheduler {
         let is_push = target.monitor.check == Check::Push;
         let (sender, receiver) = watch::channel(target);
         let task = if is_push {
-            tokio::spawn(listen_for_ever(shared, receiver, is_known))
+            tokio::spawn(await_heartbeats(shared, receiver, is_known))
         } else {
-            tokio::spawn(probe_for_ever(shared, pace, receiver))
+            tokio::spawn(run_probes(shared, pace, receiver))
         };
         Running { target: sender, task }
     }
@@ -211,7 +210,7 @@ impl Scheduler {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::probe::declared;
+    use crate::probe::parse_config;
     use gslb_state::Health;
     use gslb_test_traffic::TrafficFile;
     use std::net::TcpListener;
@@ -229,7 +228,7 @@ mod tests {
         for (id, port) in ports {
             file.endpoint(id, "eu").address("192.0.2.1").probe(format!("127.0.0.1:{port}"));
         }
-        declared(&file.finish())
+        parse_config(&file.finish())
     }
 
     fn scheduler(board: &Arc<Board>, watcher: Watcher) -> Scheduler {
@@ -253,9 +252,9 @@ mod tests {
     }
 
     /// Loopback ports that are closed and that no other test will bind.
-    const GONE: [u16; 2] = [1, 2];
+    const CLOSED_PORTS: [u16; 2] = [1, 2];
 
-    async fn holds(board: &Board, want: &[(&str, bool)]) {
+    async fn wait_for_verdicts(board: &Board, want: &[(&str, bool)]) {
         let mut changes = board.watch();
         loop {
             let all = board.all();
@@ -268,24 +267,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_slow_target_delays_no_other_and_changes_are_followed() {
+    async fn slow_target_blocks_nothing_and_changes_apply() {
         let slow = TcpListener::bind("127.0.0.1:0").unwrap();
         let slow_port = slow.local_addr().unwrap().port();
         let board = Arc::new(Board::default());
         let (seen, watcher) = counted();
         let mut scheduler = scheduler(&board, watcher);
-        let gone = GONE[0];
-        scheduler.follow(&state(config(&[("a", gone), ("b", gone), ("slow", slow_port)], "100ms")));
-        holds(&board, &[("a", false), ("b", false)]).await;
+        let gone = CLOSED_PORTS[0];
+        scheduler
+            .reconcile(&state(config(&[("a", gone), ("b", gone), ("slow", slow_port)], "100ms")));
+        wait_for_verdicts(&board, &[("a", false), ("b", false)]).await;
         assert!(seen.load(Ordering::Relaxed) >= 2);
         // A changed interval keeps the verdict of `a`. Endpoint `b` is removed.
-        scheduler.follow(&state(config(&[("a", gone), ("slow", slow_port)], "200ms")));
+        scheduler.reconcile(&state(config(&[("a", gone), ("slow", slow_port)], "200ms")));
         assert_eq!(board.all().len(), 1);
         let before = *board.watch().borrow();
         // A changed port makes a new target, which starts without a verdict.
-        scheduler.follow(&state(config(&[("a", GONE[1])], "100ms")));
+        scheduler.reconcile(&state(config(&[("a", CLOSED_PORTS[1])], "100ms")));
         assert!(board.all().is_empty());
-        holds(&board, &[("a", false)]).await;
+        wait_for_verdicts(&board, &[("a", false)]).await;
         assert_eq!(*board.watch().borrow(), before + 2, "another rule and one verdict");
     }
 
@@ -295,47 +295,47 @@ mod tests {
             "{text}\n[[regions]]\nid = \"eu\"\n[[pools]]\nid = \"web\"\nmonitor = \"m\"\n\
              endpoints = [{{ id = \"a\", region = \"eu\", address = \"127.0.0.1\" }}]\n"
         );
-        declared(&text)
+        parse_config(&text)
     }
 
     #[tokio::test]
-    async fn a_calculated_monitor_probes_what_it_is_about_and_adds_it_up() {
+    async fn calculated_monitor_combines_its_probes() {
         let open = TcpListener::bind("127.0.0.1:0").unwrap();
         let text = format!(
             "[[monitors]]\nid = \"m\"\nkind = \"calculated\"\nof = [\"a\", \"b\"]\nneed = \"any\"\n\
              [[monitors]]\nid = \"a\"\nkind = \"tcp\"\nport = {}\nfall = 1\n\
              [[monitors]]\nid = \"b\"\nkind = \"tcp\"\nport = {}\nfall = 1\n",
             open.local_addr().unwrap().port(),
-            GONE[0],
+            CLOSED_PORTS[0],
         );
         let board = Arc::new(Board::default());
         let mut scheduler = scheduler(&board, Arc::new(|_, _, _| {}));
-        scheduler.follow(&state(monitored(&text)));
-        holds(&board, &[("a", true)]).await;
-        scheduler.follow(&state(monitored(&text.replace("any", "all"))));
-        holds(&board, &[("a", false)]).await;
+        scheduler.reconcile(&state(monitored(&text)));
+        wait_for_verdicts(&board, &[("a", true)]).await;
+        scheduler.reconcile(&state(monitored(&text.replace("any", "all"))));
+        wait_for_verdicts(&board, &[("a", false)]).await;
         assert!(board.all()["a"].reason.starts_with("1 of 2 up; b: "), "{:?}", board.all());
     }
 
     /// Responds to the first request with 500. Later requests get 429 if they follow the previous one within 300 ms,
     /// and 200 otherwise.
     fn with_rate_limit(listener: &TcpListener) {
-        let (mut asked, mut last) = (0, std::time::Instant::now());
+        let (mut requests, mut last) = (0, std::time::Instant::now());
         for stream in listener.incoming().map_while(Result::ok) {
             let _ = std::io::Read::read(&mut &stream, &mut [0; 1_024]);
-            let status = match (asked, last.elapsed().as_millis()) {
+            let status = match (requests, last.elapsed().as_millis()) {
                 (0, _) => "500 Oops",
                 (_, ..300) => "429 Too Many Requests",
                 _ => "200 OK",
             };
-            (asked, last) = (asked + 1, std::time::Instant::now());
+            (requests, last) = (requests + 1, std::time::Instant::now());
             let answer = format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\n\r\n");
             let _ = std::io::Write::write_all(&mut &stream, answer.as_bytes());
         }
     }
 
     #[tokio::test]
-    async fn a_site_with_a_rate_limit_recovers_although_it_turns_the_quick_second_probe_away() {
+    async fn rate_limited_endpoint_recovers() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
         std::thread::spawn(move || with_rate_limit(&listener));
@@ -345,21 +345,23 @@ mod tests {
             "[[monitors]]\nid = \"m\"\nkind = \"http\"\nport = {port}\ninterval = \"700ms\"\ntimeout = \"500ms\"\n\
              recheck = \"100ms\"\ncooldown = \"0ms\"\nfall = 1\n"
         );
-        scheduler.follow(&state(monitored(&text)));
-        holds(&board, &[("a", false)]).await;
-        tokio::time::timeout(Duration::from_secs(30), holds(&board, &[("a", true)])).await.unwrap();
+        scheduler.reconcile(&state(monitored(&text)));
+        wait_for_verdicts(&board, &[("a", false)]).await;
+        tokio::time::timeout(Duration::from_secs(30), wait_for_verdicts(&board, &[("a", true)]))
+            .await
+            .unwrap();
     }
 
     #[tokio::test(start_paused = true)]
-    async fn while_probes_rest_the_last_verdict_stays() {
+    async fn paused_probes_keep_last_verdict() {
         let (board, (probes, watcher)) = (Arc::new(Board::default()), counted());
         let mut scheduler = scheduler(&board, watcher);
-        let mut state = state(config(&[("a", GONE[0])], "100ms"));
-        scheduler.follow(&state);
-        holds(&board, &[("a", false)]).await;
+        let mut state = state(config(&[("a", CLOSED_PORTS[0])], "100ms"));
+        scheduler.reconcile(&state);
+        wait_for_verdicts(&board, &[("a", false)]).await;
         let pause = ProbePause { owner: String::new(), reason: String::new(), ends_ms: 1 };
         state.probe_pauses = Arc::new([("eu".parse().unwrap(), pause)].into());
-        scheduler.follow(&state);
+        scheduler.reconcile(&state);
         // Wait for a probe that may still be in flight.
         tokio::time::sleep(Duration::from_secs(1)).await;
         let so_far = probes.load(Ordering::Relaxed);
@@ -367,18 +369,18 @@ mod tests {
         assert_eq!(probes.load(Ordering::Relaxed), so_far);
         assert!(!board.all()["a"].up);
         state.probe_pauses = Arc::default();
-        scheduler.follow(&state);
+        scheduler.reconcile(&state);
         tokio::time::sleep(Duration::from_secs(1)).await;
         assert!(probes.load(Ordering::Relaxed) > so_far);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_endpoint_that_reports_in_is_up_until_it_falls_silent() {
+    async fn push_endpoint_is_up_until_heartbeats_stop() {
         let text = "[[monitors]]\nid = \"m\"\nkind = \"push\"\ninterval = \"10s\"\nfall = 3\n\
                     cooldown = \"0ms\"\n";
         let board = Arc::new(Board::default());
         let mut scheduler = scheduler(&board, Arc::new(|_, _, _| {}));
-        scheduler.follow(&state(monitored(text)));
+        scheduler.reconcile(&state(monitored(text)));
         let heartbeats = Arc::clone(&scheduler.shared.outlets.heartbeats);
         let endpoint: EndpointId = "a".parse().unwrap();
         let mut changes = board.watch();
@@ -391,9 +393,9 @@ mod tests {
         while !heartbeats.beat(&endpoint) {
             tokio::task::yield_now().await;
         }
-        holds(&board, &[("a", true)]).await;
+        wait_for_verdicts(&board, &[("a", true)]).await;
         let start = Instant::now();
-        holds(&board, &[("a", false)]).await;
+        wait_for_verdicts(&board, &[("a", false)]).await;
         assert_eq!(start.elapsed(), Duration::from_secs(30));
         assert_eq!(board.all()["a"].reason, "no heartbeat within 10s");
         // The endpoint needs `rise` heartbeats to come back up.
@@ -401,12 +403,15 @@ mod tests {
         tokio::time::advance(Duration::from_secs(1)).await;
         assert!(!board.all()["a"].up);
         heartbeats.beat(&endpoint);
-        holds(&board, &[("a", true)]).await;
-        assert!(!heartbeats.beat(&"other".parse().unwrap()), "no push monitor waits for this endpoint");
+        wait_for_verdicts(&board, &[("a", true)]).await;
+        assert!(
+            !heartbeats.beat(&"other".parse().unwrap()),
+            "no push monitor waits for this endpoint"
+        );
     }
 
     #[tokio::test(start_paused = true)]
-    async fn silence_counts_from_the_start_for_an_endpoint_that_the_nodes_knew_before() {
+    async fn known_push_endpoint_fails_without_first_heartbeat() {
         let text = "[[monitors]]\nid = \"m\"\nkind = \"push\"\ninterval = \"10s\"\nfall = 3\n";
         let board = Arc::new(Board::default());
         let mut scheduler = scheduler(&board, Arc::new(|_, _, _| {}));
@@ -414,20 +419,20 @@ mod tests {
         let up = Health { up: true, since_ms: 1 };
         Arc::make_mut(&mut known.health).agreed.insert("a".parse().unwrap(), up);
         let start = Instant::now();
-        scheduler.follow(&known);
-        holds(&board, &[("a", false)]).await;
+        scheduler.reconcile(&known);
+        wait_for_verdicts(&board, &[("a", false)]).await;
         assert_eq!(start.elapsed(), Duration::from_secs(30));
     }
 
     #[tokio::test]
-    async fn dropping_the_scheduler_ends_the_probes() {
+    async fn dropping_scheduler_stops_probes() {
         let board = Arc::new(Board::default());
         let alive = Arc::new(Mutex::new(()));
         let held = Arc::clone(&alive);
         let watcher: Watcher = Arc::new(move |_, _, _| drop(held.lock()));
         let mut scheduler = scheduler(&board, watcher);
-        scheduler.follow(&state(config(&[("a", GONE[0])], "100ms")));
-        holds(&board, &[("a", false)]).await;
+        scheduler.reconcile(&state(config(&[("a", CLOSED_PORTS[0])], "100ms")));
+        wait_for_verdicts(&board, &[("a", false)]).await;
         drop(scheduler);
         while Arc::strong_count(&alive) > 1 {
             tokio::task::yield_now().await;

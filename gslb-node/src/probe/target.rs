@@ -23,7 +23,7 @@ pub struct Target {
     /// The monitor, which defines the check, its interval and the verdict thresholds.
     pub monitor: Arc<Monitor>,
     /// Whether probing is paused. The last verdict is kept during a pause.
-    pub rests: bool,
+    pub is_paused: bool,
 }
 
 /// Identifies a target by its endpoint and one of the monitors that probe it.
@@ -31,12 +31,12 @@ pub type TargetId = (EndpointId, MonitorId);
 
 impl Target {
     /// Builds the target for an endpoint. Returns `None` if the addresses of its host name are not known yet.
-    fn of(state: &State, endpoint: &Endpoint, monitor: &Arc<Monitor>) -> Option<Self> {
-        let nowhere = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+    fn for_endpoint(state: &State, endpoint: &Endpoint, monitor: &Arc<Monitor>) -> Option<Self> {
+        let unspecified = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
         let mut monitor = Arc::clone(monitor);
-        let (address, host) = match endpoint.probed_at() {
+        let (address, host) = match endpoint.probe_target() {
             gslb_model::Target::Address(address) => (address, None),
-            gslb_model::Target::Alias(_) if !monitor.check.is_sent() => (nowhere, None),
+            gslb_model::Target::Alias(_) if !monitor.check.sends_probes() => (unspecified, None),
             gslb_model::Target::Alias(name) => {
                 let addresses = state.addresses_of(&name)?;
                 // Default the Host header to the endpoint's host name, which name-based virtual hosting needs.
@@ -45,13 +45,13 @@ impl Target {
                 {
                     *host = Some(name.to_string().trim_end_matches('.').to_owned());
                 }
-                (addresses.first().copied().unwrap_or(nowhere), Some((name, addresses)))
+                (addresses.first().copied().unwrap_or(unspecified), Some((name, addresses)))
             }
         };
         let own = endpoint.probe.as_ref().and_then(|probe| probe.port);
         let port = monitor.port().map_or(0, |port| own.unwrap_or(port));
         let address = SocketAddr::new(address, port);
-        Some(Self { endpoint: endpoint.id.clone(), address, host, monitor, rests: false })
+        Some(Self { endpoint: endpoint.id.clone(), address, host, monitor, is_paused: false })
     }
 
     pub fn id(&self) -> TargetId {
@@ -59,7 +59,7 @@ impl Target {
     }
 
     /// Returns whether a verdict on `other` also applies to this target, because both have the same address and check.
-    pub fn checks_the_same(&self, other: &Self) -> bool {
+    pub fn has_same_check(&self, other: &Self) -> bool {
         let is_same = match (&self.host, &other.host) {
             // Compare the host names, because their addresses may change.
             (Some((one, _)), Some((other_name, _))) => {
@@ -84,49 +84,53 @@ impl Target {
 }
 
 /// A predicate for whether this node is assigned to probe an endpoint with a monitor.
-pub(super) type Mine<'m> = &'m dyn Fn(&EndpointId, &Monitor) -> bool;
+pub(super) type IsAssigned<'m> = &'m dyn Fn(&EndpointId, &Monitor) -> bool;
 
 /// Returns every target that `state` assigns to this node. Secret headers are removed for endpoints from which secrets
 /// are withheld.
 pub fn targets(
     state: &State,
-    mine: &dyn Fn(&EndpointId, &Monitor) -> bool,
+    is_assigned: &dyn Fn(&EndpointId, &Monitor) -> bool,
 ) -> BTreeMap<TargetId, Target> {
     let (config, withheld) = (&state.config, &state.secrets_withheld);
     let mut targets = BTreeMap::new();
-    for (endpoint, monitor) in monitored(config, mine) {
+    for (endpoint, monitor) in monitored(config, is_assigned) {
         let is_withheld = withheld.contains(&endpoint.id);
         for leaf in config.leaves(monitor) {
             let bare = (is_withheld && has_secrets(leaf)).then(|| Arc::new(without_secrets(leaf)));
             let leaf = bare.as_ref().unwrap_or(leaf);
-            targets.extend(Target::of(state, endpoint, leaf).map(|target| (target.id(), target)));
+            targets.extend(
+                Target::for_endpoint(state, endpoint, leaf).map(|target| (target.id(), target)),
+            );
         }
     }
     targets
 }
 
 /// Returns, for each assigned endpoint, the rule that combines its probes into one verdict.
-pub(super) fn rules(config: &Config, mine: Mine<'_>) -> BTreeMap<EndpointId, Rule> {
-    let monitored = monitored(config, mine);
-    monitored.map(|(endpoint, monitor)| (endpoint.id.clone(), Rule::of(monitor))).collect()
+pub(super) fn rules(config: &Config, is_assigned: IsAssigned<'_>) -> BTreeMap<EndpointId, Rule> {
+    let monitored = monitored(config, is_assigned);
+    monitored
+        .map(|(endpoint, monitor)| (endpoint.id.clone(), Rule::from_monitor(monitor)))
+        .collect()
 }
 
 /// Returns the endpoints that have a monitor and are assigned to this node.
 fn monitored<'c>(
     config: &'c Config,
-    mine: Mine<'c>,
+    is_assigned: IsAssigned<'c>,
 ) -> impl Iterator<Item = (&'c Endpoint, &'c Arc<Monitor>)> {
     let monitored = config.endpoints().filter_map(|(pool, endpoint)| {
         Some((endpoint, config.monitors.get(pool.monitor.as_ref()?)?))
     });
-    monitored.filter(move |(endpoint, monitor)| mine(&endpoint.id, monitor))
+    monitored.filter(move |(endpoint, monitor)| is_assigned(&endpoint.id, monitor))
 }
 
 /// Parses a traffic file for a test. Panics if the file is invalid.
 #[cfg(test)]
-pub(crate) fn declared(text: &str) -> Arc<Config> {
+pub(crate) fn parse_config(text: &str) -> Arc<Config> {
     let config = gslb_model::document::read(text, None, &|_| Err(String::new()));
-    Arc::new(config.unwrap_or_else(|faults| panic!("{faults}")))
+    Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")))
 }
 
 #[cfg(test)]
@@ -135,7 +139,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn probes_of_endpoints_of_others_send_no_secrets() {
+    fn withheld_secret_headers_are_not_sent() {
         let text = r#"
 [[regions]]
 id = "fra"
@@ -153,7 +157,7 @@ endpoints = [
 ]
 "#;
         let withheld = BTreeSet::from(["b".parse().unwrap()]);
-        let (config, secrets_withheld) = (declared(text), Arc::new(withheld));
+        let (config, secrets_withheld) = (parse_config(text), Arc::new(withheld));
         let state = State { config, secrets_withheld, ..State::default() };
         let targets = targets(&state, &|_, _| true);
         let headers = targets.values().map(|target| match &target.monitor.check {

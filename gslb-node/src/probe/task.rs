@@ -7,7 +7,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::addresses::Addresses;
-use super::board::Held;
+use super::board::OwnVerdict;
 use super::check::{Checker, Prober};
 use super::failure::Evidence;
 use super::jitter::Jitter;
@@ -21,10 +21,10 @@ use gslb_clock as clock;
 
 /// If a probe exceeds its timeout by more than this, this node was stalled. The result then is no evidence about the
 /// target, and is discarded.
-const STOOD_STILL: Duration = Duration::from_millis(500);
+const STALL_THRESHOLD: Duration = Duration::from_millis(500);
 
 /// Maximum delay before the first probe of a new target, in ms.
-const FIRST_WITHIN_MS: u64 = 1_000;
+const FIRST_PROBE_MAX_DELAY_MS: u64 = 1_000;
 
 pub(super) struct Shared {
     pub(super) seed: u64,
@@ -45,26 +45,26 @@ impl Shared {
     }
 
     /// Updates the verdict with a probe result, and passes the result to the board, the measurements and the watcher.
-    fn note(&self, target: &Target, verdict: &mut Verdict, observation: &Observation) {
+    fn record(&self, target: &Target, verdict: &mut Verdict, observation: &Observation) {
         let changed = verdict.observe(observation.ok, &target.monitor, clock::now());
         let Outlets { board, measures, watcher, .. } = &self.outlets;
         let (endpoint, monitor) = (&target.endpoint, &target.monitor.id);
         match changed {
             Some(up) => {
                 let (reason, evidence) = (observation.reason.clone(), observation.evidence);
-                board.set_verdict(endpoint, monitor, Held { up, reason, evidence });
+                board.set_verdict(endpoint, monitor, OwnVerdict { up, reason, evidence });
             }
             None if !observation.ok => {
                 board.confirm_failure(endpoint, monitor, observation.evidence)
             }
             None => {}
         }
-        measures.note(target.id(), observation, verdict.phase(), verdict.flaps());
+        measures.record(target.id(), observation, verdict.phase(), verdict.flaps());
         watcher(&target.endpoint, observation, verdict.phase().up());
     }
 }
 
-pub(super) async fn probe_for_ever(
+pub(super) async fn run_probes(
     shared: Arc<Shared>,
     pace: Arc<Pace>,
     mut targets: watch::Receiver<Target>,
@@ -74,12 +74,12 @@ pub(super) async fn probe_for_ever(
     let mut verdict = Verdict::new(clock::now());
     let mut addresses = shared.addresses(&target);
     let mut bundle = system_bundle();
-    let first = target.interval().min(Duration::from_millis(FIRST_WITHIN_MS));
+    let first = target.interval().min(Duration::from_millis(FIRST_PROBE_MAX_DELAY_MS));
     let mut due = Instant::now() + jitter.within(first);
     let (mut hangs, mut has_passed, mut last) = (false, false, None::<Instant>);
     loop {
         tokio::select! {
-            () = sleep_until(due), if !target.rests => {}
+            () = sleep_until(due), if !target.is_paused => {}
             changed = targets.changed() => {
                 if changed.is_err() {
                     return;
@@ -90,8 +90,8 @@ pub(super) async fn probe_for_ever(
                 continue;
             }
         }
-        pace.turn().await;
-        shared.pace.turn().await;
+        pace.wait_for_slot().await;
+        shared.pace.wait_for_slot().await;
         let permits = if hangs { &shared.hung } else { &shared.permits };
         let Ok(permit) = permits.acquire().await else { return };
         let started = Instant::now();
@@ -99,7 +99,7 @@ pub(super) async fn probe_for_ever(
         let observation = addresses.probe().await;
         drop(permit);
         hangs = observation.took >= target.timeout();
-        if observation.took > target.timeout() + STOOD_STILL {
+        if observation.took > target.timeout() + STALL_THRESHOLD {
             due = Instant::now();
             continue;
         }
@@ -111,7 +111,7 @@ pub(super) async fn probe_for_ever(
         };
         has_passed |= observation.ok;
         if !counts {
-            shared.outlets.measures.doubt(target.id(), &observation.reason);
+            shared.outlets.measures.record_inconclusive(target.id(), &observation.reason);
             due = started + jitter.shorten(target.interval());
             continue;
         }
@@ -121,7 +121,7 @@ pub(super) async fn probe_for_ever(
             due = started + jitter.shorten(target.interval());
             continue;
         }
-        shared.note(&target, &mut verdict, &observation);
+        shared.record(&target, &mut verdict, &observation);
         due = started + jitter.shorten(verdict.pause(&target.monitor));
         // The probe may have failed on a CA that the system has only trusted since, so reload the CA bundle if it has
         // changed.
@@ -136,12 +136,12 @@ pub(super) async fn probe_for_ever(
 ///
 /// An endpoint that has never sent a heartbeat gets no verdict. Missing heartbeats only count once the endpoint has
 /// sent one, which may have been to another node or before this node started.
-pub(super) async fn listen_for_ever(
+pub(super) async fn await_heartbeats(
     shared: Arc<Shared>,
     mut targets: watch::Receiver<Target>,
     is_known: bool,
 ) {
-    if targets.wait_for(|target| !target.rests).await.is_err() {
+    if targets.wait_for(|target| !target.is_paused).await.is_err() {
         return;
     }
     let mut target = targets.borrow_and_update().clone();
@@ -151,28 +151,28 @@ pub(super) async fn listen_for_ever(
         match timeout(target.interval(), heartbeat.changed()).await {
             Err(_) if is_known => Some(false),
             Err(_) => heartbeat.changed().await.is_ok().then_some(true),
-            Ok(heard) => heard.is_ok().then_some(true),
+            Ok(changed) => changed.is_ok().then_some(true),
         }
     };
-    let Some(mut heard) = first.await else { return };
+    let Some(mut received) = first.await else { return };
     loop {
-        let passed = Passed::because("heartbeat");
-        let observation = if heard {
+        let passed = Passed::with_reason("heartbeat");
+        let observation = if received {
             Observation::passed(passed, Duration::ZERO)
         } else {
             let interval = format_ms(target.monitor.interval_ms);
             Observation::failed(format!("no heartbeat within {interval}"), Duration::ZERO)
         };
         let observation = if target.monitor.invert { observation.inverted() } else { observation };
-        shared.note(&target, &mut verdict, &observation);
+        shared.record(&target, &mut verdict, &observation);
         let mut since = Instant::now();
-        heard = loop {
+        received = loop {
             tokio::select! {
                 changed = heartbeat.changed() => match changed {
                     Ok(()) => break true,
                     Err(_) => return,
                 },
-                () = sleep_until(since + target.interval()), if !target.rests => {
+                () = sleep_until(since + target.interval()), if !target.is_paused => {
                     break false;
                 }
                 changed = targets.changed() => {
@@ -180,7 +180,7 @@ pub(super) async fn listen_for_ever(
                         return;
                     }
                     // After a pause, the heartbeat interval starts again from the end of the pause.
-                    if target.rests {
+                    if target.is_paused {
                         since = Instant::now();
                     }
                     target = targets.borrow_and_update().clone();

@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
-use super::check::Speaks;
+use super::check::Alpn;
 use super::trust::Trust;
 
 /// Common paths of the system's CA bundle. The first readable file is used.
@@ -29,8 +29,8 @@ const BUNDLES: &[&str] = &[
 /// A cache of TLS client configurations. Checks with the same trust settings and ALPN protocol share one configuration.
 #[derive(Default)]
 pub struct TlsSettings {
-    known: Mutex<HashMap<Key, Result<Arc<ClientConfig>, String>>>,
-    own: Option<Arc<CertificateFiles>>,
+    cache: Mutex<HashMap<Key, Result<Arc<ClientConfig>, String>>>,
+    client_certificate: Option<Arc<CertificateFiles>>,
 }
 
 /// The cache key: the options in which TLS configurations differ.
@@ -38,7 +38,7 @@ pub struct TlsSettings {
 struct Key {
     verify: bool,
     ca: Option<String>,
-    speaks: Speaks,
+    alpn: Alpn,
     /// The version of the system's CA bundle, if that bundle is used. The file may be replaced at run time.
     bundle: Bundle,
 }
@@ -48,44 +48,44 @@ pub(super) type Bundle = Option<(u64, Option<SystemTime>)>;
 
 /// Returns the current version of the system's CA bundle, or `None` if the system has no bundle.
 pub(in crate::probe) fn system_bundle() -> Bundle {
-    let mark = |of: fs::Metadata| (of.len(), of.modified().ok());
-    bundles().find_map(|path| fs::metadata(path).ok()).map(mark)
+    let version = |metadata: fs::Metadata| (metadata.len(), metadata.modified().ok());
+    bundles().find_map(|path| fs::metadata(path).ok()).map(version)
 }
 
 impl TlsSettings {
     /// Creates an empty cache. `client_certificate` is presented to servers that request one.
-    pub fn new(own: Option<CertificateFiles>) -> Self {
-        Self { own: own.map(Arc::new), ..Self::default() }
+    pub fn new(client_certificate: Option<CertificateFiles>) -> Self {
+        Self { client_certificate: client_certificate.map(Arc::new), ..Self::default() }
     }
 
     pub(crate) fn for_transfers(&self, options: &TlsOptions) -> Result<Arc<ClientConfig>, String> {
-        self.of(options, Speaks::Dns)
+        self.client_config(options, Alpn::Dns)
     }
 
     /// Returns the TLS configuration for a check, which trusts the monitor's own `ca`, the system's CAs, or any
     /// certificate.
-    pub(super) fn of(
+    pub(super) fn client_config(
         &self,
         options: &TlsOptions,
-        speaks: Speaks,
+        alpn: Alpn,
     ) -> Result<Arc<ClientConfig>, String> {
         let bundle = if options.ca.is_none() { system_bundle() } else { None };
-        let key = Key { verify: options.verify, ca: options.ca.clone(), speaks, bundle };
-        let mut known = self.known.lock().ignore_poison();
-        if let Some(found) = known.get(&key) {
+        let key = Key { verify: options.verify, ca: options.ca.clone(), alpn, bundle };
+        let mut cache = self.cache.lock().ignore_poison();
+        if let Some(found) = cache.get(&key) {
             return found.clone();
         }
-        let made = settings(&key).map(|mut made| {
-            if let Some(own) = &self.own {
-                made.client_auth_cert_resolver = Arc::<CertificateFiles>::clone(own);
+        let result = settings(&key).map(|mut config| {
+            if let Some(own) = &self.client_certificate {
+                config.client_auth_cert_resolver = Arc::<CertificateFiles>::clone(own);
             }
-            Arc::new(made)
+            Arc::new(config)
         });
         if options.ca.is_none() {
-            known.retain(|of, _| of.ca.is_some() || of.bundle == bundle);
+            cache.retain(|cached, _| cached.ca.is_some() || cached.bundle == bundle);
         }
-        known.insert(key, made.clone());
-        made
+        cache.insert(key, result.clone());
+        result
     }
 }
 
@@ -98,31 +98,31 @@ fn settings(key: &Key) -> Result<ClientConfig, String> {
     let builder = if key.verify && key.ca.is_none() {
         builder.with_root_certificates(system_roots())
     } else {
-        let mut trust = Trust { authorities: None, known: Vec::new(), provider };
+        let mut trust = Trust { verifier: None, pinned: Vec::new(), provider };
         if let Some(pem) = key.ca.as_ref().filter(|_| key.verify) {
             let (roots, known) = own_roots(pem)?;
             let provider = Arc::clone(&trust.provider);
             let authorities = WebPkiServerVerifier::builder_with_provider(roots.into(), provider);
-            trust.authorities = Some(authorities.build().map_err(|error| failed(&error))?);
-            trust.known = known;
+            trust.verifier = Some(authorities.build().map_err(|error| failed(&error))?);
+            trust.pinned = known;
         }
         builder.dangerous().with_custom_certificate_verifier(Arc::new(trust))
     };
     let mut config = builder.with_no_client_auth();
     // Disable session resumption. Each probe acts as a new client, so tickets would be stored but never used.
     config.resumption = Resumption::disabled();
-    config.alpn_protocols = match key.speaks {
-        Speaks::Anything => Vec::new(),
-        Speaks::Http1 => vec![b"http/1.1".to_vec()],
-        Speaks::Dns => vec![b"dot".to_vec()],
-        Speaks::Http2 => vec![b"h2".to_vec()],
+    config.alpn_protocols = match key.alpn {
+        Alpn::Unspecified => Vec::new(),
+        Alpn::Http1 => vec![b"http/1.1".to_vec()],
+        Alpn::Dns => vec![b"dot".to_vec()],
+        Alpn::Http2 => vec![b"h2".to_vec()],
     };
     Ok(config)
 }
 
 /// Parses a PEM file. Returns its certificates both as trust anchors and as a list for exact matching.
 fn own_roots(pem: &str) -> Result<(RootCertStore, Vec<CertificateDer<'static>>), String> {
-    let broken = |why: &dyn Display| format!("cannot use the monitor's `ca`: {why}");
+    let broken = |reason: &dyn Display| format!("cannot use the monitor's `ca`: {reason}");
     let (mut roots, mut known) = (RootCertStore::empty(), Vec::new());
     for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
         let certificate = certificate.map_err(|error| broken(&error))?;
@@ -156,15 +156,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn authorities_that_cannot_be_read_are_named() {
+    fn invalid_ca_is_reported() {
         let settings = TlsSettings::default();
-        let of = |ca: Option<&str>| {
+        let config_for = |ca: Option<&str>| {
             let options = TlsOptions { ca: ca.map(str::to_owned), ..TlsOptions::default() };
-            settings.of(&options, Speaks::Anything)
+            settings.client_config(&options, Alpn::Unspecified)
         };
-        assert!(of(Some("nothing")).unwrap_err().contains("contains no certificate"));
+        assert!(config_for(Some("nothing")).unwrap_err().contains("contains no certificate"));
         let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-        assert!(of(Some(broken)).unwrap_err().contains("cannot use the monitor's `ca`"));
-        assert!(of(None).is_ok());
+        assert!(config_for(Some(broken)).unwrap_err().contains("cannot use the monitor's `ca`"));
+        assert!(config_for(None).is_ok());
     }
 }

@@ -18,8 +18,8 @@ use x509_parser::prelude::{ASN1Time, FromDer, X509Certificate};
 #[derive(Debug)]
 pub(super) struct Trust {
     /// The verifier for the configured CAs. `None` accepts any certificate, for monitors with `verify = false`.
-    pub(super) authorities: Option<Arc<WebPkiServerVerifier>>,
-    pub(super) known: Vec<CertificateDer<'static>>,
+    pub(super) verifier: Option<Arc<WebPkiServerVerifier>>,
+    pub(super) pinned: Vec<CertificateDer<'static>>,
     pub(super) provider: Arc<CryptoProvider>,
 }
 
@@ -32,10 +32,10 @@ impl ServerCertVerifier for Trust {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        match &self.authorities {
+        match &self.verifier {
             None => Ok(ServerCertVerified::assertion()),
-            Some(_) if self.known.iter().any(|known| known == leaf) => {
-                in_time(leaf, now).map(|()| ServerCertVerified::assertion())
+            Some(_) if self.pinned.iter().any(|known| known == leaf) => {
+                check_validity_period(leaf, now).map(|()| ServerCertVerified::assertion())
             }
             Some(authorities) => authorities.verify_server_cert(leaf, chain, name, ocsp, now),
         }
@@ -66,7 +66,7 @@ impl ServerCertVerifier for Trust {
     }
 }
 
-fn in_time(leaf: &CertificateDer<'_>, time: UnixTime) -> Result<(), Error> {
+fn check_validity_period(leaf: &CertificateDer<'_>, time: UnixTime) -> Result<(), Error> {
     let Ok((_, certificate)) = X509Certificate::from_der(leaf) else {
         return Err(Error::InvalidCertificate(CertificateError::BadEncoding));
     };

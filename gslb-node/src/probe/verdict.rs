@@ -52,7 +52,7 @@ impl Verdict {
 
     /// Records a probe result. Returns `Some(up)` if this changed the verdict or produced the first verdict.
     pub fn observe(&mut self, ok: bool, monitor: &Monitor, now: Instant) -> Option<bool> {
-        self.calm_down(monitor, now);
+        self.reset_flaps_if_stable(monitor, now);
         let held = self.held_until.is_some_and(|until| now < until);
         let next = self.phase.after(ok, monitor.rise, monitor.fall, held);
         let (was, is) = (self.phase.up(), next.up());
@@ -75,7 +75,7 @@ impl Verdict {
     }
 
     /// Resets the flap count once the endpoint has been up for the maximum cooldown.
-    fn calm_down(&mut self, monitor: &Monitor, now: Instant) {
+    fn reset_flaps_if_stable(&mut self, monitor: &Monitor, now: Instant) {
         let is_up = self.phase.up() == Some(true);
         if is_up
             && now.saturating_duration_since(self.since) >= Duration::from_millis(monitor.hold_ms)
@@ -165,10 +165,10 @@ mod tests {
 
     /// One transition: the initial phase, the probe result, whether the cooldown is active, the new phase, the reported
     /// change and the delay until the next probe.
-    type Cell = (Phase, bool, bool, Phase, Option<bool>, Duration);
+    type Transition = (Phase, bool, bool, Phase, Option<bool>, Duration);
 
     /// Every transition of the state diagram, with rise 2 and fall 3.
-    const TABLE: &[Cell] = &[
+    const TABLE: &[Transition] = &[
         (Phase::Unknown(0), true, false, Phase::Up, Some(true), INTERVAL),
         (Phase::Unknown(0), false, false, Phase::Unknown(1), None, RECHECK),
         (Phase::Unknown(1), true, false, Phase::Up, Some(true), INTERVAL),
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn every_cell_of_the_diagram_holds() {
+    fn transitions_match_state_diagram() {
         let start = gslb_clock::now();
         let later = start + RECHECK;
         for (before, ok, held, after, edge, pause) in TABLE {
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn thresholds_of_one_switch_at_once_and_without_cooldown_back_at_once() {
+    fn thresholds_of_one_switch_immediately() {
         let now = gslb_clock::now();
         let mut verdict = Verdict::new(now);
         let at_once = Monitor { cooldown_ms: 0, ..monitor(1, 1) };
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn thresholds_that_shrink_meanwhile_are_met_at_the_next_result() {
+    fn lowered_threshold_applies_at_next_result() {
         let now = gslb_clock::now();
         let mut verdict = Verdict { phase: Phase::Falling(5), ..Verdict::new(now) };
         assert_eq!(verdict.observe(false, &monitor(2, 2), now), Some(false));
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flapper_is_held_down_twice_as_long_each_time_up_to_the_limit() {
+    fn cooldown_doubles_per_flap_up_to_limit() {
         let mut now = gslb_clock::now();
         let mut verdict = Verdict::new(now);
         verdict.observe(true, &monitor(1, 1), now);
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn the_way_down_is_never_delayed() {
+    fn going_down_is_never_delayed() {
         let now = gslb_clock::now();
         let one = monitor(1, 1);
         let mut verdict = Verdict { phase: Phase::Up, flaps: 40, ..Verdict::new(now) };

@@ -14,7 +14,7 @@ mod envelope {
     pub(super) const VERSION: u8 = 2;
     pub(super) const MESSAGE: u8 = 14;
     pub(super) const TYPE: u8 = 15;
-    pub(super) const OF_MESSAGE: u64 = 1;
+    pub(super) const TYPE_MESSAGE: u64 = 1;
 }
 
 /// The field numbers that query and response messages share.
@@ -77,7 +77,7 @@ impl Dnstap {
         outer.bytes(envelope::IDENTITY, self.node.as_bytes());
         outer.bytes(envelope::VERSION, VERSION.as_bytes());
         outer.bytes(envelope::MESSAGE, &inner.0);
-        outer.number(envelope::TYPE, envelope::OF_MESSAGE);
+        outer.number(envelope::TYPE, envelope::TYPE_MESSAGE);
         frame_streams::put(&outer.0, out);
     }
 }

@@ -16,7 +16,7 @@ const FILE_MAX: u64 = 64 << 20;
 /// Minimum size that a file counts for, in bytes. Otherwise restarts could leave any number of small files.
 const FILE_MIN: u64 = 4 << 10;
 
-pub(super) struct Folder {
+pub(super) struct LogDirectory {
     config: LogFiles,
     name: &'static str,
     extension: &'static str,
@@ -25,15 +25,15 @@ pub(super) struct Folder {
     removed_until_ms: Mutex<u64>,
 }
 
-impl Folder {
+impl LogDirectory {
     pub(super) fn new(config: LogFiles, name: &'static str, extension: &'static str) -> Arc<Self> {
         Arc::new(Self { config, name, extension, removed_until_ms: Mutex::default() })
     }
 
     /// Opens all files, newest first. Each file is returned once, even if a rotation happens during the iteration.
     pub(super) fn newest_first(&self) -> io::Result<impl Iterator<Item = io::Result<File>>> {
-        let _still = self.removed_until_ms();
-        let (current, full) = (File::open(self.current()), self.full()?);
+        let _rotation_lock = self.removed_until_ms();
+        let (current, full) = (File::open(self.current()), self.rotated_files()?);
         let all = [current].into_iter().chain(full.into_iter().map(|(_, path)| File::open(path)));
         Ok(all
             .filter(|file| !file.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound)))
@@ -52,7 +52,7 @@ impl Folder {
     }
 
     /// Returns the numbers and paths of the rotated files, newest first.
-    fn full(&self) -> io::Result<Vec<(u64, PathBuf)>> {
+    fn rotated_files(&self) -> io::Result<Vec<(u64, PathBuf)>> {
         let entries = match fs::read_dir(&self.config.dir) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
             entries => entries?,
@@ -71,7 +71,7 @@ impl Folder {
     fn rotate(&self) -> io::Result<File> {
         let mut removed_until_ms = self.removed_until_ms();
         fs::create_dir_all(&self.config.dir)?;
-        let mut full = self.full()?;
+        let mut full = self.rotated_files()?;
         if fs::metadata(self.current()).is_ok_and(|current| current.len() > 0) {
             let number = full.first().map_or(1, |(newest, _)| newest.saturating_add(1));
             let path =
@@ -100,29 +100,29 @@ pub(super) fn written_ms(file: &Metadata) -> u64 {
 }
 
 pub(super) struct Files {
-    folder: Arc<Folder>,
+    directory: Arc<LogDirectory>,
     /// The header of each file. `footer` ends each file.
-    first: Vec<u8>,
-    last: Vec<u8>,
+    header: Vec<u8>,
+    footer: Vec<u8>,
     file: Option<File>,
     length: u64,
 }
 
 impl Files {
-    pub(super) fn new(folder: Arc<Folder>, first: Vec<u8>, last: Vec<u8>) -> Self {
-        Self { folder, first, last, file: None, length: 0 }
+    pub(super) fn new(directory: Arc<LogDirectory>, header: Vec<u8>, footer: Vec<u8>) -> Self {
+        Self { directory, header, footer, file: None, length: 0 }
     }
 
     fn append(&mut self, records: &[u8]) -> io::Result<()> {
-        if self.length + records.len() as u64 > self.folder.file_max() {
+        if self.length + records.len() as u64 > self.directory.file_max() {
             self.close()?;
         }
         let mut file = match self.file.take() {
             Some(file) => file,
             None => {
-                let mut file = self.folder.rotate()?;
-                file.write_all(&self.first)?;
-                self.length = (self.first.len() + self.last.len()) as u64;
+                let mut file = self.directory.rotate()?;
+                file.write_all(&self.header)?;
+                self.length = (self.header.len() + self.footer.len()) as u64;
                 file
             }
         };
@@ -137,12 +137,12 @@ impl Output for Files {
     fn write(&mut self, records: &[u8]) -> io::Result<()> {
         let appended = self.append(records);
         appended.map_err(|error| {
-            io::Error::other(format!("{}: {error}", self.folder.current().display()))
+            io::Error::other(format!("{}: {error}", self.directory.current().display()))
         })
     }
 
     fn close(&mut self) -> io::Result<()> {
-        self.file.take().map_or(Ok(()), |mut file| file.write_all(&self.last))
+        self.file.take().map_or(Ok(()), |mut file| file.write_all(&self.footer))
     }
 }
 
@@ -151,17 +151,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_stay_within_their_size_across_restarts_and_others_are_left_alone() {
+    fn rotation_respects_size_limit_and_unrelated_files() {
         let dir = tempfile::tempdir().unwrap();
         let config = LogFiles { dir: dir.path().join("log"), size_bytes: 80_000 };
-        let folder = Folder::new(config.clone(), "q", "txt");
-        assert_eq!(folder.newest_first().unwrap().count(), 0);
+        let directory = LogDirectory::new(config.clone(), "q", "txt");
+        assert_eq!(directory.newest_first().unwrap().count(), 0);
         let texts = || -> Vec<String> {
-            let files = folder.newest_first().unwrap();
+            let files = directory.newest_first().unwrap();
             files.map(|file| io::read_to_string(file.unwrap()).unwrap()).collect()
         };
         for start in 0..2 {
-            let mut files = Files::new(Arc::clone(&folder), b"<".into(), b">".into());
+            let mut files = Files::new(Arc::clone(&directory), b"<".into(), b">".into());
             for number in start * 100..(start + 1) * 100 {
                 files.write(format!("{number:999}\n").as_bytes()).unwrap();
                 assert!(texts().concat().len() <= 80_000);
@@ -174,6 +174,6 @@ mod tests {
         let lines = kept.iter().rev().flat_map(|text| text[1..text.len() - 1].lines());
         let numbers: Vec<u32> = lines.map(|line| line.trim().parse().unwrap()).collect();
         assert_eq!(numbers, (136..200).collect::<Vec<_>>());
-        assert!(*folder.removed_until_ms() > 0 && config.dir.join("q-notes.txt").exists());
+        assert!(*directory.removed_until_ms() > 0 && config.dir.join("q-notes.txt").exists());
     }
 }

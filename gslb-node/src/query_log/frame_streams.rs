@@ -38,9 +38,9 @@ pub(super) fn stop() -> Vec<u8> {
     control(STOP, false)
 }
 
-fn control(kind: u32, names_content: bool) -> Vec<u8> {
+fn control(kind: u32, with_content_type: bool) -> Vec<u8> {
     let (mut data, mut frame) = (kind.to_be_bytes().to_vec(), vec![0; 4]);
-    if names_content {
+    if with_content_type {
         data.extend(CONTENT_TYPE.to_be_bytes());
         put(DNSTAP, &mut data);
     }
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_whole_control_frame_of_the_kind_passes_whatever_byte_is_changed() {
+    fn truncated_or_corrupt_control_frame_is_rejected() {
         let accept = control(ACCEPT, true);
         let passes = |bytes: &[u8]| expect(ACCEPT, &mut &*bytes).is_ok();
         assert!(passes(&accept) && passes(&control(ACCEPT, false)) && !passes(&stop()));

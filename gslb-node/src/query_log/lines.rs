@@ -9,7 +9,7 @@ use gslb_data_path::wire::name;
 use gslb_data_path::wire::subnet::ClientSubnet;
 use gslb_data_path::wire::tsig::Tsig;
 use gslb_model::DnsName;
-use gslb_model::zone::type_word;
+use gslb_model::zone::type_mnemonic;
 use gslb_serve::{Exchange, Protocol};
 use hickory_proto::op::Message;
 use hickory_proto::rr::RData;
@@ -87,14 +87,15 @@ fn time(ms: u64) -> String {
 fn question(query: &[u8]) -> Option<Question> {
     let bytes = query.get(LENGTH..).filter(|_| query.get(4..6) != Some(&[0, 0]))?;
     let (name, rest) = bytes.split_at_checked(name::length_at_start(bytes)?.0)?;
-    let qtype = type_word(u16::from_be_bytes(*rest.first_chunk()?));
+    let qtype = type_mnemonic(u16::from_be_bytes(*rest.first_chunk()?));
     Some(Question { name: DnsName::from_wire(name).ok()?, qtype })
 }
 
 fn subnet(query: &[u8]) -> Option<String> {
-    let unsigned = Tsig::of(query).map(|tsig| tsig.without(query));
+    let unsigned = Tsig::find(query).map(|tsig| tsig.without(query));
     let query = unsigned.as_deref().unwrap_or(query);
-    let (_, data) = LastOpt::of(query)?.options(query).find(|(code, _)| *code == option::SUBNET)?;
+    let (_, data) =
+        LastOpt::find(query)?.options(query).find(|(code, _)| *code == option::SUBNET)?;
     let (address, length) = ClientSubnet::read(data)?.prefix()?;
     Some(format!("{address}/{length}"))
 }
@@ -103,17 +104,18 @@ fn answer(bytes: &[u8]) -> Option<Answer> {
     let [_, _, high, low] = *bytes.first_chunk()?;
     // Parsing may fail, because hickory rejects some records that a zone may contain.
     let message = Message::from_vec(bytes).ok();
-    let code =
-        message.as_ref().map_or(u16::from(low & 0x0f), |of| of.metadata.response_code.into());
+    let code = message
+        .as_ref()
+        .map_or(u16::from(low & 0x0f), |message| message.metadata.response_code.into());
     let records = message.iter().flat_map(|message| &message.answers).map(|record| &record.data);
     let steered =
         records.filter(|data| matches!(data, RData::A(_) | RData::AAAA(_) | RData::CNAME(_)));
     let answers = steered.map(|data| data.to_string().to_ascii_lowercase()).collect();
-    Some(Answer { rcode: rcode_word(code), truncated: high & TC != 0, answers })
+    Some(Answer { rcode: rcode_name(code), truncated: high & TC != 0, answers })
 }
 
-fn rcode_word(code: u16) -> String {
-    let word = match code {
+fn rcode_name(code: u16) -> String {
+    let name = match code {
         rcode::NOERROR => "NOERROR",
         rcode::FORMERR => "FORMERR",
         rcode::SERVFAIL => "SERVFAIL",
@@ -126,7 +128,7 @@ fn rcode_word(code: u16) -> String {
         rcode::BADCOOKIE => "BADCOOKIE",
         other => return format!("RCODE{other}"),
     };
-    word.to_owned()
+    name.to_owned()
 }
 
 #[cfg(test)]
@@ -142,7 +144,7 @@ pub(super) mod tests {
         b"\0\x07\x84\0\0\x01\0\x01\0\0\0\0\x03wWw\x04shop\x07example\0\0\x01\0\x01\
         \xc0\x0c\0\x01\0\x01\0\0\0\x3c\0\x04\xc0\0\x02\x50";
 
-    pub(in crate::query_log) fn asked() -> Exchange<'static> {
+    pub(in crate::query_log) fn example_exchange() -> Exchange<'static> {
         let client = "[2001:db8::53]:4000".parse().unwrap();
         Exchange { time_ms: 1_500, client, transport: Protocol::Tls, query: QUERY, answer: ANSWER }
     }
@@ -154,12 +156,15 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_line_has_who_asked_what_and_what_was_answered() {
+    fn line_contains_client_question_and_answer() {
         let start = r#"{"time":"1970-01-01T00:00:01.500Z","client":"2001:db8::53","port":4000,"transport":"tls","#;
         let question = r#""name":"www.shop.example.","type":"A","subnet":"198.51.100.0/24","#;
         let answer = r#""rcode":"NOERROR","answers":["192.0.2.80"],"#;
-        assert_eq!(line(&asked()), format!("{start}{question}{answer}\"sample\":10}}\n"));
-        let unanswered = Exchange { answer: &[], ..asked() };
+        assert_eq!(
+            line(&example_exchange()),
+            format!("{start}{question}{answer}\"sample\":10}}\n")
+        );
+        let unanswered = Exchange { answer: &[], ..example_exchange() };
         assert_eq!(line(&unanswered), format!("{start}{question}\"sample\":10}}\n"));
     }
 
@@ -170,13 +175,13 @@ pub(super) mod tests {
         })]
 
         #[test]
-        fn whatever_a_client_sends_makes_one_line_of_json(
+        fn any_query_yields_one_json_line(
             changes in vec((0..ANSWER.len(), any::<u8>()), 1..5),
             length in 12..=QUERY.len(),
         ) {
             let (mut query, mut answer) = (QUERY.to_vec(), ANSWER.to_vec());
             changes.into_iter().for_each(|(at, byte)| (query[at], answer[at]) = (byte, byte));
-            let line = line(&Exchange { query: &query[..length], answer: &answer, ..asked() });
+            let line = line(&Exchange { query: &query[..length], answer: &answer, ..example_exchange() });
             prop_assert_eq!(line.lines().count(), 1);
             let read: Value = serde_json::from_str(&line).unwrap();
             prop_assert!(read["name"].as_str().is_none_or(|name| name.parse::<DnsName>().is_ok()));

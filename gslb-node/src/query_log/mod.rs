@@ -14,12 +14,12 @@ mod search;
 mod socket;
 mod writer;
 
-pub use search::{QueryLog, Wanted};
+pub use search::{QueryLog, SearchFilter};
 pub use writer::Log;
 
 use crate::config::{DnstapTo, NodeConfig};
 use dnstap::Dnstap;
-use files::{Files, Folder};
+use files::{Files, LogDirectory};
 use gslb_serve::Tap;
 use lines::Lines;
 use socket::Socket;
@@ -43,12 +43,12 @@ impl QueryLogs {
     pub fn start(config: &NodeConfig, node: &str) -> io::Result<Self> {
         let mut logs = Self::default();
         if let Some(config) = &config.query_log {
-            let folder = Folder::new(config.files.clone(), "queries", "jsonl");
-            let files = Files::new(Arc::clone(&folder), Vec::new(), Vec::new());
+            let directory = LogDirectory::new(config.files.clone(), "queries", "jsonl");
+            let files = Files::new(Arc::clone(&directory), Vec::new(), Vec::new());
             let log =
                 Log::start("query_log", config.sample, Lines { sample: config.sample }, files)?;
             logs.searchable =
-                Some(Arc::new(QueryLog::new(folder, Arc::clone(&log), config.sample)));
+                Some(Arc::new(QueryLog::new(directory, Arc::clone(&log), config.sample)));
             logs.all.push(("query_log", log));
         }
         if let Some(config) = &config.dnstap {
@@ -56,8 +56,9 @@ impl QueryLogs {
             let log = match &config.to {
                 DnstapTo::Socket(path) => Log::start("dnstap", sample, format, Socket::new(path))?,
                 DnstapTo::Files(files) => {
-                    let folder = Folder::new(files.clone(), "dnstap", "fstrm");
-                    let files = Files::new(folder, frame_streams::start(), frame_streams::stop());
+                    let directory = LogDirectory::new(files.clone(), "dnstap", "fstrm");
+                    let files =
+                        Files::new(directory, frame_streams::start(), frame_streams::stop());
                     Log::start("dnstap", sample, format, files)?
                 }
             };

@@ -1,7 +1,7 @@
 //! The API route that searches this node's query log.
 
-use super::{QueryLogs, Wanted};
-use crate::context::{ApiError, Context, Params, Result, Who};
+use super::{QueryLogs, SearchFilter};
+use crate::context::{ApiError, Context, Params, Principal, Result};
 use axum::{Extension, Json};
 use gslb_api::{QueriesParams, QueriesReply, duration};
 use gslb_clock as clock;
@@ -15,14 +15,17 @@ use tokio::task::spawn_blocking;
 pub(crate) async fn queries(
     context: Arc<Context>,
     logs: Arc<QueryLogs>,
-    Extension(who): Extension<Who>,
-    Params(ask): Params<QueriesParams>,
+    Extension(who): Extension<Principal>,
+    Params(params): Params<QueriesParams>,
 ) -> Result<Json<QueriesReply>> {
-    let name = ask.name.trim().parse();
+    let name = params.name.trim().parse();
     let name = name.map_err(|error| ApiError::bad_request(format!("`name`: {error}")))?;
-    let since = duration("since", ask.since.as_deref().unwrap_or("1h"))?;
-    let wanted =
-        Wanted { name, below: ask.below, since_ms: clock::unix_ms().saturating_sub(since) };
+    let since = duration("since", params.since.as_deref().unwrap_or("1h"))?;
+    let wanted = SearchFilter {
+        name,
+        below: params.below,
+        since_ms: clock::unix_ms().saturating_sub(since),
+    };
     if !may_read(&who.grant, &wanted, &context.cluster.state().config) {
         let (name, grant) = (&wanted.name, &who.grant);
         return Err(ApiError::forbidden(format!(
@@ -44,7 +47,7 @@ pub(crate) async fn queries(
 
 /// Returns whether `grant` allows the search. Client addresses are personal data, so viewers cannot read them, and a
 /// team only sees its own zones.
-fn may_read(grant: &Grant, wanted: &Wanted, config: &Config) -> bool {
+fn may_read(grant: &Grant, wanted: &SearchFilter, config: &Config) -> bool {
     let is_own = || {
         let above = config.zones.keys().filter(|zone| wanted.name.is_in(zone));
         let mut below = config.zones.keys().filter(|zone| wanted.below && zone.is_in(&wanted.name));
@@ -59,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_viewer_sees_no_addresses_and_a_team_those_of_its_own_zones() {
+    fn client_addresses_need_operator_role_for_zone() {
         let zone = |name| {
             format!(
                 "[[zones]]\nname = \"{name}\"\nrecords = '''\n@ 60 SOA ns.test. h 1 2 3 4 5\n@ 60 NS ns.test.\n'''\n"
@@ -67,21 +70,21 @@ mod tests {
         };
         let text = ["a.example", "sub.a.example"].map(zone).concat();
         let config = gslb_model::document::read(&text, None, &|path| Err(path.to_owned())).unwrap();
-        let operator = || Grant::of(Role::Operator);
+        let operator = || Grant::new(Role::Operator);
         let team = Grant { zones: ["a.example".parse().unwrap()].into(), ..operator() };
-        let of_region = Grant { regions: ["fra".parse().unwrap()].into(), ..operator() };
+        let region_operator = Grant { regions: ["fra".parse().unwrap()].into(), ..operator() };
         for (grant, name, below, may) in [
-            (&Grant::of(Role::Viewer), "www.a.example", false, false),
-            (&Grant::of(Role::Admin), ".", true, true),
+            (&Grant::new(Role::Viewer), "www.a.example", false, false),
+            (&Grant::new(Role::Admin), ".", true, true),
             (&operator(), "other.test", false, true),
-            (&of_region, "www.a.example", false, false),
+            (&region_operator, "www.a.example", false, false),
             (&team, "www.a.example", true, true),
             (&team, "a.example", false, true),
             (&team, "a.example", true, false),
             (&team, "www.sub.a.example", false, false),
             (&team, "other.test", false, false),
         ] {
-            let wanted = Wanted { name: name.parse().unwrap(), below, since_ms: 0 };
+            let wanted = SearchFilter { name: name.parse().unwrap(), below, since_ms: 0 };
             assert_eq!(may_read(grant, &wanted, &config), may, "{grant} {name} {below}");
         }
     }

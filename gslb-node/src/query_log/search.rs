@@ -1,8 +1,8 @@
 //! Searches the query log files for the clients that queried a name.
 
-use super::files::{Folder, written_ms};
+use super::files::{LogDirectory, written_ms};
 use super::writer::Log;
-use gslb_api::{ASKERS_MAX, Asker, Askers, LogGap, LoggedQueries};
+use gslb_api::{Asker, Askers, LogGap, LoggedQueries, QUERY_SOURCES_MAX};
 use gslb_clock as clock;
 use gslb_model::DnsName;
 use jiff::Timestamp;
@@ -14,18 +14,18 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Time after which a search opens no further file.
-const SEARCH_WITHIN: Duration = Duration::from_secs(10);
+const SEARCH_TIME_LIMIT: Duration = Duration::from_secs(10);
 /// Maximum number of distinct addresses that are counted. Spoofed queries can come from any number of addresses.
 const COUNTED_MAX: usize = 100_000;
 
 pub struct QueryLog {
-    folder: Arc<Folder>,
+    directory: Arc<LogDirectory>,
     log: Arc<Log>,
     sample: u32,
     started_ms: u64,
 }
 
-pub struct Wanted {
+pub struct SearchFilter {
     pub name: DnsName,
     /// Whether names below `name` match too.
     pub below: bool,
@@ -46,7 +46,7 @@ struct Line<'l> {
 }
 
 #[derive(Default)]
-struct Found {
+struct Matches {
     queries: u64,
     sample: u32,
     dropped: u64,
@@ -55,80 +55,80 @@ struct Found {
 }
 
 impl QueryLog {
-    pub(super) fn new(folder: Arc<Folder>, log: Arc<Log>, sample: u32) -> Self {
-        Self { folder, log, sample, started_ms: clock::unix_ms() }
+    pub(super) fn new(directory: Arc<LogDirectory>, log: Arc<Log>, sample: u32) -> Self {
+        Self { directory, log, sample, started_ms: clock::unix_ms() }
     }
 
     /// Counts the logged queries that match `filter`. Blocks on file I/O.
     ///
     /// # Errors
     /// Fails if a log file cannot be read.
-    pub fn search(&self, wanted: &Wanted) -> io::Result<LoggedQueries> {
-        self.search_until(wanted, Instant::now() + SEARCH_WITHIN)
+    pub fn search(&self, filter: &SearchFilter) -> io::Result<LoggedQueries> {
+        self.search_until(filter, Instant::now() + SEARCH_TIME_LIMIT)
     }
 
-    fn search_until(&self, wanted: &Wanted, end: Instant) -> io::Result<LoggedQueries> {
+    fn search_until(&self, filter: &SearchFilter, deadline: Instant) -> io::Result<LoggedQueries> {
         let mut found =
-            Found { sample: self.sample, dropped: self.log.unmarked(), ..Found::default() };
+            Matches { sample: self.sample, dropped: self.log.unmarked(), ..Matches::default() };
         // Report the start of the node as a gap. Older files may exist, but logging may have been off in between.
         let mut gaps = vec![(self.started_ms, "the node started then")];
-        for file in self.folder.newest_first()? {
+        for file in self.directory.newest_first()? {
             let file = file?;
             let written_ms = written_ms(&file.metadata()?);
-            if written_ms < wanted.since_ms {
+            if written_ms < filter.since_ms {
                 break;
             }
-            if Instant::now() >= end {
+            if Instant::now() >= deadline {
                 gaps.push((written_ms, "the search took too long"));
                 break;
             }
-            found.add_file(file, wanted)?;
+            found.add_file(file, filter)?;
         }
         gaps.push((
-            *self.folder.removed_until_ms(),
+            *self.directory.removed_until_ms(),
             "older files were removed to stay within size_mib",
         ));
-        let gap = gaps.into_iter().max().filter(|(until_ms, _)| *until_ms > wanted.since_ms);
+        let gap = gaps.into_iter().max().filter(|(until_ms, _)| *until_ms > filter.since_ms);
         Ok(LoggedQueries {
             queries: found.queries,
-            resolvers: found.resolvers.most(),
-            subnets: found.subnets.most(),
+            resolvers: found.resolvers.into_top(),
+            subnets: found.subnets.into_top(),
             sample: found.sample,
             dropped: found.dropped,
-            gap: gap.map(|(until_ms, why)| LogGap { until_ms, why: why.to_owned() }),
+            gap: gap.map(|(until_ms, reason)| LogGap { until_ms, why: reason.to_owned() }),
         })
     }
 }
 
-impl Found {
-    fn add_file(&mut self, file: File, wanted: &Wanted) -> io::Result<()> {
+impl Matches {
+    fn add_file(&mut self, file: File, filter: &SearchFilter) -> io::Result<()> {
         // Parse only lines that may match, since most are about other names. The pattern omits the opening quote, so
         // that it also matches subdomains.
-        let name = serde_json::to_string(&wanted.name)?.split_off(1);
+        let name = serde_json::to_string(&filter.name)?.split_off(1);
         let pattern = format!("{}|\"dropped\"", regex::escape(&name));
-        let may_count = regex::bytes::Regex::new(&pattern).map_err(io::Error::other)?;
+        let may_match = regex::bytes::Regex::new(&pattern).map_err(io::Error::other)?;
         let (mut file, mut line) = (BufReader::with_capacity(64 << 10, file), Vec::new());
         while file.read_until(b'\n', &mut line)? > 0 {
             // Ignore parse errors, because the last line of a file may be truncated.
-            if may_count.is_match(&line)
+            if may_match.is_match(&line)
                 && let Ok(line) = serde_json::from_slice(&line)
             {
-                self.add(&line, wanted);
+                self.add(&line, filter);
             }
             line.clear();
         }
         Ok(())
     }
 
-    fn add(&mut self, line: &Line<'_>, wanted: &Wanted) {
+    fn add(&mut self, line: &Line<'_>, filter: &SearchFilter) {
         let time_ms = line.time.parse().map_or(0, |time: Timestamp| time.as_millisecond());
-        let Some(time_ms) = u64::try_from(time_ms).ok().filter(|ms| *ms >= wanted.since_ms) else {
+        let Some(time_ms) = u64::try_from(time_ms).ok().filter(|ms| *ms >= filter.since_ms) else {
             return;
         };
         self.dropped = self.dropped.saturating_add(line.dropped);
-        let fits =
-            |name: &DnsName| *name == wanted.name || wanted.below && name.is_in(&wanted.name);
-        if line.name.as_ref().is_some_and(fits) {
+        let is_match =
+            |name: &DnsName| *name == filter.name || filter.below && name.is_in(&filter.name);
+        if line.name.as_ref().is_some_and(is_match) {
             self.queries += u64::from(line.sample);
             self.sample = self.sample.max(line.sample);
             for (tally, address) in
@@ -159,8 +159,8 @@ impl Tally {
         }
     }
 
-    fn most(self) -> Askers {
-        Askers::most(self.by_address.into_values().collect(), self.others, ASKERS_MAX)
+    fn into_top(self) -> Askers {
+        Askers::top(self.by_address.into_values().collect(), self.others, QUERY_SOURCES_MAX)
     }
 }
 
@@ -186,23 +186,29 @@ mod tests {
     /// Creates a log with two files, as if the node had been started twice.
     fn log(dir: &tempfile::TempDir) -> QueryLog {
         let config = LogFiles { dir: dir.path().to_owned(), size_bytes: 1 << 20 };
-        let folder = Folder::new(config, "queries", "jsonl");
+        let directory = LogDirectory::new(config, "queries", "jsonl");
         for text in [OLD, NEW] {
-            Files::new(Arc::clone(&folder), Vec::new(), Vec::new()).write(text.as_bytes()).unwrap();
+            Files::new(Arc::clone(&directory), Vec::new(), Vec::new())
+                .write(text.as_bytes())
+                .unwrap();
         }
-        QueryLog { started_ms: 500, ..QueryLog::new(folder, Log::new(1), 1) }
+        QueryLog { started_ms: 500, ..QueryLog::new(directory, Log::new(1), 1) }
     }
 
-    fn www(below: bool) -> Wanted {
-        Wanted { name: "WWW.a.example".parse().unwrap(), below, since_ms: 2_000 }
+    fn www(below: bool) -> SearchFilter {
+        SearchFilter { name: "WWW.a.example".parse().unwrap(), below, since_ms: 2_000 }
     }
 
     fn rows(askers: &Askers) -> Vec<(&str, u64, u64)> {
-        askers.listed.iter().map(|of| (&*of.address, of.queries, of.last_ms)).collect()
+        askers
+            .listed
+            .iter()
+            .map(|client| (&*client.address, client.queries, client.last_ms))
+            .collect()
     }
 
     #[test]
-    fn the_queries_for_a_name_since_a_time_are_counted_with_their_samples() {
+    fn search_counts_sampled_queries_since_time() {
         let dir = tempfile::tempdir().unwrap();
         let (log, end) = (log(&dir), Instant::now() + Duration::from_secs(3_600));
         let found = log.search_until(&www(false), end).unwrap();
@@ -213,25 +219,25 @@ mod tests {
     }
 
     #[test]
-    fn the_latest_reason_for_which_queries_may_be_missing_is_told() {
+    fn latest_gap_is_reported() {
         let dir = tempfile::tempdir().unwrap();
         let (log, end) = (log(&dir), Instant::now() + Duration::from_secs(3_600));
         let gap = |log: &QueryLog, end| log.search_until(&www(false), end).unwrap().gap.unwrap();
         assert!(gap(&log, Instant::now()).why.contains("too long"));
         let log = QueryLog { started_ms: 4_500, ..log };
         assert_eq!(gap(&log, end), LogGap { until_ms: 4_500, why: "the node started then".into() });
-        *log.folder.removed_until_ms() = 4_600;
+        *log.directory.removed_until_ms() = 4_600;
         assert!(gap(&log, end).why.contains("size_mib"));
     }
 
     #[test]
-    fn addresses_beyond_those_that_are_told_apart_or_listed_still_count() {
+    fn addresses_beyond_limits_count_as_others() {
         let mut tally = Tally::default();
         (0..=COUNTED_MAX).for_each(|number| tally.add(&number.to_string(), 1, 0));
         assert_eq!((tally.by_address.len(), tally.others), (COUNTED_MAX, 1));
         tally.add("7", 5, 0);
-        let most = tally.most();
-        assert_eq!((rows(&most)[0], most.listed.len()), (("7", 6, 0), ASKERS_MAX));
-        assert_eq!(most.others, (COUNTED_MAX + 1 - ASKERS_MAX) as u64);
+        let top = tally.into_top();
+        assert_eq!((rows(&top)[0], top.listed.len()), (("7", 6, 0), QUERY_SOURCES_MAX));
+        assert_eq!(top.others, (COUNTED_MAX + 1 - QUERY_SOURCES_MAX) as u64);
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// Timeout for a control frame from the receiver. Writes have no timeout: while a write blocks, the tap drops and
 /// counts queries.
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+const CONTROL_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) struct Socket {
     path: PathBuf,
@@ -23,7 +23,7 @@ impl Socket {
 
     fn connect(&self) -> io::Result<UnixStream> {
         let mut stream = UnixStream::connect(&self.path)?;
-        stream.set_read_timeout(Some(ANSWER_WITHIN))?;
+        stream.set_read_timeout(Some(CONTROL_TIMEOUT))?;
         stream.write_all(&ready())?;
         expect(ACCEPT, &mut stream)?;
         stream.write_all(&start())?;

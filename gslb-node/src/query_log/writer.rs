@@ -12,13 +12,13 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 /// Interval at which the tap is polled. The DNS threads never wake the writer.
-const REST: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Delay after a failed write before the next attempt.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long a node waits at shutdown for a log to close.
-const CLOSE_WITHIN: Duration = Duration::from_secs(3);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Number of bytes that are buffered for one write.
-const WRITE: usize = 32 << 10;
+const WRITE_BATCH_BYTES: usize = 32 << 10;
 
 pub(super) trait Format: Send + 'static {
     fn exchange(&self, exchange: &Exchange<'_>, out: &mut Vec<u8>);
@@ -81,7 +81,7 @@ impl Log {
 
     pub(super) async fn close(&self) {
         self.is_closing.store(true, Relaxed);
-        let _ = timeout(CLOSE_WITHIN, self.closed.notified()).await;
+        let _ = timeout(CLOSE_TIMEOUT, self.closed.notified()).await;
     }
 }
 
@@ -98,8 +98,8 @@ impl<F: Format, O: Output> Writer<F, O> {
         lower_priority();
         let (mut taken, mut is_last) = (Vec::new(), false);
         while !is_last {
-            if taken.len() < WRITE {
-                thread::park_timeout(REST);
+            if taken.len() < WRITE_BATCH_BYTES {
+                thread::park_timeout(POLL_INTERVAL);
             }
             is_last = self.log.is_closing.load(Relaxed);
             taken.clear();
@@ -114,13 +114,13 @@ impl<F: Format, O: Output> Writer<F, O> {
 
     fn write_all<'m>(&mut self, mut exchanges: impl Iterator<Item = Exchange<'m>>) {
         let mut records = Vec::new();
-        while self.failed_at.is_none_or(|at| at.elapsed() >= RETRY) {
+        while self.failed_at.is_none_or(|at| at.elapsed() >= RETRY_DELAY) {
             records.clear();
             let (unmarked, mut count) = (self.log.unmarked(), 0);
             if unmarked > 0 {
                 self.format.dropped(unmarked, &mut records);
             }
-            while records.len() < WRITE
+            while records.len() < WRITE_BATCH_BYTES
                 && let Some(exchange) = exchanges.next()
             {
                 self.format.exchange(&exchange, &mut records);
@@ -135,7 +135,7 @@ impl<F: Format, O: Output> Writer<F, O> {
             } else {
                 self.log.failed.fetch_add(count, Relaxed);
             }
-            if records.len() < WRITE {
+            if records.len() < WRITE_BATCH_BYTES {
                 return;
             }
         }
@@ -159,7 +159,7 @@ impl<F: Format, O: Output> Writer<F, O> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::query_log::lines::{Lines, tests::asked};
+    use crate::query_log::lines::{Lines, tests::example_exchange};
 
     /// A fake disk that holds the written bytes. `None` simulates a full disk.
     impl Output for Option<Vec<u8>> {
@@ -174,14 +174,15 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_written_is_counted_and_told_once_the_log_works_again() {
+    fn failed_writes_are_counted_and_marked_after_recovery() {
         let (log, format) = (Log::new(1), Lines { sample: 1 });
         let output = None::<Vec<u8>>;
         let mut writer = Writer { name: "test", log: log.clone(), format, output, failed_at: None };
-        writer.write_all(std::iter::repeat_n(asked(), 1_000));
+        writer.write_all(std::iter::repeat_n(example_exchange(), 1_000));
         assert_eq!((log.written(), log.dropped(), log.unmarked()), (0, 1_000, 1_000));
-        (writer.output, writer.failed_at) = (Some(Vec::new()), Instant::now().checked_sub(RETRY));
-        writer.write_all(std::iter::repeat_n(asked(), 500));
+        (writer.output, writer.failed_at) =
+            (Some(Vec::new()), Instant::now().checked_sub(RETRY_DELAY));
+        writer.write_all(std::iter::repeat_n(example_exchange(), 500));
         assert_eq!((log.written(), log.dropped(), log.unmarked()), (500, 1_000, 0));
         let text = String::from_utf8(writer.output.unwrap()).unwrap();
         assert!(text.lines().next().unwrap().ends_with("\"dropped\":1000}"), "{text}");

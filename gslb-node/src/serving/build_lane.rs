@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 use super::compiled::Compiled;
 use super::inputs::{Inputs, Sources};
-use crate::compiling::{Compiling, LocalInputs, aside};
+use crate::compiling::{LocalInputs, SharedCompiler, run_low_priority};
 use crate::dns::sampler::Sampler;
 use crate::dnssec::signatures::Signatures;
 use crate::fallback::Attempt;
@@ -40,7 +40,7 @@ pub(super) struct BuildLane {
 /// The parts of the node that a build uses.
 #[derive(Clone)]
 pub(super) struct Builder {
-    pub(super) compiling: Compiling,
+    pub(super) compiling: SharedCompiler,
     pub(super) signatures: Signatures,
     pub(super) sources: Sources,
     pub(super) demand: Sampler,
@@ -65,7 +65,7 @@ pub(super) enum BuildError {
 }
 
 /// The inputs of a build, and the active serving set when the build starts.
-struct Start {
+struct BuildRequest {
     inputs: Inputs,
     active: Compiled,
     compacted: Option<Compiler>,
@@ -111,7 +111,7 @@ impl BuildLane {
         }
         (self.started_with, self.is_due) = (Some(latest.clone()), false);
         let (inputs, active, compacted) = (latest.clone(), active.clone(), self.compacted.take());
-        let start = Start { inputs, active, compacted, have_signatures_expired };
+        let start = BuildRequest { inputs, active, compacted, have_signatures_expired };
         self.running.spawn(self.builder.clone().build(start));
     }
 
@@ -130,16 +130,17 @@ impl BuildLane {
 }
 
 impl Builder {
-    async fn build(mut self, start: Start) -> Result<Candidate, BuildError> {
-        let Start { mut inputs, active, compacted, have_signatures_expired } = start;
+    async fn build(mut self, start: BuildRequest) -> Result<Candidate, BuildError> {
+        let BuildRequest { mut inputs, active, compacted, have_signatures_expired } = start;
         let is_observer = self.signatures.feed.is_some();
         if have_signatures_expired && !is_observer {
             self.confirm_time().await;
         }
         let began = clock::now();
         let (fallback, state) = (self.sources.fallback.clone(), Arc::clone(&inputs.state));
-        let attempt =
-            aside(move || fallback.attempt(&state)).await.map_err(BuildError::Temporary)?;
+        let attempt = run_low_priority(move || fallback.attempt(&state))
+            .await
+            .map_err(BuildError::Temporary)?;
         let fetched = self.fetch_signatures(&mut inputs, &active.keys).await;
         // A DNS update need not wait for the signing backlog of a failover. A new configuration is signed completely
         // before it is served.
@@ -151,8 +152,8 @@ impl Builder {
         let priority = if active.state.index == 0 { Priority::Normal } else { Priority::Low };
         let built = on_thread(priority, move || {
             let mut compiler = compiling.for_next_build();
-            compacted.into_iter().for_each(|copy| compiler.take_over_names(copy));
-            let keys = keyring.of(&inputs.state, fetched);
+            compacted.into_iter().for_each(|copy| compiler.adopt_names(copy));
+            let keys = keyring.keys_for(&inputs.state, fetched);
             let build = AssertUnwindSafe(|| Compiled::build(&mut compiler, inputs, keys, limit));
             let compiled =
                 catch_unwind(build).map_err(|_| "the compiler panicked".to_owned())??;
@@ -170,7 +171,7 @@ impl Builder {
             }
             round_began = now;
             let demand = self.demand.clone();
-            let round = aside(move || candidate.catch_up(latest, &demand));
+            let round = run_low_priority(move || candidate.catch_up(latest, &demand));
             candidate = round.await.flatten().map_err(BuildError::Temporary)?;
         }
         Ok(candidate)
@@ -186,7 +187,7 @@ impl Builder {
         self.signatures.store.set_zones(Bytes::new());
         let clock = self.signatures.keys.clock();
         let mut corrections = clock.corrections();
-        if clock.forget_if_set() {
+        if clock.invalidate_if_stepped() {
             let _ = timeout(self.clock_timeout, corrections.wait_for(Option::is_some)).await;
         }
     }

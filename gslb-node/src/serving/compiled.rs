@@ -55,7 +55,7 @@ impl Compiled {
         compiler.sign(&mut published, limit).map_err(|error| error.to_string())?;
         Ok(Self {
             published: Arc::new(published),
-            locations: compiler.places(&state, table).map_err(|error| error.to_string())?,
+            locations: compiler.patched_geoip(&state, table).map_err(|error| error.to_string())?,
             state: Arc::clone(&inputs.state),
             traffic_from: inputs.clone(),
             built_from: inputs,

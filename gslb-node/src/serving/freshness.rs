@@ -19,11 +19,11 @@ use gslb_data_path::answer::Staleness;
 use gslb_serve::Publication;
 
 /// How long a node with stored state waits for the other nodes before it answers from that state.
-const CATCH_UP: Duration = Duration::from_secs(2);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// Delay before a failed request to the leader is retried.
-const ASK_AGAIN: Duration = Duration::from_millis(10);
+const RETRY_DELAY: Duration = Duration::from_millis(10);
 /// Interval at which the time since the last contact with a quorum is checked.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Waits until the node can answer queries. It needs a state, and tries for a limited time to catch up with the
 /// cluster.
@@ -40,13 +40,13 @@ pub(crate) async fn wait_for_state(context: &Context, geoip: &Geoip, fallback: &
     // The node's own log does not show the entries that were committed while it was down, so check with the leader.
     let current = async {
         if cluster.is_observer() {
-            return cluster.is_fed().await;
+            return cluster.wait_until_fed().await;
         }
         while cluster.linearizable().await.is_err() {
-            sleep(ASK_AGAIN).await;
+            sleep(RETRY_DELAY).await;
         }
     };
-    if timeout(CATCH_UP, current).await.is_err() {
+    if timeout(CATCH_UP_TIMEOUT, current).await.is_err() {
         tracing::warn!("no contact with other nodes: using the stored state");
     }
     let applied = cluster.state().revision();
@@ -74,15 +74,15 @@ pub(crate) async fn mark_stale(
     cluster: Cluster,
     publication: Arc<Publication>,
     after: Duration,
-    then: WhenStale,
+    when_stale: WhenStale,
     lost: watch::Sender<bool>,
 ) {
     let started = Instant::now();
-    let mut ticks = clock::ticks(LOOK);
+    let mut ticks = clock::ticks(POLL_INTERVAL);
     let mut states = cluster.watch();
-    let counts_after = match then {
+    let own_probes_after = match when_stale {
         WhenStale::Subtract => Some(after),
-        WhenStale::Failover => Some(cluster.timers().patience()),
+        WhenStale::Failover => Some(cluster.timers().quorum_timeout()),
         WhenStale::Serve | WhenStale::Servfail => None,
     };
     let (mut is_stale, mut is_lost) = (false, false);
@@ -94,11 +94,11 @@ pub(crate) async fn mark_stale(
             changed = states.changed(), if is_stale || is_lost => if changed.is_err() { return },
         }
         let age = cluster.status().quorum_age_ms.map(Duration::from_millis);
-        let is_without =
-            |after| age.map_or_else(|| started.elapsed() > CATCH_UP, |age| age > after);
-        is_lost = counts_after.is_some_and(is_without);
-        is_stale = is_without(after);
-        let stale = match then {
+        let is_cut_off =
+            |after| age.map_or_else(|| started.elapsed() > CATCH_UP_TIMEOUT, |age| age > after);
+        is_lost = own_probes_after.is_some_and(is_cut_off);
+        is_stale = is_cut_off(after);
+        let stale = match when_stale {
             _ if !is_stale => Staleness::Fresh,
             WhenStale::Serve | WhenStale::Subtract | WhenStale::Failover => Staleness::Marked,
             WhenStale::Servfail => Staleness::Refused,

@@ -8,13 +8,13 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use crate::fallback::Fallback;
-use crate::geoip::tables::PlaceTables;
+use crate::geoip::tables::GeoipTables;
 
 /// The channels that deliver the inputs of a serving set.
 #[derive(Clone)]
 pub(crate) struct Sources {
     pub(crate) states: watch::Receiver<Arc<State>>,
-    pub(crate) tables: watch::Receiver<PlaceTables>,
+    pub(crate) tables: watch::Receiver<GeoipTables>,
     /// The node's own probe results, which apply while it has no quorum.
     pub(crate) own: watch::Receiver<OwnVerdicts>,
     pub(crate) fallback: Fallback,
@@ -43,8 +43,14 @@ impl Sources {
         let state = self.fallback.filter(&committed);
         let is_fallback = !has_same_structure(&state, &committed);
         let tables = self.tables.borrow_and_update();
-        let has_geoip_files = tables.has(&state.places.active.files);
-        Inputs { table: Arc::clone(tables.of(&state)), state, own, has_geoip_files, is_fallback }
+        let has_geoip_files = tables.is_loaded(&state.places.active.files);
+        Inputs {
+            table: Arc::clone(tables.table_for(&state)),
+            state,
+            own,
+            has_geoip_files,
+            is_fallback,
+        }
     }
 
     /// Waits until an input changes. Returns false when the node is stopping.

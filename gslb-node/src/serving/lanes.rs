@@ -24,10 +24,10 @@ use super::compiled::Compiled;
 use super::inputs::{Inputs, Sources};
 use super::signing_pace::SigningPace;
 use super::upkeep::{Upkeep, until};
-use crate::compiling::{Compiling, aside};
+use crate::compiling::{SharedCompiler, run_low_priority};
 use crate::dns::sampler::Sampler;
 use crate::dnssec::signatures::Signatures;
-use crate::dnssec::signatures::expiry::{SignaturesEnd, has_passed};
+use crate::dnssec::signatures::expiry::{SignatureExpiry, has_expired};
 use crate::dnssec::signatures::feed::SignatureFeed;
 use crate::telemetry::Metrics;
 
@@ -57,7 +57,7 @@ pub(crate) struct Outputs {
 pub(crate) struct Lanes {
     pub(crate) outputs: Outputs,
     sources: Sources,
-    compiling: Compiling,
+    compiling: SharedCompiler,
     signatures: Signatures,
     demand: Sampler,
     metrics: Metrics,
@@ -72,7 +72,7 @@ struct Running {
     pace: SigningPace,
     corrections: watch::Receiver<Option<Reading>>,
     /// The keys of the signed zones, as an observer receives them from its upstream node.
-    fed_zones: watch::Receiver<Bytes>,
+    received_zones: watch::Receiver<Bytes>,
     /// Time of the next build that is triggered by a timer rather than by an input.
     rebuild_at: Option<Instant>,
     /// The deadline until which the first build waits for GeoIP files.
@@ -85,7 +85,7 @@ impl Lanes {
     /// Creates the lanes with an empty serving set, which never answers a query.
     pub(crate) fn new(
         sources: Sources,
-        compiling: &Compiling,
+        compiling: &SharedCompiler,
         signatures: Signatures,
         own_for_observers: watch::Sender<OwnVerdicts>,
         demand: &Sampler,
@@ -120,9 +120,9 @@ impl Lanes {
         let fallback = self.sources.fallback.clone();
         tokio::select! {
             () = Running::new(self, clock_timeout).follow(clock_timeout) => {}
-            () = signatures.keep_in_file() => {}
-            () = fallback.keep_in_file() => {}
-            Some(()) = OptionFuture::from(feed.map(SignatureFeed::follow_zones)) => {}
+            () = signatures.persist() => {}
+            () = fallback.persist() => {}
+            Some(()) = OptionFuture::from(feed.map(SignatureFeed::poll_zones)) => {}
         }
     }
 
@@ -142,9 +142,9 @@ impl Lanes {
         self.signatures.feed.is_some()
     }
 
-    fn signatures_end(&self) -> SignaturesEnd {
+    fn signature_expiry(&self) -> SignatureExpiry {
         let (clock, feed) = (self.signatures.keys.clock(), self.signatures.feed.clone());
-        SignaturesEnd::new(&self.active.keys, clock, feed, &self.outputs.publication)
+        SignatureExpiry::new(&self.active.keys, clock, feed, &self.outputs.publication)
     }
 
     fn publish(&mut self, compiled: Compiled) -> Compiled {
@@ -216,7 +216,7 @@ impl Running {
             upkeep: Upkeep::new(&lanes.compiling, &lanes.signatures, &lanes.outputs.publication),
             pace: SigningPace::new(lanes.signatures.feed.clone()),
             corrections: lanes.signatures.keys.clock().corrections(),
-            fed_zones: lanes.signatures.store.zones(),
+            received_zones: lanes.signatures.store.zones(),
             rebuild_at: None,
             first_build_by: Instant::now() + GEOIP_WAIT,
             must_check_keys: false,
@@ -287,12 +287,12 @@ impl Running {
         {
             self.builds.request();
         }
-        self.builds.start(latest, &lanes.active, has_passed(&lanes.outputs.publication));
+        self.builds.start(latest, &lanes.active, has_expired(&lanes.outputs.publication));
     }
 
     /// Waits for an event and handles it. Returns false when the node is stopping.
     async fn wait(&mut self) -> bool {
-        let (end, is_observer) = (self.lanes.signatures_end(), self.lanes.is_observer());
+        let (expiry, is_observer) = (self.lanes.signature_expiry(), self.lanes.is_observer());
         let is_signed = !self.lanes.active.keys.is_empty();
         let has_work = self.lanes.active.has_backlog() || !self.pace.is_ready();
         let is_building = self.builds.is_running();
@@ -305,8 +305,8 @@ impl Running {
             () = self.pace.ready(), if has_work => {}
             compacted = self.upkeep.run() => self.builds.request_with_names_of(compacted),
             Ok(()) = self.corrections.changed(), if is_signed => self.must_check_keys = true,
-            Ok(()) = self.fed_zones.changed(), if is_observer => self.builds.request(),
-            () = end.reached(), if is_signed && !is_building => self.builds.request(),
+            Ok(()) = self.received_zones.changed(), if is_observer => self.builds.request(),
+            () = expiry.reached(), if is_signed && !is_building => self.builds.request(),
             () = until(self.rebuild_at) => {
                 self.rebuild_at = None;
                 self.builds.request();
@@ -369,7 +369,7 @@ impl Running {
         let old_compiler: Compiler =
             lanes.compiling.with_active(|active| replace(active, compiler));
         let old = lanes.publish(compiled);
-        lanes.signatures_end();
+        lanes.signature_expiry();
         lanes.signatures.keys.note_served(&lanes.active.keys);
         let took = clock::now().saturating_duration_since(began);
         lanes.metrics.compiled(took);
@@ -399,6 +399,6 @@ impl Running {
             self.upkeep.schedule_compaction(active);
         }
         // Freeing a large serving set is slow, so do it on a background thread.
-        tokio::spawn(aside(move || drop((attempt, old_compiler, old))));
+        tokio::spawn(run_low_priority(move || drop((attempt, old_compiler, old))));
     }
 }

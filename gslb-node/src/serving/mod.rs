@@ -20,10 +20,10 @@ mod signing_pace;
 mod upkeep;
 pub(crate) mod warnings;
 
-use crate::compiling::Compiling;
+use crate::compiling::SharedCompiler;
 use crate::dnssec::keyring::Keyring;
 use crate::fallback::Fallback;
-use crate::geoip::tables::PlaceTables;
+use crate::geoip::tables::GeoipTables;
 use gslb_data_path::answer::Staleness;
 use gslb_data_path::compile::subtract::Subtracted;
 use gslb_data_path::compile::{Published, ZoneKeys};
@@ -40,10 +40,10 @@ pub(crate) use lanes::Lanes;
 pub(crate) struct Serving {
     pub(crate) publication: Arc<Publication>,
     subtracted: watch::Receiver<Arc<Subtracted>>,
-    pub(crate) compiling: Compiling,
+    pub(crate) compiling: SharedCompiler,
     pub(crate) fallback: Fallback,
     pub(crate) keys: Keyring,
-    pub(crate) tables: watch::Receiver<PlaceTables>,
+    pub(crate) tables: watch::Receiver<GeoipTables>,
 }
 
 impl Serving {
@@ -64,7 +64,7 @@ impl Serving {
     }
 
     /// Compiles `state` without serving it, and returns the result with its zone keys. This call blocks.
-    pub(crate) fn compile_aside(
+    pub(crate) fn compile_detached(
         &self,
         state: &State,
     ) -> Result<(Published, Arc<ZoneKeys>), String> {
@@ -73,8 +73,8 @@ impl Serving {
                 "this node has given up a change that killed it: see gslbctl status".to_owned()
             );
         }
-        let table = Arc::clone(self.tables.borrow().of(state));
-        let keys = Arc::new(self.keys.own(state));
-        Ok((self.compiling.aside(state, &table, &keys)?, keys))
+        let table = Arc::clone(self.tables.borrow().table_for(state));
+        let keys = Arc::new(self.keys.decrypt_keys(state));
+        Ok((self.compiling.compile_detached(state, &table, &keys)?, keys))
     }
 }

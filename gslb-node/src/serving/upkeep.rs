@@ -2,7 +2,7 @@
 
 use gslb_clock as clock;
 use gslb_data_path::compile::Compiler;
-use gslb_serve::{Publication, give_back_memory};
+use gslb_serve::{Publication, release_free_memory};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -10,17 +10,17 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::compiled::Compiled;
-use crate::compiling::{Compiling, aside};
+use crate::compiling::{SharedCompiler, run_low_priority};
 use crate::dnssec::signatures::Signatures;
 
 /// Time that readers get to switch to a new serving set before the previous set is freed.
-const SETTLE: Duration = Duration::from_millis(500);
+const SWEEP_DELAY: Duration = Duration::from_millis(500);
 /// Time without a change after which all names are recompiled into one table, because an overlay slightly slows every
 /// query.
-const QUIET: Duration = Duration::from_secs(60);
+const COMPACTION_DELAY: Duration = Duration::from_secs(60);
 
 pub(super) struct Upkeep {
-    compiling: Compiling,
+    compiling: SharedCompiler,
     signatures: Signatures,
     publication: Arc<Publication>,
     presigning: JoinSet<()>,
@@ -37,7 +37,7 @@ pub(super) struct Upkeep {
 
 impl Upkeep {
     pub(super) fn new(
-        compiling: &Compiling,
+        compiling: &SharedCompiler,
         signatures: &Signatures,
         publication: &Arc<Publication>,
     ) -> Self {
@@ -57,7 +57,7 @@ impl Upkeep {
 
     /// Schedules the background work after a serving set has been published.
     pub(super) fn published(&mut self, compiled: &Compiled) {
-        self.sweep_at = Some(Instant::now() + SETTLE);
+        self.sweep_at = Some(Instant::now() + SWEEP_DELAY);
         // The signing backlog comes first, because pre-signing would create the same signatures again.
         self.has_backlog.store(compiled.has_backlog(), Ordering::Relaxed);
         let is_wanted = !compiled.keys.is_empty() && !compiled.has_backlog();
@@ -73,8 +73,11 @@ impl Upkeep {
     /// Schedules the recompilation of all names, if the serving set has an overlay.
     pub(super) fn schedule_compaction(&mut self, compiled: &Compiled) {
         let names = &compiled.published.names;
-        let delay =
-            if names.overlay_size() > names.overlay_limit() { Duration::ZERO } else { QUIET };
+        let delay = if names.overlay_size() > names.overlay_limit() {
+            Duration::ZERO
+        } else {
+            COMPACTION_DELAY
+        };
         self.compact_at = names.has_overlay().then(|| Instant::now() + delay);
     }
 
@@ -111,13 +114,13 @@ impl Upkeep {
         let compiling = self.compiling.clone();
         self.compacting.spawn(async move {
             let began = clock::now();
-            let compacted = aside(move || compiling.compile_all_names()).await.flatten();
+            let compacted = run_low_priority(move || compiling.compile_all_names()).await.flatten();
             let ms = clock::now().saturating_duration_since(began).as_millis();
             match &compacted {
                 Ok(_) => tracing::info!(ms, "compiled all names again after changes of records"),
                 Err(error) => {
                     tracing::warn!(error, "cannot compile all names again; retrying");
-                    sleep(QUIET).await;
+                    sleep(COMPACTION_DELAY).await;
                 }
             }
             compacted.ok()
@@ -126,9 +129,9 @@ impl Upkeep {
 
     fn sweep(&mut self) {
         let is_held = self.publication.sweep() > 0;
-        self.sweep_at = is_held.then(|| Instant::now() + SETTLE);
+        self.sweep_at = is_held.then(|| Instant::now() + SWEEP_DELAY);
         if !is_held && std::mem::take(&mut self.has_free_memory) {
-            tokio::spawn(aside(give_back_memory));
+            tokio::spawn(run_low_priority(release_free_memory));
         }
     }
 }

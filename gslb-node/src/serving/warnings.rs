@@ -1,7 +1,7 @@
 //! Warnings about nodes that crashed twice while building a change, or whose build is late.
 
-use crate::context::reports::heard_reports;
-use crate::context::words::span_words;
+use crate::context::reports::reachable_reports;
+use crate::context::words::format_span;
 use gslb_api::{NodeReport, NodeStatus, ServingPart};
 use gslb_state::State;
 
@@ -56,7 +56,7 @@ fn describe(part: ServingPart) -> (&'static str, &'static str) {
 const LATE_MS: u64 = 30_000;
 
 pub(crate) fn late_warnings(state: &State, members: &[NodeStatus], now_ms: u64) -> Vec<String> {
-    heard_reports(members).flat_map(|report| warnings_for(report, state, now_ms)).collect()
+    reachable_reports(members).flat_map(|report| warnings_for(report, state, now_ms)).collect()
 }
 
 fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<String> {
@@ -70,7 +70,7 @@ fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<String> 
         ("GeoIP data", geoip_ms, state.places.next.is_some()),
     ];
     let warnings = builds.into_iter().filter_map(|(change, elapsed_ms, is_pending)| {
-        let elapsed = span_words(elapsed_ms.filter(|ms| *ms > LATE_MS)? / 1_000);
+        let elapsed = format_span(elapsed_ms.filter(|ms| *ms > LATE_MS)? / 1_000);
         let effect = match is_pending {
             true => "which delays its activation",
             false => "and may answer differently from the other nodes",
@@ -91,7 +91,7 @@ mod tests {
     use std::sync::Arc;
 
     #[test]
-    fn a_late_node_is_named_before_and_after_the_activation() {
+    fn late_node_is_reported_before_and_after_activation() {
         let node = |latency_ms| NodeReport {
             name: "n2".to_owned(),
             building: Some(PendingBuilds { latency_ms: Some(latency_ms), geoip_ms: None }),
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_of_an_older_release_is_late_until_it_has_loaded_the_rollout() {
+    fn older_release_is_late_until_rollout_is_loaded() {
         let (mut state, mut node) = (State::default(), NodeReport::default());
         Arc::make_mut(&mut state.places).next = Some(Rollout { index: 7, ..Rollout::default() });
         assert!(warnings_for(&node, &state, LATE_MS).is_empty());

@@ -9,7 +9,7 @@ const FILTER_VARIABLE: &str = "GSLB_LOG";
 /// Default directives that precede every filter, which may override them. hickory warns about each malformed query, so
 /// anyone on the Internet could fill the log. openraft logs each failed call to an unreachable node, which this node
 /// logs only once.
-const QUIET: &str = "hickory_proto=error,openraft=off";
+const QUIET_LIBRARIES: &str = "hickory_proto=error,openraft=off";
 
 /// Sends events to standard error: coloured lines on a terminal, plain lines elsewhere, or JSON.
 ///
@@ -18,8 +18,8 @@ const QUIET: &str = "hickory_proto=error,openraft=off";
 /// # Errors
 /// Fails if the filter is invalid, or logging has already been started.
 pub fn start_log(filter: &str, json: bool) -> Result<(), String> {
-    let named = std::env::var(FILTER_VARIABLE).ok();
-    let filter = filter_of(named.as_deref().unwrap_or(filter))?;
+    let from_env = std::env::var(FILTER_VARIABLE).ok();
+    let filter = parse_filter(from_env.as_deref().unwrap_or(filter))?;
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(stderr);
     let started = if json {
         builder.json().flatten_event(true).try_init()
@@ -29,8 +29,8 @@ pub fn start_log(filter: &str, json: bool) -> Result<(), String> {
     started.map_err(|error| format!("cannot start logging: {error}"))
 }
 
-fn filter_of(typed: &str) -> Result<EnvFilter, String> {
-    let filter = EnvFilter::try_new(format!("{QUIET},{typed}"));
+fn parse_filter(directives: &str) -> Result<EnvFilter, String> {
+    let filter = EnvFilter::try_new(format!("{QUIET_LIBRARIES},{directives}"));
     filter.map_err(|error| format!("invalid {FILTER_VARIABLE}: {error}"))
 }
 
@@ -42,7 +42,7 @@ mod tests {
     fn logged(filter: &str) -> String {
         let file = tempfile::NamedTempFile::new().unwrap();
         let log = tracing_subscriber::fmt()
-            .with_env_filter(filter_of(filter).unwrap())
+            .with_env_filter(parse_filter(filter).unwrap())
             .with_writer(file.reopen().unwrap());
         tracing::subscriber::with_default(log.finish(), || {
             tracing::info!("own");
@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn libraries_that_say_too_much_are_heard_only_if_they_are_named() {
+    fn noisy_libraries_are_silent_unless_named() {
         assert_eq!(logged("info"), "own");
         assert_eq!(logged("info,openraft=info"), "own, a call failed");
         assert_eq!(logged("warn,hickory_proto=warn"), "a malformed query");

@@ -26,7 +26,7 @@ struct Shared {
     reports_failed: Counter,
     compile: Histogram,
     compile_failed: Counter,
-    places_refused: Counter,
+    geoip_refused: Counter,
     refused: Family<[(&'static str, String); 1], Counter>,
     scrape: Arc<Scrape>,
 }
@@ -53,7 +53,7 @@ impl Default for Metrics {
         let compile = Histogram::new(exponential_buckets(0.000_1, 4.0, 10));
         let probes = Family::new_with_constructor(seconds as fn() -> Histogram);
         let (reports_failed, compile_failed) = (Counter::default(), Counter::default());
-        let places_refused = Counter::default();
+        let geoip_refused = Counter::default();
         let help = "Duration of probes, by result";
         registry.register("probe_duration_seconds", help, probes.clone());
         let help = "Health reports that had to be sent again";
@@ -63,7 +63,7 @@ impl Default for Metrics {
         let help = "Committed states that could not be compiled; the previous one stayed in use";
         registry.register("compile_failed", help, compile_failed.clone());
         let help = "New GeoIP files that were rejected; the old data stayed in use";
-        registry.register("place_data_refused", help, places_refused.clone());
+        registry.register("place_data_refused", help, geoip_refused.clone());
         let refused = Family::<[(&'static str, String); 1], Counter>::default();
         let help = "API requests with a wrong or missing token or certificate, or without a role";
         registry.register("api_sign_ins_refused", help, refused.clone());
@@ -74,7 +74,7 @@ impl Default for Metrics {
             reports_failed,
             compile,
             compile_failed,
-            places_refused,
+            geoip_refused,
             refused,
             scrape,
         }))
@@ -95,7 +95,7 @@ impl Metrics {
     }
 
     /// Removes the metrics of endpoints that are no longer probed.
-    pub fn keep_probes(&self, probed: &BTreeSet<&str>) {
+    pub fn retain_probes(&self, probed: &BTreeSet<&str>) {
         self.0.scrape.last_probes().retain(|endpoint, _| probed.contains(endpoint.as_str()));
     }
 
@@ -112,8 +112,8 @@ impl Metrics {
         self.0.compile_failed.inc();
     }
 
-    pub fn places_refused(&self) {
-        self.0.places_refused.inc();
+    pub fn geoip_refused(&self) {
+        self.0.geoip_refused.inc();
     }
 
     pub fn refused(&self, code: &str) {
@@ -162,11 +162,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_counted_is_written_even_before_the_node_is_whole() {
+    fn counters_are_encoded_without_a_source() {
         let metrics = Metrics::default();
         metrics.probed("web-1", true, Duration::from_millis(3), Some(true));
         metrics.probed("gone", false, Duration::from_millis(3), Some(false));
-        metrics.keep_probes(&BTreeSet::from(["web-1"]));
+        metrics.retain_probes(&BTreeSet::from(["web-1"]));
         metrics.compiled(Duration::from_micros(10));
         metrics.compile_failed();
         let text = metrics.encode();

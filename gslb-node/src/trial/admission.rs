@@ -5,8 +5,8 @@
 //! command has to wait for a trial.
 
 use super::Trials;
-use crate::context::budget::off_requests;
-use crate::context::reports::heard_reports;
+use crate::context::budget::run_low_priority;
+use crate::context::reports::reachable_reports;
 use crate::context::{ApiError, Context, Result};
 use crate::geoip::Geoip;
 use gslb_api::{ErrorCode, NodeStatus};
@@ -14,7 +14,7 @@ use gslb_consensus::raft::Role;
 use gslb_model::DnsName;
 use gslb_model::latency;
 use gslb_state::dnssec::ChangeAlgorithm;
-use gslb_state::history::{AppliedConfig, Past, Revert};
+use gslb_state::history::{AppliedConfig, Revert, RevertTarget};
 use gslb_state::{Command, Proposal, Reply, State};
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
@@ -78,14 +78,14 @@ pub(crate) enum Purpose {
 
 impl LargeChange {
     /// Returns the change that an apply or undo makes, or `None` if the configuration stays the same.
-    pub(crate) fn of_config(
+    pub(crate) fn from_config_change(
         before: &State,
         proposal: &Proposal,
         purpose: Purpose,
     ) -> Result<Option<Self>, Reply> {
-        let next = before.tried(proposal)?;
+        let next = before.dry_run(proposal)?;
         let is_rollback = match &proposal.command {
-            Command::Revert(Revert { to: Past::At(_), .. }) => true,
+            Command::Revert(Revert { to: RevertTarget::At(_), .. }) => true,
             Command::Revert(undo) => replacing_apply(before, undo.to).is_some(),
             _ => false,
         };
@@ -100,20 +100,20 @@ impl LargeChange {
 }
 
 /// Returns the apply that replaced the configuration which `past` restores, if that configuration was ever served.
-fn replacing_apply(state: &State, past: Past) -> Option<&AppliedConfig> {
+fn replacing_apply(state: &State, past: RevertTarget) -> Option<&AppliedConfig> {
     let applied = &state.applied;
     match past {
-        Past::At(revision) => applied.iter().find(|later| later.revision > revision),
+        RevertTarget::At(revision) => applied.iter().find(|later| later.revision > revision),
         // Undoing only an older apply would produce a configuration that never existed.
-        Past::Undo(revision) => {
-            let newest = [applied.iter().next_back(), applied.newest_standing()];
+        RevertTarget::Undo(revision) => {
+            let newest = [applied.iter().next_back(), applied.newest_in_effect()];
             newest.into_iter().flatten().find(|newest| newest.revision == revision)
         }
     }
 }
 
 /// Returns a warning if a rollback restores a configuration that was served with other GeoIP data or fewer signed zones.
-pub(crate) fn rollback_warning(state: &State, past: Past) -> Option<String> {
+pub(crate) fn rollback_warning(state: &State, past: RevertTarget) -> Option<String> {
     let replaced_ms = replacing_apply(state, past)?.at_ms;
     let cause = if state.places.active.at_ms > replaced_ms {
         "the GeoIP data has changed"
@@ -189,7 +189,7 @@ impl LatencyOverride {
 }
 
 pub(crate) fn refusal_warnings(nodes: &[NodeStatus]) -> Vec<String> {
-    let reports = heard_reports(nodes);
+    let reports = reachable_reports(nodes);
     reports.flat_map(|report| report.refused_changes.clone()).collect()
 }
 
@@ -232,7 +232,7 @@ impl Admission {
         let (before, command) = (self.context.cluster.state(), &proposal.command);
         // Skip the trial if the state machine refuses the command. The command gets its usual refusal when it is
         // proposed.
-        let tried = || before.tried(proposal).ok();
+        let tried = || before.dry_run(proposal).ok();
         let (subject, next) = match (command, signed_zone(command)) {
             (Command::RollOutPlaces(roll_out), _) => {
                 let (places, files) = (&before.places, &roll_out.files);
@@ -260,9 +260,9 @@ impl Admission {
     /// Runs a trial of an apply or undo for a preview.
     pub(crate) async fn preview_config(&self, before: &State, proposal: &Proposal) -> Result<()> {
         let (before, proposal) = (before.without_freezes(), proposal.clone());
-        let change = move || LargeChange::of_config(&before, &proposal, Purpose::Preview);
+        let change = move || LargeChange::from_config_change(&before, &proposal, Purpose::Preview);
         // Ignore refusals by the state machine, which the preview reports itself.
-        let Ok(Some(change)) = off_requests(FAILED, change).await? else { return Ok(()) };
+        let Ok(Some(change)) = run_low_priority(FAILED, change).await? else { return Ok(()) };
         self.try_change(change).await
     }
 
@@ -308,6 +308,6 @@ impl Admission {
             let _turn = turn;
             trials.check(&change)
         };
-        off_requests(FAILED, check).await?.map_err(ApiError::from)
+        run_low_priority(FAILED, check).await?.map_err(ApiError::from)
     }
 }

@@ -23,7 +23,7 @@ pub(super) fn ranked<'o>(
             None => by_kind.entry(kind).or_default().push((object, amount)),
         }
     }
-    let mut causes: Vec<_> = by_kind.into_values().flat_map(of_one_kind).collect();
+    let mut causes: Vec<_> = by_kind.into_values().flat_map(merge_similar).collect();
     // Count the names in the configuration, because a trial that was stopped has seen only some of them.
     let mut counts: BTreeMap<(&DnsName, &PoolId), usize> = BTreeMap::new();
     for (name, steered) in config.names.iter() {
@@ -41,7 +41,7 @@ pub(super) fn ranked<'o>(
             by_pool.get(&group).map(|amount| (label(group, count), *amount))
         })
         .collect();
-    causes.extend(of_one_kind(pools.iter().map(|(label, sum)| (label.as_str(), *sum)).collect()));
+    causes.extend(merge_similar(pools.iter().map(|(label, sum)| (label.as_str(), *sum)).collect()));
     causes.sort_unstable_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
     let largest = causes.first().map_or(0, |(_, amount)| *amount);
     causes.retain(|(_, amount)| *amount > largest / 1_000);
@@ -55,7 +55,7 @@ fn zone_and_pool<'c>(config: &'c Config, name: &str) -> Option<(&'c DnsName, &'c
 
 /// Merges objects of one kind into a single cause if the `OBJECTS_NAMED` largest make up less than half of their total
 /// cost.
-fn of_one_kind(mut objects: Vec<(&str, u64)>) -> Vec<(String, u64)> {
+fn merge_similar(mut objects: Vec<(&str, u64)>) -> Vec<(String, u64)> {
     objects.sort_unstable_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(b.0)));
     let amounts = || objects.iter().map(|(_, amount)| *amount);
     let (named, all): (u64, u64) = (amounts().take(OBJECTS_NAMED).sum(), amounts().sum());

@@ -21,7 +21,7 @@ use super::{Trial, spare_signatures};
 const TOLERANCE_BYTES: u64 = 8 << 10;
 
 /// CPU time above which a build is not repeated just to report a more accurate cost.
-const SLOW: Duration = Duration::from_secs(2);
+const SLOW_BUILD: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub(super) struct Comparison {
@@ -57,7 +57,7 @@ impl Trial<'_> {
             (_, Stop::CpuLimit) => overrun.cost.cpu > as_active.cpu,
             _ => overrun.cost.peak_bytes > as_active.memory_bytes,
         };
-        if active.stop.is_none() && is_costlier && overrun.cost.cpu > SLOW {
+        if active.stop.is_none() && is_costlier && overrun.cost.cpu > SLOW_BUILD {
             return Comparison { is_no_costlier: false, active: Some(active), next: None };
         }
         let limits = Limits {

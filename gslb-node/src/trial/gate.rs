@@ -11,34 +11,34 @@ use super::admission::{LargeChange, Purpose};
 impl Trials {
     pub(crate) fn gate(self: &Arc<Self>) -> Gate {
         let trials = Arc::clone(self);
-        Arc::new(move |state, proposal| trials.pass(state, proposal))
+        Arc::new(move |state, proposal| trials.check_proposal(state, proposal))
     }
 
     /// Refuses commands that must not be committed in `state`. The state machine performs all other checks.
-    fn pass(&self, state: &State, proposal: &Proposal) -> Result<(), Reply> {
+    fn check_proposal(&self, state: &State, proposal: &Proposal) -> Result<(), Reply> {
         match &proposal.command {
             Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_) => {
                 state.check_something_moves(proposal)?;
-                let change = LargeChange::of_config(state, proposal, Purpose::Commit)?;
+                let change = LargeChange::from_config_change(state, proposal, Purpose::Commit)?;
                 change.map_or(Ok(()), |change| self.check(&change))
             }
             Command::PutTransfer(put) => {
-                self.check_transfer(state, state.tried(proposal)?, &put.zone)
+                self.check_transfer(state, state.dry_run(proposal)?, &put.zone)
             }
             Command::Retransfer(again) if proposal.overrides_safety() => {
-                state.tried(proposal)?;
+                state.dry_run(proposal)?;
                 self.transfers.force_next(&again.zone);
                 Ok(())
             }
             Command::ForceLatency(_) => {
-                state.tried(proposal)?;
+                state.dry_run(proposal)?;
                 self.latency_override.grant();
                 Ok(())
             }
             // Node ID 1 is reserved for the founding node, which records itself once it becomes leader.
             Command::AddNode(_) | Command::AddObserver(_) if state.nodes.is_empty() => {
-                let what = "the first node is still starting: try again in a moment";
-                Err(Reply::refused(RefusalCode::Conflict, what))
+                let message = "the first node is still starting: try again in a moment";
+                Err(Reply::refused(RefusalCode::Conflict, message))
             }
             _ => state.check_something_moves(proposal),
         }

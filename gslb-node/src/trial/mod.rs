@@ -30,17 +30,17 @@ mod tests;
 use geo::PlaceTable;
 use gslb_budget::{Cost, Limits, Measured, Stop, memory_in_use, run};
 use gslb_consensus::follow::SignatureStore;
-use gslb_serve::give_back_memory;
+use gslb_serve::release_free_memory;
 use gslb_state::{RefusalCode, Reply, State};
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
 
-use crate::compiling::Compiling;
+use crate::compiling::SharedCompiler;
 use crate::config::BudgetConfig;
 use crate::context::Context;
 use crate::context::budget::{ClusterBudget, own_budget};
 use crate::dnssec::keyring::Keyring;
-use crate::geoip::tables::{PlaceTables, RolledOut};
+use crate::geoip::tables::{GeoipTables, RolledOut};
 use admission::{LargeChange, LatencyOverride, Purpose, Subject};
 use compare::Comparison;
 use placeholder_keys::placeholder_keys;
@@ -52,8 +52,8 @@ const LARGE_BYTES: u64 = 32 << 20;
 
 pub(crate) struct Trials {
     config: BudgetConfig,
-    compiling: Compiling,
-    tables: watch::Sender<PlaceTables>,
+    compiling: SharedCompiler,
+    tables: watch::Sender<GeoipTables>,
     signatures: Arc<SignatureStore>,
     /// The zone keys, from which a trial derives its placeholder keys.
     keys: Keyring,
@@ -67,8 +67,8 @@ pub(crate) struct Trials {
 impl Trials {
     pub(crate) fn new(
         config: BudgetConfig,
-        compiling: &Compiling,
-        tables: &watch::Sender<PlaceTables>,
+        compiling: &SharedCompiler,
+        tables: &watch::Sender<GeoipTables>,
         signatures: &Arc<SignatureStore>,
         keys: &Keyring,
     ) -> Arc<Self> {
@@ -85,22 +85,22 @@ impl Trials {
     }
 
     fn budget(&self) -> ClusterBudget {
-        let alone = || ClusterBudget::of("(starting)", own_budget(&self.config));
+        let alone = || ClusterBudget::for_node("(starting)", own_budget(&self.config));
         self.context.get().map_or_else(alone, |context| context.budget())
     }
 
     fn table_of(&self, state: &State) -> Arc<PlaceTable> {
-        Arc::clone(self.tables.borrow().of(state))
+        Arc::clone(self.tables.borrow().table_for(state))
     }
 
     /// Builds a change, and refuses it if it cannot be served or exceeds the budget. Blocks until the trial ends.
     pub(crate) fn check(&self, change: &LargeChange) -> Result<(), Reply> {
         let mut trial = Trial { trials: self, change, budget: self.budget(), table: None };
-        let verdict = trial.judge();
-        if verdict.is_ok() && change.purpose != Purpose::Preview {
+        let result = trial.evaluate();
+        if result.is_ok() && change.purpose != Purpose::Preview {
             trial.keep_geoip();
         }
-        verdict
+        result
     }
 }
 
@@ -114,13 +114,13 @@ struct Trial<'t> {
 }
 
 impl Trial<'_> {
-    fn judge(&mut self) -> Result<(), Reply> {
+    fn evaluate(&mut self) -> Result<(), Reply> {
         let Some(mut overrun) = self.attempt()? else { return Ok(()) };
         if self.change.is_exempt {
             return Ok(());
         }
         // Freed memory that the allocator still holds must not cause a refusal.
-        give_back_memory();
+        release_free_memory();
         let allowance = self.budget.memory_bytes.saturating_sub(memory_in_use());
         if overrun.stop == Stop::MemoryLimit && overrun.cost.peak_bytes < allowance {
             let Some(again) = self.attempt()? else { return Ok(()) };
@@ -132,7 +132,7 @@ impl Trial<'_> {
             _ => self.compare(&overrun),
         };
         if overrun.cost.peak_bytes > LARGE_BYTES {
-            give_back_memory();
+            release_free_memory();
         }
         if comparison.is_no_costlier {
             return Ok(());

@@ -16,13 +16,13 @@ pub(super) fn placeholder_keys(
     stored: Option<&Arc<SignatureStore>>,
 ) -> Arc<ZoneKeys> {
     let new = SignatureStore::default();
-    new.need(usize::MAX / 2);
+    new.set_needed(usize::MAX / 2);
     let signer: Arc<dyn Sign> = Arc::new(Placeholder { stored: stored.cloned(), new });
-    let mut keys = keyring.own(state);
+    let mut keys = keyring.decrypt_keys(state);
     for key in keys.values_mut().flatten() {
         key.signer = Arc::clone(&signer);
         let second = key.second.iter_mut().map(|second| &mut second.key);
-        second.chain(&mut key.for_records).for_each(|other| other.signer = Arc::clone(&signer));
+        second.chain(&mut key.zsk).for_each(|other| other.signer = Arc::clone(&signer));
     }
     Arc::new(keys)
 }
@@ -36,7 +36,7 @@ struct Placeholder {
 
 impl Sign for Placeholder {
     fn sign(&self, data: &[u8]) -> Option<Arc<[u8]>> {
-        let name = SignatureStore::name(data);
+        let name = SignatureStore::hash_of(data);
         let known = self
             .stored
             .iter()

@@ -1,7 +1,7 @@
 //! Builds the message that refuses a change. It states the cost, the budget, the objects that cause the cost, and the
 //! remedy.
 
-use gslb_budget::{Cost, Share, Stop, room};
+use gslb_budget::{Cost, Share, Stop, memory_headroom};
 use gslb_model::Config;
 use gslb_state::{RefusalCode, Reply};
 use std::time::Duration;
@@ -51,7 +51,7 @@ impl Overrun {
             Stop::OutOfMemory => format!(
                 "{needs}; {allows}, but the trial was stopped earlier, because its node had no more memory (after the \
                  trial: {})",
-                room()
+                memory_headroom()
             ),
             Stop::CpuLimit => format!(
                 "building it takes more than the {} of CPU time that {} allows",

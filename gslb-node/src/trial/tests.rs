@@ -4,7 +4,7 @@ use gslb_api::Budget;
 use gslb_model::document;
 use gslb_state::command::{PutConfig, SetOverride};
 use gslb_state::dnssec::SignedZone;
-use gslb_state::history::Past;
+use gslb_state::history::RevertTarget;
 use gslb_state::{Command, Generation, NodeRecord, Proposal, Revert};
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -13,18 +13,18 @@ use tokio::sync::watch;
 
 use super::admission::rollback_warning;
 use super::{Trials, *};
-use crate::compiling::Compiling;
+use crate::compiling::SharedCompiler;
 use crate::config::BudgetConfig;
 use crate::dnssec::keyring::Keyring;
-use crate::probe::declared;
+use crate::probe::parse_config;
 
 const AMPLE: BudgetConfig =
     BudgetConfig { memory_bytes: Some(u64::MAX), cpu: Duration::from_secs(120) };
 const NO_MEMORY: BudgetConfig = BudgetConfig { memory_bytes: Some(1), ..AMPLE };
 
 fn pass(budget: BudgetConfig, state: &State, proposal: impl Into<Proposal>) -> Result<(), Reply> {
-    let tables = watch::Sender::new(PlaceTables::new(PlaceTable::empty()));
-    let compiling = Compiling::new(0);
+    let tables = watch::Sender::new(GeoipTables::new(PlaceTable::empty()));
+    let compiling = SharedCompiler::new(0);
     let trials = Trials::new(budget, &compiling, &tables, &Arc::default(), &Keyring::default());
     trials.gate()(state, &proposal.into())
 }
@@ -57,23 +57,23 @@ fn pools(count: usize) -> String {
 }
 
 fn put(text: &str) -> Command {
-    Command::PutConfig(PutConfig::new(declared(text)))
+    Command::PutConfig(PutConfig::new(parse_config(text)))
 }
 
 /// Returns the state after applying these traffic files at intervals of one second.
 fn applied(texts: &[&str]) -> State {
     let empty = State { generation: Generation::NEWEST, ..State::default() };
     texts.iter().fold(empty, |state, text| {
-        State { time_ms: state.time_ms + 1_000, ..state }.tried(put(text)).unwrap()
+        State { time_ms: state.time_ms + 1_000, ..state }.dry_run(put(text)).unwrap()
     })
 }
 
-fn revert(to: Past) -> Command {
+fn revert(to: RevertTarget) -> Command {
     Command::Revert(Revert { to, expect: None, reason: String::new(), overrules: false })
 }
 
 #[test]
-fn no_node_is_added_before_the_founder_has_its_number() {
+fn no_node_is_added_before_the_founder() {
     let node = NodeRecord { name: "n".into(), raft: "r:1".into(), api: "a:1".into() };
     let (mut state, command) = (State::default(), Command::AddNode(node.clone()));
     refusal(pass(AMPLE, &state, &command), RefusalCode::Conflict);
@@ -82,28 +82,28 @@ fn no_node_is_added_before_the_founder_has_its_number() {
 }
 
 #[test]
-fn a_configuration_that_the_state_refuses_is_not_logged() {
+fn invalid_configuration_is_not_logged() {
     let state = State::default();
     assert_eq!(pass(AMPLE, &state, put("[[regions]]\nid = \"eu\"\n")), Ok(()));
-    let outdated = PutConfig { expect: Some(7), ..PutConfig::new(declared("")) };
+    let outdated = PutConfig { expect: Some(7), ..PutConfig::new(parse_config("")) };
     refusal(pass(AMPLE, &state, Command::PutConfig(outdated)), RefusalCode::Conflict);
 }
 
 #[test]
-fn a_drain_that_moves_nothing_is_not_logged() {
-    let state = State::default().tried(put(&(zone("g.example", 0) + &pools(1)))).unwrap();
+fn ineffective_drain_is_not_logged() {
+    let state = State::default().dry_run(put(&(zone("g.example", 0) + &pools(1)))).unwrap();
     let drain = Command::SetOverride(SetOverride {
         target: state.override_target("fra").unwrap(),
         kind: gslb_state::OverrideKind::Drain,
         reason: "test".to_owned(),
         for_ms: Some(60_000),
     });
-    assert!(state.tried(&drain).is_ok());
+    assert!(state.dry_run(&drain).is_ok());
     refusal(pass(AMPLE, &state, drain), RefusalCode::SafetyRule);
 }
 
 #[test]
-fn a_refusal_names_the_object_that_grows_and_not_the_largest() {
+fn refusal_names_the_growing_object() {
     let large = zone("large.example", 3_000);
     let state = applied(&[&large]);
     let grown = put(&(large + &zone("new.example", 1_000)));
@@ -114,7 +114,7 @@ fn a_refusal_names_the_object_that_grows_and_not_the_largest() {
 }
 
 #[test]
-fn a_change_that_costs_no_more_than_the_active_state_passes_beyond_the_budget() {
+fn change_that_is_no_costlier_passes_over_budget() {
     let text = zone("g.example", 1_000) + &pools(20);
     let state = applied(&[&text]);
     let readdressed = text.replace("192.0.2.1", "192.0.2.2");
@@ -139,11 +139,11 @@ fn undoing_an_older_apply_alone_is_no_rollback() {
     let state = applied(&[&zone("large.example", 1_000), "", &zone("other.example", 0)]);
     let removal = state.applied.iter().nth(1).unwrap().revision;
     // The undo would restore the first zone alongside the second, and the two were never served together.
-    refusal(pass(NO_MEMORY, &state, revert(Past::Undo(removal))), RefusalCode::Limit);
+    refusal(pass(NO_MEMORY, &state, revert(RevertTarget::Undo(removal))), RefusalCode::Limit);
 }
 
 #[test]
-fn a_rollback_passes_with_a_warning_after_a_geoip_rollout_or_a_new_key() {
+fn rollback_warns_after_rollout_or_new_key() {
     let state = applied(&[&zone("large.example", 1_000), &zone("other.example", 0)]);
     let revisions: Vec<_> = state.applied.iter().map(|applied| applied.revision).collect();
     let later = State { time_ms: state.time_ms + 1_000, ..state.clone() };
@@ -151,7 +151,7 @@ fn a_rollback_passes_with_a_warning_after_a_geoip_rollout_or_a_new_key() {
     Arc::make_mut(&mut rolled_out.places).active.at_ms = later.time_ms;
     let key = SignedZone { since_ms: later.time_ms, ..SignedZone::default() };
     signed.dnssec = Arc::new([("other.example".parse().unwrap(), key)].into());
-    for past in [Past::At(revisions[0]), Past::Undo(revisions[1])] {
+    for past in [RevertTarget::At(revisions[0]), RevertTarget::Undo(revisions[1])] {
         for state in [&state, &rolled_out, &signed] {
             assert_eq!(pass(NO_MEMORY, state, revert(past)), Ok(()));
         }
@@ -162,7 +162,7 @@ fn a_rollback_passes_with_a_warning_after_a_geoip_rollout_or_a_new_key() {
 }
 
 #[test]
-fn spare_signatures_count_for_each_new_name_of_a_signed_zone() {
+fn spare_signatures_grow_with_steered_names() {
     let signed = |count| {
         let dnssec = Arc::new([("g.example".parse().unwrap(), Default::default())].into());
         State { dnssec, ..applied(&[&(zone("g.example", 0) + &pools(count))]) }
@@ -174,7 +174,7 @@ fn spare_signatures_count_for_each_new_name_of_a_signed_zone() {
 }
 
 #[test]
-fn the_estimate_for_transfers_is_close_to_the_measured_peak() {
+fn transfer_estimate_is_close_to_measured_peak() {
     for records in [3_000, 4_500] {
         let state = applied(&[&zone("g.example", records)]);
         let table = Arc::new(PlaceTable::empty());
@@ -187,10 +187,10 @@ fn the_estimate_for_transfers_is_close_to_the_measured_peak() {
 }
 
 #[test]
-fn parsing_a_file_announces_its_memory_before_it_takes_it() {
+fn parser_memory_estimate_covers_measured_peak() {
     let numbers = format!("a = [{}]", "1,".repeat(20_000));
     for text in [pools(500), zone("g.example", 5_000), numbers, "\n".repeat(50_000)] {
-        let parse = || drop(document::input::Reading::new(&text, None).parse());
+        let parse = || drop(document::input::DocumentParser::new(&text, None).parse());
         let announced = run(Limits { memory_bytes: 1_000, ..Limits::NONE }, parse).cost.peak_bytes;
         let parse = || drop(toml::de::DeTable::parse_recoverable(&text));
         let measured = run(Limits::NONE, parse).cost.peak_bytes;
@@ -214,15 +214,15 @@ fn objects_of_similar_cost_are_one_cause() {
         ("zone g.example.".to_owned(), 500),
         ("the sum of 20 objects such as policy y10".to_owned(), 200),
     ];
-    assert_eq!(causes::ranked(objects, &declared(&text)), expected);
+    assert_eq!(causes::ranked(objects, &parse_config(&text)), expected);
 }
 
 #[test]
-fn a_stop_at_the_reserve_gives_the_budget_and_the_limit_of_the_node() {
+fn out_of_memory_refusal_states_budget_and_limit() {
     let (before, next) = (State::default(), State::default());
     let (subject, purpose) = (Subject::Configuration, Purpose::Commit);
     let change = LargeChange { subject, before, next, purpose, is_exempt: false };
-    let budget = ClusterBudget::of("a", Budget { memory_bytes: 50 << 20, cpu_ms: 1_000 });
+    let budget = ClusterBudget::for_node("a", Budget { memory_bytes: 50 << 20, cpu_ms: 1_000 });
     let overrun = Overrun { stop: Stop::OutOfMemory, in_use_bytes: 0, cost: Cost::default() };
     let reply = overrun.refusal(&change, &budget, &Comparison::default());
     let message = refusal(Err(reply), RefusalCode::Limit);

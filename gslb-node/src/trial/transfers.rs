@@ -6,7 +6,7 @@
 use gslb_budget::{Cost, Share, Stop, memory_in_use};
 use gslb_model::limits::{RECORDS_MAX, TRANSFER_BYTES_MAX};
 use gslb_model::{DnsName, Zone};
-use gslb_serve::give_back_memory;
+use gslb_serve::release_free_memory;
 use gslb_state::{Reply, State};
 use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +22,7 @@ use super::refusal::Overrun;
 const RECORD_BYTES: u64 = 220;
 
 /// Time after which an admitted transfer that has not been committed counts as failed.
-const PENDING_FOR: Duration = Duration::from_secs(120);
+const PENDING_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The leader's record of admitted and forced transfers.
 #[derive(Default)]
@@ -84,12 +84,12 @@ impl Trials {
         let mut pending = lock(&self.transfers.pending);
         pending.retain(|other, transfer| {
             let is_due = zones.get(other).is_some_and(|zone| zone.index == transfer.base);
-            other != apex && is_due && transfer.since.elapsed() < PENDING_FOR
+            other != apex && is_due && transfer.since.elapsed() < PENDING_TIMEOUT
         });
         let arriving: u64 = pending.values().map(|transfer| transfer.growth_bytes).sum();
         let peak_bytes = stored + arriving + growth_bytes;
         if !fits(peak_bytes) {
-            give_back_memory();
+            release_free_memory();
         }
         if fits(peak_bytes) {
             let base = zones.get(apex).map_or(0, |zone| zone.index);

@@ -5,7 +5,7 @@ use aws_lc_rs::hmac;
 use gslb_identity::{ClusterKey, Identity, IdentityError};
 use gslb_model::DnsName;
 use gslb_state::tsig::{SealTsigKeys, SetTsigKey, TsigAlgorithm, TsigKey};
-use gslb_state::{Command, State as Agreed};
+use gslb_state::{Command, State};
 
 const PURPOSE: &str = ClusterKey::TSIG_SECRET;
 
@@ -22,7 +22,7 @@ pub(crate) struct Signer {
 }
 
 impl Signer {
-    pub(crate) fn named(context: &Context, name: &DnsName) -> Result<Self, String> {
+    pub(crate) fn for_key(context: &Context, name: &DnsName) -> Result<Self, String> {
         let state = context.cluster.state();
         let missing = || format!("there is no key {name}: add it (gslbctl key add --import)");
         let key = state.tsig_keys.get(name).ok_or_else(missing)?;
@@ -30,17 +30,17 @@ impl Signer {
         let secret = cluster.and_then(|cluster| cluster.open(PURPOSE, &key.sealed).ok());
         let secret =
             secret.ok_or_else(|| format!("the cluster key does not open the key {name}"))?;
-        Ok(Self::of_secret(name.clone(), key.algorithm, &secret))
+        Ok(Self::from_secret(name.clone(), key.algorithm, &secret))
     }
 
-    pub(crate) fn of_secret(name: DnsName, algorithm: TsigAlgorithm, secret: &[u8]) -> Self {
-        let word = algorithm.as_str();
+    pub(crate) fn from_secret(name: DnsName, algorithm: TsigAlgorithm, secret: &[u8]) -> Self {
+        let label = algorithm.as_str();
         let hash = match algorithm {
             TsigAlgorithm::HmacSha256 => hmac::HMAC_SHA256,
             TsigAlgorithm::HmacSha384 => hmac::HMAC_SHA384,
             TsigAlgorithm::HmacSha512 => hmac::HMAC_SHA512,
         };
-        let algorithm = [&[word.len() as u8], word.as_bytes(), &[0]].concat();
+        let algorithm = [&[label.len() as u8], label.as_bytes(), &[0]].concat();
         Self { name, algorithm, key: hmac::Key::new(hash, secret) }
     }
 
@@ -59,7 +59,7 @@ pub(crate) fn now_s(context: &Context) -> u64 {
 }
 
 /// Refuses an undo that would restore a TSIG secret that is encrypted with an earlier cluster key.
-pub(crate) fn check_opens(identity: &Identity, command: &Command) -> Result<(), ApiError> {
+pub(crate) fn check_decryptable(identity: &Identity, command: &Command) -> Result<(), ApiError> {
     let Command::SetTsigKey(SetTsigKey { name, key: Some(key), .. }) = command else {
         return Ok(());
     };
@@ -67,11 +67,11 @@ pub(crate) fn check_opens(identity: &Identity, command: &Command) -> Result<(), 
     if cluster.is_some_and(|cluster| cluster.open(PURPOSE, &key.sealed).is_ok()) {
         return Ok(());
     }
-    let why = format!(
+    let reason = format!(
         "the secret that {name} had is encrypted with an earlier cluster.key: add the key again \
          (gslbctl key add --import)"
     );
-    Err(ApiError::conflict(why))
+    Err(ApiError::conflict(reason))
 }
 
 /// The two cluster keys during a rotation.
@@ -85,7 +85,7 @@ pub(crate) struct KeyRotation<'a> {
 /// Encrypts all TSIG secrets under both the current and the next cluster key, so that a node with either key can
 /// decrypt them.
 pub(crate) fn seal_for_both(
-    state: &Agreed,
+    state: &State,
     KeyRotation { cluster, next }: KeyRotation<'_>,
     reason: String,
 ) -> Result<SealTsigKeys, IdentityError> {
@@ -94,7 +94,7 @@ pub(crate) fn seal_for_both(
 
 /// Encrypts the TSIG secrets under this node's cluster key only, to finish a key rotation. Returns `None` if no secret
 /// is encrypted under two keys, or on an error.
-pub(crate) fn seal_for_one(state: &Agreed, identity: &Identity) -> Option<SealTsigKeys> {
+pub(crate) fn seal_for_one(state: &State, identity: &Identity) -> Option<SealTsigKeys> {
     if !state.tsig_keys.values().any(|key| ClusterKey::is_for_both(&key.sealed)) {
         return None;
     }
@@ -105,26 +105,26 @@ pub(crate) fn seal_for_one(state: &Agreed, identity: &Identity) -> Option<SealTs
 
 /// Returns whether `next` is acceptable as the next cluster key. During an unfinished rotation, only the new key of
 /// that rotation is acceptable.
-pub(crate) fn may_follow(state: &Agreed, next: &ClusterKey) -> bool {
-    let opens = |key: &TsigKey| {
+pub(crate) fn is_valid_next_key(state: &State, next: &ClusterKey) -> bool {
+    let decrypts = |key: &TsigKey| {
         !ClusterKey::is_for_both(&key.sealed) || next.open(PURPOSE, &key.sealed).is_ok()
     };
-    state.tsig_keys.values().all(opens)
+    state.tsig_keys.values().all(decrypts)
 }
 
 fn seal_all(
-    state: &Agreed,
+    state: &State,
     cluster: &ClusterKey,
     reason: String,
     seal: impl Fn(&[u8]) -> Result<Vec<u8>, IdentityError>,
 ) -> Result<SealTsigKeys, IdentityError> {
-    let anew = |(name, key): (&DnsName, &TsigKey)| {
+    let reseal = |(name, key): (&DnsName, &TsigKey)| {
         // Keep a secret that cannot be decrypted unchanged, so that it does not block the rotation of the other
         // secrets.
         let secret = cluster.open(PURPOSE, &key.sealed).ok();
         let sealed = secret.map(|secret| seal(&secret)).transpose()?;
         Ok((name.clone(), sealed.unwrap_or_else(|| key.sealed.clone())))
     };
-    let sealed = state.tsig_keys.iter().map(anew).collect::<Result<_, _>>()?;
+    let sealed = state.tsig_keys.iter().map(reseal).collect::<Result<_, _>>()?;
     Ok(SealTsigKeys { sealed, reason })
 }

@@ -4,23 +4,23 @@ use crate::context::{Context, Params, Result};
 use axum::Json;
 use gslb_api::{KeyLine, KeysReply, ReadParams};
 use gslb_model::DnsName;
-use gslb_model::zone::type_word;
+use gslb_model::zone::type_mnemonic;
 use gslb_state::tsig::TsigKey;
 use std::sync::Arc;
 
 /// `GET /v1/keys`: lists the TSIG keys for DNS updates, without their secrets.
 pub(crate) async fn keys(
     context: Arc<Context>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<KeysReply>> {
-    let (state, read) = context.read(ask.consistency).await?;
+    let (state, read) = context.read(params.consistency).await?;
     let line = |(name, key): (&DnsName, &TsigKey)| KeyLine {
         name: name.to_string(),
         algorithm: key.algorithm.to_string(),
         zones: key.may.zones.iter().map(ToString::to_string).collect(),
         names: key.may.names.iter().cloned().collect(),
-        types: key.may.types.iter().map(|rtype| type_word(*rtype)).collect(),
-        transfer: key.may.reads,
+        types: key.may.types.iter().map(|rtype| type_mnemonic(*rtype)).collect(),
+        transfer: key.may.allows_transfer,
         by: key.by.clone(),
         at_ms: key.at_ms,
     };

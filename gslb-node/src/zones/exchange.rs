@@ -50,9 +50,9 @@ impl<'k> Exchange<'k> {
         if !self.is_answer(message) {
             return Err("it sent what is no answer to the request".to_owned());
         }
-        let tsig = Tsig::of(message);
-        if let Some(why) = refusal(message, tsig.as_ref()) {
-            return Err(why);
+        let tsig = Tsig::find(message);
+        if let Some(reason) = refusal(message, tsig.as_ref()) {
+            return Err(reason);
         }
         let Some(signer) = self.signer else { return Ok(()) };
         let Some(tsig) = tsig else {
@@ -61,15 +61,16 @@ impl<'k> Exchange<'k> {
             return if is_allowed { Ok(()) } else { Err("its answer is not signed".to_owned()) };
         };
         let signed = match self.is_answered {
-            true => tsig.signed_next(message, &self.signature, &self.unsigned.concat()),
-            false => tsig.signed_answer(message, &self.signature),
+            true => tsig.continuation_mac_input(message, &self.signature, &self.unsigned.concat()),
+            false => tsig.response_mac_input(message, &self.signature),
         };
-        let is_own = tsig.is_sound && tsig.key.eq_ignore_ascii_case(signer.name.wire());
-        if !is_own || !signer.verifies(&signed, &tsig.mac) {
+        let is_expected_key =
+            tsig.is_well_formed && tsig.key.eq_ignore_ascii_case(signer.name.wire());
+        if !is_expected_key || !signer.verifies(&signed, &tsig.mac) {
             return Err(format!("its answer is not signed with the key {}", signer.name));
         }
         if now_s.abs_diff(tsig.time_s) > tsig.fudge_s.into() {
-            return Err(CLOCKS.to_owned());
+            return Err(CLOCK_SKEW_ERROR.to_owned());
         }
         (self.signature, self.is_answered, self.unsigned) = (tsig.mac, true, Vec::new());
         Ok(())
@@ -87,15 +88,15 @@ impl<'k> Exchange<'k> {
     }
 }
 
-const CLOCKS: &str = "its clock differs too much from those of the nodes (BADTIME)";
+const CLOCK_SKEW_ERROR: &str = "its clock differs too much from those of the nodes (BADTIME)";
 
 fn refusal(message: &[u8], tsig: Option<&Tsig>) -> Option<String> {
     let code = message.get(3).map_or(0, |low| u16::from(low & 0x0f));
-    let why = match (code, tsig.map_or(error::NONE, Tsig::error)) {
+    let reason = match (code, tsig.map_or(error::NONE, Tsig::error)) {
         (rcode::NOERROR, error::NONE) => return None,
         (_, error::BADKEY) => "it does not know the key, or has it with another algorithm (BADKEY)",
         (_, error::BADSIG) => "it has the key with another secret (BADSIG)",
-        (_, error::BADTIME) => CLOCKS,
+        (_, error::BADTIME) => CLOCK_SKEW_ERROR,
         (rcode::REFUSED, _) => "it answers REFUSED: allow transfers to the key, or to all voters",
         (rcode::NOTAUTH, _) => {
             "it answers NOTAUTH: it does not have the zone, or does not allow this"
@@ -103,7 +104,7 @@ fn refusal(message: &[u8], tsig: Option<&Tsig>) -> Option<String> {
         (rcode::SERVFAIL, _) => "it answers SERVFAIL: it has not loaded the zone",
         _ => return Some(format!("it answers with the code {code}")),
     };
-    Some(why.to_owned())
+    Some(reason.to_owned())
 }
 
 impl crate::Fuzzing {
@@ -116,7 +117,7 @@ impl crate::Fuzzing {
         respond: &dyn Fn(&[u8]) -> Vec<Vec<u8>>,
     ) -> Result<(), String> {
         let algorithm = gslb_state::tsig::TsigAlgorithm::HmacSha256;
-        let signer = Signer::of_secret(key.clone(), algorithm, secret);
+        let signer = Signer::from_secret(key.clone(), algorithm, secret);
         let mut exchange = Exchange::new(request, Some(&signer), now_s);
         for message in respond(&exchange.request) {
             exchange.check(&message, now_s)?;
@@ -135,15 +136,15 @@ mod tests {
     const NOW_S: u64 = 1_800_000_000;
 
     fn signer(secret: &[u8]) -> Signer {
-        Signer::of_secret("k.".parse().unwrap(), TsigAlgorithm::HmacSha256, secret)
+        Signer::from_secret("k.".parse().unwrap(), TsigAlgorithm::HmacSha256, secret)
     }
 
     /// Returns a request and three responses. The middle response is unsigned, and the signature of the last response
     /// covers it.
     fn answered<'k>(own: &'k Signer, theirs: &Signer) -> (Exchange<'k>, [Vec<u8>; 3]) {
         let exchange = Exchange::new(request(0, 0, &own.name, 252), Some(own), NOW_S);
-        let tsig = Tsig::of(&exchange.request).unwrap();
-        assert!(own.verifies(&tsig.signed(&exchange.request), &tsig.mac));
+        let tsig = Tsig::find(&exchange.request).unwrap();
+        assert!(own.verifies(&tsig.request_mac_input(&exchange.request), &tsig.mac));
         let mut plain = tsig.without(&exchange.request);
         write_answer(&mut plain, 0, 0, [1, 0, 0, 0]);
         let (mut first, mut last) = (plain.clone(), plain.clone());
@@ -158,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn rfc8945_section_5_3_1_the_first_and_the_last_message_are_signed_and_cover_the_rest() {
+    fn rfc8945_section_5_3_1_signatures_cover_unsigned_messages() {
         let key = signer(b"secret");
         let (mut exchange, [first, middle, last]) = answered(&key, &key);
         exchange.check(&first, NOW_S).unwrap();
@@ -175,16 +176,16 @@ mod tests {
     }
 
     #[test]
-    fn rfc8945_section_5_4_answers_without_the_key_or_from_another_time_do_not_count() {
+    fn rfc8945_section_5_4_wrong_key_or_time_is_rejected() {
         let (key, other) = (signer(b"secret"), signer(b"other"));
-        for (theirs, message, now_s, why) in [
+        for (theirs, message, now_s, reason) in [
             (&other, 0, NOW_S, "not signed with the key k."),
             (&key, 1, NOW_S, "is not signed"),
             (&key, 0, NOW_S + 301, "BADTIME"),
         ] {
             let (mut exchange, answers) = answered(&key, theirs);
-            let told = exchange.check(&answers[message], now_s).unwrap_err();
-            assert!(told.contains(why), "{told}");
+            let error = exchange.check(&answers[message], now_s).unwrap_err();
+            assert!(error.contains(reason), "{error}");
         }
     }
 }

@@ -18,8 +18,8 @@ mod signature;
 pub(crate) mod update;
 pub(crate) mod warnings;
 
-pub(crate) use primary::prepared::{Prepared, has_other_transfers};
-pub(crate) use primary::sent::{PEER_PATH as SENT_PATH, Taker};
+pub(crate) use primary::prepared::{Prepared, transfers_may_differ};
+pub(crate) use primary::sent::{PEER_PATH as SENT_PATH, Recipient};
 pub(crate) use secondary::notify::PEER_PATH as NOTIFIED_PATH;
 
 use crate::context::Context;
@@ -39,7 +39,7 @@ pub(crate) struct Zones {
     geoip: Arc<Geoip>,
     admission: Arc<Admission>,
     prepared: Mutex<Option<Arc<Prepared>>>,
-    sent: Mutex<primary::sent::Sent>,
+    sent: Mutex<primary::sent::SentCopies>,
     pub(crate) notified: secondary::notify::Notified,
     /// The names and addresses of the secondaries that do not answer this node's NOTIFY messages.
     silent: Mutex<BTreeSet<(String, SocketAddr)>>,
@@ -78,6 +78,6 @@ impl Zones {
     }
 }
 
-fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
-    of.lock().ignore_poison()
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().ignore_poison()
 }

@@ -13,7 +13,7 @@ use super::{Zones, primary, secondary, update};
 use gslb_data_path::wire::code::rcode;
 use gslb_data_path::wire::header::{LENGTH, TC, write_answer};
 use gslb_data_path::wire::name;
-use gslb_serve::{Answering, Operations, Protocol, SignAnswer};
+use gslb_serve::{Operations, Protocol, ResponseFuture, SignAnswer};
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -29,14 +29,14 @@ pub(crate) struct DnsRequests {
 }
 
 /// Maximum number of concurrent transfers. Each transfer holds a copy of its zone.
-const TRANSFERS: usize = 8;
+const CONCURRENT_TRANSFERS: usize = 8;
 /// Number of transfer messages that are buffered for a slow client.
-const WAITING: usize = 4;
+const BUFFERED_MESSAGES: usize = 4;
 
 impl DnsRequests {
     /// Creates the handler. Must be called from within the node's runtime.
     pub(crate) fn new(zones: Arc<Zones>) -> Self {
-        let transfers = Arc::new(Semaphore::new(TRANSFERS));
+        let transfers = Arc::new(Semaphore::new(CONCURRENT_TRANSFERS));
         Self { zones, runtime: Handle::current(), transfers }
     }
 }
@@ -48,7 +48,7 @@ impl fmt::Debug for DnsRequests {
 }
 
 impl Operations for DnsRequests {
-    fn update(&self, message: Vec<u8>, source: SocketAddr) -> Answering {
+    fn update(&self, message: Vec<u8>, source: SocketAddr) -> ResponseFuture {
         let (context, runtime) = (Arc::clone(&self.zones.context), self.runtime.clone());
         Box::pin(async move {
             let answered =
@@ -58,21 +58,21 @@ impl Operations for DnsRequests {
     }
 
     fn authenticate(&self, message: &[u8]) -> Result<SignAnswer, Vec<u8>> {
-        let asked = Authenticated::new(&self.zones.context, message)?;
-        let mut cut = reply(message, rcode::NOERROR);
-        if let Some(flags) = cut.get_mut(2) {
+        let authenticated = Authenticated::new(&self.zones.context, message)?;
+        let mut truncated = reply(message, rcode::NOERROR);
+        if let Some(flags) = truncated.get_mut(2) {
             *flags |= TC;
         }
         Ok(Box::new(move |answer, limit| {
-            if asked.sign_within(answer, limit).is_none() {
+            if authenticated.sign_within(answer, limit).is_none() {
                 // The signed response does not fit, so set TC to make the client retry over TCP (RFC 8945 5.3).
-                *answer = cut;
-                asked.sign(answer);
+                *answer = truncated;
+                authenticated.sign(answer);
             }
         }))
     }
 
-    fn notify(&self, message: Vec<u8>, source: SocketAddr) -> Answering {
+    fn notify(&self, message: Vec<u8>, source: SocketAddr) -> ResponseFuture {
         let (zones, source) = (Arc::clone(&self.zones), source.ip().to_canonical());
         let answered = self
             .runtime
@@ -86,7 +86,7 @@ impl Operations for DnsRequests {
         source: SocketAddr,
         protocol: Protocol,
     ) -> mpsc::Receiver<Vec<u8>> {
-        let (sender, messages) = mpsc::channel(WAITING);
+        let (sender, messages) = mpsc::channel(BUFFERED_MESSAGES);
         let (zones, running) = (Arc::clone(&self.zones), Arc::clone(&self.transfers));
         self.runtime.spawn(async move {
             let request = primary::transfer::Request {
@@ -102,10 +102,12 @@ impl Operations for DnsRequests {
 
 /// Builds an unsigned response without records from the header and the question of `message`.
 pub(super) fn reply(message: &[u8], code: u16) -> Vec<u8> {
-    let is_one = message.get(4..6) == Some(&[0, 1]);
-    let question = message.get(LENGTH..).filter(|_| is_one).and_then(name::encoded_length);
-    let whole = question.map(|length| LENGTH + length + 4).filter(|end| *end <= message.len());
-    let mut answer = message.get(..whole.unwrap_or(LENGTH)).unwrap_or_default().to_vec();
-    write_answer(&mut answer, 0, code, [u16::from(whole.is_some()), 0, 0, 0]);
+    let has_one_question = message.get(4..6) == Some(&[0, 1]);
+    let question =
+        message.get(LENGTH..).filter(|_| has_one_question).and_then(name::encoded_length);
+    let question_end =
+        question.map(|length| LENGTH + length + 4).filter(|end| *end <= message.len());
+    let mut answer = message.get(..question_end.unwrap_or(LENGTH)).unwrap_or_default().to_vec();
+    write_answer(&mut answer, 0, code, [u16::from(question_end.is_some()), 0, 0, 0]);
     answer
 }

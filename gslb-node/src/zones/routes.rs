@@ -9,8 +9,8 @@ use gslb_api::{
 };
 use gslb_model::DnsName;
 use gslb_model::zone::write::presentation;
-use gslb_state::State as Agreed;
-use gslb_state::records::SingleRecord;
+use gslb_state::State;
+use gslb_state::records::DynamicRecordRef;
 use gslb_state::secondaries::{Client, Secondary};
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -18,9 +18,9 @@ use std::sync::Arc;
 /// Handles `GET /v1/zones`. Returns every zone with its serial, and the primaries of the secondary zones.
 pub(crate) async fn zones(
     context: Arc<Context>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<ZonesReply>> {
-    let (state, read) = context.read(ask.consistency).await?;
+    let (state, read) = context.read(params.consistency).await?;
     let line = |apex: &DnsName| {
         let zone = state.zone(apex);
         let servers = zone.map(|zone| zone.name_servers()).unwrap_or_default().into_iter();
@@ -38,13 +38,13 @@ pub(crate) async fn zones(
     Ok(Json(ZonesReply { revision: state.revision(), read, zones }))
 }
 
-fn primary(state: &Agreed, apex: &DnsName) -> Option<PrimaryLine> {
+fn primary(state: &State, apex: &DnsName) -> Option<PrimaryLine> {
     let (known, primaries) = (state.secondary_zones.get(apex)?, state.primaries(apex)?);
     let transferred = known.zone.as_ref().filter(|_| known.transferred_ms > 0);
     Some(PrimaryLine {
         addresses: primaries.addresses,
         is_catalog: primaries.is_catalog,
-        listed_by: known.member_of.as_ref().map(|of| of.catalog.to_string()),
+        listed_by: known.member_of.as_ref().map(|membership| membership.catalog.to_string()),
         serial: transferred.and_then(|zone| zone.soa()).map(|soa| soa.serial),
         transferred_ms: (known.transferred_ms > 0).then_some(known.transferred_ms),
         failure: known.failure.clone(),
@@ -55,53 +55,59 @@ fn primary(state: &Agreed, apex: &DnsName) -> Option<PrimaryLine> {
 /// Handles `GET /v1/records`. Returns the dynamic records, which are stored outside the traffic file.
 pub(crate) async fn records(
     context: Arc<Context>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<RecordsReply>> {
-    let (state, read) = context.read(ask.consistency).await?;
-    let line = |SingleRecord { zone, record, hidden }: SingleRecord<'_>| {
+    let (state, read) = context.read(params.consistency).await?;
+    let line = |DynamicRecordRef { zone, record, hidden }: DynamicRecordRef<'_>| {
         let (rtype, data) = presentation(record);
         let (zone, name) = (zone.to_string(), record.owner_name().to_string());
         RecordLine { zone, name, ttl: record.ttl, rtype, data, hidden }
     };
-    let records = state.single_records().map(line).collect();
+    let records = state.dynamic_records().map(line).collect();
     Ok(Json(RecordsReply { revision: state.revision(), read, records }))
 }
 
 /// Handles `GET /v1/secondaries`. Returns the secondary servers, and the last transfer of each zone to each server.
 pub(crate) async fn secondaries(
     zones: Arc<Zones>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<SecondariesReply>> {
-    let (state, read) = zones.context.read(ask.consistency).await?;
-    let mut transfers: Vec<TransferLine> = zones.context.listed_by_others(SENT_PATH).await;
+    let (state, read) = zones.context.read(params.consistency).await?;
+    let mut transfers: Vec<TransferLine> = zones.context.collect_from_peers(SENT_PATH).await;
     transfers.extend(zones.transfers_sent());
-    transfers.retain(|of| state.secondaries.contains_key(&of.secondary));
-    let taker = |of: &TransferLine| (of.secondary.clone(), of.zone.clone(), of.address);
-    transfers.sort_by_cached_key(|of| (taker(of), Reverse(of.at_ms)));
-    transfers.dedup_by_key(|of| taker(of));
+    transfers.retain(|transfer| state.secondaries.contains_key(&transfer.secondary));
+    let recipient = |transfer: &TransferLine| {
+        (transfer.secondary.clone(), transfer.zone.clone(), transfer.address)
+    };
+    transfers.sort_by_cached_key(|transfer| (recipient(transfer), Reverse(transfer.at_ms)));
+    transfers.dedup_by_key(|transfer| recipient(transfer));
     let serial = |(zone, serial): &(DnsName, u32)| (zone.to_string(), *serial);
     Ok(Json(SecondariesReply {
         revision: state.revision(),
         read,
-        secondaries: state.secondaries.iter().map(|(name, of)| line(name, of)).collect(),
+        secondaries: state
+            .secondaries
+            .iter()
+            .map(|(name, secondary)| line(name, secondary))
+            .collect(),
         transfers,
         serials: state.serials.iter().map(serial).collect(),
     }))
 }
 
-fn line(name: &str, of: &Secondary) -> SecondaryLine {
+fn line(name: &str, secondary: &Secondary) -> SecondaryLine {
     SecondaryLine {
         name: name.to_owned(),
-        zones: of.zones.iter().map(ToString::to_string).collect(),
-        key: of.key.as_ref().map(ToString::to_string),
-        from: of.from.iter().map(ToString::to_string).collect(),
-        notify: of.notify.iter().map(ToString::to_string).collect(),
-        place: match of.steered {
+        zones: secondary.zones.iter().map(ToString::to_string).collect(),
+        key: secondary.key.as_ref().map(ToString::to_string),
+        from: secondary.from.iter().map(ToString::to_string).collect(),
+        notify: secondary.notify.iter().map(ToString::to_string).collect(),
+        place: match secondary.steered {
             Some(Client::In(country)) => Some(country.to_string()),
             Some(Client::At(address)) => Some(address.to_string()),
             Some(Client::Unknown) | None => None,
         },
-        without_steered: of.steered.is_none(),
-        tls_only: of.needs_tls,
+        without_steered: secondary.steered.is_none(),
+        tls_only: secondary.needs_tls,
     }
 }

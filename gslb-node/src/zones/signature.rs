@@ -28,8 +28,8 @@ impl Authenticated {
     /// Returns the error response to send if the signature is missing or invalid.
     pub(crate) fn new(context: &Context, message: &[u8]) -> Result<Self, Vec<u8>> {
         let now_s = now_s(context);
-        let Some(tsig) = Tsig::of(message) else { return Err(reply(message, rcode::REFUSED)) };
-        if !tsig.is_sound {
+        let Some(tsig) = Tsig::find(message) else { return Err(reply(message, rcode::REFUSED)) };
+        if !tsig.is_well_formed {
             return Err(reply(message, rcode::FORMERR));
         }
         let refused = |code: u16, signer: Option<&Signer>| {
@@ -43,16 +43,17 @@ impl Authenticated {
         let name = DnsName::from_wire(&tsig.key).ok();
         let found = name.and_then(|name| Some((state.tsig_keys.get(&name)?.clone(), name)));
         let Some((key, name)) = found else { return Err(refused(error::BADKEY, None)) };
-        let is_meant = |of: &Signer| of.algorithm.eq_ignore_ascii_case(&tsig.algorithm);
-        let Some(signer) = Signer::named(context, &name).ok().filter(is_meant) else {
+        let has_algorithm =
+            |signer: &Signer| signer.algorithm.eq_ignore_ascii_case(&tsig.algorithm);
+        let Some(signer) = Signer::for_key(context, &name).ok().filter(has_algorithm) else {
             return Err(refused(error::BADKEY, None));
         };
-        if !signer.may_have(tsig.mac.len()) {
+        if !signer.allows_mac_length(tsig.mac.len()) {
             return Err(reply(message, rcode::FORMERR));
         }
-        match signer.fault(message, &tsig, now_s) {
+        match signer.tsig_error(message, &tsig, now_s) {
             error::NONE => {
-                let signed = tsig.signed(message);
+                let signed = tsig.request_mac_input(message);
                 Ok(Self { name, key, signed, tsig, signer, now_s })
             }
             // The response to a request with an invalid MAC must not be signed (RFC 8945 5.2.2).
@@ -82,8 +83,8 @@ impl Authenticated {
 
 impl Signer {
     /// Verifies the signature of a message in the order of RFC 8945 5.2, and returns the TSIG error code.
-    fn fault(&self, message: &[u8], tsig: &Tsig, now_s: u64) -> u16 {
-        let own = self.sign(&tsig.signed(message));
+    fn tsig_error(&self, message: &[u8], tsig: &Tsig, now_s: u64) -> u16 {
+        let own = self.sign(&tsig.request_mac_input(message));
         let Some(start) = own.get(..tsig.mac.len()) else { return error::BADSIG };
         if verify_slices_are_equal(start, &tsig.mac).is_err() {
             error::BADSIG
@@ -97,9 +98,9 @@ impl Signer {
     }
 
     /// Returns whether a MAC may have this length (RFC 8945 5.2.2.1).
-    fn may_have(&self, length: usize) -> bool {
-        let whole = self.sign(&[]).len();
-        (whole / 2..=whole).contains(&length)
+    fn allows_mac_length(&self, length: usize) -> bool {
+        let full = self.sign(&[]).len();
+        (full / 2..=full).contains(&length)
     }
 }
 
@@ -109,9 +110,9 @@ impl crate::Fuzzing {
     /// Returns `None` if the TSIG record is missing or malformed.
     pub fn verify_request(message: &[u8], key: &DnsName, secret: &[u8], now_s: u64) -> Option<u16> {
         let algorithm = gslb_state::tsig::TsigAlgorithm::HmacSha256;
-        let signer = Signer::of_secret(key.clone(), algorithm, secret);
-        let tsig = Tsig::of(message)?;
-        (tsig.is_sound && signer.may_have(tsig.mac.len()))
-            .then(|| signer.fault(message, &tsig, now_s))
+        let signer = Signer::from_secret(key.clone(), algorithm, secret);
+        let tsig = Tsig::find(message)?;
+        (tsig.is_well_formed && signer.allows_mac_length(tsig.mac.len()))
+            .then(|| signer.tsig_error(message, &tsig, now_s))
     }
 }

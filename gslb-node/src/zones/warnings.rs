@@ -1,43 +1,46 @@
 //! Warnings about secondary zones that cannot be refreshed, and about secondary servers that may be out of date.
 
 use super::Zones;
-use crate::context::words::span_words;
+use crate::context::words::format_span;
 use gslb_api::released_text::HAS_EXPIRED;
 use gslb_model::DnsName;
 use gslb_state::State;
 use gslb_state::secondary_zones::SecondaryZone;
 
 /// Maximum number of zones that are listed. One failing primary may affect thousands of zones.
-const NAMED: usize = 5;
+const ZONES_LISTED_MAX: usize = 5;
 
 pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let mut all: Vec<&(DnsName, SecondaryZone)> = state.secondary_zones.iter().collect();
-    all.retain(|(_, of)| of.failure.is_some() || of.zone.is_none());
-    all.sort_by_cached_key(|(_, of)| of.expires_ms());
-    let warning = |(apex, of): &&(DnsName, SecondaryZone)| {
-        let what = match of.expires_ms() {
+    all.retain(|(_, zone)| zone.failure.is_some() || zone.zone.is_none());
+    all.sort_by_cached_key(|(_, zone)| zone.expires_ms());
+    let warning = |(apex, zone): &&(DnsName, SecondaryZone)| {
+        let problem = match zone.expires_ms() {
             Some(at_ms) => {
-                let left = span_words(at_ms.saturating_sub(now_ms).div_ceil(1_000));
+                let left = format_span(at_ms.saturating_sub(now_ms).div_ceil(1_000));
                 format!("cannot be refreshed, and expires in {left}")
             }
-            None if of.transferred_ms > 0 => HAS_EXPIRED.to_owned(),
+            None if zone.transferred_ms > 0 => HAS_EXPIRED.to_owned(),
             None => "has not been transferred yet".to_owned(),
         };
-        let is_failing = of.zone.is_none() && !state.is_catalog(apex);
+        let is_failing = zone.zone.is_none() && !state.is_catalog(apex);
         let effect = if is_failing { ", and is answered with SERVFAIL" } else { "" };
-        let why = of.failure.as_ref().map_or_else(String::new, |why| format!(": {why}"));
-        format!("secondary zone {apex} {what}{effect}{why}")
+        let reason = zone.failure.as_ref().map_or_else(String::new, |reason| format!(": {reason}"));
+        format!("secondary zone {apex} {problem}{effect}{reason}")
     };
-    let mut warnings: Vec<String> = all.iter().take(NAMED).map(warning).collect();
-    if all.len() > NAMED {
-        warnings.push(format!("{} more zones have similar problems: gslbctl zone list", all.len() - NAMED));
+    let mut warnings: Vec<String> = all.iter().take(ZONES_LISTED_MAX).map(warning).collect();
+    if all.len() > ZONES_LISTED_MAX {
+        warnings.push(format!(
+            "{} more zones have similar problems: gslbctl zone list",
+            all.len() - ZONES_LISTED_MAX
+        ));
     }
     warnings
 }
 
 pub(crate) fn secondary_warnings(zones: &Zones, state: &State) -> Vec<String> {
-    let without_key = state.secondaries.iter().filter_map(|(name, of)| {
-        let key = of.key.as_ref().filter(|key| !state.tsig_keys.contains_key(*key))?;
+    let without_key = state.secondaries.iter().filter_map(|(name, secondary)| {
+        let key = secondary.key.as_ref().filter(|key| !state.tsig_keys.contains_key(*key))?;
         Some(format!("secondary {name} gets no zones: its key {key} was removed"))
     });
     let silent = zones.silent();

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// Request timeout. It is long because a change waits for a leader to be elected.
-const WITHIN: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug)]
 pub(crate) struct Api {
@@ -17,14 +17,14 @@ pub(crate) struct Api {
 
 impl Api {
     /// Creates a client that authenticates with the admin certificate in `directory`.
-    pub(crate) fn new(folder: &Path, node: &Node) -> Self {
-        let identity = AdminIdentity::load(folder).expect("the directory has an admin identity");
+    pub(crate) fn new(directory: &Path, node: &Node) -> Self {
+        let identity = AdminIdentity::load(directory).expect("the directory has an admin identity");
         let client = reqwest::Client::builder()
             .tls_backend_preconfigured(identity.client_config().expect("a certificate"))
             .http2_prior_knowledge()
             .no_proxy()
             .tcp_nodelay(true)
-            .timeout(WITHIN)
+            .timeout(REQUEST_TIMEOUT)
             .build()
             .expect("a client");
         Self { client, base: format!("https://{}", node.api()) }
@@ -48,18 +48,22 @@ impl Api {
     }
 
     /// Waits up to three seconds for the node to serve `revision`. Panics on timeout.
-    pub(crate) async fn serves(&self, revision: &str) {
-        self.try_serves(revision).await.expect("the node serves the revision");
+    pub(crate) async fn wait_for_revision(&self, revision: &str) {
+        self.try_wait_for_revision(revision).await.expect("the node serves the revision");
     }
 
     /// Waits up to three seconds for the node to serve `revision`. Returns the reason on failure.
-    pub(crate) async fn try_serves(&self, revision: &str) -> Result<(), String> {
+    pub(crate) async fn try_wait_for_revision(&self, revision: &str) -> Result<(), String> {
         let url = format!("{}/v1/node?at_least={revision}&wait_ms=3000", self.base);
         let answer = self.client.get(url).send().await.map_err(|error| format!("{error:?}"))?;
         let text = answer.text().await.map_err(|error| format!("{error:?}"))?;
-        let told: Value = serde_json::from_str(&text).map_err(|error| error.to_string())?;
-        let served = told["served"].as_str().ok_or_else(|| text.clone())?;
-        if index(served) >= index(revision) { Ok(()) } else { Err(format!("the node serves revision {served}")) }
+        let report: Value = serde_json::from_str(&text).map_err(|error| error.to_string())?;
+        let served = report["served"].as_str().ok_or_else(|| text.clone())?;
+        if index(served) >= index(revision) {
+            Ok(())
+        } else {
+            Err(format!("the node serves revision {served}"))
+        }
     }
 }
 

@@ -12,45 +12,50 @@ use tokio::runtime::Runtime;
 const RECORDS: usize = 100_000;
 
 /// Number of changes that the voter misses. It is well above the number of log entries retained after a snapshot.
-const MISSED: u64 = 7_000;
+const MISSED_CHANGES: u64 = 7_000;
 
 /// The message that a node logs after installing a snapshot. The duration follows on the same line.
-const TAKEN: &str = "installed a snapshot";
+const SNAPSHOT_INSTALLED: &str = "installed a snapshot";
 
 /// In each round, stops a voter, makes so many changes that it needs a snapshot, and times its recovery.
 pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
-    let mut cluster = lab::three("region");
-    cluster.apply(&lab::large(RECORDS));
-    let (mut installed, mut back) = (Vec::new(), Vec::new());
+    let mut cluster = lab::three_voters("region");
+    cluster.apply(&lab::large_traffic_file(RECORDS));
+    let (mut installed, mut caught_up) = (Vec::new(), Vec::new());
     for _ in 0..options.rounds {
-        let away = (cluster.leader() + 1) % 3;
-        cluster.nodes[away].kill();
-        let others = [(away + 1) % 3, (away + 2) % 3];
-        runtime.block_on(writes::many(&writes::many_clients(&cluster, &others), |n| n < MISSED));
+        let stopped = (cluster.leader() + 1) % 3;
+        cluster.nodes[stopped].kill();
+        let others = [(stopped + 1) % 3, (stopped + 2) % 3];
+        runtime.block_on(writes::time_concurrent_changes(
+            &writes::many_clients(&cluster, &others),
+            |n| n < MISSED_CHANGES,
+        ));
         let mut clients = lab::clients(&cluster);
-        let one = clients.remove(away);
+        let stopped_client = clients.remove(stopped);
         let revision = lab::write(runtime, &clients);
-        let before = cluster.nodes[away].log().len();
-        let begun = Instant::now();
-        cluster.nodes[away].start();
+        let before = cluster.nodes[stopped].log().len();
+        let start = Instant::now();
+        cluster.nodes[stopped].start();
         wait::until("the node to serve the missed changes", || {
-            runtime.block_on(one.try_serves(&revision))
+            runtime.block_on(stopped_client.try_wait_for_revision(&revision))
         });
-        back.push(ms(begun));
-        let log = cluster.nodes[away].log();
-        let taken = log[before..].lines().find(|line| line.contains(TAKEN));
-        installed.push(ms_of(taken.expect("the voter caught up from a snapshot, not from the log")));
+        caught_up.push(ms(start));
+        let log = cluster.nodes[stopped].log();
+        let log_line = log[before..].lines().find(|line| line.contains(SNAPSHOT_INSTALLED));
+        installed.push(parse_ms(
+            log_line.expect("the voter caught up from a snapshot, not from the log"),
+        ));
     }
-    let what = "snapshot of 100,000 records";
-    figures.add(format!("{what}: size"), "KiB", snapshot_kib(&cluster.nodes[0].folder));
-    figures.add(format!("{what}: time to install, median"), "ms", quantile(&installed, 50));
-    let what = format!("voter that missed {MISSED} changes: from start until caught up");
-    figures.add(format!("{what}, median"), "ms", quantile(&back, 50));
+    let label = "snapshot of 100,000 records";
+    figures.add(format!("{label}: size"), "KiB", snapshot_kib(&cluster.nodes[0].directory));
+    figures.add(format!("{label}: time to install, median"), "ms", quantile(&installed, 50));
+    let label = format!("voter that missed {MISSED_CHANGES} changes: from start until caught up");
+    figures.add(format!("{label}, median"), "ms", quantile(&caught_up, 50));
 }
 
 /// Returns the size of the largest snapshot file below `directory`, in KiB.
-fn snapshot_kib(folder: &Path) -> f64 {
-    let entries = std::fs::read_dir(folder).expect("the node's directory is readable").flatten();
+fn snapshot_kib(directory: &Path) -> f64 {
+    let entries = std::fs::read_dir(directory).expect("the node's directory is readable").flatten();
     let kib = entries.map(|entry| {
         let path = entry.path();
         match path.extension() {
@@ -65,7 +70,7 @@ fn snapshot_kib(folder: &Path) -> f64 {
     kib.fold(0.0, f64::max)
 }
 
-fn ms_of(line: &str) -> f64 {
+fn parse_ms(line: &str) -> f64 {
     let ms = line.split_whitespace().find_map(|word| word.strip_prefix("ms="));
     ms.and_then(|ms| ms.parse().ok()).unwrap_or_else(|| panic!("no time in {line:?}"))
 }

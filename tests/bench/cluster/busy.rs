@@ -45,10 +45,11 @@ pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
         eprintln!("  {work:?} ...");
         let [probes, drains] = measure(runtime, options, work);
         for (cause, times) in [("the deciding probe", probes), ("a drain", drains)] {
-            let what = format!("during {}: from {cause} until no node returns it", work.describe());
-            figures.add(format!("{what}, samples"), "", times.len() as f64);
-            figures.add(format!("{what}, median"), "ms", quantile(&times, 50));
-            figures.add(format!("{what}, p99"), "ms", quantile(&times, 99));
+            let label =
+                format!("during {}: from {cause} until no node returns it", work.describe());
+            figures.add(format!("{label}, samples"), "", times.len() as f64);
+            figures.add(format!("{label}, median"), "ms", quantile(&times, 50));
+            figures.add(format!("{label}, p99"), "ms", quantile(&times, 99));
         }
     }
 }
@@ -61,7 +62,9 @@ fn measure(runtime: &Runtime, options: &Options, work: Work) -> [Vec<f64>; 2] {
     let base = traffic_file(&servers, healthy.address());
     let mut worker = busy_work::Worker::prepare(work, runtime, options, &cluster, base);
     cluster.operator.until("all votes on all endpoints", "health", |health| {
-        let probed = list(&health["endpoints"]).iter().filter(|of| list(&of["votes"]).len() == 3);
+        let probed = list(&health["endpoints"])
+            .iter()
+            .filter(|endpoint| list(&endpoint["votes"]).len() == 3);
         probed.count() >= ENDPOINTS
     });
     let (seen, is_running) = (LastSeen::default(), AtomicBool::new(true));

@@ -17,55 +17,59 @@ use tokio::runtime::Runtime;
 use tokio::time::{Interval, MissedTickBehavior};
 
 /// Number of observers in the small measurement.
-const FEW: u64 = 5;
+const FEW_OBSERVERS: u64 = 5;
 
 /// Number of changes for which the time until all observers serve the change is measured.
 const CHANGES: u64 = 30;
 
 /// Interval between changes, long enough for all work caused by the previous change to finish.
-const RHYTHM: Duration = Duration::from_secs(1);
+const CHANGE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Connects increasing numbers of observers to the leader of a three-node cluster, and measures each step.
 pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
-    let mut cluster = lab::three("region");
+    let mut cluster = lab::three_voters("region");
     let leader = cluster.leader();
     let from = [cluster.nodes[leader].raft()];
     let mut observers: Vec<Node> = Vec::new();
-    for count in [0, FEW, options.followers] {
+    for count in [0, FEW_OBSERVERS, options.followers] {
         while (observers.len() as u64) < count {
             let name = format!("edge-{}", observers.len());
             observers.push(cluster.add_observer(&name, &lab::setup("region"), &from, &[]));
         }
-        wait_until_fed(&cluster, &observers);
+        wait_until_caught_up(&cluster, &observers);
         let [busy] = time_used::percent([cluster.nodes[leader].process().id()], options.seconds);
-        let what = format!("idle leader with {count} observers");
-        figures.add(what, "% of a core", busy);
+        let label = format!("idle leader with {count} observers");
+        figures.add(label, "% of a core", busy);
     }
-    let folder = lab::admin(&cluster);
-    let clients = observers.iter().map(|observer| Api::new(&folder, observer));
+    let directory = lab::admin_directory(&cluster);
+    let clients = observers.iter().map(|observer| Api::new(&directory, observer));
     let clients: Vec<Api> = clients.collect();
     let leader = lab::clients(&cluster).swap_remove(leader);
     let mut revision = runtime.block_on(leader.set_weight(0)).expect("a change");
     // Query the observers one by one, so that all connections are open before the first change is timed.
     for client in &clients {
-        runtime.block_on(client.serves(&revision));
+        runtime.block_on(client.wait_for_revision(&revision));
     }
     let (mut first, mut times) = (None, Vec::new());
-    let mut beats = tokio::time::interval(RHYTHM);
-    beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut ticks = tokio::time::interval(CHANGE_INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     for number in 1..=CHANGES {
-        let made = change(&leader, &clients, number, &mut revision, &mut beats);
-        let took = runtime.block_on(made);
+        let pending = change(&leader, &clients, number, &mut revision, &mut ticks);
+        let took = runtime.block_on(pending);
         first.get_or_insert(took);
         times.push(took);
     }
-    let what = format!("change until all {} observers serve it", observers.len());
-    figures.add(format!("{what}, first change"), "ms", first.expect("at least one change was made"));
-    figures.add(format!("{what}, median"), "ms", quantile(&times, 50));
-    figures.add(format!("{what}, maximum of {CHANGES}"), "ms", quantile(&times, 100));
+    let label = format!("change until all {} observers serve it", observers.len());
+    figures.add(
+        format!("{label}, first change"),
+        "ms",
+        first.expect("at least one change was made"),
+    );
+    figures.add(format!("{label}, median"), "ms", quantile(&times, 50));
+    figures.add(format!("{label}, maximum of {CHANGES}"), "ms", quantile(&times, 100));
 }
 
-fn wait_until_fed(cluster: &Cluster, observers: &[Node]) {
+fn wait_until_caught_up(cluster: &Cluster, observers: &[Node]) {
     cluster.operator.until("all observers to serve the cluster's revision", "status", |status| {
         let serves = |node: &&serde_json::Value| {
             node["member"] == "observer" && node["report"]["served"] == status["revision"]
@@ -81,34 +85,34 @@ async fn change(
     observers: &[Api],
     number: u64,
     revision: &mut String,
-    beats: &mut Interval,
+    ticks: &mut Interval,
 ) -> f64 {
     loop {
-        let next = next_of(revision);
-        let asked = observers.iter().map(|observer| {
+        let next = next_revision(revision);
+        let waiters = observers.iter().map(|observer| {
             let (observer, next) = (observer.clone(), next.clone());
             tokio::spawn(async move {
-                observer.serves(&next).await;
+                observer.wait_for_revision(&next).await;
                 Instant::now()
             })
         });
-        let asked: Vec<_> = asked.collect();
-        beats.tick().await;
-        let begun = Instant::now();
+        let waiters: Vec<_> = waiters.collect();
+        ticks.tick().await;
+        let start = Instant::now();
         *revision = leader.set_weight(number).await.expect("a change");
-        let ends = futures::future::join_all(asked).await;
+        let ends = futures::future::join_all(waiters).await;
         let last = ends.into_iter().map(|end| end.expect("the observer serves the revision")).max();
         // A different revision means that another log entry came first and the observers waited for that entry, so try
         // again.
         if *revision == next {
-            let took = last.expect("there are observers").saturating_duration_since(begun);
+            let took = last.expect("there are observers").saturating_duration_since(start);
             return took.as_secs_f64() * 1_000.0;
         }
     }
 }
 
 /// Returns the revision that follows `revision`.
-fn next_of(revision: &str) -> String {
+fn next_revision(revision: &str) -> String {
     let (history, index) = revision.split_once('.').expect("history and index");
     format!("{history}.{}", index.parse::<u64>().expect("an index") + 1)
 }

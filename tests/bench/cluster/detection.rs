@@ -26,23 +26,23 @@ use std::time::{Duration, Instant};
 const VICTIMS: usize = 10;
 
 /// Pause between two queries to a node, needed because clients, nodes and probes may share two cores.
-const APART: Duration = Duration::from_millis(2);
+const QUERY_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The address that replaces a failed endpoint in answers.
-const OTHER: &str = "198.51.100.200";
+const FALLBACK_ADDRESS: &str = "198.51.100.200";
 
 /// Measures the detection time for endpoints that are probed every second, with `fall = 1` and with `fall = 3`.
 pub(crate) fn run(options: &Options, figures: &mut Figures) {
-    let what = "endpoint fails, probed every second";
+    let label = "endpoint fails, probed every second";
     let once = deaths(options.kills, 1);
     let decided: Vec<f64> = once.iter().map(|death| death.from_probe_ms).collect();
     let to_last = "until it is last returned";
-    figures.spread(&format!("{what}: from the deciding probe {to_last}"), &decided);
+    figures.add_percentiles(&format!("{label}: from the deciding probe {to_last}"), &decided);
     let all: Vec<f64> = once.iter().map(|death| death.from_death_ms).collect();
-    figures.spread(&format!("{what}, fall 1: {to_last}"), &all);
+    figures.add_percentiles(&format!("{label}, fall 1: {to_last}"), &all);
     let thrice = deaths(options.kills.div_ceil(4), 3);
     let all: Vec<f64> = thrice.iter().map(|death| death.from_death_ms).collect();
-    figures.spread(&format!("{what}, fall 3: {to_last}"), &all);
+    figures.add_percentiles(&format!("{label}, fall 3: {to_last}"), &all);
 }
 
 struct Death {
@@ -51,13 +51,15 @@ struct Death {
 }
 
 fn deaths(count: u64, fall: u8) -> Vec<Death> {
-    let well = Endpoint::start(loopback::fresh());
+    let healthy = Endpoint::start(loopback::fresh());
     let victims: Vec<Endpoint> = (0..VICTIMS).map(|_| Endpoint::start(loopback::fresh())).collect();
     let cluster = Cluster::form(&lab::setup("region"));
-    cluster.apply(&traffic(&victims, well.address(), fall));
+    cluster.apply(&traffic(&victims, healthy.address(), fall));
     let nodes: Vec<SocketAddr> = cluster.nodes.iter().map(|node| node.dns()).collect();
     cluster.operator.until("all votes on all endpoints", "health", |health| {
-        list(&health["endpoints"]).iter().all(|of| list(&of["votes"]).len() == nodes.len())
+        list(&health["endpoints"])
+            .iter()
+            .all(|endpoint| list(&endpoint["votes"]).len() == nodes.len())
     });
     let turns = (0..VICTIMS).cycle().take(usize::try_from(count).unwrap_or(usize::MAX));
     turns.map(|victim| death(&nodes, &victims[victim], victim)).collect()
@@ -68,17 +70,21 @@ fn death(nodes: &[SocketAddr], endpoint: &Endpoint, victim: usize) -> Death {
     for node in nodes {
         query.until(*node, |answer| answer.data() == [address(victim)]);
     }
-    let known = endpoint.failed_at().len();
+    let earlier_failures = endpoint.failed_at().len();
     let died = Instant::now();
     endpoint.answer_with(0);
     let last_wrong = std::thread::scope(|scope| {
-        let asked = nodes.iter().map(|node| scope.spawn(|| last_wrong(&query, *node, victim)));
-        let asked: Vec<_> = asked.collect();
-        asked.into_iter().map(|node| node.join().expect("the query thread does not panic")).max().expect("nodes")
+        let threads = nodes.iter().map(|node| scope.spawn(|| last_wrong(&query, *node, victim)));
+        let threads: Vec<_> = threads.collect();
+        threads
+            .into_iter()
+            .map(|node| node.join().expect("the query thread does not panic"))
+            .max()
+            .expect("nodes")
     });
     let failed = endpoint.failed_at();
     endpoint.answer_with(200);
-    let deciding = failed.get(known + 1).copied().expect("at least two probes failed");
+    let deciding = failed.get(earlier_failures + 1).copied().expect("at least two probes failed");
     let from = |moment: Instant| last_wrong.saturating_duration_since(moment).as_secs_f64() * 1e3;
     Death { from_death_ms: from(died), from_probe_ms: from(deciding) }
 }
@@ -87,15 +93,15 @@ fn death(nodes: &[SocketAddr], endpoint: &Endpoint, victim: usize) -> Death {
 fn last_wrong(query: &Query, node: SocketAddr, victim: usize) -> Instant {
     let mut last = Instant::now();
     wait::until("the failed endpoint to leave the answers", || {
-        let begun = Instant::now();
-        while ms(begun) < 1_000.0 {
+        let start = Instant::now();
+        while ms(start) < 1_000.0 {
             let data = query.ask(node).data();
-            if data == [OTHER] {
+            if data == [FALLBACK_ADDRESS] {
                 return Ok(last);
             }
             assert_eq!(data, [address(victim)]);
             last = Instant::now();
-            std::thread::park_timeout(APART);
+            std::thread::park_timeout(QUERY_INTERVAL);
         }
         Err("the endpoint is still returned")
     })
@@ -106,7 +112,7 @@ fn address(victim: usize) -> String {
 }
 
 /// Builds a traffic file with one name per victim. Each name fails over to a healthy endpoint in another region.
-fn traffic(victims: &[Endpoint], well: SocketAddr, fall: u8) -> String {
+fn traffic(victims: &[Endpoint], healthy: SocketAddr, fall: u8) -> String {
     let mut file = TrafficFile::extending(traffic::base(traffic::ZONE));
     file.monitor("http", "http")
         .path("/health")
@@ -120,7 +126,7 @@ fn traffic(victims: &[Endpoint], well: SocketAddr, fall: u8) -> String {
         let (pool, probe) = (format!("p{victim}"), endpoint.address());
         file.pool(&pool).monitor("http");
         file.endpoint(format!("a{victim}"), "fra").address(address(victim)).probe(probe);
-        file.endpoint(format!("b{victim}"), "iad").address(OTHER).probe(well);
+        file.endpoint(format!("b{victim}"), "iad").address(FALLBACK_ADDRESS).probe(healthy);
         file.name(format!("n{victim}.shop.example."), &pool).policy("first-fra");
     }
     file.finish()

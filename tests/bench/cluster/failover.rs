@@ -10,7 +10,7 @@ const TIMERS: [&str; 3] = ["region", "continent", "global"];
 
 pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
     for timers in TIMERS {
-        let mut cluster = lab::three(timers);
+        let mut cluster = lab::three_voters(timers);
         let mut times = Vec::new();
         for _ in 0..options.rounds {
             let leader = cluster.leader();
@@ -22,13 +22,13 @@ pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
             lab::write(runtime, &clients);
             times.push(ms(start));
             cluster.nodes[leader].start();
-            let back = lab::clients(&cluster);
+            let new_clients = lab::clients(&cluster);
             gslb_tests::wait::until("the restarted node to accept a change", || {
-                runtime.block_on(back[leader].set_weight(1))
+                runtime.block_on(new_clients[leader].set_weight(1))
             });
         }
-        let what = format!("leader killed, {timers} timers: next change acknowledged");
-        figures.add(format!("{what}, median"), "ms", quantile(&times, 50));
-        figures.add(format!("{what}, maximum"), "ms", quantile(&times, 100));
+        let label = format!("leader killed, {timers} timers: next change acknowledged");
+        figures.add(format!("{label}, median"), "ms", quantile(&times, 50));
+        figures.add(format!("{label}, maximum"), "ms", quantile(&times, 100));
     }
 }

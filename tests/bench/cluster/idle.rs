@@ -10,7 +10,7 @@ const LEARNERS: usize = 5;
 
 /// Measures an idle cluster of three voters, first without and then with learners.
 pub(crate) fn run(options: &Options, figures: &mut Figures) {
-    let mut cluster = lab::three("region");
+    let mut cluster = lab::three_voters("region");
     for learners in [0, LEARNERS] {
         for number in 0..learners {
             let name = format!("l{number}");
@@ -20,8 +20,8 @@ pub(crate) fn run(options: &Options, figures: &mut Figures) {
         let leader = cluster.leader();
         let follower = (leader + 1) % 3;
         let ids = [leader, follower].map(|index| cluster.nodes[index].process().id());
-        let [lead, follow] = time_used::percent(ids, options.seconds);
-        figures.add(format!("idle leader with {learners} learners"), "% of a core", lead);
-        figures.add(format!("idle follower with {learners} learners"), "% of a core", follow);
+        let [leader_cpu, follower_cpu] = time_used::percent(ids, options.seconds);
+        figures.add(format!("idle leader with {learners} learners"), "% of a core", leader_cpu);
+        figures.add(format!("idle follower with {learners} learners"), "% of a core", follower_cpu);
     }
 }

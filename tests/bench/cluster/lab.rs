@@ -9,17 +9,17 @@ use std::path::PathBuf;
 use tokio::runtime::Runtime;
 
 /// Starts three voters with the given Raft timer preset, and applies a small traffic file.
-pub(crate) fn three(timers: &'static str) -> Cluster {
+pub(crate) fn three_voters(timers: &'static str) -> Cluster {
     let cluster = Cluster::form(&setup(timers));
     cluster.apply(&traffic::file(&[]));
     cluster
 }
 
 pub(crate) fn setup(timers: &'static str) -> Setup {
-    Setup { places: Vec::new(), timers, ..Setup::default() }
+    Setup { geoip_files: Vec::new(), timers, ..Setup::default() }
 }
 
-pub(crate) fn large(records: usize) -> String {
+pub(crate) fn large_traffic_file(records: usize) -> String {
     let mut lines =
         "@ 300 SOA ns1 host 1 7200 900 86400 60\n@ 300 NS ns1\nns1 300 A 192.0.2.53\n".to_owned();
     for record in 0..records {
@@ -30,25 +30,25 @@ pub(crate) fn large(records: usize) -> String {
     file.finish()
 }
 
-pub(crate) fn admin(cluster: &Cluster) -> PathBuf {
+pub(crate) fn admin_directory(cluster: &Cluster) -> PathBuf {
     cluster.operator.context().parent().expect("the context file has a parent directory").to_owned()
 }
 
 pub(crate) fn clients(cluster: &Cluster) -> Vec<Api> {
-    let folder = admin(cluster);
-    cluster.nodes.iter().map(|node| Api::new(&folder, node)).collect()
+    let directory = admin_directory(cluster);
+    cluster.nodes.iter().map(|node| Api::new(&directory, node)).collect()
 }
 
 /// Retries a weight change on each node in turn until one acknowledges it. Returns the new revision.
 pub(crate) fn write(runtime: &Runtime, clients: &[Api]) -> String {
-    let mut last = String::new();
+    let mut last_error = String::new();
     for attempt in 0..1_000 {
         let client = &clients[attempt % clients.len()];
         match runtime.block_on(client.set_weight(attempt as u64)) {
             Ok(revision) => return revision,
-            Err(why) => last = why,
+            Err(reason) => last_error = reason,
         }
         std::thread::park_timeout(std::time::Duration::from_millis(10));
     }
-    panic!("no change was acknowledged: {last}");
+    panic!("no change was acknowledged: {last_error}");
 }

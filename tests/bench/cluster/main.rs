@@ -58,7 +58,7 @@ fn main() -> ExitCode {
         .enable_all()
         .build()
         .expect("threads can be started");
-    let _inside = runtime.enter();
+    let _runtime_guard = runtime.enter();
     let mut figures = Figures::default();
     for part in options.parts() {
         eprintln!("{part:?} ...");

@@ -16,10 +16,10 @@ const ZONE: &str = "large.example";
 const KEY: &str = "key \"bench\" { algorithm hmac-sha256; secret \"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\"; };";
 
 /// Timeout for the acknowledgement of an update, and again for the new record to be served.
-const WITHIN: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Interval between queries while waiting for a record. Tokio's timers have no finer resolution.
-const LOOK: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 pub(crate) fn add_key(cluster: &Cluster) {
     let line = format!("key add bench --zone {ZONE} --import");
@@ -29,7 +29,8 @@ pub(crate) fn add_key(cluster: &Cluster) {
 /// Adds an A record for each of `labels` to the zone, in one update over TCP.
 pub(crate) fn add_many(server: SocketAddr, labels: &[String]) {
     let (update, mut stream) = (update(labels), TcpStream::connect(server).expect("a node"));
-    let length = u16::try_from(update.len()).expect("the update fits into a DNS message").to_be_bytes();
+    let length =
+        u16::try_from(update.len()).expect("the update fits into a DNS message").to_be_bytes();
     stream.write_all(&[&length, &update[..]].concat()).expect("the update is sent");
     let mut head = [0; 6];
     stream.read_exact(&mut head).expect("an answer");
@@ -43,16 +44,16 @@ pub(crate) async fn add(server: SocketAddr, label: &str) -> Option<()> {
 }
 
 /// Waits until a node returns the A record of a name. Returns `None` on timeout.
-pub(crate) async fn serves(server: SocketAddr, label: &str) -> Option<()> {
+pub(crate) async fn wait_for_record(server: SocketAddr, label: &str) -> Option<()> {
     let head = [0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0];
     let query = [&head, &wire(&format!("{label}.{ZONE}"))[..], &[0, 1, 0, 1]].concat();
     let socket = socket(server).await;
     let answered = async {
         while exchange(&socket, &query).await.is_none_or(|answer| answer[7] == 0) {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
-    timeout(WITHIN, answered).await.ok()
+    timeout(TIMEOUT, answered).await.ok()
 }
 
 async fn socket(server: SocketAddr) -> UdpSocket {
@@ -65,7 +66,7 @@ async fn socket(server: SocketAddr) -> UdpSocket {
 async fn exchange(socket: &UdpSocket, message: &[u8]) -> Option<[u8; 12]> {
     let mut header = [0; 12];
     socket.send(message).await.ok()?;
-    timeout(WITHIN, socket.recv(&mut header)).await.ok()?.ok()?;
+    timeout(TIMEOUT, socket.recv(&mut header)).await.ok()?.ok()?;
     Some(header)
 }
 
@@ -74,7 +75,8 @@ fn wire(name: &str) -> Vec<u8> {
 }
 
 fn update(labels: &[String]) -> Vec<u8> {
-    let [high, low] = u16::try_from(labels.len()).expect("the record count fits into 16 bits").to_be_bytes();
+    let [high, low] =
+        u16::try_from(labels.len()).expect("the record count fits into 16 bits").to_be_bytes();
     let head = [0, 1, 0x28, 0, 0, 1, 0, 0, high, low, 0, 0];
     let mut message = [&head, &wire(ZONE)[..], &[0, 6, 0, 1]].concat();
     for label in labels {

@@ -17,7 +17,7 @@ const RECORDS: usize = 100_000;
 const RATE: u32 = 200;
 
 /// The message that a node logs after it has recompiled all names in the background.
-const ALL_NAMES: &str = "compiled all names again";
+const RECOMPILED_MESSAGE: &str = "compiled all names again";
 
 #[derive(Clone, Copy, PartialEq)]
 enum Records {
@@ -28,7 +28,7 @@ enum Records {
 pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
     measure(runtime, options, figures, "static records", zone(Records::InFile));
     measure(runtime, options, figures, "dynamic records", zone(Records::ByUpdates));
-    in_file(options, figures);
+    measure_file_changes(options, figures);
 }
 
 pub(crate) fn run_signed(runtime: &Runtime, options: &Options, figures: &mut Figures) {
@@ -45,8 +45,8 @@ pub(crate) fn run_signed(runtime: &Runtime, options: &Options, figures: &mut Fig
 }
 
 fn zone(records: Records) -> Cluster {
-    let cluster = lab::three("region");
-    cluster.apply(&lab::large(if records == Records::InFile { RECORDS } else { 0 }));
+    let cluster = lab::three_voters("region");
+    cluster.apply(&lab::large_traffic_file(if records == Records::InFile { RECORDS } else { 0 }));
     updater::add_key(&cluster);
     if records == Records::ByUpdates {
         let labels: Vec<String> = (0..RECORDS).map(|number| format!("x{number}")).collect();
@@ -69,36 +69,36 @@ fn measure(
     let cpu_ms = || processes.iter().map(|id| time_used::ms(*id)).sum::<f64>() / 3.0;
     let clients = lab::clients(&cluster);
     time_used::wait_until_idle(&processes);
-    let mut one_by_one = |what: &str, change: &dyn Fn(u64) -> f64| {
+    let mut one_by_one = |kind: &str, change: &dyn Fn(u64) -> f64| {
         let before = cpu_ms();
         let times: Vec<f64> = (0..options.changes).map(change).collect();
-        figures.spread(&format!("{zone}: {what}, served by all three"), &times);
+        figures.add_percentiles(&format!("{zone}: {kind}, served by all three"), &times);
         let each = (cpu_ms() - before) / times.len() as f64;
-        figures.add(format!("{zone}: {what}, CPU per node"), "ms", each);
+        figures.add(format!("{zone}: {kind}, CPU per node"), "ms", each);
     };
-    one_by_one("a weight", &|number| writes::one(runtime, &clients, at, number).served_ms);
+    one_by_one("a weight", &|number| writes::time_change(runtime, &clients, at, number).served_ms);
     one_by_one("an update", &|number| {
-        let served = runtime.block_on(one(servers.clone(), at, number, Instant::now()));
+        let served = runtime.block_on(time_update(servers.clone(), at, number, Instant::now()));
         served.expect("the update is served")
     });
 
-    let logged = |cluster: &Cluster| cluster.nodes[at].log().matches(ALL_NAMES).count();
+    let logged = |cluster: &Cluster| cluster.nodes[at].log().matches(RECOMPILED_MESSAGE).count();
     let (before, compiled, start) = (cpu_ms(), logged(&cluster), Instant::now());
     let numbers = options.changes..options.changes + 5 * options.seconds * u64::from(RATE);
-    let all = runtime.block_on(steadily(&servers, numbers));
+    let all = runtime.block_on(send_at_constant_rate(&servers, numbers));
     let times: Vec<f64> = all.iter().flatten().copied().collect();
-    let what = format!("{zone}: {RATE} updates per second");
-    figures.add(format!("{what}, served"), "per second", times.len() as f64 / ms(start) * 1_000.0);
-    figures.add(format!("{what}, lost"), "", (all.len() - times.len()) as f64);
-    figures.spread(&format!("{what}, served by all three"), &times);
-    figures.add(format!("{what}, served by all three, maximum"), "ms", quantile(&times, 100));
+    let label = format!("{zone}: {RATE} updates per second");
+    figures.add(format!("{label}, served"), "per second", times.len() as f64 / ms(start) * 1_000.0);
+    figures.add(format!("{label}, lost"), "", (all.len() - times.len()) as f64);
+    figures.add_percentiles(&format!("{label}, served by all three"), &times);
+    figures.add(format!("{label}, served by all three, maximum"), "ms", quantile(&times, 100));
     figures.add(
-        format!("{what}, CPU per node"),
+        format!("{label}, CPU per node"),
         "% of a core",
         (cpu_ms() - before) / ms(start) * 100.0,
     );
     figures.add(
-        format!("{what}, full recompilations"),
+        format!("{label}, full recompilations"),
         "times",
         (logged(&cluster) - compiled) as f64,
     );
@@ -106,37 +106,50 @@ fn measure(
 
 /// Sends updates at a constant rate to the nodes in turn, without waiting for earlier updates. Returns the latency of
 /// each update in ms, or `None` if it was lost.
-async fn steadily(servers: &[SocketAddr], numbers: std::ops::Range<u64>) -> Vec<Option<f64>> {
-    let (mut beats, mut sent) = (tokio::time::interval(Duration::from_secs(1) / RATE), Vec::new());
+async fn send_at_constant_rate(
+    servers: &[SocketAddr],
+    numbers: std::ops::Range<u64>,
+) -> Vec<Option<f64>> {
+    let (mut ticks, mut sent) = (tokio::time::interval(Duration::from_secs(1) / RATE), Vec::new());
     for number in numbers {
-        let due = beats.tick().await.into_std();
-        sent.push(tokio::spawn(one(
+        let due = ticks.tick().await.into_std();
+        sent.push(tokio::spawn(time_update(
             servers.to_vec(),
             number as usize % servers.len(),
             number,
             due,
         )));
     }
-    join_all(sent).await.into_iter().map(|served| served.expect("the task does not panic")).collect()
+    join_all(sent)
+        .await
+        .into_iter()
+        .map(|served| served.expect("the task does not panic"))
+        .collect()
 }
 
 /// Adds a name that sorts between the existing names. Returns the time from `start` until all nodes answer for the
 /// name, in ms.
-async fn one(servers: Vec<SocketAddr>, at: usize, number: u64, start: Instant) -> Option<f64> {
+async fn time_update(
+    servers: Vec<SocketAddr>,
+    at: usize,
+    number: u64,
+    start: Instant,
+) -> Option<f64> {
     let label = format!("x{}-{number}", number * 7_919 % RECORDS as u64);
     updater::add(servers[at], &label).await?;
-    let served = join_all(servers.iter().map(|server| updater::serves(*server, &label))).await;
+    let served =
+        join_all(servers.iter().map(|server| updater::wait_for_record(*server, &label))).await;
     served.iter().all(Option::is_some).then(|| ms(start))
 }
 
 /// Measures traffic file changes on a single node: one changed steered name among 100,000, and one changed record among
 /// 100,000.
-fn in_file(options: &Options, figures: &mut Figures) {
-    let records = lab::large(RECORDS);
+fn measure_file_changes(options: &Options, figures: &mut Figures) {
+    let records = lab::large_traffic_file(RECORDS);
     let record = |round: u64| records.replace("\nx7 300 A", &format!("\nx7 {} A", 30 + round));
     let names = steered_names();
     let name = |round: u64| names.replacen("ttl = 31", &format!("ttl = {}", 31 + round), 1);
-    for (what, file) in [("steered name", &name as &dyn Fn(u64) -> String), ("record", &record)] {
+    for (kind, file) in [("steered name", &name as &dyn Fn(u64) -> String), ("record", &record)] {
         let mut cluster = Cluster::form(&Setup { nodes: 1, ..lab::setup("region") });
         let process = cluster.nodes[0].process().id();
         cluster.apply(&file(0));
@@ -146,10 +159,10 @@ fn in_file(options: &Options, figures: &mut Figures) {
             cluster.apply(&file);
             times.push(ms(start));
         }
-        let what = format!("one changed {what} among 100,000 in the file");
-        figures.add(format!("{what}: apply --wait, median"), "ms", quantile(&times, 50));
+        let label = format!("one changed {kind} among 100,000 in the file");
+        figures.add(format!("{label}: apply --wait, median"), "ms", quantile(&times, 50));
         let each = (time_used::ms(process) - before) / times.len() as f64;
-        figures.add(format!("{what}: CPU of the node"), "ms", each);
+        figures.add(format!("{label}: CPU of the node"), "ms", each);
     }
 }
 

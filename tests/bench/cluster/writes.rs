@@ -19,47 +19,48 @@ const ADMINS: usize = 4;
 
 /// Measures sequential and concurrent changes on a three-node cluster.
 pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
-    let cluster = lab::three("region");
+    let cluster = lab::three_voters("region");
     let clients = lab::clients(&cluster);
     let leader = cluster.leader();
-    for (who, at) in [("the leader", leader), ("a follower", (leader + 1) % 3)] {
+    for (role, at) in [("the leader", leader), ("a follower", (leader + 1) % 3)] {
         let (mut acknowledged, mut served) = (Vec::new(), Vec::new());
         for number in 0..options.changes {
-            let took = one(runtime, &clients, at, number);
+            let took = time_change(runtime, &clients, at, number);
             acknowledged.push(took.acknowledged_ms);
             served.push(took.served_ms);
         }
-        figures.spread(&format!("change sent to {who}: acknowledged"), &acknowledged);
-        figures.spread(&format!("change sent to {who}: served by all three"), &served);
+        figures.add_percentiles(&format!("change sent to {role}: acknowledged"), &acknowledged);
+        figures.add_percentiles(&format!("change sent to {role}: served by all three"), &served);
     }
-    let within = Duration::from_secs(options.seconds);
+    let duration = Duration::from_secs(options.seconds);
     let (clients, start) = (many_clients(&cluster, &[0, 1, 2]), Instant::now());
-    let times = runtime.block_on(many(&clients, move |_| start.elapsed() < within));
-    let rate = times.len() as f64 / within.as_secs_f64();
+    let times =
+        runtime.block_on(time_concurrent_changes(&clients, move |_| start.elapsed() < duration));
+    let rate = times.len() as f64 / duration.as_secs_f64();
     figures.add(format!("changes by {CLIENTS} concurrent clients"), "per second", rate);
-    figures.spread(&format!("change by one of {CLIENTS} clients"), &times);
+    figures.add_percentiles(&format!("change by one of {CLIENTS} clients"), &times);
 }
 
-pub(crate) struct Took {
+pub(crate) struct Latency {
     acknowledged_ms: f64,
     /// Time until all nodes served the change.
     pub(crate) served_ms: f64,
 }
 
 /// Sets a weight through the node at index `at`, and returns the latency of that change.
-pub(crate) fn one(runtime: &Runtime, clients: &[Api], at: usize, weight: u64) -> Took {
+pub(crate) fn time_change(runtime: &Runtime, clients: &[Api], at: usize, weight: u64) -> Latency {
     let start = Instant::now();
     let revision = runtime.block_on(clients[at].set_weight(weight)).expect("a change");
     let acknowledged_ms = ms(start);
-    let wait = clients.iter().map(|client| client.serves(&revision));
+    let wait = clients.iter().map(|client| client.wait_for_revision(&revision));
     runtime.block_on(futures::future::join_all(wait));
-    Took { acknowledged_ms, served_ms: ms(start) }
+    Latency { acknowledged_ms, served_ms: ms(start) }
 }
 
 /// Creates `CLIENTS` clients with separate connections, distributed round-robin over `nodes`.
 pub(crate) fn many_clients(cluster: &Cluster, nodes: &[usize]) -> Vec<Api> {
     let admin = |number: usize| {
-        let out = cluster.folder().join(format!("admin-{number}"));
+        let out = cluster.directory().join(format!("admin-{number}"));
         if !out.exists() {
             let line = format!("cluster add-admin admin-{number} --out");
             cluster.operator.run(&line, &[&out.display().to_string()]);
@@ -76,22 +77,22 @@ pub(crate) fn many_clients(cluster: &Cluster, nodes: &[usize]) -> Vec<Api> {
 
 /// Sends changes from all clients concurrently, and returns the latency of each change in ms. `should_continue`
 /// receives the number of changes started so far; a client stops when it returns false.
-pub(crate) async fn many(
+pub(crate) async fn time_concurrent_changes(
     clients: &[Api],
-    go_on: impl Fn(u64) -> bool + Clone + Send + 'static,
+    should_continue: impl Fn(u64) -> bool + Clone + Send + 'static,
 ) -> Vec<f64> {
     let count = Arc::new(AtomicU64::new(0));
     let work = clients.iter().cloned().map(|client| {
-        let (count, go_on) = (Arc::clone(&count), go_on.clone());
+        let (count, should_continue) = (Arc::clone(&count), should_continue.clone());
         tokio::spawn(async move {
             let mut times = Vec::new();
             loop {
-                let (number, begun) = (count.fetch_add(1, Ordering::Relaxed), Instant::now());
-                if !go_on(number) {
+                let (number, start) = (count.fetch_add(1, Ordering::Relaxed), Instant::now());
+                if !should_continue(number) {
                     return times;
                 }
                 client.set_weight(number).await.expect("a change");
-                times.push(ms(begun));
+                times.push(ms(start));
             }
         })
     });

@@ -39,7 +39,7 @@ pub(super) fn records(lab: &mut Lab, count: usize) {
 /// Lets the older half of the records expire, and waits until the node has deleted files or parts of them.
 pub(super) fn records_with_retention(lab: &mut Lab, count: usize) {
     fill_trail(lab, count);
-    let directory = lab.cluster.nodes[0].folder.join("data/audit");
+    let directory = lab.cluster.nodes[0].directory.join("data/audit");
     let trail_bytes = || -> u64 {
         let files = fs::read_dir(&directory).unwrap();
         files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).sum()

@@ -135,7 +135,7 @@ pub(super) fn import_bytes(lab: &mut Lab, bytes: usize) {
     let ns = rrset("", "NS", "ns.example.net.");
     let export = format!("{{\"ResourceRecordSets\": [\n{hosts}{soa},\n{ns}]}}");
     let file = lab.cluster.write("records.json", export);
-    let out = lab.cluster.folder().join("imported").display().to_string();
+    let out = lab.cluster.directory().join("imported").display().to_string();
     lab.gslbctl("import route53 --name-server ns.example.net", &[&file, "--out", &out]);
 }
 
@@ -163,7 +163,7 @@ pub(super) fn import_zones(lab: &mut Lab, count: usize) {
 
 /// Imports a gdnsd directory. Each item of `zones` is an apex and the zone's records other than SOA and NS.
 fn import_gdnsd(lab: &mut Lab, config: &str, zones: impl IntoIterator<Item = (String, String)>) {
-    let [directory, out] = ["gdnsd", "imported"].map(|name| lab.cluster.folder().join(name));
+    let [directory, out] = ["gdnsd", "imported"].map(|name| lab.cluster.directory().join(name));
     fs::create_dir_all(directory.join("zones")).unwrap();
     fs::write(directory.join("config"), config).unwrap();
     for (apex, records) in zones {

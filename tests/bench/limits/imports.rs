@@ -14,7 +14,7 @@ fn for_each_name(count: usize, piece: impl Fn(usize, [String; 2]) -> String) -> 
 
 /// Imports a file, and checks that all `count` names were converted.
 fn import(lab: &mut Lab, format: &str, file: &str, text: String, count: usize) {
-    let (file, out) = (lab.cluster.write(file, text), lab.cluster.folder().join("imported"));
+    let (file, out) = (lab.cluster.write(file, text), lab.cluster.directory().join("imported"));
     let line = format!("import {format} --strict --name-server ns.example.net --zone {ZONE}");
     lab.gslbctl(&line, &[&file, "--out", &out.display().to_string()]);
     let traffic = fs::read_to_string(out.join("traffic.toml")).unwrap();

@@ -53,7 +53,7 @@ impl Lab {
     /// `gslbctl`.
     pub(super) fn measure(workload: impl FnOnce(&mut Self)) -> Usage {
         let mut cluster =
-            Cluster::form(&Setup { nodes: 1, places: Vec::new(), ..Setup::default() });
+            Cluster::form(&Setup { nodes: 1, geoip_files: Vec::new(), ..Setup::default() });
         let node_process = cluster.nodes[0].process().id();
         let mut lab =
             Self { cluster, node_process, node_start_ns: 0, gslbctl_start_ns: 0, gslbctl_mib: 0.0 };
@@ -61,7 +61,7 @@ impl Lab {
         workload(&mut lab);
         lab.gslbctl("status", &[]);
         Usage {
-            node_s: (cpu::whole_time_of(node_process) - lab.node_start_ns) as f64 / 1e9,
+            node_s: (cpu::process_time(node_process) - lab.node_start_ns) as f64 / 1e9,
             gslbctl_s: (cpu::time_of_children() - lab.gslbctl_start_ns) as f64 / 1e9,
             node_mib: peak_mib(node_process).expect("the node is running"),
             gslbctl_mib: lab.gslbctl_mib,
@@ -70,18 +70,18 @@ impl Lab {
 
     /// Excludes the CPU time so far, which was spent on preparation.
     pub(super) fn reset_cpu_time(&mut self) {
-        self.node_start_ns = cpu::whole_time_of(self.node_process);
+        self.node_start_ns = cpu::process_time(self.node_process);
         self.gslbctl_start_ns = cpu::time_of_children();
     }
 
     /// Runs `gslbctl`, which must succeed, and discards its output.
     pub(super) fn gslbctl(&mut self, line: &str, more: &[&str]) {
-        self.gslbctl_reading(Stdio::null(), line, more);
+        self.gslbctl_with_stdin(Stdio::null(), line, more);
     }
 
     /// Runs `gslbctl` with `input` as its stdin. The command must succeed, and its output is discarded.
-    pub(super) fn gslbctl_reading(&mut self, input: Stdio, line: &str, more: &[&str]) {
-        let (operator, errors) = (&self.cluster.operator, self.cluster.folder().join("errors"));
+    pub(super) fn gslbctl_with_stdin(&mut self, input: Stdio, line: &str, more: &[&str]) {
+        let (operator, errors) = (&self.cluster.operator, self.cluster.directory().join("errors"));
         let mut command = Command::new(&operator.program);
         command.arg("--context").arg(operator.context()).args(line.split_whitespace()).args(more);
         command.stdin(input).stdout(Stdio::null()).stderr(File::create(&errors).unwrap());

@@ -18,8 +18,8 @@ mod updater;
 use crate::options::Options;
 use crate::report;
 use gslb_model::limits::{
-    BELOW_WILDCARD_MAX, DOCUMENT_BYTES_MAX, ENDPOINTS_MAX, GENERATED_MAX, PLACES_MAX, RECORDS_MAX,
-    REGIONS_MAX, SECONDARIES_MAX, SINGLE_NAMES_MAX, TOKENS_MAX, ZONES_MAX,
+    BELOW_WILDCARD_MAX, DOCUMENT_BYTES_MAX, DYNAMIC_NAMES_MAX, ENDPOINTS_MAX, GENERATED_MAX,
+    PLACES_MAX, RECORDS_MAX, REGIONS_MAX, SECONDARIES_MAX, TOKENS_MAX, ZONES_MAX,
 };
 use lab::{Lab, Usage};
 use serde_json::{Value, json};
@@ -64,7 +64,7 @@ const LIMITS: [Limit; 34] = [
     limit("import-knot", ENDPOINTS_MAX / 2, imports::knot),
     limit("import-powerdns", ENDPOINTS_MAX / 2, imports::powerdns),
     limit("replay-names", 100_000, files::replay_names),
-    limit("dynamic-names", SINGLE_NAMES_MAX, runtime::dynamic_names),
+    limit("dynamic-names", DYNAMIC_NAMES_MAX, runtime::dynamic_names),
     limit("names-below-wildcard", BELOW_WILDCARD_MAX, runtime::names_below_wildcard),
     // A DNS message has no room for more than about 3,000 new names.
     limit("changes-in-one-update", 3_000, runtime::changes_in_one_update),

@@ -59,7 +59,7 @@ pub(super) fn measured_networks(lab: &mut Lab, count: usize) {
             format!("{client} {}\n", 300_000 + network * 7_919 % 200_000).repeat(connections)
         });
         let log = File::open(lab.cluster.write("rtt.log", connections)).unwrap();
-        lab.gslbctl_reading(log.into(), "latency report --region", &[region]);
+        lab.gslbctl_with_stdin(log.into(), "latency report --region", &[region]);
     };
     let wait_for_table = |lab: &Lab, networks: usize| {
         wait::until_within(TIMEOUT, "the latency table", || {

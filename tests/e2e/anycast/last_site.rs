@@ -1,6 +1,8 @@
 //! Tests which routes an anycast site still announces after it loses IPv6, an address, TCP, or all other sites.
 
-use crate::anycast::routers::{Client, WHO, lose, lose_nothing, run, three_sites, wait_for_routes};
+use crate::anycast::routers::{
+    Client, ID_SERVER_QUERY, drop_packets, run, stop_dropping_packets, three_sites, wait_for_routes,
+};
 use gslb_tests::cluster::Cluster;
 use gslb_tests::hosts::Hosts;
 use gslb_tests::wait;
@@ -11,16 +13,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// Waits until the node at `index` reports the wanted IPv4 and IPv6 route states.
-fn wait_for_families(cluster: &Cluster, place: usize, wanted: [&str; 2]) {
-    let what = format!("node {} to report the route states {wanted:?}", place + 1);
-    cluster.operator.until(&what, "anycast status", |said| {
-        let families = &said["sites"][place]["nodes"][0]["report"]["families"];
-        (0..2).all(|at| families[at]["route"] == wanted[at])
+fn wait_for_families(cluster: &Cluster, index: usize, wanted: [&str; 2]) {
+    let label = format!("node {} to report the route states {wanted:?}", index + 1);
+    cluster.operator.until(&label, "anycast status", |status| {
+        let families = &status["sites"][index]["nodes"][0]["report"]["families"];
+        (0..2).all(|family| families[family]["route"] == wanted[family])
     });
 }
 
 #[test]
-fn a_site_announces_what_it_still_answers() {
+fn site_announces_only_working_address_families() {
     let Some(()) = Hosts::enter(&["bird", "sysctl"]) else { return };
     let (mut cluster, hosts, _bird) = three_sites();
     let client = Client::start();
@@ -30,12 +32,12 @@ fn a_site_announces_what_it_still_answers() {
     // The first site stops answering over IPv6. It withdraws IPv6 once another site confirms that it stays announced.
     // IPv4 is unaffected.
     let since = Instant::now();
-    lose(&hosts, 0, &["ip6 daddr 2001:db8:53::53"]);
+    drop_packets(&hosts, 0, &["ip6 daddr 2001:db8:53::53"]);
     wait_for_families(&cluster, 0, ["announced", "withdrawn"]);
     wait_for_routes(&cluster, &["n1 announced", "n2 announced", "n3 announced"]);
     let status = cluster.operator.run("status", &[]).out.replace('\n', " ");
     assert!(status.contains("n1 fails over IPv6"), "{status}");
-    lose_nothing(&hosts, 0);
+    stop_dropping_packets(&hosts, 0);
     wait_for_families(&cluster, 0, ["announced"; 2]);
     assert_eq!(client.lost_since(since), 0, "queries were lost over IPv4");
 
@@ -47,31 +49,31 @@ fn a_site_announces_what_it_still_answers() {
     wait_for_families(&cluster, 0, ["announced"; 2]);
     client.wait_for("n1");
 
-    a_drain_ends_although_the_node_is_asked_at_its_own_address(&cluster, &hosts);
-    the_last_site_stays_while_it_answers_over_udp(&mut cluster, &hosts, &client);
+    drain_ends_despite_queries_to_unicast_address(&cluster, &hosts);
+    last_site_stays_announced_while_udp_works(&mut cluster, &hosts, &client);
 }
 
-fn a_drain_ends_although_the_node_is_asked_at_its_own_address(cluster: &Cluster, hosts: &Hosts) {
-    let (at, ends) = ((hosts.address(0), 53), Arc::new(AtomicBool::new(false)));
+fn drain_ends_despite_queries_to_unicast_address(cluster: &Cluster, hosts: &Hosts) {
+    let (unicast, stop) = ((hosts.address(0), 53), Arc::new(AtomicBool::new(false)));
     let resolver = std::thread::spawn({
-        let ends = Arc::clone(&ends);
+        let stop = Arc::clone(&stop);
         move || {
             let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
-            while !ends.load(Ordering::Relaxed) {
-                socket.send_to(WHO, at).unwrap();
+            while !stop.load(Ordering::Relaxed) {
+                socket.send_to(ID_SERVER_QUERY, unicast).unwrap();
                 std::thread::park_timeout(Duration::from_millis(5));
             }
         }
     });
     cluster.operator.run("anycast drain n1 --for 1h --reason", &["CHG-1"]);
     wait_for_families(cluster, 0, ["withdrawn"; 2]);
-    ends.store(true, Ordering::Relaxed);
+    stop.store(true, Ordering::Relaxed);
     resolver.join().unwrap();
 }
 
 /// Checks that the last site stays announced while it answers over UDP only. The first two sites are killed, and the
 /// third loses TCP.
-fn the_last_site_stays_while_it_answers_over_udp(
+fn last_site_stays_announced_while_udp_works(
     cluster: &mut Cluster,
     hosts: &Hosts,
     client: &Client,
@@ -80,19 +82,19 @@ fn the_last_site_stays_while_it_answers_over_udp(
     cluster.nodes[1].kill();
     client.wait_for("n3");
     let since = Instant::now();
-    lose(hosts, 2, &["tcp dport 53"]);
+    drop_packets(hosts, 2, &["tcp dport 53"]);
     let report = |cluster: &Cluster| {
-        let said = cluster.operator.json("anycast status");
-        said["sites"][2]["nodes"][0]["report"].clone()
+        let status = cluster.operator.json("anycast status");
+        status["sites"][2]["nodes"][0]["report"].clone()
     };
     let is_failing = |report: &Value| report["condition"] == "failing";
-    wait::until_fits("the last site to detect its failure", || report(cluster), is_failing);
+    wait::until_matches("the last site to detect its failure", || report(cluster), is_failing);
     // The site decides within half a second whether to withdraw. The client needs two seconds for 200 queries.
     client.wait_for_answers("n3", 200 * gslb_slowdown::factor() as usize);
     assert_eq!(report(cluster)["route"], "announced");
     assert_eq!(client.lost_since(since), 0, "queries to the last site were lost");
-    let said = || cluster.operator.run("anycast status", &[]).out;
-    wait::until_fits("status to show two nodes as unknown", said, |said| {
-        said.matches("unknown since").count() == 2
+    let status_text = || cluster.operator.run("anycast status", &[]).out;
+    wait::until_matches("status to show two nodes as unknown", status_text, |output| {
+        output.matches("unknown since").count() == 2
     });
 }

@@ -4,7 +4,7 @@
 //! client -> Unbound -> 192.0.2.53, announced by three sites behind BIRD -> an HTTP server for each region
 //! ```
 
-use crate::anycast::routers::{lose, lose_nothing, three_sites, wait_for_routes};
+use crate::anycast::routers::{drop_packets, stop_dropping_packets, three_sites, wait_for_routes};
 use crate::dns::resolver::unbound;
 use crate::traffic::{self, REGIONS};
 use gslb_tests::client::Query;
@@ -17,11 +17,12 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 /// The fallback address that clients get while no region is up.
-const PAGE: &str = "192.0.2.9";
+const FALLBACK: &str = "192.0.2.9";
 
 /// Returns the traffic file, with short TTLs and a fallback for total outages.
 fn file(servers: &[Endpoint; 3]) -> String {
-    let fallback = format!("all_down = \"fallback\"\nfallback = [\"{PAGE}\", \"2001:db8::9\"]\n");
+    let fallback =
+        format!("all_down = \"fallback\"\nfallback = [\"{FALLBACK}\", \"2001:db8::9\"]\n");
     traffic::file(servers)
         .replace("id = \"first-fra\"\n", &format!("id = \"first-fra\"\n{fallback}"))
         .replace("policy = \"first-fra\"\n", "policy = \"first-fra\"\nttl = 1\n")
@@ -38,7 +39,7 @@ fn move_ports(cluster: &mut Cluster) {
 }
 
 #[test]
-fn clients_are_led_to_what_works_through_every_outage() {
+fn clients_reach_working_region_through_every_outage() {
     let Some(()) = Hosts::enter(&["bird", "unbound"]) else { return };
     let (mut cluster, hosts, _bird) = three_sites();
     for node in &mut cluster.nodes {
@@ -51,7 +52,7 @@ fn clients_are_led_to_what_works_through_every_outage() {
     cluster.apply(&file(&servers));
     let resolver = SocketAddr::new(hosts.own_address(), 5300);
     let zones = "stub-zone:\n  name: \"shop.example.\"\n  stub-addr: 192.0.2.53\n";
-    let _unbound = unbound(cluster.folder(), resolver, "  module-config: \"iterator\"\n", zones);
+    let _unbound = unbound(cluster.directory(), resolver, "  module-config: \"iterator\"\n", zones);
     let www = Query::new("www.shop.example.", "A").recursive().within(Duration::from_secs(1));
     let clients_get = |wanted: &str| {
         wait::until_within(Duration::from_secs(60), &format!("clients to get {wanted}"), || {
@@ -67,22 +68,22 @@ fn clients_are_led_to_what_works_through_every_outage() {
     // Two sites die, and the last one does not answer over TCP. Then the next region fails.
     cluster.nodes[0].kill();
     cluster.nodes[1].kill();
-    lose(&hosts, 2, &["tcp dport 53"]);
+    drop_packets(&hosts, 2, &["tcp dport 53"]);
     clients_get(&iad);
     servers[1].answer_with(503);
     clients_get(&sin);
 
     // All nodes restart with new ports and regain a quorum.
-    lose_nothing(&hosts, 2);
+    stop_dropping_packets(&hosts, 2);
     move_ports(&mut cluster);
     wait::until_within(Duration::from_secs(60), "a change to be accepted", || {
-        let said = cluster.operator.attempt("set-weight sin 9 --reason", &["INC-1"]);
-        if said.code == 0 { Ok(()) } else { Err(said) }
+        let output = cluster.operator.attempt("set-weight sin 9 --reason", &["INC-1"]);
+        if output.code == 0 { Ok(()) } else { Err(output) }
     });
     clients_get(&sin);
 
     servers[2].answer_with(503);
-    clients_get(PAGE);
+    clients_get(FALLBACK);
     servers[0].answer_with(200);
     clients_get(&fra);
 }

@@ -18,33 +18,33 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 const SERVICE: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::new(192, 0, 2, 53)), 53);
-const PACE: Duration = Duration::from_millis(10);
+const QUERY_INTERVAL: Duration = Duration::from_millis(10);
 /// Time after which an unanswered query counts as lost.
-const LOST: Duration = Duration::from_secs(2);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A query for `id.server` in class CH, which returns the name of the answering node (RFC 4892).
-pub(crate) const WHO: &[u8] =
+pub(crate) const ID_SERVER_QUERY: &[u8] =
     b"\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x02id\x06server\x00\x00\x10\x00\x03";
 
-type Seen = (Instant, Option<String>);
+type SentQuery = (Instant, Option<String>);
 
 /// A client that continuously queries the anycast address and records which node answers.
 pub(crate) struct Client {
     /// Send time and answering node of each query, indexed by query ID.
-    seen: Arc<Mutex<Vec<Seen>>>,
-    ends: Arc<AtomicBool>,
+    seen: Arc<Mutex<Vec<SentQuery>>>,
+    stop: Arc<AtomicBool>,
 }
 
 impl Client {
     pub(crate) fn start() -> Self {
         let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
-        socket.set_read_timeout(Some(scaled(LOST))).unwrap();
-        let client = Self { seen: Arc::default(), ends: Arc::default() };
-        let (seen, ends) = (Arc::clone(&client.seen), Arc::clone(&client.ends));
+        socket.set_read_timeout(Some(scaled(QUERY_TIMEOUT))).unwrap();
+        let client = Self { seen: Arc::default(), stop: Arc::default() };
+        let (seen, stop) = (Arc::clone(&client.seen), Arc::clone(&client.stop));
         let reader = socket.try_clone().unwrap();
         std::thread::spawn(move || {
             let mut answer = [0; 512];
-            while !ends.load(Ordering::Relaxed) {
+            while !stop.load(Ordering::Relaxed) {
                 let Ok(length @ 2..) = reader.recv(&mut answer) else { continue };
                 let id = usize::from(u16::from_be_bytes([answer[0], answer[1]]));
                 // The response ends with the node name in the TXT record.
@@ -52,16 +52,16 @@ impl Client {
                 seen.lock().unwrap()[id].1 = Some(name);
             }
         });
-        let (seen, ends) = (Arc::clone(&client.seen), Arc::clone(&client.ends));
+        let (seen, stop) = (Arc::clone(&client.seen), Arc::clone(&client.stop));
         std::thread::spawn(move || {
-            let mut query = WHO.to_vec();
-            while !ends.load(Ordering::Relaxed) {
+            let mut query = ID_SERVER_QUERY.to_vec();
+            while !stop.load(Ordering::Relaxed) {
                 let id = seen.lock().unwrap().len() as u16;
                 query[..2].copy_from_slice(&id.to_be_bytes());
                 seen.lock().unwrap().push((Instant::now(), None));
                 // A query that cannot be sent for lack of a route also counts as lost.
                 let _ = socket.send_to(&query, SERVICE);
-                std::thread::park_timeout(PACE);
+                std::thread::park_timeout(QUERY_INTERVAL);
             }
         });
         client
@@ -72,8 +72,9 @@ impl Client {
         wait::until(&format!("{node} to answer"), || {
             let seen = self.seen.lock().unwrap();
             let last = seen.iter().rev().find(|(_, answer)| answer.is_some());
-            let is_there = |of: &&Seen| of.0 > since && of.1.as_deref() == Some(node);
-            last.filter(is_there).map(|_| ()).ok_or(last.cloned())
+            let is_from_node =
+                |query: &&SentQuery| query.0 > since && query.1.as_deref() == Some(node);
+            last.filter(is_from_node).map(|_| ()).ok_or(last.cloned())
         });
     }
 
@@ -84,12 +85,14 @@ impl Client {
             let seen = self.seen.lock().unwrap();
             seen[first..].iter().filter(|(_, answer)| answer.as_deref() == Some(node)).count()
         };
-        wait::until_fits(&format!("{count} answers from {node}"), answered, |seen| *seen >= count);
+        wait::until_matches(&format!("{count} answers from {node}"), answered, |seen| {
+            *seen >= count
+        });
     }
 
     /// Waits until a node other than `node` answers. Returns its name, and how long after `since` the answered query
     /// was sent.
-    fn moved_from(&self, node: &str, since: Instant) -> (String, Duration) {
+    fn wait_for_failover(&self, node: &str, since: Instant) -> (String, Duration) {
         wait::until(&format!("a node other than {node} to answer"), || {
             let seen = self.seen.lock().unwrap();
             let mut later = seen.iter().filter(|(at, _)| *at > since);
@@ -108,14 +111,16 @@ impl Client {
             let seen = self.seen.lock().unwrap();
             seen.iter().filter(|(at, answer)| *at > since && *at < now && answer.is_none()).count()
         };
-        wait::until_true("the outstanding answers", || lost() == 0 || now.elapsed() > scaled(LOST));
+        wait::until_true("the outstanding answers", || {
+            lost() == 0 || now.elapsed() > scaled(QUERY_TIMEOUT)
+        });
         lost()
     }
 }
 
 impl Drop for Client {
     fn drop(&mut self) {
-        self.ends.store(true, Ordering::Relaxed);
+        self.stop.store(true, Ordering::Relaxed);
     }
 }
 
@@ -139,8 +144,8 @@ fn router(port: u16, more: &str) -> String {
     )
 }
 
-fn announce(node: &mut Node, hosts: &Hosts, place: usize, routers: &[String]) {
-    let (name, number) = (hosts.name(place), place + 1);
+fn announce(node: &mut Node, hosts: &Hosts, index: usize, routers: &[String]) {
+    let (name, number) = (hosts.name(index), index + 1);
     run(&format!("ip -n {name} addr add 192.0.2.53/32 dev lo"));
     run(&format!("ip -n {name} addr add 2001:db8:53::53/128 dev lo nodad"));
     run(&format!("ip -n {name} addr add 2001:db8:77::{number}/64 dev eth0 nodad"));
@@ -157,58 +162,60 @@ fn announce(node: &mut Node, hosts: &Hosts, place: usize, routers: &[String]) {
 }
 
 fn routes(cluster: &Cluster) -> Vec<String> {
-    let said = cluster.operator.json("anycast status");
+    let status = cluster.operator.json("anycast status");
     let site = |site: &Value| {
         format!("{} {}", site["site"].as_str().unwrap(), site["route"].as_str().unwrap())
     };
-    said["sites"].as_array().unwrap().iter().map(site).collect()
+    status["sites"].as_array().unwrap().iter().map(site).collect()
 }
 
 pub(crate) fn wait_for_routes(cluster: &Cluster, wanted: &[&str]) {
-    let what = format!("the sites to be {wanted:?}");
-    wait::until_fits(&what, || routes(cluster), |routes| routes == wanted);
+    let label = format!("the sites to be {wanted:?}");
+    wait::until_matches(&label, || routes(cluster), |routes| routes == wanted);
 }
 
 /// Drops a node's incoming packets that match any of the given nftables expressions.
-pub(crate) fn lose(hosts: &Hosts, place: usize, what: &[&str]) {
+pub(crate) fn drop_packets(hosts: &Hosts, index: usize, expressions: &[&str]) {
     let mut rules = "add table inet lost ; \
                      add chain inet lost in { type filter hook input priority 0 ; }"
         .to_owned();
-    what.iter().for_each(|what| rules += &format!(" ; add rule inet lost in {what} drop"));
-    run(&format!("ip netns exec {} nft {rules}", hosts.name(place)));
+    expressions
+        .iter()
+        .for_each(|expression| rules += &format!(" ; add rule inet lost in {expression} drop"));
+    run(&format!("ip netns exec {} nft {rules}", hosts.name(index)));
 }
 
 /// Removes the rules added by `drop_packets`.
-pub(crate) fn lose_nothing(hosts: &Hosts, place: usize) {
-    run(&format!("ip netns exec {} nft delete table inet lost", hosts.name(place)));
+pub(crate) fn stop_dropping_packets(hosts: &Hosts, index: usize) {
+    run(&format!("ip netns exec {} nft delete table inet lost", hosts.name(index)));
 }
 
 /// Blocks or unblocks a node's traffic at the anycast addresses.
-fn wedge(hosts: &Hosts, place: usize, is_wedged: bool) {
-    if is_wedged {
-        lose(hosts, place, &["ip daddr 192.0.2.53", "ip6 daddr 2001:db8:53::53"]);
+fn block_service(hosts: &Hosts, index: usize, is_blocked: bool) {
+    if is_blocked {
+        drop_packets(hosts, index, &["ip daddr 192.0.2.53", "ip6 daddr 2001:db8:53::53"]);
     } else {
-        lose_nothing(hosts, place);
+        stop_dropping_packets(hosts, index);
     }
 }
 
 fn bird(cluster: &Cluster) -> Process {
     run("ip addr add 2001:db8:77::254/64 dev lab nodad");
     cluster.write("bird.conf", sample("bird.conf"));
-    daemon(cluster.folder(), None, &["bird", "-f", "-c", "bird.conf", "-s", "bird.ctl"])
+    daemon(cluster.directory(), None, &["bird", "-f", "-c", "bird.conf", "-s", "bird.ctl"])
 }
 
 /// Starts a daemon in `dir`, inside the network namespace `host` if one is given.
-fn daemon(folder: &Path, host: Option<&str>, words: &[&str]) -> Process {
-    let program = programs::find(words[0]).unwrap_or_else(|| words[0].into());
+fn daemon(dir: &Path, host: Option<&str>, args: &[&str]) -> Process {
+    let program = programs::find(args[0]).unwrap_or_else(|| args[0].into());
     let name = program.file_name().unwrap().to_string_lossy().into_owned();
     let mut command = Command::new(if host.is_some() { "ip" } else { "env" });
     command.args(host.iter().flat_map(|host| ["netns", "exec", host]));
-    command.arg(program).args(&words[1..]).current_dir(folder);
+    command.arg(program).args(&args[1..]).current_dir(dir);
     command.envs([("exabgp.tcp.bind", "10.77.0.254"), ("exabgp.tcp.port", "1793")]);
     command.envs([("exabgp.daemon.user", "root"), ("exabgp.api.cli", "false")]);
     let log = format!("{name}-{}.log", host.unwrap_or("router"));
-    Process::start(&name, &mut command, &folder.join(log))
+    Process::start(&name, &mut command, &dir.join(log))
 }
 
 /// Starts three single-node sites behind BIRD, and waits until all are announced.
@@ -217,15 +224,15 @@ pub(crate) fn three_sites() -> (Cluster, Arc<Hosts>, Process) {
     let mut cluster = Cluster::form(&Setup { hosts: Some(Arc::clone(&hosts)), ..Setup::default() });
     cluster.apply(&traffic::file(&[]));
     let bird = bird(&cluster);
-    for place in 0..3 {
-        announce(&mut cluster.nodes[place], &hosts, place, &[router(179, "")]);
+    for index in 0..3 {
+        announce(&mut cluster.nodes[index], &hosts, index, &[router(179, "")]);
     }
     wait_for_routes(&cluster, &["n1 announced", "n2 announced", "n3 announced"]);
     (cluster, hosts, bird)
 }
 
 #[test]
-fn clients_go_to_another_site_whatever_happens_to_theirs() {
+fn clients_move_to_another_site_on_any_failure() {
     let Some(()) = Hosts::enter(&["bird"]) else { return };
     let (mut cluster, hosts, _bird) = three_sites();
     let client = Client::start();
@@ -233,13 +240,13 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
     let six = run("ip -6 route get 2001:db8:53::53");
     assert!(six.contains("2001:db8:77::"), "{six}");
 
-    half_of_the_sites_stay_without_any_zone(&mut cluster);
+    half_of_sites_stay_announced_without_zones(&mut cluster);
     client.wait_for("n1");
 
     // The first site stops answering. Clients move within 2 s, and the site returns automatically once it recovers.
     let since = Instant::now();
-    wedge(&hosts, 0, true);
-    let (_, wedged) = client.moved_from("n1", since);
+    block_service(&hosts, 0, true);
+    let (_, blocked) = client.wait_for_failover("n1", since);
     wait_for_routes(&cluster, &["n1 withdrawn", "n2 announced", "n3 announced"]);
     let status = cluster.operator.run("status", &[]).out;
     assert!(
@@ -247,19 +254,19 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
         "{status}"
     );
     // Half of the sites stay announced, even if their self-checks fail.
-    wedge(&hosts, 1, true);
+    block_service(&hosts, 1, true);
     wait_for_routes(&cluster, &["n1 withdrawn", "n2 kept", "n3 announced"]);
-    wedge(&hosts, 1, false);
-    wedge(&hosts, 0, false);
+    block_service(&hosts, 1, false);
+    block_service(&hosts, 0, false);
     wait_for_routes(&cluster, &["n1 announced", "n2 announced", "n3 announced"]);
     client.wait_for("n1");
 
     // Draining a site loses no queries.
     let since = Instant::now();
     cluster.operator.run("anycast drain n1 --for 1h --reason", &["CHG-1"]);
-    client.moved_from("n1", since);
-    cluster.operator.until("the site to be withdrawn", "anycast status", |said| {
-        said["sites"][0]["nodes"][0]["report"]["route"] == "withdrawn"
+    client.wait_for_failover("n1", since);
+    cluster.operator.until("the site to be withdrawn", "anycast status", |status| {
+        status["sites"][0]["nodes"][0]["report"]["route"] == "withdrawn"
     });
     assert_eq!(client.lost_since(since), 0, "queries were lost during a drain");
     let refused = cluster.operator.attempt("anycast withdraw n2 --reason", &["CHG-2"]);
@@ -267,12 +274,12 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
     cluster.operator.run("anycast announce n1 --reason", &["CHG-1"]);
     client.wait_for("n1");
 
-    a_drill_ends_by_itself(&cluster, &client);
+    site_drill_ends_automatically(&cluster, &client);
 
     // Stopping a node gracefully loses no queries either.
     let since = Instant::now();
     assert_eq!(cluster.nodes[0].stop(), Some(0));
-    client.moved_from("n1", since);
+    client.wait_for_failover("n1", since);
     assert_eq!(client.lost_since(since), 0, "queries were lost during a graceful stop");
     cluster.nodes[0].start();
     client.wait_for("n1");
@@ -280,43 +287,43 @@ fn clients_go_to_another_site_whatever_happens_to_theirs() {
     // If a node is killed, the kernel closes its BGP session. If it is frozen, the hold timer ends the session.
     let since = Instant::now();
     cluster.nodes[0].kill();
-    let (now, killed) = client.moved_from("n1", since);
-    let place = cluster.nodes.iter().position(|node| node.name == now).unwrap();
+    let (next_node, killed) = client.wait_for_failover("n1", since);
+    let index = cluster.nodes.iter().position(|node| node.name == next_node).unwrap();
     let since = Instant::now();
-    cluster.nodes[place].process().signal("STOP");
-    let (_, frozen) = client.moved_from(&now, since);
-    cluster.nodes[place].process().signal("CONT");
+    cluster.nodes[index].process().signal("STOP");
+    let (_, frozen) = client.wait_for_failover(&next_node, since);
+    cluster.nodes[index].process().signal("CONT");
     // Restart the node to reset its count of failures.
-    cluster.nodes[place].kill();
-    cluster.nodes[place].start();
-    println!("failover time: blocked {wedged:?}, killed {killed:?}, frozen {frozen:?}");
+    cluster.nodes[index].kill();
+    cluster.nodes[index].start();
+    println!("failover time: blocked {blocked:?}, killed {killed:?}, frozen {frozen:?}");
 
     cluster.nodes[0].start();
     client.wait_for("n1");
-    rests_once_it_flaps(&cluster, &hosts);
+    flapping_site_stays_withdrawn(&cluster, &hosts);
 }
 
 /// Checks that half of the sites stay announced when a traffic file without zones leaves all nodes unable to answer.
-fn half_of_the_sites_stay_without_any_zone(cluster: &mut Cluster) {
+fn half_of_sites_stay_announced_without_zones(cluster: &mut Cluster) {
     cluster.operator.run("rule remove max-removal --reason test", &[]);
     let file = traffic::file(&[]);
     cluster.apply("[[regions]]\nid = \"fra\"\n");
     let is_half = |routes: &Vec<String>| {
-        let of = |word| routes.iter().filter(|route| route.ends_with(word)).count();
-        (of("kept"), of("withdrawn")) == (2, 1)
+        let count = |state| routes.iter().filter(|route| route.ends_with(state)).count();
+        (count("kept"), count("withdrawn")) == (2, 1)
     };
-    wait::until_fits("half of the sites to stay announced", || routes(cluster), is_half);
+    wait::until_matches("half of the sites to stay announced", || routes(cluster), is_half);
     cluster.apply(&file);
     wait_for_routes(cluster, &["n1 announced", "n2 announced", "n3 announced"]);
 }
 
 /// Checks that a site drill drains the site and ends after its duration.
-fn a_drill_ends_by_itself(cluster: &Cluster, client: &Client) {
+fn site_drill_ends_automatically(cluster: &Cluster, client: &Client) {
     let since = Instant::now();
     cluster.operator.run("anycast drill n1 --for 8s --reason", &["Q4"]);
     let running = cluster.operator.run("drill status", &[]).out;
     assert!(running.contains("site n1"), "{running}");
-    client.moved_from("n1", since);
+    client.wait_for_failover("n1", since);
     client.wait_for("n1");
     assert_eq!(client.lost_since(since), 0, "queries were lost during a drill");
     let report = cluster.operator.json("drill report");
@@ -327,23 +334,24 @@ fn a_drill_ends_by_itself(cluster: &Cluster, client: &Client) {
 }
 
 /// Checks that a flapping site stays withdrawn on its own, before a router would suppress its routes.
-fn rests_once_it_flaps(cluster: &Cluster, hosts: &Hosts) {
+fn flapping_site_stays_withdrawn(cluster: &Cluster, hosts: &Hosts) {
     wait_for_routes(cluster, &["n1 announced", "n2 announced", "n3 announced"]);
     for _ in 0..3 {
-        wedge(hosts, 0, true);
+        block_service(hosts, 0, true);
         wait_for_routes(cluster, &["n1 withdrawn", "n2 announced", "n3 announced"]);
-        wedge(hosts, 0, false);
+        block_service(hosts, 0, false);
         wait::until("the site to be announced again or held down", || {
-            let (routes, said) = (routes(cluster), cluster.operator.run("anycast status", &[]).out);
-            let is_over = routes[0] == "n1 announced" || said.contains("failed 3 times within");
-            if is_over { Ok(()) } else { Err(said) }
+            let (routes, status) =
+                (routes(cluster), cluster.operator.run("anycast status", &[]).out);
+            let is_over = routes[0] == "n1 announced" || status.contains("failed 3 times within");
+            if is_over { Ok(()) } else { Err(status) }
         });
     }
     assert_eq!(routes(cluster)[0], "n1 withdrawn");
 }
 
 #[test]
-fn an_observer_is_a_site_as_any_other() {
+fn observer_can_be_an_anycast_site() {
     let Some(()) = Hosts::enter(&["bird"]) else { return };
     let hosts = Arc::new(Hosts::new(2));
     let setup = Setup { nodes: 1, hosts: Some(Arc::clone(&hosts)), ..Setup::default() };
@@ -360,54 +368,54 @@ fn an_observer_is_a_site_as_any_other() {
 
     let since = Instant::now();
     cluster.operator.run("anycast drain n1 --for 1h --reason", &["CHG-1"]);
-    assert_eq!(client.moved_from("n1", since).0, "o1");
+    assert_eq!(client.wait_for_failover("n1", since).0, "o1");
     cluster.operator.run("anycast announce n1 --reason", &["CHG-1"]);
     client.wait_for("n1");
     // The observer stops answering. It withdraws its routes, and the cluster reports the withdrawal.
-    wedge(&hosts, 1, true);
+    block_service(&hosts, 1, true);
     wait_for_routes(&cluster, &["n1 announced", "o1 withdrawn"]);
-    wedge(&hosts, 1, false);
+    block_service(&hosts, 1, false);
     wait_for_routes(&cluster, &["n1 announced", "o1 announced"]);
     cluster.operator.run("anycast drain o1 --for 1h --reason", &["CHG-2"]);
-    cluster.operator.until("the observer to withdraw its routes", "anycast status", |said| {
-        said["sites"][1]["nodes"][0]["report"]["route"] == "withdrawn"
+    cluster.operator.until("the observer to withdraw its routes", "anycast status", |status| {
+        status["sites"][1]["nodes"][0]["report"]["route"] == "withdrawn"
     });
     assert_eq!(edge.stop(), Some(0));
     wait_for_routes(&cluster, &["n1 announced", "o1 gone"]);
 }
 
 /// Kills and restarts a node. Returns how long its clients waited for another node to answer.
-fn killed_and_back(node: &mut Node, client: &Client) -> Duration {
+fn kill_and_restart(node: &mut Node, client: &Client) -> Duration {
     let since = Instant::now();
     node.kill();
-    let (_, killed) = client.moved_from(&node.name, since);
+    let (_, killed) = client.wait_for_failover(&node.name, since);
     node.start();
     client.wait_for(&node.name);
     killed
 }
 
 #[test]
-fn routes_pass_through_a_routing_daemon_and_end_with_the_node_and_its_machine() {
+fn routes_via_local_daemon_end_with_node_or_host() {
     let Some(()) = Hosts::enter(&["bird"]) else { return };
     let (mut cluster, hosts, _bird) = three_sites();
     let client = Client::start();
-    speak_to_own_daemon(&mut cluster, "bird-on-node.conf");
+    peer_with_local_daemon(&mut cluster, "bird-on-node.conf");
     let bird = ["bird", "-f", "-c", "own.conf", "-s", "own.ctl"];
-    let _own = daemon(cluster.folder(), Some(hosts.name(0)), &bird);
+    let _own = daemon(cluster.directory(), Some(hosts.name(0)), &bird);
     cluster.nodes[0].start();
     client.wait_for("n1");
 
-    let killed = killed_and_back(&mut cluster.nodes[0], &client);
+    let killed = kill_and_restart(&mut cluster.nodes[0], &client);
     // Drop all outgoing packets of the host, so that no connection is closed cleanly.
     let since = Instant::now();
     run(&format!("ip netns exec {} nft add rule ip lab out drop", hosts.name(0)));
-    let (_, cut) = client.moved_from("n1", since);
+    let (_, cut) = client.wait_for_failover("n1", since);
     println!("failover time: node killed {killed:?}, host unreachable {cut:?}");
 }
 
 /// Stops the first node and configures it to peer with a routing daemon on its own host, as the sample's comments
 /// describe. Writes the sample to `own.conf`.
-fn speak_to_own_daemon(cluster: &mut Cluster, name: &str) {
+fn peer_with_local_daemon(cluster: &mut Cluster, name: &str) {
     assert_eq!(cluster.nodes[0].stop(), Some(0));
     let sample = sample(name);
     cluster.write("own.conf", &sample);
@@ -415,30 +423,30 @@ fn speak_to_own_daemon(cluster: &mut Cluster, name: &str) {
         sample.lines().filter_map(|line| line.strip_prefix(['#', '!'])?.strip_prefix("   "));
     let router = lines.collect::<Vec<_>>().join("\n");
     cluster.nodes[0].edit_config(|text| {
-        let (kept, _) = text.split_once("[[anycast.routers]]").unwrap();
-        format!("{kept}{router}\n")
+        let (head, _) = text.split_once("[[anycast.routers]]").unwrap();
+        format!("{head}{router}\n")
     });
 }
 
 /// Runs the first node with `line`, a setting that marks a spare site, until the router sees a longer AS path to it.
-fn is_spare_with(cluster: &mut Cluster, line: &str) {
-    let ctl = cluster.folder().join("bird.ctl");
+fn assert_spare_site_has_longer_path(cluster: &mut Cluster, line: &str) {
+    let ctl = cluster.directory().join("bird.ctl");
     cluster.nodes[0].edit_config(|text| format!("{text}{line}\n"));
     cluster.nodes[0].start();
     let routes = || run(&format!("birdc -s {} show route all 192.0.2.53/32", ctl.display()));
     let is_longer = |routes: &String| routes.contains("65010 65010 65010");
-    wait::until_fits("the router to get a longer path", routes, is_longer);
+    wait::until_matches("the router to get a longer path", routes, is_longer);
     cluster.nodes[0].kill();
     cluster.nodes[0].edit_config(|text| text.replace(line, ""));
 }
 
 #[test]
-fn routes_pass_through_frr_and_gobgp_on_the_nodes_machine() {
+fn routes_pass_through_local_frr_and_gobgp() {
     let Some(()) = Hosts::enter(&["bird", "vtysh", "gobgpd"]) else { return };
     let (mut cluster, hosts, _bird) = three_sites();
     let client = Client::start();
     client.wait_for("n1");
-    let here = cluster.folder().display().to_string();
+    let here = cluster.directory().display().to_string();
     let socket = format!("{here}/zserv.api");
     let options = ["-S", "-z", &socket, "--vty_socket", &here, "-i"];
     let zebra = [&["/usr/lib/frr/zebra"], &options[..], &["zebra.pid"]].concat();
@@ -449,43 +457,45 @@ fn routes_pass_through_frr_and_gobgp_on_the_nodes_machine() {
         ("gobgp-on-node.toml", &[&gobgp], "communities = [\"65010:1\"]"),
     ];
     for (sample, programs, spare) in daemons {
-        speak_to_own_daemon(&mut cluster, sample);
-        let start = |words: &&[&str]| daemon(cluster.folder(), Some(hosts.name(0)), words);
+        peer_with_local_daemon(&mut cluster, sample);
+        let start = |words: &&[&str]| daemon(cluster.directory(), Some(hosts.name(0)), words);
         let own: Vec<Process> = programs.iter().map(start).collect();
-        is_spare_with(&mut cluster, spare);
+        assert_spare_site_has_longer_path(&mut cluster, spare);
         cluster.nodes[0].start();
         client.wait_for("n1");
-        let killed = killed_and_back(&mut cluster.nodes[0], &client);
+        let killed = kill_and_restart(&mut cluster.nodes[0], &client);
         // The router must not keep the routes of a daemon that died.
         let since = Instant::now();
         drop(own);
-        let (_, alone) = client.moved_from("n1", since);
-        println!("{sample}: failover time: node killed {killed:?}, daemon killed {alone:?}");
+        let (_, daemon_killed) = client.wait_for_failover("n1", since);
+        println!(
+            "{sample}: failover time: node killed {killed:?}, daemon killed {daemon_killed:?}"
+        );
     }
 }
 
 #[test]
-fn every_router_takes_the_routes_and_says_what_is_wrong() {
+fn all_routers_accept_routes_and_errors_are_reported() {
     let Some(()) = Hosts::enter(&["bird", "vtysh", "gobgpd", "exabgp"]) else { return };
     let hosts = Arc::new(Hosts::new(1));
     run("ip addr add 2001:db8:77::254/64 dev lab nodad");
     let setup = Setup { nodes: 1, hosts: Some(Arc::clone(&hosts)), ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
     cluster.apply(&traffic::file(&[]));
-    let folder = cluster.folder().to_owned();
-    let write = |name: &str, text: String| std::fs::write(folder.join(name), text).unwrap();
+    let dir = cluster.directory().to_owned();
+    let write = |name: &str, text: String| std::fs::write(dir.join(name), text).unwrap();
     // Without zebra, bgpd cannot determine which addresses are directly connected.
-    let alone = "neighbor 10.77.0.1 passive\n neighbor 10.77.0.1 disable-connected-check";
-    let frr = sample("frr.conf").replace("neighbor 10.77.0.1 passive", alone);
+    let without_zebra = "neighbor 10.77.0.1 passive\n neighbor 10.77.0.1 disable-connected-check";
+    let frr = sample("frr.conf").replace("neighbor 10.77.0.1 passive", without_zebra);
     write("frr.conf", frr.replace("! neighbor 10.77.0.1 ttl", "neighbor 10.77.0.1 ttl"));
     write("gobgp.toml", sample("gobgp.toml").replace("as = 65000", "as = 65000\nport = 1792"));
-    write("exabgp.conf", sample("exabgp.conf").replace("/var/log", &folder.display().to_string()));
+    write("exabgp.conf", sample("exabgp.conf").replace("/var/log", &dir.display().to_string()));
     let bird = sample("bird.conf").replace("# password \"...\"", "password \"s3cret\"");
     let bird = bird.replace("# ttl security on", "ttl security on");
     let bird = bird.replace("10.77.0.254 as", "10.77.0.254 port 1794 as");
     write("bird.conf", bird.clone());
     write("password", "s3cret\n".to_owned());
-    let vty = folder.display().to_string();
+    let vty = dir.display().to_string();
     let bgpd = ["/usr/lib/frr/bgpd", "-S", "-Z", "-p", "1791", "-f", "frr.conf", "-i", "bgpd.pid"];
     let _routers = [
         &[&bgpd[..], &["--vty_socket", &vty]].concat()[..],
@@ -493,8 +503,8 @@ fn every_router_takes_the_routes_and_says_what_is_wrong() {
         &["exabgp", "exabgp.conf"],
         &["bird", "-f", "-c", "bird.conf", "-s", "bird.ctl"],
     ]
-    .map(|words| daemon(&folder, None, words));
-    let password = folder.join("password").display().to_string();
+    .map(|words| daemon(&dir, None, words));
+    let password = dir.join("password").display().to_string();
     let signed = format!("password_file = {password:?}\nttl_security_hops = 1");
     // This is the community with which a drained site marks its routes.
     let drained = router(1791, "communities = \"65535:0\"");
@@ -507,7 +517,7 @@ fn every_router_takes_the_routes_and_says_what_is_wrong() {
             if text.contains(wanted) { Ok(()) } else { Err((text, output.stderr)) }
         });
     };
-    let (routes, ctl) = (folder.join("exabgp-routes.json"), folder.join("bird.ctl"));
+    let (routes, ctl) = (dir.join("exabgp-routes.json"), dir.join("bird.ctl"));
     let (routes, ctl) = (routes.display().to_string(), ctl.display().to_string());
     for prefix in ["192.0.2.53/32", "2001:db8:53::53/128"] {
         let family = if prefix.contains(':') { "ipv6" } else { "ipv4" };
@@ -522,25 +532,25 @@ fn every_router_takes_the_routes_and_says_what_is_wrong() {
     shows(&["vtysh", "--vty_socket", &vty, "-d", "bgpd", "-c", show], "localpref 0");
 
     // After the router's import filter changes, the node resends its routes without resetting the session.
-    let since = || {
-        let said = cluster.operator.json("anycast status");
-        said["sites"][0]["nodes"][0]["report"]["routers"][3].clone()
+    let session = || {
+        let status = cluster.operator.json("anycast status");
+        status["sites"][0]["nodes"][0]["report"]["routers"][3].clone()
     };
-    let before = since();
+    let before = session();
     write("bird.conf", bird.replace("  accept;", "  bgp_local_pref = 77; accept;"));
     run(&format!("birdc -s {ctl} configure"));
     shows(&["birdc", "-s", &ctl, "show", "route", "all"], "local_pref: 77");
-    assert_eq!(since(), before);
+    assert_eq!(session(), before);
 
     write("password", "another\n".to_owned());
-    what_is_wrong_with_a_router_is_named(&mut cluster);
+    status_reports_router_misconfiguration(&mut cluster);
 }
 
 /// Checks that `status` reports a wrong AS number and a wrong password, with a remedy.
-fn what_is_wrong_with_a_router_is_named(cluster: &mut Cluster) {
+fn status_reports_router_misconfiguration(cluster: &mut Cluster) {
     cluster.nodes[0].restart_with(|text| text.replacen("as = 65000", "as = 65001", 1));
     for wanted in ["its AS number is 65000, not 65001", "does it have the same password?"] {
         let status = || cluster.operator.attempt("status", &[]).out.replace('\n', " ");
-        wait::until_fits(wanted, status, |said| said.contains(wanted));
+        wait::until_matches(wanted, status, |output| output.contains(wanted));
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::traffic;
 use gslb_tests::cluster::{Cluster, Setup};
-use gslb_tests::operator::{Said, list};
+use gslb_tests::operator::{CommandOutput, list};
 use gslb_tests::{loopback, tree};
 use hickory_proto::op::{Edns, Message, MessageType, ResponseCode};
 use hickory_proto::rr::rdata::opt::{ClientSubnet, EdnsCode, EdnsOption};
@@ -31,7 +31,7 @@ xml 300 CNAME ns1
 "#;
 
 #[derive(Clone, Copy, PartialEq)]
-enum Habit {
+enum Behaviour {
     /// The server steers clients the same way as the cluster.
     Faithful,
     Differing,
@@ -43,21 +43,21 @@ enum Habit {
 
 /// A mock of the DNS server that the cluster replaces. It runs until the test process exits.
 struct OldServer {
-    habit: Habit,
+    behaviour: Behaviour,
     address: SocketAddr,
     queries: AtomicU64,
 }
 
 impl OldServer {
-    fn start(habit: Habit) -> Arc<Self> {
+    fn start(behaviour: Behaviour) -> Arc<Self> {
         let address = SocketAddr::new(loopback::fresh(), 5300);
-        let server = Arc::new(Self { habit, address, queries: AtomicU64::new(0) });
+        let server = Arc::new(Self { behaviour, address, queries: AtomicU64::new(0) });
         let (udp, tcp) = (UdpSocket::bind(address).unwrap(), TcpListener::bind(address).unwrap());
-        let (of_udp, of_tcp) = (server.clone(), server.clone());
+        let (udp_server, tcp_server) = (server.clone(), server.clone());
         std::thread::spawn(move || {
             let mut buffer = [0; 512];
             while let Ok((length, client)) = udp.recv_from(&mut buffer) {
-                if let Some(answer) = of_udp.answer(&buffer[..length], false) {
+                if let Some(answer) = udp_server.answer(&buffer[..length], false) {
                     let _ = udp.send_to(&answer, client);
                 }
             }
@@ -66,7 +66,7 @@ impl OldServer {
             for mut stream in tcp.incoming().flatten() {
                 let mut buffer = [0; 512];
                 let length = stream.read(&mut buffer).unwrap_or(0).max(2);
-                if let Some(answer) = of_tcp.answer(&buffer[2..length], true) {
+                if let Some(answer) = tcp_server.answer(&buffer[2..length], true) {
                     let length = (answer.len() as u16).to_be_bytes();
                     let _ = stream.write_all(&[&length[..], &answer].concat());
                 }
@@ -80,12 +80,14 @@ impl OldServer {
         let mut message = Message::from_vec(query).ok()?;
         let (name, rtype) = (message.queries[0].name().clone(), message.queries[0].query_type());
         let label = name.to_string().replace("shop.example.", "");
-        let is_lost = self.habit == Habit::Faithful && number == 20;
-        if is_lost || (self.habit == Habit::FallsSilent && !label.is_empty() && is_tcp) {
+        let is_lost = self.behaviour == Behaviour::Faithful && number == 20;
+        if is_lost || (self.behaviour == Behaviour::FallsSilent && !label.is_empty() && is_tcp) {
             return None;
         }
         let subnet = match message.edns.take()?.option(EdnsCode::Subnet) {
-            Some(EdnsOption::Subnet(of)) if self.habit != Habit::IgnoresSubnets => Some(*of),
+            Some(EdnsOption::Subnet(subnet)) if self.behaviour != Behaviour::IgnoresSubnets => {
+                Some(*subnet)
+            }
             _ => None,
         };
         let mut edns = Edns::new();
@@ -97,10 +99,11 @@ impl OldServer {
         message.edns = Some(edns);
         message.metadata.message_type = MessageType::Response;
         message.metadata.authoritative = true;
-        let is_cut = label == "long." || (self.habit == Habit::FallsSilent && !label.is_empty());
-        message.metadata.truncation = is_cut && !is_tcp;
-        match self.records(&label, rtype, subnet.map(|of| of.addr()), number) {
-            _ if self.habit == Habit::HasNoZone => {
+        let is_truncated =
+            label == "long." || (self.behaviour == Behaviour::FallsSilent && !label.is_empty());
+        message.metadata.truncation = is_truncated && !is_tcp;
+        match self.records(&label, rtype, subnet.map(|subnet| subnet.addr()), number) {
+            _ if self.behaviour == Behaviour::HasNoZone => {
                 message.metadata.response_code = ResponseCode::Refused;
             }
             _ if message.metadata.truncation => {}
@@ -120,8 +123,8 @@ impl OldServer {
         client: Option<IpAddr>,
         number: u64,
     ) -> Option<(u32, Option<RData>)> {
-        let differs = self.habit == Habit::Differing;
-        let luck = (number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) % 100;
+        let differs = self.behaviour == Behaviour::Differing;
+        let roll = (number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) % 100;
         let region = |number: u8| match rtype {
             RecordType::A => Some(RData::A(A::new(198, 51, 100, number))),
             RecordType::AAAA => {
@@ -132,7 +135,7 @@ impl OldServer {
         };
         let host = |text: &str| text.parse().unwrap();
         // The index of the client's location in the test GeoIP database: Frankfurt, Ashburn or Singapore.
-        let place = client.map(|client| match client {
+        let location = client.map(|client| match client {
             IpAddr::V4(v4) => u16::from(v4.octets()[1]),
             IpAddr::V6(v6) if differs && v6.segments()[2] == 27 => 11,
             IpAddr::V6(v6) => v6.segments()[2],
@@ -145,13 +148,13 @@ impl OldServer {
             }
             ("www.", _) => (if differs { 5 } else { 30 }, region(1)),
             ("near.", _) => {
-                (30, region(1 + u8::from(place >= Some(11)) + u8::from(place >= Some(27))))
+                (30, region(1 + u8::from(location >= Some(11)) + u8::from(location >= Some(27))))
             }
             ("shares.", _) => {
-                (10, region(1 + limits.iter().filter(|of| luck >= **of).count() as u8))
+                (10, region(1 + limits.iter().filter(|limit| roll >= **limit).count() as u8))
             }
             ("ns1.", RecordType::A) => (300, Some(RData::A(A::new(192, 0, 2, 53)))),
-            ("all.", RecordType::A) => (300, Some(RData::A(A::new(192, 0, 2, 1 + luck as u8 % 2)))),
+            ("all.", RecordType::A) => (300, Some(RData::A(A::new(192, 0, 2, 1 + roll as u8 % 2)))),
             ("flat.", _) => (60, Some(RData::CNAME(CNAME(host("ns1.shop.example."))))),
             ("long.", RecordType::TXT) => {
                 (300, Some(RData::TXT(TXT::try_from("Text".to_owned()).unwrap())))
@@ -167,45 +170,47 @@ impl OldServer {
     }
 }
 
-fn compare(cluster: &Cluster, old: &OldServer, more: &str) -> Said {
-    let places = tree::data("place/lab/lab-city.mmdb");
+fn compare(cluster: &Cluster, old: &OldServer, more: &str) -> CommandOutput {
+    let geoip = tree::data("place/lab/lab-city.mmdb");
     let line = format!("compare --with {} --tolerance 25% {more}", old.address);
     let rate = if more.contains("--rate") { "" } else { "--rate 20000" };
-    cluster.operator.attempt(&format!("{line} {rate} --places"), &[places.to_str().unwrap()])
+    cluster.operator.attempt(&format!("{line} {rate} --places"), &[geoip.to_str().unwrap()])
 }
 
 /// Formats each finding as `kind name types`.
 fn findings(report: &Value) -> Vec<String> {
-    let line = |of: &Value| format!("{} {} {}", of["kind"], of["name"], of["types"]);
+    let line =
+        |finding: &Value| format!("{} {} {}", finding["kind"], finding["name"], finding["types"]);
     let lines = list(&report["findings"]).iter().map(line);
     lines.map(|line| line.replace("shop.example.", "").replace('"', "")).collect()
 }
 
 #[test]
-fn the_old_servers_and_the_cluster_are_asked_alike_and_every_difference_is_shown() {
+fn compare_reports_every_difference() {
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     cluster.apply(&traffic::with_zone(ZONE, &[]));
-    habits_of_a_faithful_server_are_no_differences(&cluster);
-    differences_are_named_with_place_and_shares(&cluster);
-    what_cannot_be_compared_is_never_the_same(&cluster);
+    harmless_quirks_are_not_differences(&cluster);
+    differences_include_location_and_shares(&cluster);
+    failed_comparison_is_never_reported_as_same(&cluster);
 
-    let (old, began) = (OldServer::start(Habit::IgnoresSubnets), Instant::now());
-    let said = compare(&cluster, &old, "ns1.shop.example --rate 20 --json");
+    let (old, began) = (OldServer::start(Behaviour::IgnoresSubnets), Instant::now());
+    let output = compare(&cluster, &old, "ns1.shop.example --rate 20 --json");
     let queries = old.queries.load(Relaxed);
-    assert!(said.code == 0 && queries >= 7, "{said:?}");
+    assert!(output.code == 0 && queries >= 7, "{output:?}");
     assert!(
         began.elapsed().as_millis()
-            >= u128::from(said.json()["queries"].as_u64().unwrap() - 1) * 50
+            >= u128::from(output.json()["queries"].as_u64().unwrap() - 1) * 50
     );
 }
 
 /// Checks that a lost packet, truncation, one of two addresses, a CNAME instead of an address, and different name
 /// servers are not reported as differences.
-fn habits_of_a_faithful_server_are_no_differences(cluster: &Cluster) {
-    let said = compare(cluster, &OldServer::start(Habit::Faithful), "--from DE,US-VA,SG --json");
-    let report = said.json();
+fn harmless_quirks_are_not_differences(cluster: &Cluster) {
+    let output =
+        compare(cluster, &OldServer::start(Behaviour::Faithful), "--from DE,US-VA,SG --json");
+    let report = output.json();
     assert_eq!(
-        (said.code, &report["same"], &report["networks"]),
+        (output.code, &report["same"], &report["networks"]),
         (0, &json!(true), &json!(6)),
         "{report:#}"
     );
@@ -214,11 +219,11 @@ fn habits_of_a_faithful_server_are_no_differences(cluster: &Cluster) {
     assert!(found.iter().any(|line| line.starts_with("expected flat. [A,")), "{found:?}");
 }
 
-fn differences_are_named_with_place_and_shares(cluster: &Cluster) {
+fn differences_include_location_and_shares(cluster: &Cluster) {
     let names = cluster.write("names.txt", "forgotten.shop.example. 300 IN A 198.51.100.9\n");
-    let old = OldServer::start(Habit::Differing);
-    let said = compare(cluster, &old, &format!("--from DE,US-VA,SG --names {names} --json"));
-    let report = said.json();
+    let old = OldServer::start(Behaviour::Differing);
+    let output = compare(cluster, &old, &format!("--from DE,US-VA,SG --names {names} --json"));
+    let report = output.json();
     let mut found = findings(&report);
     found.retain(|line| !line.starts_with("expected"));
     let expected = [
@@ -231,7 +236,7 @@ fn differences_are_named_with_place_and_shares(cluster: &Cluster) {
         "shares shares. [AAAA]",
         "ttl www. [A,AAAA]",
     ];
-    assert_eq!((said.code, found), (1, expected.map(String::from).to_vec()), "{report:#}");
+    assert_eq!((output.code, found), (1, expected.map(String::from).to_vec()), "{report:#}");
     let near = &report["findings"][1];
     assert_eq!(near["from"], json!([{ "place": "SG", "network": "2001:db8:1b::/48" }]));
     assert_eq!(
@@ -239,29 +244,32 @@ fn differences_are_named_with_place_and_shares(cluster: &Cluster) {
         [&json!({ "198.51.100.2": 1.0 }), &json!({ "198.51.100.3": 1.0 })]
     );
     let shares = &report["findings"][5];
-    let of = |side: &str, address: &str| shares[side][address].as_f64().unwrap();
-    assert!(of("old", "198.51.100.3") > of("new", "198.51.100.3"), "{shares}");
+    let share = |side: &str, address: &str| shares[side][address].as_f64().unwrap();
+    assert!(share("old", "198.51.100.3") > share("new", "198.51.100.3"), "{shares}");
 
-    let said = compare(cluster, &old, "www.shop.example --from DE --ignore-ttl").out;
+    let output = compare(cluster, &old, "www.shop.example --from DE --ignore-ttl").out;
     let lines =
         "www.shop.example. MX: other answer\n  old  10 mail.shop.example.\n  new  no records\n";
-    assert!(said.contains("\ndifferences in 1 name; queried 1 name from 2 networks"), "{said}");
-    assert!(said.starts_with(lines), "{said}");
+    assert!(output.contains("\ndifferences in 1 name; queried 1 name from 2 networks"), "{output}");
+    assert!(output.starts_with(lines), "{output}");
 }
 
-fn what_cannot_be_compared_is_never_the_same(cluster: &Cluster) {
-    for (habit, only, why) in [
-        (Habit::IgnoresSubnets, "near", "the old servers ignore client subnets"),
-        (Habit::FallsSilent, "ns1", "does not answer over TCP"),
-        (Habit::HasNoZone, "ns1", "answers REFUSED for this zone"),
+fn failed_comparison_is_never_reported_as_same(cluster: &Cluster) {
+    for (behaviour, only, reason) in [
+        (Behaviour::IgnoresSubnets, "near", "the old servers ignore client subnets"),
+        (Behaviour::FallsSilent, "ns1", "does not answer over TCP"),
+        (Behaviour::HasNoZone, "ns1", "answers REFUSED for this zone"),
     ] {
-        let said =
-            compare(cluster, &OldServer::start(habit), &format!("{only}.shop.example --from DE"));
-        assert!(said.code == 1 && said.out.contains(why), "{said:?}");
+        let output = compare(
+            cluster,
+            &OldServer::start(behaviour),
+            &format!("{only}.shop.example --from DE"),
+        );
+        assert!(output.code == 1 && output.out.contains(reason), "{output:?}");
     }
-    let nobody =
+    let no_server =
         cluster.operator.attempt(&format!("compare --with {}:5300", loopback::fresh()), &[]);
-    assert!(nobody.code == 1 && nobody.err.contains("nothing was compared"), "{nobody:?}");
+    assert!(no_server.code == 1 && no_server.err.contains("nothing was compared"), "{no_server:?}");
     let itself =
         cluster.operator.attempt(&format!("compare --with {}", cluster.nodes[0].dns()), &[]);
     assert!(itself.code == 2 && itself.err.contains("is a node of the cluster"), "{itself:?}");

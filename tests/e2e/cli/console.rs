@@ -21,21 +21,21 @@ pub(crate) struct Visitor {
 }
 
 impl Visitor {
-    pub(crate) fn start(context: &Path, folder: &Path) -> Self {
+    pub(crate) fn start(context: &Path, dir: &Path) -> Self {
         let mut command = Command::new(programs::gslbctl());
         command.arg("--context").arg(context).args(["console", "--no-browser"]);
-        let log = folder.join("console.log");
+        let log = dir.join("console.log");
         let mut console = Process::start("console", &mut command, &log);
         console.wait_for("The address works once");
         let log = console.log();
         let address = log.lines().find(|line| line.starts_with("http://127.0.0.1:")).unwrap();
         let site = address.split("/enter").next().unwrap().to_owned();
         let address = address.to_owned();
-        Self { _console: Some(console), site, address, cookies: folder.join("cookies") }
+        Self { _console: Some(console), site, address, cookies: dir.join("cookies") }
     }
 
     /// Creates a client with its own cookie jar for a console that is already running.
-    fn at(site: &str, cookies: PathBuf) -> Self {
+    fn new(site: &str, cookies: PathBuf) -> Self {
         Self { _console: None, site: site.to_owned(), address: String::new(), cookies }
     }
 
@@ -73,18 +73,18 @@ impl Visitor {
 }
 
 #[test]
-fn the_console_shows_the_cluster_and_changes_it_with_the_rights_of_its_user() {
+fn console_shows_and_changes_cluster_with_user_rights() {
     let Some(()) = programs::need(&["curl"]) else { return };
     let (cluster, _servers) = traffic::probed(1);
-    let visitor = Visitor::start(cluster.operator.context(), cluster.folder());
-    a_viewer_sees_plans_and_no_button_that_would_be_refused(&cluster);
+    let visitor = Visitor::start(cluster.operator.context(), cluster.directory());
+    viewer_can_preview_but_not_change(&cluster);
 
     // The console shows nothing without the key, and the key works only once.
     let (status, page) = visitor.request(&visitor.site, &[]);
     assert!(status == 403 && page.contains("gslbctl console"), "{status} {page}");
     let (status, page) = visitor.request(&visitor.address, &[]);
     assert!(status == 200 && page.contains("href=\"/regions/fra\""), "{status} {page}");
-    let elsewhere = Visitor::at(&visitor.site, cluster.folder().join("others"));
+    let elsewhere = Visitor::new(&visitor.site, cluster.directory().join("others"));
     assert_eq!(elsewhere.request(&visitor.address, &[]).0, 403);
 
     // Requests with a foreign Host or Origin header are rejected.
@@ -94,17 +94,17 @@ fn the_console_shows_the_cluster_and_changes_it_with_the_rights_of_its_user() {
     assert_eq!(visitor.request(&format!("{}/change", visitor.site), &other).0, 403);
 
     // The overview shows where clients are routed.
-    let ask_and_look = || {
+    let query_and_reload = || {
         Query::new("www.shop.example.", "A").subnet("10.9.0.0/24").ask(cluster.nodes[0].dns());
         visitor.open("/")
     };
-    wait::until_fits("the queries to be counted", ask_and_look, |page| {
+    wait::until_matches("the queries to be counted", query_and_reload, |page| {
         page.contains("Where clients go") && !page.contains(">0 queries/s<")
     });
     let mut follow = Command::new(programs::gslbctl());
     follow.arg("--context").arg(cluster.operator.context());
     follow.args(["events", "--follow", "--limit", "0", "--json"]);
-    let mut events = Process::start("events", &mut follow, &cluster.folder().join("events.log"));
+    let mut events = Process::start("events", &mut follow, &cluster.directory().join("events.log"));
 
     let page = visitor.open("/regions/fra");
     assert!(page.contains("fra is up") && page.contains(">n1</th>"), "{page}");
@@ -142,11 +142,11 @@ fn the_console_shows_the_cluster_and_changes_it_with_the_rights_of_its_user() {
     let (status, page) = visitor.send(&format!("/undo/{undo}"), &["reason=INC-1"]);
     assert_eq!(status, 200, "{page}");
     assert!(cluster.operator.json("overrides").as_array().unwrap().is_empty());
-    a_drill_is_started_and_stopped(&visitor);
-    each_person_of_a_team_signs_in_with_a_token_and_has_its_role(&cluster);
+    drill_is_started_and_stopped(&visitor);
+    team_members_sign_in_with_their_own_roles(&cluster);
 }
 
-fn a_drill_is_started_and_stopped(visitor: &Visitor) {
+fn drill_is_started_and_stopped(visitor: &Visitor) {
     assert!(visitor.open("/drills").contains("No drill runs"));
     let drill = ["region=fra", "action=drill", "for=1h", "reason=rehearsal"];
     let (status, page) = visitor.send("/change", &drill);
@@ -156,9 +156,9 @@ fn a_drill_is_started_and_stopped(visitor: &Visitor) {
     assert!(status == 200 && page.contains("Drill 1 on fra: stopped"), "{page}");
 }
 
-fn a_viewer_sees_plans_and_no_button_that_would_be_refused(cluster: &Cluster) {
+fn viewer_can_preview_but_not_change(cluster: &Cluster) {
     token(cluster, "eve", "viewer");
-    let out = cluster.folder().join("eve");
+    let out = cluster.directory().join("eve");
     let visitor = Visitor::start(&out.join("ctl.toml"), &out);
     let (status, page) = visitor.request(&visitor.address, &[]);
     assert!(status == 200 && !page.contains("/change?region"), "{status} {page}");
@@ -170,39 +170,39 @@ fn a_viewer_sees_plans_and_no_button_that_would_be_refused(cluster: &Cluster) {
 }
 
 pub(crate) fn token(cluster: &Cluster, name: &str, role: &str) -> String {
-    let out = cluster.folder().join(name);
+    let out = cluster.directory().join(name);
     let add = format!("token add {name} --role {role} --out");
     cluster.operator.run(&add, &[&out.display().to_string()]);
     std::fs::read_to_string(out.join("token")).unwrap()
 }
 
 /// Writes a self-signed certificate for localhost and its key, and returns their paths.
-pub(crate) fn certificate(folder: &Path) -> [PathBuf; 2] {
-    let made = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
-    let [certificate, key] = ["console.pem", "console.key"].map(|name| folder.join(name));
-    std::fs::write(&certificate, made.cert.pem()).unwrap();
-    std::fs::write(&key, made.signing_key.serialize_pem()).unwrap();
+pub(crate) fn certificate(dir: &Path) -> [PathBuf; 2] {
+    let generated = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
+    let [certificate, key] = ["console.pem", "console.key"].map(|name| dir.join(name));
+    std::fs::write(&certificate, generated.cert.pem()).unwrap();
+    std::fs::write(&key, generated.signing_key.serialize_pem()).unwrap();
     [certificate, key]
 }
 
 /// Starts a team console, where each user signs in. Returns the process and its URL.
 pub(crate) fn team_console(cluster: &Cluster) -> (Process, String) {
-    let [certificate, key] = certificate(cluster.folder());
+    let [certificate, key] = certificate(cluster.directory());
     let mut command = Command::new(programs::gslbctl());
     command.arg("--context").arg(cluster.operator.context());
     command.args(["console", "--listen", "127.0.0.1:0", "--certificate"]).arg(&certificate);
-    let log = cluster.folder().join("team.log");
+    let log = cluster.directory().join("team.log");
     let mut console = Process::start("console", command.arg("--key").arg(&key), &log);
     console.wait_for("Each person signs in");
     let site = console.log().lines().find(|line| line.starts_with("https://")).unwrap().to_owned();
     (console, site)
 }
 
-fn each_person_of_a_team_signs_in_with_a_token_and_has_its_role(cluster: &Cluster) {
-    let folder = cluster.folder();
+fn team_members_sign_in_with_their_own_roles(cluster: &Cluster) {
+    let dir = cluster.directory();
     let (viewer, operator) = (token(cluster, "wall", "viewer"), token(cluster, "ann", "operator"));
     let (_console, site) = team_console(cluster);
-    let [wall, ann] = ["wall", "ann"].map(|name| Visitor::at(&site, folder.join(name).join("jar")));
+    let [wall, ann] = ["wall", "ann"].map(|name| Visitor::new(&site, dir.join(name).join("jar")));
 
     assert!(wall.open("/regions/fra").contains("Sign in"), "nobody is signed in yet");
     let (status, page) = wall.send("/sign-in", &["token=gslb_wall_00"]);
@@ -228,11 +228,11 @@ fn each_person_of_a_team_signs_in_with_a_token_and_has_its_role(cluster: &Cluste
     assert!(metrics.contains("gslb_api_sign_ins_refused_total{code="), "{metrics}");
     assert!(ann.send("/sign-out", &["bye=1"]).1.contains("Sign in"));
     assert!(ann.open("/").contains("Sign in") && wall.open("/").contains("wall, viewer"));
-    a_revoked_token_ends_what_it_opened(cluster, &wall);
+    revoking_token_ends_session_and_stream(cluster, &wall);
 }
 
-fn a_revoked_token_ends_what_it_opened(cluster: &Cluster, wall: &Visitor) {
-    let head = cluster.folder().join("head");
+fn revoking_token_ends_session_and_stream(cluster: &Cluster, wall: &Visitor) {
+    let head = cluster.directory().join("head");
     let mut follow = Command::new("curl");
     follow
         .args(["--silent", "--insecure", "--max-time", &scaled_count(60).to_string(), "--cookie"])
@@ -248,14 +248,14 @@ fn a_revoked_token_ends_what_it_opened(cluster: &Cluster, wall: &Visitor) {
 }
 
 #[test]
-fn a_drain_is_made_by_mouse_and_by_keyboard_and_an_open_page_follows_a_region_that_dies() {
+fn browser_drains_region_and_shows_live_updates() {
     let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
     let (mut cluster, servers) = traffic::probed(1);
-    let visitor = Visitor::start(cluster.operator.context(), cluster.folder());
-    let browser = Browser::start(cluster.folder());
+    let visitor = Visitor::start(cluster.operator.context(), cluster.directory());
+    let browser = Browser::start(cluster.directory());
     browser.open(&visitor.address);
     browser.wait_for("#region-fra", "up");
-    a_region_is_drained_by_mouse(&cluster, &browser);
+    region_is_drained_by_mouse(&cluster, &browser);
     cluster.operator.run("clear fra", &[]);
     browser.open(&visitor.site);
     browser.wait_for("#region-fra", "up");
@@ -275,8 +275,8 @@ fn a_drain_is_made_by_mouse_and_by_keyboard_and_an_open_page_follows_a_region_th
     let drain = cluster.operator.json("overrides")[0].clone();
     assert_eq!((&drain["target"], &drain["reason"]), (&"iad".into(), &"INC-1".into()));
 
-    what_was_typed_stays_text(&browser, &visitor);
-    a_refused_change_says_why(&cluster, &browser, &visitor);
+    user_input_is_escaped(&browser, &visitor);
+    refused_change_shows_the_rule(&cluster, &browser, &visitor);
 
     // While the node is down, the page shows that it is disconnected. It reconnects when the node returns.
     browser.open(&visitor.site);
@@ -289,7 +289,7 @@ fn a_drain_is_made_by_mouse_and_by_keyboard_and_an_open_page_follows_a_region_th
     browser.wait_for("#region-iad", "drained");
 }
 
-fn a_region_is_drained_by_mouse(cluster: &Cluster, browser: &Browser) {
+fn region_is_drained_by_mouse(cluster: &Cluster, browser: &Browser) {
     browser.click("a[href='/regions/fra']");
     browser.wait_for("#state", "fra is up");
     browser.click("a[href*='action=drain']");
@@ -301,7 +301,7 @@ fn a_region_is_drained_by_mouse(cluster: &Cluster, browser: &Browser) {
 }
 
 /// Checks that HTML in a reason or client name is displayed as text and never executed.
-fn what_was_typed_stays_text(browser: &Browser, visitor: &Visitor) {
+fn user_input_is_escaped(browser: &Browser, visitor: &Visitor) {
     browser.open(&format!("{}/change?region=sin&action=weight&weight=9", visitor.site));
     browser.type_into("#reason", "<img src=x onerror='window.bad=1'><b>9\u{e007}");
     browser.wait_for("#events", "<img src=x onerror='window.bad=1'><b>9");
@@ -313,7 +313,7 @@ fn what_was_typed_stays_text(browser: &Browser, visitor: &Visitor) {
 
 /// Checks that the console shows which safety rule forbids a change, and that submitting the form does not apply the
 /// change.
-fn a_refused_change_says_why(cluster: &Cluster, browser: &Browser, visitor: &Visitor) {
+fn refused_change_shows_the_rule(cluster: &Cluster, browser: &Browser, visitor: &Visitor) {
     cluster.operator.run("rule add two --reason capacity", &["at-least 2 of fra,iad,sin"]);
     browser.open(&format!("{}/change?region=sin&action=drain", visitor.site));
     browser.wait_for("#state", "this would be refused");

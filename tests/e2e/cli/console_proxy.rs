@@ -11,35 +11,35 @@ use std::process::Command;
 
 /// Starts nginx as a reverse proxy for `site`. Returns the process and its URL, `https://ADDRESS:8443`.
 fn start_nginx(cluster: &Cluster, site: &str) -> (Process, String) {
-    let (folder, address) = (cluster.folder().join("nginx"), loopback::fresh());
-    fs::create_dir(&folder).unwrap();
-    let [certificate, key] = certificate(&folder);
+    let (dir, address) = (cluster.directory().join("nginx"), loopback::fresh());
+    fs::create_dir(&dir).unwrap();
+    let [certificate, key] = certificate(&dir);
     let temporary: String = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
-        .map(|kind| format!("  {kind}_temp_path {}/{kind};\n", folder.display()))
+        .map(|kind| format!("  {kind}_temp_path {}/{kind};\n", dir.display()))
         .concat();
     let config = format!(
         "daemon off;\nmaster_process off;\npid {0}/pid;\nerror_log stderr;\nevents {{}}\nhttp {{\n{temporary}  access_log off;\n  gzip on;\n\
          \x20 server {{\n    listen {address}:8443 ssl;\n    ssl_certificate {1};\n    ssl_certificate_key {2};\n\
          \x20   location / {{ proxy_pass {site}; }}\n  }}\n}}\n",
-        folder.display(),
+        dir.display(),
         certificate.display(),
         key.display()
     );
-    let file = folder.join("nginx.conf");
+    let file = dir.join("nginx.conf");
     fs::write(&file, config).unwrap();
     let mut command = Command::new(programs::find("nginx").unwrap());
     command.arg("-e").arg("stderr").arg("-c").arg(&file);
-    (Process::start("nginx", &mut command, &folder.join("log")), format!("https://{address}:8443"))
+    (Process::start("nginx", &mut command, &dir.join("log")), format!("https://{address}:8443"))
 }
 
 #[test]
-fn behind_a_proxy_people_sign_in_change_traffic_and_see_it_live() {
+fn console_works_behind_reverse_proxy() {
     let Some(()) = programs::need(&["chromium", "chromedriver", "nginx"]) else { return };
     let (cluster, servers) = traffic::probed(1);
     let secret = token(&cluster, "ann", "operator");
     let (_console, inner) = team_console(&cluster);
     let (_nginx, site) = start_nginx(&cluster, &inner);
-    let browser = Browser::start(cluster.folder());
+    let browser = Browser::start(cluster.directory());
     // A deep link opens the requested page after sign-in.
     browser.open(&format!("{site}/regions/fra"));
     browser.type_into("[name=token]", &format!("{}\u{e007}", secret.trim()));

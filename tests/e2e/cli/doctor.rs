@@ -4,7 +4,7 @@ use crate::traffic;
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::hosts::Hosts;
-use gslb_tests::operator::{Operator, Said, list};
+use gslb_tests::operator::{CommandOutput, Operator, list};
 use gslb_tests::{programs, wait};
 use std::fs;
 use std::process::Command;
@@ -21,35 +21,37 @@ fn zone(name: &str, records: &str) -> String {
 }
 
 /// Formats each finding of `doctor` as `level check: finding`.
-fn findings(said: &Said) -> Vec<String> {
-    let line = |of: &serde_json::Value| {
-        let [level, what, found] = ["level", "what", "found"].map(|key| of[key].as_str().unwrap());
-        format!("{level} {what}: {found}")
+fn findings(output: &CommandOutput) -> Vec<String> {
+    let line = |finding: &serde_json::Value| {
+        let [level, check, found] =
+            ["level", "what", "found"].map(|key| finding[key].as_str().unwrap());
+        format!("{level} {check}: {found}")
     };
-    list(&said.json()["findings"]).iter().map(line).collect()
+    list(&output.json()["findings"]).iter().map(line).collect()
 }
 
 /// Runs `doctor` until it exits with `code` and reports all wanted findings. `...` in a finding matches any text.
 #[track_caller]
-fn finds(operator: &Operator, line: &str, code: i32, wanted: &[&str]) -> Vec<String> {
+fn wait_for_findings(operator: &Operator, line: &str, code: i32, wanted: &[&str]) -> Vec<String> {
     wait::until(&format!("gslbctl {line} to report all findings"), || {
-        let said = operator.attempt(line, &["--json"]);
-        let found = findings(&said);
-        let has =
-            |parts: &str| found.iter().any(|of| parts.split(" ... ").all(|part| of.contains(part)));
+        let output = operator.attempt(line, &["--json"]);
+        let found = findings(&output);
+        let has = |parts: &str| {
+            found.iter().any(|finding| parts.split(" ... ").all(|part| finding.contains(part)))
+        };
         let missing: Vec<_> = wanted.iter().filter(|parts| !has(parts)).collect();
-        if missing.is_empty() && said.code == code { Ok(found) } else { Err((missing, found)) }
+        if missing.is_empty() && output.code == code { Ok(found) } else { Err((missing, found)) }
     })
 }
 
 #[test]
-fn each_fault_is_named_with_its_cause() {
+fn doctor_reports_each_failure_with_cause() {
     let Some(()) = Hosts::enter(&["faketime"]) else { return };
     let hosts = Arc::new(Hosts::new(3));
     let setup = Setup {
         dns_port: 53,
         disk_mib: Some(48),
-        places: Vec::new(),
+        geoip_files: Vec::new(),
         hosts: Some(Arc::clone(&hosts)),
         ..Setup::default()
     };
@@ -70,7 +72,7 @@ fn each_fault_is_named_with_its_cause() {
     delegate(SERVERS);
     let (operator, line) =
         (cluster.operator.clone(), format!("doctor --parent {}", parent.nodes[0].dns()));
-    let well = [
+    let healthy = [
         "ok api: 10.77.0.3:8053 answers",
         "ok clock: ... 10.77.0.2",
         "ok dns: node n3 at 10.77.0.3 answers on UDP and TCP 53, also with 10",
@@ -80,7 +82,7 @@ fn each_fault_is_named_with_its_cause() {
         "ok delegation: shop.example.",
         "warn place data: ... on 3 nodes: it knows little more than countries",
     ];
-    finds(&operator, &line, 0, &well);
+    wait_for_findings(&operator, &line, 0, &healthy);
 
     hosts.filter(0, "out udp sport 53 udp length > 600 drop");
     hosts.filter(1, "in tcp dport 53 drop");
@@ -92,7 +94,7 @@ fn each_fault_is_named_with_its_cause() {
     fs::write(&clock, "+10m").unwrap();
     fs::write(cluster.nodes[0].disk().join("filler"), vec![1; 33 << 20]).unwrap();
     delegate(&SERVERS.replace("10.77.0.2", "10.77.0.3"));
-    let faults = [
+    let failures = [
         "fault dns: node n1 ... bytes gets lost over UDP",
         "fault dns: node n2 ... no reply on TCP 53",
         "fault dns: node n2 ... UDP 53 is closed",
@@ -103,20 +105,25 @@ fn each_fault_is_named_with_its_cause() {
         "fault disk: node n1: disk space is",
         "fault delegation: shop.example. glue: ns2.shop.example. is 10.77.0.3 at the parent",
     ];
-    let found = finds(&operator, &line, 1, &faults);
-    let is_calm = |of: &String| {
-        ["ok dns", "ok raft", "ok disk", "ok clock"].iter().any(|ok| of.starts_with(ok))
+    let found = wait_for_findings(&operator, &line, 1, &failures);
+    let is_ok = |finding: &String| {
+        ["ok dns", "ok raft", "ok disk", "ok clock"].iter().any(|ok| finding.starts_with(ok))
     };
-    assert!(!found.iter().any(is_calm), "{found:#?}");
-    hosts.mend();
+    assert!(!found.iter().any(is_ok), "{found:#?}");
+    hosts.repair();
     delegate(SERVERS);
     hosts.filter(0, "out tcp sport 53 meta length > 600 drop");
-    finds(&operator, &line, 1, &["fault dns: node n1 ... a large answer fails over TCP"]);
-    hosts.mend();
-    without_any_api(&mut cluster, &parent, &line);
+    wait_for_findings(
+        &operator,
+        &line,
+        1,
+        &["fault dns: node n1 ... a large answer fails over TCP"],
+    );
+    hosts.repair();
+    doctor_works_without_any_api(&mut cluster, &parent, &line);
 }
 
-fn without_any_api(cluster: &mut Cluster, parent: &Cluster, line: &str) {
+fn doctor_works_without_any_api(cluster: &mut Cluster, parent: &Cluster, line: &str) {
     let ours = cluster.operator.context().to_owned();
     // Use the CA of another cluster, so that all ports are open but no node is trusted.
     let other = parent.operator.context().with_file_name("ca.pem");
@@ -130,14 +137,16 @@ fn without_any_api(cluster: &mut Cluster, parent: &Cluster, line: &str) {
         "unknown cluster",
         "unknown clock",
     ];
-    finds(&outsider, &format!("{line} --zone shop.example"), 1, &wanted);
+    wait_for_findings(&outsider, &format!("{line} --zone shop.example"), 1, &wanted);
     cluster.nodes.iter_mut().for_each(|node| node.kill());
     let mut later = Command::new("faketime");
     later.args(["-f", "+6y"]).arg(programs::gslbctl()).args(["doctor", "--context"]).arg(ours);
-    let said = Said::of(&later.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").output().unwrap());
+    let output = CommandOutput::from_output(
+        &later.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").output().unwrap(),
+    );
     for text in
         ["yours expired", "TCP 8053 is closed", "-> the machine answers", "the zones are not known"]
     {
-        assert!(said.code == 1 && said.out.contains(text), "{text}: {said:?}");
+        assert!(output.code == 1 && output.out.contains(text), "{text}: {output:?}");
     }
 }

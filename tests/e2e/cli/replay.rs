@@ -12,16 +12,18 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 /// Indexes of Frankfurt, Ashburn and Singapore in the test GeoIP database.
-const PLACES: [u8; 3] = [1, 11, 27];
+const LOCATIONS: [u8; 3] = [1, 11, 27];
 /// Total number of queries: two names from ten clients at each location, plus two more queries.
 const QUERIES: usize = 62;
 
-fn ask(cluster: &Cluster) {
+fn send_queries(cluster: &Cluster) {
     let server = cluster.nodes[0].dns();
-    for (place, client) in PLACES.iter().flat_map(|place| (0..10).map(move |n| (place, n))) {
-        let source = format!("127.{place}.0.{}", client + 1).parse().unwrap();
+    for (location, client) in
+        LOCATIONS.iter().flat_map(|location| (0..10).map(move |n| (location, n)))
+    {
+        let source = format!("127.{location}.0.{}", client + 1).parse().unwrap();
         Query::new("Near.Shop.Example.", "A").source(source).ask(server);
-        let subnet = format!("2001:db8:{place:x}:{client}00::/56");
+        let subnet = format!("2001:db8:{location:x}:{client}00::/56");
         Query::new("shares.shop.example.", "AAAA").subnet(&subnet).ask(server);
     }
     Query::new("www-static.shop.example.", "A").tcp().ask(server);
@@ -29,8 +31,8 @@ fn ask(cluster: &Cluster) {
 }
 
 fn replay(operator: &Operator, log: &Path, more: &str) -> String {
-    let places = tree::data("place/lab/lab-city.mmdb");
-    operator.run(&format!("replay {} --places {} {more}", log.display(), places.display()), &[]).out
+    let geoip = tree::data("place/lab/lab-city.mmdb");
+    operator.run(&format!("replay {} --places {} {more}", log.display(), geoip.display()), &[]).out
 }
 
 /// Starts tcpdump to capture the queries to the node. Returns `None` if capturing is not possible.
@@ -44,37 +46,40 @@ fn capture(cluster: &Cluster, file: &Path) -> Option<Process> {
         server.port()
     ));
     let mut tcpdump = Process::start("tcpdump", &mut command, &log);
-    let is_listening = |of: &Process| of.log().contains("listening on");
-    wait::until_true("tcpdump to start", || is_listening(&tcpdump) || tcpdump.ended().is_some());
+    let is_listening = |process: &Process| process.log().contains("listening on");
+    wait::until_true("tcpdump to start", || {
+        is_listening(&tcpdump) || tcpdump.exit_status().is_some()
+    });
     is_listening(&tcpdump).then_some(tcpdump)
 }
 
 #[test]
-fn a_replay_gives_what_the_node_gave_and_says_what_a_candidate_changes() {
+fn replay_matches_log_and_reports_changes() {
     let mut cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
     cluster.nodes[0].edit_config(|text| format!("{text}\n[query_log]\n[dnstap]\n"));
     cluster.start();
     cluster.apply(&traffic::file(&[]));
-    let (operator, data) = (&cluster.operator, cluster.nodes[0].folder.join("data"));
-    let (lines, pcap) = (data.join("queries/queries.jsonl"), cluster.folder().join("dns.pcap"));
+    let (operator, data) = (&cluster.operator, cluster.nodes[0].directory.join("data"));
+    let (lines, pcap) = (data.join("queries/queries.jsonl"), cluster.directory().join("dns.pcap"));
     let tcpdump = capture(&cluster, &pcap);
-    ask(&cluster);
+    send_queries(&cluster);
     let read = || std::fs::read_to_string(&lines).unwrap_or_default();
-    let logged = wait::until_fits("all lines", read, |text| text.matches('\n').count() == QUERIES);
+    let logged =
+        wait::until_matches("all lines", read, |text| text.matches('\n').count() == QUERIES);
 
     let same = cluster.write("same.toml", traffic::file(&[]));
     let each = replay(operator, &lines, &format!("-f {same} --each --json"));
     assert_eq!(each.lines().count(), QUERIES);
-    let (mut unlike, mut sin) = (Vec::new(), 0);
+    let (mut mismatches, mut sin) = (Vec::new(), 0);
     for (logged, replayed) in logged.lines().zip(each.lines()) {
-        let [logged, replayed]: [Value; 2] = [logged, replayed].map(|of| of.parse().unwrap());
+        let [logged, replayed]: [Value; 2] = [logged, replayed].map(|line| line.parse().unwrap());
         sin += usize::from(replayed["now"]["region"] == "sin");
         if logged["rcode"] == "NOERROR" && replayed["after"]["answer"] != logged["answers"] {
-            unlike.push((logged, replayed));
+            mismatches.push((logged, replayed));
         }
     }
     // Only the AAAA queries are for a weighted name, whose draw depends on the exact time.
-    assert!(unlike.iter().all(|(of, _)| of["type"] == "AAAA"), "{unlike:#?}");
+    assert!(mismatches.iter().all(|(logged, _)| logged["type"] == "AAAA"), "{mismatches:#?}");
 
     // The candidate file moves the Singapore region to the other side of the earth and removes a name.
     let moved =
@@ -92,29 +97,30 @@ fn a_replay_gives_what_the_node_gave_and_says_what_a_candidate_changes() {
     let first = "127.27.0.1 - near.shop.example. A: 198.51.100.3 (sin) -> 198.51.100.1 (fra)\n";
     assert!(changed.starts_with(first) && changed.lines().count() == 11, "{changed}");
 
-    let nobody = Operator::new(Path::new("none.toml"));
+    let offline = Operator::new(Path::new("none.toml"));
     let mut logs = vec![data.join("dnstap/dnstap.fstrm")];
     match tcpdump {
         Some(_) => logs.push(pcap),
-        None => {
-            programs::skip(&programs::test(), "tcpdump cannot capture: no pcap file is replayed")
-        }
+        None => programs::skip(
+            &programs::current_test_name(),
+            "tcpdump cannot capture: no pcap file is replayed",
+        ),
     }
     for log in logs {
         let line = format!("{candidate} --against {same}");
-        let places = tree::data("place/lab/lab-city.mmdb");
-        let line = format!("replay {} --places {} {line}", log.display(), places.display());
-        let other = nobody.until("all queries", &line, |report| report["queries"] == QUERIES);
+        let geoip = tree::data("place/lab/lab-city.mmdb");
+        let line = format!("replay {} --places {} {line}", log.display(), geoip.display());
+        let other = offline.until("all queries", &line, |report| report["queries"] == QUERIES);
         assert_eq!((&other["moves"], &other["changed"]), (&report["moves"], &json!(11)));
     }
-    let said = operator.run(&format!("replay {} {candidate}", lines.display()), &[]).out;
-    assert!(said.contains("! the nodes use different GeoIP data"), "{said}");
-    let said = nobody.attempt(&format!("replay {same} {candidate} --alone"), &[]);
-    assert!(said.code == 1 && said.err.contains("no query was found"), "{said:?}");
-    it_ends_when_nobody_reads_its_lines(&same, &logged);
+    let output = operator.run(&format!("replay {} {candidate}", lines.display()), &[]).out;
+    assert!(output.contains("! the nodes use different GeoIP data"), "{output}");
+    let output = offline.attempt(&format!("replay {same} {candidate} --alone"), &[]);
+    assert!(output.code == 1 && output.err.contains("no query was found"), "{output:?}");
+    replay_exits_when_stdout_is_closed(&same, &logged);
 }
 
-fn it_ends_when_nobody_reads_its_lines(file: &str, log: &str) {
+fn replay_exits_when_stdout_is_closed(file: &str, log: &str) {
     let mut command = Command::new(programs::gslbctl());
     command.args(["replay", "-", "--alone", "--each", "-f", file]);
     let mut replay = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();

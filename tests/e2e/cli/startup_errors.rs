@@ -2,43 +2,45 @@
 
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
-use gslb_tests::operator::{Operator, Said};
+use gslb_tests::operator::{CommandOutput, Operator};
 use gslb_tests::{loopback, programs, wait};
 use std::net::UdpSocket;
 use std::path::Path;
 use std::process::Command;
 
-pub(crate) fn gslb_node(arguments: &[&str]) -> Said {
-    Said::of(&Command::new(programs::gslb_node()).args(arguments).output().unwrap())
+pub(crate) fn gslb_node(arguments: &[&str]) -> CommandOutput {
+    CommandOutput::from_output(
+        &Command::new(programs::gslb_node()).args(arguments).output().unwrap(),
+    )
 }
 
-pub(crate) fn run(config: &Path) -> Said {
+pub(crate) fn run(config: &Path) -> CommandOutput {
     gslb_node(&["--config", &config.display().to_string()])
 }
 
-fn check(config: &Path) -> Said {
+fn check(config: &Path) -> CommandOutput {
     gslb_node(&["check", "--config", &config.display().to_string()])
 }
 
 /// Asserts that stderr ends with a readable message and contains no panic or debug output.
-fn assert_one_sentence(said: &Said) {
-    let last = said.err.lines().last().unwrap_or_default();
-    assert!(last.starts_with("gslb-node: "), "{said:?}");
+fn assert_one_sentence(output: &CommandOutput) {
+    let last = output.err.lines().last().unwrap_or_default();
+    assert!(last.starts_with("gslb-node: "), "{output:?}");
     for word in ["panicked", "Os {", "Error(", "RUST_BACKTRACE"] {
-        assert!(!said.err.contains(word), "{said:?}");
+        assert!(!output.err.contains(word), "{output:?}");
     }
 }
 
 /// Creates the files of a founding node without starting it.
-pub(crate) fn founder(folder: &Path) -> Node {
-    let dir = folder.join("cluster");
+pub(crate) fn founder(parent: &Path) -> Node {
+    let dir = parent.join("cluster");
     let ctl = |arguments: &[&str]| {
-        let said = Command::new(programs::gslbctl()).args(arguments).output().unwrap();
-        assert!(said.status.success(), "{said:?}");
+        let output = Command::new(programs::gslbctl()).args(arguments).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
     };
     ctl(&["cluster", "init", "--name", "lab", "--dir", &dir.display().to_string()]);
-    let node = Node::new("n1", folder.join("n1"), loopback::fresh(), 5353);
-    let (context, out) = (dir.join("ctl.toml"), node.folder.display().to_string());
+    let node = Node::new("n1", parent.join("n1"), loopback::fresh(), 5353);
+    let (context, out) = (dir.join("ctl.toml"), node.directory.display().to_string());
     let context = context.display().to_string();
     let (raft, api) = (node.raft(), node.api());
     let add = ["node", "add", "n1", "--raft", &raft, "--api", &api, "--out", &out];
@@ -48,23 +50,23 @@ pub(crate) fn founder(folder: &Path) -> Node {
 }
 
 #[test]
-fn a_taken_port_is_named_in_one_sentence() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut node = founder(folder.path());
+fn port_in_use_is_reported_clearly() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut node = founder(dir.path());
     let taken = UdpSocket::bind(node.dns()).unwrap();
     let checked = check(&node.config());
     assert_eq!(checked.code, 2, "{checked:?}");
     assert!(checked.err.contains(&node.dns().to_string()), "{checked:?}");
-    let said = run(&node.config());
-    assert_eq!(said.code, 1, "{said:?}");
-    assert!(said.err.contains(&node.dns().to_string()), "{said:?}");
-    assert_one_sentence(&said);
+    let output = run(&node.config());
+    assert_eq!(output.code, 1, "{output:?}");
+    assert!(output.err.contains(&node.dns().to_string()), "{output:?}");
+    assert_one_sentence(&output);
     drop(taken);
     let free = check(&node.config());
     assert_eq!(free.code, 0, "{free:?}");
     // `check` accepts ports that the running node itself uses, so a new configuration can be checked before a restart.
     node.start();
-    let operator = Operator::new(&folder.path().join("cluster/ctl.toml"));
+    let operator = Operator::new(&dir.path().join("cluster/ctl.toml"));
     wait::until_true("the node to run", || operator.attempt("status", &[]).code == 0);
     assert_eq!(check(&node.config()).code, 0);
     node.edit_config(|text| text.replace(&node.raft(), "192.0.2.1:8054"));
@@ -73,78 +75,78 @@ fn a_taken_port_is_named_in_one_sentence() {
 }
 
 #[test]
-fn a_data_folder_that_cannot_be_written_is_a_fault_of_storage() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = founder(folder.path());
+fn unwritable_data_directory_is_storage_error() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = founder(dir.path());
     // Put a file in place of the directory. Unlike permissions, this also stops root.
-    std::fs::write(node.folder.join("data"), "").unwrap();
+    std::fs::write(node.directory.join("data"), "").unwrap();
     let checked = check(&node.config());
     assert_eq!(checked.code, 2, "{checked:?}");
-    let said = run(&node.config());
-    assert_eq!(said.code, 3, "{said:?}");
-    assert!(said.err.contains("data"), "{said:?}");
-    assert_one_sentence(&said);
+    let output = run(&node.config());
+    assert_eq!(output.code, 3, "{output:?}");
+    assert!(output.err.contains("data"), "{output:?}");
+    assert_one_sentence(&output);
 }
 
 #[test]
-fn every_fault_of_a_file_is_named_with_its_line_and_nothing_starts() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = founder(folder.path());
+fn config_errors_are_reported_with_line_numbers() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = founder(dir.path());
     let text = "nmae = \"n1\"\n[dns]\nlisten = [\"127.0.0.1\"]\nworkers = 1000\n[raft\n";
     std::fs::write(node.config(), text).unwrap();
-    for said in [check(&node.config()), run(&node.config())] {
-        assert_eq!(said.code, 2, "{said:?}");
-        assert!(said.err.contains("node.toml:5"), "the broken line: {said:?}");
+    for output in [check(&node.config()), run(&node.config())] {
+        assert_eq!(output.code, 2, "{output:?}");
+        assert!(output.err.contains("node.toml:5"), "the broken line: {output:?}");
     }
     std::fs::write(node.config(), text.replace("[raft\n", "")).unwrap();
-    let said = check(&node.config());
-    for place in ["node.toml:1: nmae", "node.toml:3: dns.listen", "node.toml:4: dns.workers"] {
-        assert!(said.err.contains(place), "{place} in {said:?}");
+    let output = check(&node.config());
+    for location in ["node.toml:1: nmae", "node.toml:3: dns.listen", "node.toml:4: dns.workers"] {
+        assert!(output.err.contains(location), "{location} in {output:?}");
     }
-    let none = gslb_node(&["--config", "no-such-file.toml"]);
-    assert_eq!(none.code, 2, "{none:?}");
-    assert!(none.err.contains("no-such-file.toml"), "{none:?}");
+    let missing = gslb_node(&["--config", "no-such-file.toml"]);
+    assert_eq!(missing.code, 2, "{missing:?}");
+    assert!(missing.err.contains("no-such-file.toml"), "{missing:?}");
 }
 
 #[test]
-fn an_identity_of_nobody_or_of_somebody_else_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = founder(folder.path());
-    for (is, other) in
+fn missing_or_foreign_identity_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = founder(dir.path());
+    for (original, other) in
         [("name = \"n1\"", "name = \"n2\""), ("identity = \".\"", "identity = \"none\"")]
     {
-        node.edit_config(|text| text.replace(is, other));
-        let said = run(&node.config());
-        assert_eq!(said.code, 2, "{said:?}");
-        assert_one_sentence(&said);
-        node.edit_config(|text| text.replace(other, is));
+        node.edit_config(|text| text.replace(original, other));
+        let output = run(&node.config());
+        assert_eq!(output.code, 2, "{output:?}");
+        assert_one_sentence(&output);
+        node.edit_config(|text| text.replace(other, original));
     }
 }
 
 #[test]
-fn usage_is_told_and_help_has_examples() {
+fn bad_arguments_show_usage_and_help_has_examples() {
     for arguments in [&["--no-such"][..], &["check"], &["ctl", "no-such-command"]] {
-        let said = gslb_node(arguments);
-        assert_eq!(said.code, 2, "{said:?}");
-        assert!(said.err.contains("Usage") || said.err.contains("--help"), "{said:?}");
+        let output = gslb_node(arguments);
+        assert_eq!(output.code, 2, "{output:?}");
+        assert!(output.err.contains("Usage") || output.err.contains("--help"), "{output:?}");
     }
     let help = gslb_node(&["--help"]);
     assert_eq!(help.code, 0);
     assert!(help.out.contains("Examples:"), "{help:?}");
     let ctl = Command::new(programs::gslbctl()).arg("--help").output().unwrap();
-    assert!(Said::of(&ctl).out.contains("Examples:"));
+    assert!(CommandOutput::from_output(&ctl).out.contains("Examples:"));
 }
 
 #[test]
-fn an_operator_without_a_certificate_of_the_cluster_is_turned_away() {
+fn certificate_of_other_cluster_is_refused() {
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let other = tempfile::tempdir().unwrap();
     founder(other.path());
     let context = std::fs::read_to_string(cluster.operator.context()).unwrap();
     let foreign = other.path().join("cluster/ctl.toml");
     std::fs::write(&foreign, context).unwrap();
-    let said = Operator::new(&foreign).attempt("status", &[]);
-    assert_eq!(said.code, 1, "{said:?}");
-    let nobody = cluster.operator.attempt("status --context none.toml", &[]);
-    assert_eq!(nobody.code, 2, "{nobody:?}");
+    let output = Operator::new(&foreign).attempt("status", &[]);
+    assert_eq!(output.code, 1, "{output:?}");
+    let no_context = cluster.operator.attempt("status --context none.toml", &[]);
+    assert_eq!(no_context.code, 2, "{no_context:?}");
 }

@@ -13,7 +13,7 @@ const COLUMNS: u16 = 140;
 
 pub(crate) struct Terminal {
     keys: File,
-    told: Arc<Mutex<Vec<u8>>>,
+    output: Arc<Mutex<Vec<u8>>>,
     child: Child,
 }
 
@@ -21,31 +21,31 @@ impl Terminal {
     pub(crate) fn start(command: &mut Command) -> Self {
         let size = Winsize { ws_row: ROWS, ws_col: COLUMNS, ws_xpixel: 0, ws_ypixel: 0 };
         let terminal = openpty(Some(&size), None).unwrap();
-        let (keys, theirs) = (File::from(terminal.master), terminal.slave);
+        let (keys, slave) = (File::from(terminal.master), terminal.slave);
         let child = command
             .env("TERM", "xterm-256color")
-            .stdin(theirs.try_clone().unwrap())
-            .stdout(theirs.try_clone().unwrap())
-            .stderr(theirs)
+            .stdin(slave.try_clone().unwrap())
+            .stdout(slave.try_clone().unwrap())
+            .stderr(slave)
             .spawn()
             .unwrap();
-        let told = Arc::<Mutex<Vec<u8>>>::default();
-        let (mut screen, kept) = (keys.try_clone().unwrap(), Arc::clone(&told));
+        let output = Arc::<Mutex<Vec<u8>>>::default();
+        let (mut screen, sink) = (keys.try_clone().unwrap(), Arc::clone(&output));
         std::thread::spawn(move || {
-            let mut some = [0; 4_096];
-            while let Ok(length @ 1..) = screen.read(&mut some) {
-                kept.lock().unwrap().extend_from_slice(&some[..length]);
+            let mut buffer = [0; 4_096];
+            while let Ok(length @ 1..) = screen.read(&mut buffer) {
+                sink.lock().unwrap().extend_from_slice(&buffer[..length]);
             }
         });
-        Self { keys, told, child }
+        Self { keys, output, child }
     }
 
     /// Reconstructs the screen from the output. Only changed cells are sent, and each run of cells follows a cursor
     /// position sequence.
     pub(crate) fn screen(&self) -> String {
-        let told = String::from_utf8_lossy(&self.told.lock().unwrap()).into_owned();
+        let output = String::from_utf8_lossy(&self.output.lock().unwrap()).into_owned();
         let mut cells = vec![[' '; COLUMNS as usize]; ROWS.into()];
-        let (mut row, mut column, mut rest) = (0, 0, told.as_str());
+        let (mut row, mut column, mut rest) = (0, 0, output.as_str());
         while let Some(letter) = rest.chars().next() {
             if letter != '\x1b' {
                 if let Some(cell) = cells.get_mut(row).and_then(|line| line.get_mut(column)) {
@@ -56,8 +56,8 @@ impl Terminal {
             }
             // An escape sequence ends with a letter: H for a cursor position, other letters for colours and modes.
             let Some(end) = rest.find(|c: char| c.is_ascii_alphabetic()) else { break };
-            let place = rest[..end].trim_start_matches("\x1b[").split_once(';');
-            if let (true, Some((to_row, to_column))) = (rest[end..].starts_with('H'), place) {
+            let position = rest[..end].trim_start_matches("\x1b[").split_once(';');
+            if let (true, Some((to_row, to_column))) = (rest[end..].starts_with('H'), position) {
                 (row, column) = (to_row.parse().unwrap(), to_column.parse().unwrap());
                 (row, column) = (row - 1, column - 1);
             }
@@ -67,7 +67,7 @@ impl Terminal {
     }
 
     pub(crate) fn wait_for(&self, text: &str) {
-        wait::until_fits(text, || self.screen(), |shown| shown.contains(text));
+        wait::until_matches(text, || self.screen(), |shown| shown.contains(text));
     }
 
     fn press(&mut self, keys: &str) {
@@ -84,10 +84,10 @@ impl Drop for Terminal {
 }
 
 #[test]
-fn a_region_is_drained_at_a_terminal_and_a_client_explained() {
+fn top_drains_region_and_explains_client() {
     let cluster = traffic::cluster(1);
-    let said = cluster.operator.attempt("top", &[]);
-    assert!(said.code == 2 && said.err.contains("status --watch"), "no terminal: {said:?}");
+    let output = cluster.operator.attempt("top", &[]);
+    assert!(output.code == 2 && output.err.contains("status --watch"), "no terminal: {output:?}");
     let mut command = Command::new(&cluster.operator.program);
     command.arg("--context").arg(cluster.operator.context()).arg("top");
     let mut terminal = Terminal::start(&mut command);

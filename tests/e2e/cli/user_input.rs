@@ -3,14 +3,14 @@
 
 use crate::traffic;
 use gslb_tests::cluster::Cluster;
-use gslb_tests::operator::{Operator, Said, list};
+use gslb_tests::operator::{CommandOutput, Operator, list};
 use std::thread;
 
 /// Counts the settings that operators have made at run time.
-fn standing(operator: &Operator) -> usize {
-    let count = |line: &str, of: &str| {
-        let told = operator.json(line);
-        list(if of.is_empty() { &told } else { &told[of] }).len()
+fn count_runtime_settings(operator: &Operator) -> usize {
+    let count = |line: &str, field: &str| {
+        let reply = operator.json(line);
+        list(if field.is_empty() { &reply } else { &reply[field] }).len()
     };
     let nodes = operator.json("node list");
     let drained = list(&nodes["nodes"]).iter().filter(|node| node["seat"]["drained"] == true);
@@ -23,11 +23,11 @@ fn standing(operator: &Operator) -> usize {
 }
 
 #[test]
-fn whatever_is_set_at_run_time_is_ended_by_what_comes_to_mind() {
+fn runtime_settings_are_cleared_by_any_plausible_command() {
     // A node can be drained only in a cluster of at least three.
     let cluster = traffic::cluster(3);
     let operator = &cluster.operator;
-    let before = standing(operator);
+    let before = count_runtime_settings(operator);
     for (set, ends) in [
         ("drain fra --for 1h --reason x", &["undrain fra", "clear FRA", "drain fra --clear"][..]),
         ("force fra down --for 1h --reason x", &["clear fra", "force fra --clear", "undrain fra"]),
@@ -52,36 +52,42 @@ fn whatever_is_set_at_run_time_is_ended_by_what_comes_to_mind() {
         for end in ends {
             let words: Vec<String> = set.split(' ').map(|word| word.replace('&', " ")).collect();
             operator.run("", &words.iter().map(String::as_str).collect::<Vec<_>>());
-            assert_eq!(standing(operator), before + 1, "{set}");
+            assert_eq!(count_runtime_settings(operator), before + 1, "{set}");
             operator.run(end, &[]);
-            assert_eq!(standing(operator), before, "{set}; {end}");
+            assert_eq!(count_runtime_settings(operator), before, "{set}; {end}");
         }
     }
-    what_is_not_ended_is_told_with_the_command_that_does(operator);
+    output_names_command_that_clears_remaining_setting(operator);
 }
 
-fn what_is_not_ended_is_told_with_the_command_that_does(operator: &Operator) {
-    let told = |said: &Said, command: &str| {
-        let text = format!("{}{}", said.out, said.err);
-        assert!(text.contains(command), "{command}: {said:?}");
+fn output_names_command_that_clears_remaining_setting(operator: &Operator) {
+    let assert_mentions = |output: &CommandOutput, command: &str| {
+        let text = format!("{}{}", output.out, output.err);
+        assert!(text.contains(command), "{command}: {output:?}");
     };
     operator.run("set-weight fra 5 --pool web", &[]);
-    told(&operator.run("clear fra", &[]), "gslbctl set-weight fra --clear --pool web ends it");
+    assert_mentions(
+        &operator.run("clear fra", &[]),
+        "gslbctl set-weight fra --clear --pool web ends it",
+    );
     operator.run("set-weight fra 5", &[]);
     operator.run("drain fra --for 1h --reason x", &[]);
     for line in ["resume fra --reason x", "drill stop fra"] {
         let refused = operator.attempt(line, &[]);
         assert_ne!(refused.code, 0, "{refused:?}");
-        told(&refused, "fra is drained: `gslbctl clear fra` ends it");
+        assert_mentions(&refused, "fra is drained: `gslbctl clear fra` ends it");
     }
     let ended = operator.run("clear fra", &[]);
-    told(&ended, "still has the weight 5");
-    told(&ended, "gslbctl set-weight fra --clear ends it");
+    assert_mentions(&ended, "still has the weight 5");
+    assert_mentions(&ended, "gslbctl set-weight fra --clear ends it");
     operator.run("node drain n1", &[]);
-    told(&operator.attempt("undrain n1", &[]), "`gslbctl node drain n1 --clear` ends it");
+    assert_mentions(
+        &operator.attempt("undrain n1", &[]),
+        "`gslbctl node drain n1 --clear` ends it",
+    );
 }
 
-fn scripts_that_change_much_in_a_row_get_through(cluster: &Cluster) {
+fn bursts_of_changes_succeed(cluster: &Cluster) {
     let file = |weight: usize| {
         let text = traffic::file(&[]).replace("weight = 60", &format!("weight = {weight}"));
         cluster.write(&format!("{weight}.toml"), text)
@@ -103,7 +109,7 @@ fn scripts_that_change_much_in_a_row_get_through(cluster: &Cluster) {
 }
 
 #[test]
-fn a_file_is_applied_as_it_was_saved_and_a_country_that_is_none_is_named() {
+fn apply_accepts_any_encoding_and_reports_bad_country() {
     let cluster = traffic::cluster(1);
     let apply = |bytes: Vec<u8>| {
         cluster.operator.attempt("apply --json -f", &[&cluster.write("saved.toml", bytes)])
@@ -113,22 +119,26 @@ fn a_file_is_applied_as_it_was_saved_and_a_country_that_is_none_is_named() {
     let windows = text.replace('\n', "\r\n");
     let utf16: Vec<u8> =
         [0xfeff].into_iter().chain(windows.encode_utf16()).flat_map(u16::to_le_bytes).collect();
-    for (how, bytes) in [
+    for (format, bytes) in [
         ("UTF-8 with a BOM", [b"\xef\xbb\xbf", windows.as_bytes()].concat()),
         ("UTF-16", utf16),
         ("Latin-1 in a comment", [b"# B\xfcro\n", text.as_bytes()].concat()),
         ("JSON", serde_json::to_vec(&table).unwrap()),
     ] {
-        let said = apply(bytes);
-        assert_eq!(said.code, 0, "{how}: {said:?}");
-        assert_eq!(said.json()["changes"].as_array().map(Vec::len), Some(0), "{how}: {said:?}");
+        let output = apply(bytes);
+        assert_eq!(output.code, 0, "{format}: {output:?}");
+        assert_eq!(
+            output.json()["changes"].as_array().map(Vec::len),
+            Some(0),
+            "{format}: {output:?}"
+        );
     }
-    let place = "\n[[places]]\nprefix = \"10.200.0.0/16\"\ncountry = \"UK\"\n";
-    let refused = apply(format!("{text}{place}").into_bytes());
+    let location = "\n[[places]]\nprefix = \"10.200.0.0/16\"\ncountry = \"UK\"\n";
+    let refused = apply(format!("{text}{location}").into_bytes());
     assert_eq!(refused.code, 2, "{refused:?}");
     let line = text.lines().count() + 4;
-    let fault = &serde_json::from_str::<serde_json::Value>(&refused.err).unwrap()["faults"][0];
-    assert_eq!(fault["line"], line, "{refused:?}");
-    assert_eq!(fault["message"], "UK is not an ISO 3166-1 code; did you mean GB?");
-    scripts_that_change_much_in_a_row_get_through(&cluster);
+    let error = &serde_json::from_str::<serde_json::Value>(&refused.err).unwrap()["faults"][0];
+    assert_eq!(error["line"], line, "{refused:?}");
+    assert_eq!(error["message"], "UK is not an ISO 3166-1 code; did you mean GB?");
+    bursts_of_changes_succeed(&cluster);
 }

@@ -6,16 +6,16 @@ use std::process::{Command, Stdio};
 use std::time::Instant;
 
 #[test]
-fn a_watch_in_a_pipe_tells_again_until_it_is_interrupted() {
-    let cluster = Cluster::form(&Setup { nodes: 1, places: Vec::new(), ..Setup::default() });
-    for (look, first) in
+fn watch_in_pipe_repeats_until_interrupted() {
+    let cluster = Cluster::form(&Setup { nodes: 1, geoip_files: Vec::new(), ..Setup::default() });
+    for (subcommand, first) in
         [("status", "Nothing is declared yet"), ("health", "no endpoints are declared")]
     {
         let began = Instant::now();
         let mut watch = Command::new(&cluster.operator.program)
             .arg("--context")
             .arg(cluster.operator.context())
-            .args([look, "--watch=1s"])
+            .args([subcommand, "--watch=1s"])
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
@@ -34,6 +34,6 @@ fn a_watch_in_a_pipe_tells_again_until_it_is_interrupted() {
         heads.for_each(drop);
         assert_eq!(watch.wait().unwrap().code(), Some(0));
     }
-    let said = cluster.operator.attempt("status --watch=100ms", &[]);
-    assert!(said.code == 2 && said.err.contains("at least 1s"), "{said:?}");
+    let output = cluster.operator.attempt("status --watch=100ms", &[]);
+    assert!(output.code == 2 && output.err.contains("at least 1s"), "{output:?}");
 }

@@ -19,10 +19,10 @@ const CHANGES: u64 = 1_150;
 const RETAINED: u64 = 1_030;
 
 /// Number of concurrent change requests.
-const AT_ONCE: usize = 8;
+const CONCURRENCY: usize = 8;
 
 /// Makes `CHANGES` changes by repeatedly setting a weight.
-fn change_often(cluster: &Cluster, node: usize) {
+fn make_many_changes(cluster: &Cluster, node: usize) {
     let identity = AdminIdentity::load(cluster.operator.context().parent().unwrap()).unwrap();
     let host = format!("n{}.lab.gslb.internal", node + 1);
     let address: SocketAddr = cluster.nodes[node].api().parse().unwrap();
@@ -34,12 +34,12 @@ fn change_often(cluster: &Cluster, node: usize) {
         .unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let url = format!("https://{host}:{}/v1/weights", address.port());
-    runtime.block_on(stream::iter(0..CHANGES).for_each_concurrent(AT_ONCE, async |number| {
+    runtime.block_on(stream::iter(0..CHANGES).for_each_concurrent(CONCURRENCY, async |number| {
         let weight = number % 900;
         let body = format!("{{\"region\":\"iad\",\"weight\":{weight},\"reason\":\"CHG\"}}");
         loop {
-            let ask = client.post(&url).header("content-type", "application/json");
-            let answer = ask.body(body.clone()).send().await.unwrap();
+            let request = client.post(&url).header("content-type", "application/json");
+            let answer = request.body(body.clone()).send().await.unwrap();
             match answer.status().as_u16() {
                 200 => break,
                 // While the third voter is down, a briefly stalled voter costs the quorum, so retry.
@@ -54,13 +54,13 @@ fn change_often(cluster: &Cluster, node: usize) {
 fn purge_at_start(cluster: &mut Cluster, node: usize) {
     let node = &mut cluster.nodes[node];
     node.restart_with(|text| text.to_owned() + "\n[space]\nlow_mib = 1000000\n");
-    let is_smaller = |log: &String| log.contains("log compacted");
-    wait::until_fits("the log to be compacted", || node.log(), is_smaller);
+    let is_compacted = |log: &String| log.contains("log compacted");
+    wait::until_matches("the log to be compacted", || node.log(), is_compacted);
 }
 
 /// Tampers with the reason of one record in a node's audit file.
-fn forge(folder: &Path, number: u64) {
-    let path = folder.join("data/audit/00000001.jsonl");
+fn forge(dir: &Path, number: u64) {
+    let path = dir.join("data/audit/00000001.jsonl");
     let text = fs::read_to_string(&path).unwrap();
     let begin = text.find(&format!("{{\"number\":{number},")).unwrap();
     let (before, from) = text.split_at(begin);
@@ -72,20 +72,20 @@ fn forge(folder: &Path, number: u64) {
 }
 
 /// Returns the result of `audit verify` for the named node.
-fn verdict(cluster: &Cluster, name: &str) -> Value {
+fn verify_result(cluster: &Cluster, name: &str) -> Value {
     let all = cluster.operator.attempt("audit verify --json", &[]).json();
     find(&all, "node", name).clone()
 }
 
 #[test]
-fn a_node_that_was_away_for_long_gets_its_audit_trail_from_the_others_and_no_forged_record() {
+fn returning_node_fetches_audit_trail_and_rejects_forgery() {
     let mut cluster = Cluster::form(&Setup::default());
     // Use no steered names, because every change would recompile them.
     cluster.apply(&traffic::base(traffic::ZONE));
     cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
     assert_eq!(cluster.nodes[2].stop(), Some(0));
     let leader = cluster.leader();
-    change_often(&cluster, leader);
+    make_many_changes(&cluster, leader);
     for node in [0, 1] {
         purge_at_start(&mut cluster, node);
     }
@@ -93,10 +93,10 @@ fn a_node_that_was_away_for_long_gets_its_audit_trail_from_the_others_and_no_for
     cluster.operator.retry("set-weight iad 8", &[]);
     // Tamper with a record on the follower, which the returning node queries first.
     let forger = 1 - cluster.leader();
-    forge(&cluster.nodes[forger].folder, 100);
+    forge(&cluster.nodes[forger].directory, 100);
     cluster.nodes[2].start();
-    let third = || verdict(&cluster, "n3");
-    let whole = wait::until_fits("the audit trail of n3 to be complete", third, |verdict| {
+    let third = || verify_result(&cluster, "n3");
+    let whole = wait::until_matches("the audit trail of n3 to be complete", third, |verdict| {
         let is_whole = verdict["broken"].is_null() && verdict["missing"].is_null();
         is_whole && verdict["records"].as_u64() > Some(CHANGES)
     });
@@ -105,14 +105,18 @@ fn a_node_that_was_away_for_long_gets_its_audit_trail_from_the_others_and_no_for
     let refused = cluster.nodes[2].log();
     assert!(refused.contains("rejected audit records from a node"), "{refused}");
     let own =
-        fs::read_to_string(cluster.nodes[2].folder.join("data/audit/00000001.jsonl")).unwrap();
+        fs::read_to_string(cluster.nodes[2].directory.join("data/audit/00000001.jsonl")).unwrap();
     assert!(!own.contains("\"number\":100,"), "n3 must not have its own copy of record 100: {own}");
     let status = cluster.operator.run("status", &[]).out;
     assert!(!status.contains("lacks part of the audit trail"), "{status}");
     let name = cluster.nodes[forger].name.clone();
-    assert_eq!(verdict(&cluster, &name)["broken"]["number"], 100, "the forged record must be reported");
+    assert_eq!(
+        verify_result(&cluster, &name)["broken"]["number"],
+        100,
+        "the forged record must be reported"
+    );
     expired_records_are_deleted_on_every_node(&mut cluster);
-    a_deletion_of_retained_records_is_reported_and_repaired(&cluster);
+    deleted_records_are_reported_and_restored(&cluster);
 }
 
 /// Waits until a node's trail verifies and lacks only expired records.
@@ -122,7 +126,8 @@ fn wait_for_shortened_trail(cluster: &Cluster, name: &str) {
         let is_intact = verdict["broken"].is_null() && verdict["missing"].is_null();
         is_intact && expired > Some(100) && first == expired.map(|last| last + 1)
     };
-    let shortened = wait::until_fits("a shortened trail", || verdict(cluster, name), is_shortened);
+    let shortened =
+        wait::until_matches("a shortened trail", || verify_result(cluster, name), is_shortened);
     assert!(shortened["records"].as_u64() >= Some(RETAINED), "{shortened}");
 }
 
@@ -148,15 +153,15 @@ fn expired_records_are_deleted_on_every_node(cluster: &mut Cluster) {
     wait_for_shortened_trail(cluster, "n1");
 }
 
-fn a_deletion_of_retained_records_is_reported_and_repaired(cluster: &Cluster) {
-    let first = verdict(cluster, "n1")["first"].as_u64().unwrap();
-    let path = cluster.nodes[0].folder.join("data/audit/00000001.jsonl");
+fn deleted_records_are_reported_and_restored(cluster: &Cluster) {
+    let first = verify_result(cluster, "n1")["first"].as_u64().unwrap();
+    let path = cluster.nodes[0].directory.join("data/audit/00000001.jsonl");
     let text = fs::read_to_string(&path).unwrap();
     let mut lines: Vec<&str> = text.split_inclusive('\n').collect();
     lines.drain(1..=10);
     fs::write(&path, lines.concat()).unwrap();
-    let shortened = verdict(cluster, "n1");
+    let shortened = verify_result(cluster, "n1");
     assert!(shortened["missing"].is_string() && shortened["expired"] == 0, "{shortened}");
     wait_for_shortened_trail(cluster, "n1");
-    assert!(verdict(cluster, "n1")["first"].as_u64() < Some(first + 10));
+    assert!(verify_result(cluster, "n1")["first"].as_u64() < Some(first + 10));
 }

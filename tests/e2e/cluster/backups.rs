@@ -4,18 +4,18 @@ use crate::cli::startup_errors::{founder, gslb_node, run};
 use crate::traffic;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
-use gslb_tests::operator::{Said, find};
+use gslb_tests::operator::{CommandOutput, find};
 use gslb_tests::{programs, wait};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-fn gslbctl(arguments: &[&str]) -> Said {
-    Said::of(&Command::new(programs::gslbctl()).args(arguments).output().unwrap())
+fn gslbctl(arguments: &[&str]) -> CommandOutput {
+    CommandOutput::from_output(&Command::new(programs::gslbctl()).args(arguments).output().unwrap())
 }
 
-fn shown(path: &Path) -> String {
+fn path_string(path: &Path) -> String {
     path.display().to_string()
 }
 
@@ -26,7 +26,7 @@ fn revision(value: &Value) -> (u64, u64) {
 }
 
 #[test]
-fn a_cluster_is_saved_looked_at_and_begun_again_from_what_was_saved() {
+fn backup_is_saved_inspected_and_restored() {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     // Add an otherwise unused monitor that has a secret header.
     let monitor = "[[monitors]]\nid = \"inner\"\nkind = \"http\"\n";
@@ -34,39 +34,39 @@ fn a_cluster_is_saved_looked_at_and_begun_again_from_what_was_saved() {
     cluster.apply(&format!("{}\n{monitor}{headers}", traffic::file(&[])));
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
     cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
-    numbers_were_given_to_nodes_that_are_gone(&cluster);
-    let file = cluster.folder().join("lab.gslb");
+    add_and_remove_nodes(&cluster);
+    let file = cluster.directory().join("lab.gslb");
     let saved = cluster
         .operator
-        .run("snapshot save --consistency linearizable --json", &[&shown(&file)])
+        .run("snapshot save --consistency linearizable --json", &[&path_string(&file)])
         .json();
-    let told = gslbctl(&["snapshot", "inspect", &shown(&file)]);
-    assert_eq!(told.code, 0, "{told:?}");
+    let output = gslbctl(&["snapshot", "inspect", &path_string(&file)]);
+    assert_eq!(output.code, 0, "{output:?}");
     for part in [saved["sha256"].as_str().unwrap(), "1 weights", "3", "intact"] {
-        assert!(told.out.contains(part), "{part}: {}", told.out);
+        assert!(output.out.contains(part), "{part}: {}", output.out);
     }
     // The backup contains no keys or secrets in plain text.
     let bytes = fs::read(&file).unwrap();
     for secret in ["PRIVATE KEY", "BEGIN", "s3cr3t-w0rd"] {
         assert!(!bytes.windows(secret.len()).any(|w| w == secret.as_bytes()), "{secret}");
     }
-    let mut torn = bytes.clone();
-    torn[bytes.len() / 2] ^= 1;
-    let refused = gslbctl(&["snapshot", "inspect", &cluster.write("bad.gslb", torn)]);
+    let mut corrupt = bytes.clone();
+    corrupt[bytes.len() / 2] ^= 1;
+    let refused = gslbctl(&["snapshot", "inspect", &cluster.write("bad.gslb", corrupt)]);
     assert_eq!((refused.code, refused.err.contains("damaged")), (1, true), "{refused:?}");
 
-    the_old_cluster_goes_on_in_a_higher_history(&mut cluster, &file, revision(&saved["revision"]));
-    a_new_cluster_begins_with_it(&cluster, &file);
-    all_founders_of_a_new_cluster_come_into_it(&cluster, &file);
-    a_damaged_folder_is_named_and_no_node_starts_with_it(&mut cluster);
+    restore_continues_old_cluster_in_new_history(&mut cluster, &file, revision(&saved["revision"]));
+    restore_starts_new_cluster(&cluster, &file);
+    restore_starts_new_cluster_of_three(&cluster, &file);
+    damaged_data_directory_is_reported_and_refused(&mut cluster);
 }
 
 /// Adds and removes two nodes and installs an issuing key. A cluster restored from the backup must number its nodes
 /// from 1 again and use its own issuing key.
-fn numbers_were_given_to_nodes_that_are_gone(cluster: &Cluster) {
+fn add_and_remove_nodes(cluster: &Cluster) {
     for (name, port) in [("gone-2", 1), ("gone-3", 2)] {
         let [out, raft, api] = [
-            shown(&cluster.folder().join(name)),
+            path_string(&cluster.directory().join(name)),
             format!("127.0.0.1:{port}"),
             format!("127.0.0.2:{port}"),
         ];
@@ -77,18 +77,19 @@ fn numbers_were_given_to_nodes_that_are_gone(cluster: &Cluster) {
     cluster.operator.run("cluster issuer", &[]);
 }
 
-fn the_old_cluster_goes_on_in_a_higher_history(
+fn restore_continues_old_cluster_in_new_history(
     cluster: &mut Cluster,
     file: &Path,
     saved: (u64, u64),
 ) {
-    let config = shown(&cluster.nodes[0].config());
+    let config = path_string(&cluster.nodes[0].config());
     let running = gslb_node(&["data", "verify", "--config", &config]);
     assert_eq!(running.code, 1, "{running:?}");
     assert!(running.out.contains("unchecked  log.redb: in use by a running node"), "{running:?}");
-    let why = ["--reason", "lost the majority", "--by", "ann"];
-    let restore = ["snapshot", "restore", &shown(file), "--config", &config].map(str::to_owned);
-    let restore: Vec<&str> = restore.iter().map(String::as_str).chain(why).collect();
+    let audit_args = ["--reason", "lost the majority", "--by", "ann"];
+    let restore =
+        ["snapshot", "restore", &path_string(file), "--config", &config].map(str::to_owned);
+    let restore: Vec<&str> = restore.iter().map(String::as_str).chain(audit_args).collect();
     let locked = gslbctl(&[&restore[..], &["--confirm", "lab"]].concat());
     assert_eq!(locked.code, 1, "{locked:?}");
     assert_eq!(cluster.nodes[0].stop(), Some(0));
@@ -99,64 +100,69 @@ fn the_old_cluster_goes_on_in_a_higher_history(
     let done = gslbctl(&[&restore[..], &["--confirm", "lab", "--json"]].concat());
     assert_eq!(done.code, 0, "{done:?}");
     assert_eq!(revision(&done.json()["revision"]).0, saved.0 + 1, "{done:?}");
-    let whole = gslb_node(&["data", "verify", "--config", &config, "--json"]);
-    assert_eq!(whole.code, 0, "{whole:?}");
+    let verified = gslb_node(&["data", "verify", "--config", &config, "--json"]);
+    assert_eq!(verified.code, 0, "{verified:?}");
 
     cluster.nodes[0].start();
-    let is_led = |status: &Value| !status["leader"].is_null();
-    let status = cluster.operator.until("the node to lead in the new history", "status", is_led);
+    let has_leader = |status: &Value| !status["leader"].is_null();
+    let status =
+        cluster.operator.until("the node to lead in the new history", "status", has_leader);
     assert!(revision(&status["revision"]) > saved, "{status}");
     assert_eq!(find(&status["regions"], "id", "iad")["weight"], 7, "{status}");
     let www = Query::new("www.shop.example.", "A");
     cluster.wait_for_answer(&[0], &www, |answer| answer.answers.len() == 1);
-    the_trail_tells_who_restored(cluster);
+    audit_trail_records_restore(cluster);
     cluster.operator.run("set-weight iad 8 --wait --timeout 30s", &[]);
 }
 
-fn the_trail_tells_who_restored(cluster: &Cluster) {
+fn audit_trail_records_restore(cluster: &Cluster) {
     let trail = cluster.operator.run("audit --json", &[]).json();
     let entries = trail["entries"].as_array().unwrap();
     let is_first = |entry: &&Value| revision(&entry["revision"]).0 == 1;
     let first = entries.iter().find(is_first).unwrap();
-    for (field, says) in [
+    for (field, prefix) in [
         ("actor", "ann"),
         ("reason", "lost the majority"),
         ("change", "snapshot restore of revision 0."),
         ("before", "history 0, a log up to 0."),
         ("after", "history 1, revision 1."),
     ] {
-        assert!(first[field].as_str().unwrap().starts_with(says), "{field}: {first}");
+        assert!(first[field].as_str().unwrap().starts_with(prefix), "{field}: {first}");
     }
     let verified = cluster.operator.run("audit verify --json", &[]).json();
     assert_eq!(verified[0]["broken"], Value::Null, "{verified}");
 }
 
-fn a_new_cluster_begins_with_it(cluster: &Cluster, file: &Path) {
-    let folder = tempfile::tempdir().unwrap();
-    let mut node = founder(folder.path());
-    let config = shown(&node.config());
-    let restore = ["snapshot", "restore", &shown(file), "--config", &config];
-    let unsaid = gslbctl(&restore);
-    assert_eq!((unsaid.code, unsaid.err.contains("--reason")), (2, true), "{unsaid:?}");
+fn restore_starts_new_cluster(cluster: &Cluster, file: &Path) {
+    let dir = tempfile::tempdir().unwrap();
+    let mut node = founder(dir.path());
+    let config = path_string(&node.config());
+    let restore = ["snapshot", "restore", &path_string(file), "--config", &config];
+    let without_reason = gslbctl(&restore);
+    assert_eq!(
+        (without_reason.code, without_reason.err.contains("--reason")),
+        (2, true),
+        "{without_reason:?}"
+    );
     let restore = [&restore[..], &["--reason", "new machines"]].concat();
     let sealed = gslbctl(&restore);
     assert_eq!((sealed.code, sealed.err.contains("--cluster-key")), (2, true), "{sealed:?}");
-    let mut lost = founder(&folder.path().join("lost"));
-    let config_of_lost = shown(&lost.config());
+    let mut lost = founder(&dir.path().join("lost"));
+    let config_of_lost = path_string(&lost.config());
     let without: Vec<&str> =
         restore.iter().map(|word| if *word == config { &*config_of_lost } else { word }).collect();
     let done = gslbctl(&[&without[..], &["--without-secrets"]].concat());
     assert_eq!((done.code, done.out.contains("headers: inner")), (0, true), "{done:?}");
     assert!(done.out.contains("they get SERVFAIL: shop.example"), "{done:?}");
     lost.start();
-    let context = shown(&folder.path().join("lost/cluster/ctl.toml"));
+    let context = path_string(&dir.path().join("lost/cluster/ctl.toml"));
     let status = || gslbctl(&["--context", &context, "status"]);
-    wait::until_fits("status to start with the impact on clients", status, |status| {
-        let told =
+    wait::until_matches("status to start with the impact on clients", status, |status| {
+        let expected =
             "shop.example gets SERVFAIL from every node: the DNSSEC key cannot be decrypted.";
-        status.out.starts_with(told)
+        status.out.starts_with(expected)
     });
-    let key = shown(&cluster.nodes[0].folder.join("cluster.key"));
+    let key = path_string(&cluster.nodes[0].directory.join("cluster.key"));
     let done = gslbctl(&[&restore[..], &["--cluster-key", &key]].concat());
     assert_eq!(done.code, 0, "the restore with the cluster key must succeed: {done:?}");
     assert!(done.out.contains("then add others with gslbctl node add"), "{done:?}");
@@ -166,21 +172,22 @@ fn a_new_cluster_begins_with_it(cluster: &Cluster, file: &Path) {
 }
 
 /// Checks that, after the loss of all machines, three new founders start from the backup and can admit further nodes.
-fn all_founders_of_a_new_cluster_come_into_it(old: &Cluster, file: &Path) {
+fn restore_starts_new_cluster_of_three(old: &Cluster, file: &Path) {
     let mut new = Cluster::init(&["m1", "m2", "m3"], &Setup::default());
-    let config = shown(&new.nodes[0].config());
-    let key = shown(&old.nodes[0].folder.join("cluster.key"));
-    let restore = ["snapshot", "restore", &shown(file), "--config", &config, "--cluster-key", &key];
+    let config = path_string(&new.nodes[0].config());
+    let key = path_string(&old.nodes[0].directory.join("cluster.key"));
+    let restore =
+        ["snapshot", "restore", &path_string(file), "--config", &config, "--cluster-key", &key];
     // Restore twice, as after a mistake. This is allowed because no node has started yet.
     for _ in 0..2 {
         let done = gslbctl(&[&restore[..], &["--reason", "new machines"]].concat());
         assert_eq!(done.code, 0, "{done:?}");
-        let told = "then the others (m2, m3): they join by themselves if";
-        assert!(done.out.contains(told), "{done:?}");
+        let expected = "then the others (m2, m3): they join by themselves if";
+        assert!(done.out.contains(expected), "{done:?}");
     }
-    let second = shown(&new.nodes[1].config());
+    let second = path_string(&new.nodes[1].config());
     let elsewhere =
-        ["snapshot", "restore", &shown(file), "--config", &second, "--cluster-key", &key];
+        ["snapshot", "restore", &path_string(file), "--config", &second, "--cluster-key", &key];
     let refused = gslbctl(&[&elsewhere[..], &["--reason", "new machines"]].concat());
     assert_eq!(refused.code, 2, "{refused:?}");
     assert!(refused.err.contains("restore on its first node"), "{refused:?}");
@@ -191,14 +198,14 @@ fn all_founders_of_a_new_cluster_come_into_it(old: &Cluster, file: &Path) {
     new.wait_for_voters();
 }
 
-fn a_damaged_folder_is_named_and_no_node_starts_with_it(cluster: &mut Cluster) {
+fn damaged_data_directory_is_reported_and_refused(cluster: &mut Cluster) {
     assert_eq!(cluster.nodes[0].stop(), Some(0));
-    let data = cluster.nodes[0].folder.join("data");
+    let data = cluster.nodes[0].directory.join("data");
     let log = data.join("log.redb");
     let mut bytes = fs::read(&log).unwrap();
     bytes[64..320].fill(0);
     fs::write(&log, bytes).unwrap();
-    let damaged = gslb_node(&["data", "verify", &shown(&data)]);
+    let damaged = gslb_node(&["data", "verify", &path_string(&data)]);
     assert_eq!(damaged.code, 3, "{damaged:?}");
     assert!(damaged.out.contains("DAMAGED    log.redb: "), "{damaged:?}");
     let refused = run(&cluster.nodes[0].config());
@@ -207,14 +214,14 @@ fn a_damaged_folder_is_named_and_no_node_starts_with_it(cluster: &mut Cluster) {
 }
 
 #[test]
-fn a_node_makes_backups_by_itself_and_keeps_the_newest() {
+fn scheduled_backups_keep_the_newest() {
     let mut cluster = traffic::cluster(1);
     let plan = "\n[backup]\ndir = \"backups\"\nevery = \"1s\"\nkeep = 2\n";
     cluster.nodes[0].restart_with(|text| text.to_owned() + plan);
-    let dir = cluster.nodes[0].folder.join("backups");
-    let there = || -> Vec<String> {
+    let dir = cluster.nodes[0].directory.join("backups");
+    let list_backups = || -> Vec<String> {
         let entries = fs::read_dir(&dir).into_iter().flatten().flatten();
-        let mut names: Vec<String> = entries.map(|entry| shown(&entry.path())).collect();
+        let mut names: Vec<String> = entries.map(|entry| path_string(&entry.path())).collect();
         names.sort();
         names
     };
@@ -222,14 +229,14 @@ fn a_node_makes_backups_by_itself_and_keeps_the_newest() {
     for weight in 1..=3 {
         cluster.operator.retry(&format!("set-weight iad {weight}"), &[]);
         let newest = wait::until("a backup of the change", || {
-            let newest = there().into_iter().rfind(|name| name.ends_with(".gslb"));
+            let newest = list_backups().into_iter().rfind(|name| name.ends_with(".gslb"));
             newest.filter(|name| !seen.contains(name)).ok_or("none yet")
         });
         seen.push(newest);
     }
-    let told = gslbctl(&["snapshot", "inspect", seen.last().unwrap()]);
-    assert_eq!(told.code, 0, "{told:?}");
-    wait::until_fits("older backups to be deleted", there, |there| there.len() == 2);
+    let output = gslbctl(&["snapshot", "inspect", seen.last().unwrap()]);
+    assert_eq!(output.code, 0, "{output:?}");
+    wait::until_matches("older backups to be deleted", list_backups, |backups| backups.len() == 2);
     let (_, metrics) = cluster.nodes[0].get("/metrics");
     assert!(metrics.contains("gslb_backup_failed{} 0.0"), "{metrics}");
 }

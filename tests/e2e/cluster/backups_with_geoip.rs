@@ -1,10 +1,10 @@
 //! Tests that a restored cluster steers by the rolled-out GeoIP files, or reports that it lacks them.
 
-use crate::traffic::{self, REGIONS, gives};
+use crate::traffic::{self, REGIONS, steers_to};
 use gslb_test_geoip::Database;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
-use gslb_tests::operator::{Said, list};
+use gslb_tests::operator::{CommandOutput, list};
 use gslb_tests::{tree, wait};
 use serde_json::{Value, json};
 use std::fs;
@@ -12,10 +12,10 @@ use std::path::Path;
 
 /// Returns a setup whose nodes have only the built-in GeoIP table, which has no location for the test clients.
 fn setup() -> Setup {
-    Setup { nodes: 1, places: Vec::new(), ..Setup::default() }
+    Setup { nodes: 1, geoip_files: Vec::new(), ..Setup::default() }
 }
 
-fn roll_out(cluster: &Cluster, files: &[&Path]) -> Said {
+fn roll_out(cluster: &Cluster, files: &[&Path]) -> CommandOutput {
     let paths: Vec<&str> = files.iter().map(|file| file.to_str().unwrap()).collect();
     cluster.operator.attempt("geo rollout --wait --timeout 30s", &paths)
 }
@@ -34,7 +34,7 @@ fn restore(backup: &[u8], names: &[&str]) -> (Cluster, String) {
     (cluster, restored.out)
 }
 
-fn editions(cluster: &Cluster) -> Vec<Value> {
+fn geoip_ids(cluster: &Cluster) -> Vec<Value> {
     list(&cluster.operator.json("geo status")["nodes"])
         .iter()
         .map(|node| node["id"].clone())
@@ -47,17 +47,17 @@ fn warns_of_missing_files(cluster: &Cluster) -> bool {
 }
 
 #[test]
-fn a_restore_brings_back_the_rolled_out_files_or_lets_a_rollout_repair_the_cluster() {
+fn restore_includes_geoip_files_or_allows_repair() {
     let directory = tempfile::tempdir().unwrap();
     let lab = tree::data("place/lab/lab-city.mmdb");
     let other = Database::City.write_to(directory.path());
     let mut old = Cluster::form(&setup());
     old.apply(&traffic::file(&[]));
     assert_eq!(roll_out(&old, &[&other]).code, 0);
-    let previous = editions(&old).remove(0);
+    let previous = geoip_ids(&old).remove(0);
     assert_eq!(roll_out(&old, &[&lab]).code, 0);
-    let active = editions(&old).remove(0);
-    let file = old.folder().join("lab.gslb");
+    let active = geoip_ids(&old).remove(0);
+    let file = old.directory().join("lab.gslb");
     let saved = old.operator.run("snapshot save --json", &[file.to_str().unwrap()]).json();
     assert_eq!((&saved["format"], list(&saved["geoip_files"]).len()), (&json!(3), 2), "{saved}");
     let backup = fs::read(file).unwrap();
@@ -69,9 +69,9 @@ fn a_restore_brings_back_the_rolled_out_files_or_lets_a_rollout_repair_the_clust
     for node in &new.nodes {
         assert_eq!(jakarta().until(node.dns(), |_| true).data(), [REGIONS[2].v4()]);
     }
-    assert_eq!(editions(&new), [active.clone(), active]);
+    assert_eq!(geoip_ids(&new), [active.clone(), active]);
     new.operator.run("geo rollback --reason test --wait --timeout 30s", &[]);
-    assert_eq!(editions(&new), [previous.clone(), previous]);
+    assert_eq!(geoip_ids(&new), [previous.clone(), previous]);
     drop(new);
 
     // Format 3 wraps a backup of an earlier format, which has no GeoIP files.
@@ -83,7 +83,7 @@ fn a_restore_brings_back_the_rolled_out_files_or_lets_a_rollout_repair_the_clust
 
 fn scheduled_backups_have_the_same_files(cluster: &mut Cluster, saved: &Value) {
     cluster.nodes[0].restart_with(|text| text.to_owned() + "\n[backup]\nevery = \"1s\"\n");
-    let dir = cluster.nodes[0].folder.join("backups");
+    let dir = cluster.nodes[0].directory.join("backups");
     wait::until_true("a scheduled backup with the GeoIP files", || {
         fs::read_dir(&dir).into_iter().flatten().flatten().any(|entry| {
             let path = entry.path().display().to_string();
@@ -98,7 +98,11 @@ fn a_rollout_repairs_the_cluster(backup: &[u8], names: &[&str], files: &[&Path])
     assert!(output.contains("lacks these rolled-out GeoIP files: lab-city.mmdb"), "{output}");
     for node in &cluster.nodes {
         jakarta().until(node.dns(), |answer| !answer.answers.is_empty());
-        assert!(node.log().contains("no reachable node has this"), "the node must log the missing file: {}", node.log());
+        assert!(
+            node.log().contains("no reachable node has this"),
+            "the node must log the missing file: {}",
+            node.log()
+        );
     }
     assert!(warns_of_missing_files(&cluster));
     assert_eq!(cluster.operator.attempt("status --check", &[]).code, 1);
@@ -106,7 +110,7 @@ fn a_rollout_repairs_the_cluster(backup: &[u8], names: &[&str], files: &[&Path])
     let repaired = roll_out(&cluster, files);
     assert_eq!(repaired.code, 0, "{repaired:?}");
     assert!(!warns_of_missing_files(&cluster));
-    cluster.wait_for_answer(&[0, names.len() - 1], &jakarta(), gives(2));
+    cluster.wait_for_answer(&[0, names.len() - 1], &jakarta(), steers_to(2));
     let repeated = roll_out(&cluster, files);
     assert!(repeated.code == 1 && repeated.err.contains("already"), "{repeated:?}");
 }

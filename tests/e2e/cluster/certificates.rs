@@ -25,17 +25,17 @@ fn reports_before(cluster: &Cluster) -> Vec<Value> {
     reports(cluster)
 }
 
-fn renewed(cluster: &Cluster, node: usize) -> PathBuf {
-    let out = cluster.folder().join(format!("new-{node}"));
+fn renew(cluster: &Cluster, node: usize) -> PathBuf {
+    let out = cluster.directory().join(format!("new-{node}"));
     let name = &cluster.nodes[node].name;
     cluster.operator.run(&format!("node renew {name} --out"), &[&out.display().to_string()]);
     out
 }
 
 /// Copies the named files into a node's directory, in the given order.
-fn bring(cluster: &Cluster, node: usize, from: &std::path::Path, names: &[&str]) {
+fn install_files(cluster: &Cluster, node: usize, from: &std::path::Path, names: &[&str]) {
     for name in names {
-        fs::copy(from.join(name), cluster.nodes[node].folder.join(name)).unwrap();
+        fs::copy(from.join(name), cluster.nodes[node].directory.join(name)).unwrap();
     }
 }
 
@@ -49,72 +49,72 @@ fn wait_until_later(cluster: &Cluster, field: &str, before: &[Value]) {
         now["refused"].is_null() && now[field].as_i64() > before[field].as_i64()
     };
     let all = |now: &Vec<Value>| now.iter().zip(before).all(is_later);
-    wait::until_fits("every node to use the new certificate", || reports(cluster), all);
+    wait::until_matches("every node to use the new certificate", || reports(cluster), all);
 }
 
 #[test]
-fn certificates_are_replaced_under_load_and_nobody_is_cut_off() {
+fn certificates_are_replaced_under_load() {
     let mut cluster = Cluster::form(&Setup { timers: "global", ..Setup::default() });
     cluster.apply(&traffic::file(&[]));
     let (term_before, before) = (term(&cluster), reports_before(&cluster));
     let load = Load::start(&cluster.nodes.iter().map(|n| n.dns()).collect::<Vec<_>>());
 
     // A new key without its certificate is rejected with a reason, and the node keeps working.
-    let new = renewed(&cluster, 1);
-    bring(&cluster, 1, &new, &["node.key"]);
-    let told = cluster.operator.wait_for("status", "rejected its new certificate files");
-    assert!(told.contains("node.pem"), "{told}");
+    let new = renew(&cluster, 1);
+    install_files(&cluster, 1, &new, &["node.key"]);
+    let status = cluster.operator.wait_for("status", "rejected its new certificate files");
+    assert!(status.contains("node.pem"), "{status}");
     assert!(cluster.nodes[1].get("/metrics").1.contains("gslb_certificate_stuck 1"));
     cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
 
     // Install the matching certificate, and new pairs on the other nodes. SIGHUP makes one node reload immediately.
-    bring(&cluster, 1, &new, &["node.pem"]);
+    install_files(&cluster, 1, &new, &["node.pem"]);
     for node in [0, 2] {
-        let new = renewed(&cluster, node);
-        bring(&cluster, node, &new, &["node.key", "node.pem", "ca.pem"]);
+        let new = renew(&cluster, node);
+        install_files(&cluster, node, &new, &["node.key", "node.pem", "ca.pem"]);
     }
     cluster.nodes[2].process().signal("HUP");
     wait_until_later(&cluster, "ends_s", &before);
     for weight in [8, 9, 10] {
         cluster.operator.run(&format!("set-weight iad {weight} --wait --timeout 30s"), &[]);
     }
-    load.all_answered(100);
+    load.assert_all_answered(100);
     assert_eq!(term(&cluster), term_before, "no election must have happened");
     let metrics = cluster.nodes[0].get("/metrics").1;
     assert!(metrics.contains("gslb_certificate_left_seconds{of=\"node\"} 1"), "{metrics}");
 }
 
 #[test]
-fn a_new_authority_takes_over_and_what_the_old_one_signed_is_refused_afterwards() {
-    let cluster = Cluster::form(&Setup { nodes: 2, places: Vec::new(), ..Setup::default() });
+fn ca_rotation_invalidates_old_certificates() {
+    let cluster = Cluster::form(&Setup { nodes: 2, geoip_files: Vec::new(), ..Setup::default() });
     cluster.apply(&traffic::file(&[]));
-    let folder = cluster.operator.context().parent().unwrap().to_owned();
-    let old = cluster.folder().join("old-admin");
+    let dir = cluster.operator.context().parent().unwrap().to_owned();
+    let old = cluster.directory().join("old-admin");
     cluster.operator.run("cluster add-admin ann --out", &[&old.display().to_string()]);
     let old = Operator::new(&old.join("ctl.toml"));
     let before = reports_before(&cluster);
     cluster.operator.run("cluster rotate-ca", &[]);
     let twice = cluster.operator.attempt("cluster rotate-ca", &[]);
     assert!(twice.code != 0 && twice.err.contains("already in progress"), "{twice:?}");
-    fs::copy(folder.join("ca.pem"), old.context().with_file_name("ca.pem")).unwrap();
+    fs::copy(dir.join("ca.pem"), old.context().with_file_name("ca.pem")).unwrap();
     // All nodes must trust both CAs before any node presents a certificate from the new CA.
     for node in [0, 1] {
-        bring(&cluster, node, &folder, &["ca.pem"]);
+        install_files(&cluster, node, &dir, &["ca.pem"]);
     }
     wait_until_later(&cluster, "authority_ends_s", &before);
     for node in [0, 1] {
-        let new = renewed(&cluster, node);
-        bring(&cluster, node, &new, &["node.key", "node.pem"]);
+        let new = renew(&cluster, node);
+        install_files(&cluster, node, &new, &["node.key", "node.pem"]);
         cluster.operator.run(&format!("set-weight iad {node} --wait --timeout 30s"), &[]);
         old.run("set-weight fra 7 --wait --timeout 30s", &[]);
     }
     cluster.operator.run("cluster issuer", &[]);
     cluster.operator.run("cluster rotate-ca --retire", &[]);
     for node in [0, 1] {
-        bring(&cluster, node, &folder, &["ca.pem"]);
+        install_files(&cluster, node, &dir, &["ca.pem"]);
     }
     let status = || old.attempt("status", &[]);
-    wait::until_fits("the old certificates to be refused", status, |said| said.code != 0);
+    wait::until_matches("the old certificates to be refused", status, |output| output.code != 0);
     cluster.operator.run("set-weight iad 9 --wait --timeout 30s", &[]);
     for node in reports(&cluster) {
         assert!(node["refused"].is_null(), "{node}");

@@ -1,14 +1,14 @@
 //! Tests adding, removing, replacing and draining members.
 
 use crate::failures::crashes::wait_for_sync;
-use crate::traffic::{self, gives, www};
+use crate::traffic::{self, steers_to, www};
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::{Operator, find, list};
 use gslb_tests::registers::{first, only};
 use gslb_tests::wait;
 
 #[test]
-fn a_node_is_removed_for_good_and_a_new_one_takes_its_place() {
+fn removed_node_is_replaced_by_new_node() {
     let setup = Setup::default();
     let mut cluster = Cluster::form(&setup);
     cluster.apply(&traffic::file(&[]));
@@ -17,26 +17,26 @@ fn a_node_is_removed_for_good_and_a_new_one_takes_its_place() {
     cluster.operator.run(&format!("node remove {name}"), &[]);
     // While the removed node still runs, both it and the other nodes warn about it.
     let others = only(&cluster, (gone + 1) % 3);
-    for (asked, told) in
+    for (operator, warning) in
         [(&only(&cluster, gone), "was removed from the cluster"), (&others, "still runs")]
     {
-        asked.until("status to warn about the removed node", "status", |status| {
-            status["warnings"].to_string().contains(told)
+        operator.until("status to warn about the removed node", "status", |status| {
+            status["warnings"].to_string().contains(warning)
         });
     }
     // The warning persists after a restart. A client that contacts the removed node first moves on to another node.
     cluster.nodes[gone].kill();
     cluster.nodes[gone].start();
-    let asked = only(&cluster, gone);
-    asked.wait_for("status", "was removed from the cluster");
-    let refused = asked.attempt("set-weight iad 9", &[]);
+    let removed = only(&cluster, gone);
+    removed.wait_for("status", "was removed from the cluster");
+    let refused = removed.attempt("set-weight iad 9", &[]);
     assert!(refused.err.contains("this node was removed from the cluster"), "{refused:?}");
     // The removed node does not answer DNS queries from its outdated state, and logs the reason.
     let www = www();
     wait::until("a node that was removed to close its DNS port", || {
         let (log, answer) = (cluster.nodes[gone].log(), www.send(cluster.nodes[gone].dns()));
-        let is_told = log.contains("outdated, so it does not answer DNS queries");
-        if is_told && answer.is_err() { Ok(()) } else { Err(format!("{answer:?}\n{log}")) }
+        let is_logged = log.contains("outdated, so it does not answer DNS queries");
+        if is_logged && answer.is_err() { Ok(()) } else { Err(format!("{answer:?}\n{log}")) }
     });
     let all = first(&cluster, gone);
     all.run("set-weight iad 9 --wait", &[]);
@@ -53,20 +53,21 @@ fn a_node_is_removed_for_good_and_a_new_one_takes_its_place() {
     cluster.wait_for_voters();
     let listed = cluster.operator.json("node list");
     assert_eq!(find(&listed["nodes"], "name", "n4")["id"], 4, "{listed}");
-    cluster.wait_for_answer(&[2], &www, gives(0));
+    cluster.wait_for_answer(&[2], &www, steers_to(0));
     cluster.operator.run("force fra down --for 5m --reason test --wait --timeout 30s", &[]);
     // Because iad's weight was lowered, part of its traffic goes on to the next region.
-    cluster.wait_for_answer(&[0, 1, 2], &www, |answer| gives(1)(answer) || gives(2)(answer));
+    cluster
+        .wait_for_answer(&[0, 1, 2], &www, |answer| steers_to(1)(answer) || steers_to(2)(answer));
     let twice = cluster.operator.attempt(
         "node add n4 --raft 127.0.0.1:1 --api 127.0.0.1:2 --out",
-        &[&cluster.folder().join("twice").display().to_string()],
+        &[&cluster.directory().join("twice").display().to_string()],
     );
     assert_eq!(twice.code, 1, "{twice:?}");
-    the_leader_is_replaced_by_a_voter(&cluster);
+    leader_is_replaced_by_voter(&cluster);
 }
 
 /// Checks that the leader can be replaced by another voter, and that `gslbctl` then adds that voter to its context.
-fn the_leader_is_replaced_by_a_voter(cluster: &Cluster) {
+fn leader_is_replaced_by_voter(cluster: &Cluster) {
     let leader = cluster.leader();
     let [old, by, other] = [0, 1, 2].map(|next| &cluster.nodes[(leader + next) % 3]);
     let context = cluster.operator.context();
@@ -89,7 +90,7 @@ fn wait_for(operator: &Operator, wanted: &[(&str, &str)]) {
 }
 
 #[test]
-fn a_voter_is_replaced_stood_in_for_and_drained() {
+fn drain_replace_and_autopilot_change_voters() {
     let setup = Setup::default();
     let mut cluster = Cluster::form(&setup);
     let operator = cluster.operator.clone();
@@ -99,8 +100,8 @@ fn a_voter_is_replaced_stood_in_for_and_drained() {
     operator.run(&format!("node drain {name} --reason test"), &[]);
     wait::until_true("another node to become leader", || cluster.leader() != leader);
     assert!(cluster.nodes[leader].get("/readyz").0.contains("503"));
-    let told = operator.run("status", &[]).out;
-    assert!(told.contains(&format!("node {name} is drained")), "{told}");
+    let status = operator.run("status", &[]).out;
+    assert!(status.contains(&format!("node {name} is drained")), "{status}");
     operator.run(&format!("node drain {name} --clear"), &[]);
 
     // A fourth node replaces the leader.
@@ -131,15 +132,15 @@ fn a_voter_is_replaced_stood_in_for_and_drained() {
     let dead = cluster.nodes.iter().position(|n| n.name != leader && n.name != "n5").unwrap();
     let name = cluster.nodes[dead].name.clone();
     cluster.nodes[dead].kill();
-    let stood_in: Vec<(&str, &str)> =
+    let after_promotion: Vec<(&str, &str)> =
         wanted.iter().map(|(n, _)| (*n, if *n == name { "learner" } else { "voter" })).collect();
-    wait_for(&operator, &stood_in);
+    wait_for(&operator, &after_promotion);
     let audit = operator.run("audit", &[]).out;
     assert!(audit.contains("autopilot"), "{audit}");
 }
 
 #[test]
-fn a_vote_that_the_majority_needs_is_not_taken() {
+fn demotion_that_would_lose_quorum_is_refused() {
     let mut cluster = Cluster::form(&Setup::default());
     let leader = cluster.leader();
     let others: Vec<usize> = (0..3).filter(|index| *index != leader).collect();
@@ -158,7 +159,7 @@ fn a_vote_that_the_majority_needs_is_not_taken() {
     assert!(refused.err.contains(&format!("unreachable: {silent}")), "{refused:?}");
     // The unreachable voter can be removed without losing the quorum.
     cluster.operator.run(&format!("node remove {silent}"), &[]);
-    cluster
-        .operator
-        .until("the cluster to have two nodes", "node list", |listed| list(&listed["nodes"]).len() == 2);
+    cluster.operator.until("the cluster to have two nodes", "node list", |listed| {
+        list(&listed["nodes"]).len() == 2
+    });
 }

@@ -6,20 +6,20 @@ use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
 use gslb_tests::operator::{find, list};
-use gslb_tests::registers::of_node;
+use gslb_tests::registers::for_node;
 use gslb_tests::wait;
 use serde_json::Value;
 use std::net::SocketAddr;
 
 /// Returns a node's answers for a range of clients, names and types.
 fn answers(server: SocketAddr) -> Vec<String> {
-    let mut told = Vec::new();
+    let mut answers = Vec::new();
     let mut ask = |query: Query| {
         let mut answer = query.ask(server);
         // A node that stalled for a few seconds marks its otherwise identical answers as stale. Ignore that mark.
         (answer.extended_error, answer.length) = (None, 0);
         answer.extended_text.clear();
-        told.push(format!("{answer:?}"));
+        answers.push(format!("{answer:?}"));
     };
     for number in geoip::numbers_with_one_region().into_iter().step_by(2) {
         for rtype in ["A", "AAAA", "TXT"] {
@@ -32,52 +32,52 @@ fn answers(server: SocketAddr) -> Vec<String> {
             ask(Query::new(name, rtype).tcp());
         }
     }
-    told
+    answers
 }
 
 /// Waits until the node's entry in `status` satisfies `fits`, and returns the entry.
-fn wait_for(cluster: &Cluster, node: &Node, what: &str, fits: impl Fn(&Value) -> bool) -> Value {
-    let of = |status: &Value| find(&status["nodes"], "name", &node.name).clone();
-    let what = format!("{} to {what}", node.name);
-    of(&cluster.operator.until(&what, "status", |status| fits(&of(status))))
+fn wait_for(cluster: &Cluster, node: &Node, label: &str, fits: impl Fn(&Value) -> bool) -> Value {
+    let entry = |status: &Value| find(&status["nodes"], "name", &node.name).clone();
+    let label = format!("{} to {label}", node.name);
+    entry(&cluster.operator.until(&label, "status", |status| fits(&entry(status))))
 }
 
 /// Waits until an observer follows one of the nodes in `by`, and returns the path of its feed.
-fn wait_until_fed_by(cluster: &Cluster, observer: &Node, by: &[&str]) -> Vec<String> {
+fn wait_for_upstream(cluster: &Cluster, observer: &Node, by: &[&str]) -> Vec<String> {
     let path = |node: &Value| -> Vec<String> {
         let names = list(&node["report"]["feed"]["path"]).iter();
         names.filter_map(|name| name.as_str().map(str::to_owned)).collect()
     };
-    let what = format!("follow one of {by:?}");
-    path(&wait_for(cluster, observer, &what, |node| {
+    let label = format!("follow one of {by:?}");
+    path(&wait_for(cluster, observer, &label, |node| {
         let is_fed = path(node).last().is_some_and(|last| by.contains(&&**last));
         is_fed && node["heard"] == true
     }))
 }
 
-fn same_answers(of: &Node, wanted: &[String]) {
-    let got = answers(of.dns());
+fn assert_same_answers(node: &Node, wanted: &[String]) {
+    let got = answers(node.dns());
     for (got, wanted) in got.iter().zip(wanted) {
-        assert_eq!(got, wanted, "{}", of.name);
+        assert_eq!(got, wanted, "{}", node.name);
     }
 }
 
 #[test]
-fn observers_answer_as_members_do_move_on_and_start_with_nobody_there() {
+fn observers_answer_like_members_and_survive_outages() {
     let (setup, mut cluster) = (Setup::default(), Cluster::form(&Setup::default()));
     cluster.apply(&traffic::file(&[]));
     let members: Vec<String> = cluster.nodes.iter().map(Node::raft).collect();
     // `near` gets its GeoIP data from the members, `far` is chained behind `near`, and `edge` has its own GeoIP files.
     let near = cluster.add_observer("near", &setup, &members, &[]);
     let far = cluster.add_observer("far", &setup, &[near.raft()], &[]);
-    let mut edge = cluster.add_observer("edge", &setup, &members[1..], &setup.places);
+    let mut edge = cluster.add_observer("edge", &setup, &members[1..], &setup.geoip_files);
     // `audit verify` checks only the members and does not wait for observers.
     cluster.operator.run("audit verify", &[]);
     // An observer follows the first member that it can reach, which is not always the first in its list.
-    let fed_by = wait_until_fed_by(&cluster, &near, &["n1", "n2", "n3"]);
-    let path = wait_until_fed_by(&cluster, &far, &["near"]);
+    let fed_by = wait_for_upstream(&cluster, &near, &["n1", "n2", "n3"]);
+    let path = wait_for_upstream(&cluster, &far, &["near"]);
     assert_eq!(path, [&fed_by[..], &["near".to_owned()]].concat());
-    wait_until_fed_by(&cluster, &edge, &["n2", "n3"]);
+    wait_for_upstream(&cluster, &edge, &["n2", "n3"]);
     let nodes = &cluster.operator.json("status")["nodes"];
     let edition = &find(nodes, "name", "n1")["report"]["places"]["id"];
     for observer in [&near, &far, &edge] {
@@ -90,21 +90,21 @@ fn observers_answer_as_members_do_move_on_and_start_with_nobody_there() {
     assert!(listed.contains("\"observer\""), "{listed}");
 
     // When a change with --wait returns, all observers serve it and give the same answers.
-    let line_of = "force fra down --for 5m --reason test --wait --timeout 30s";
-    let said = cluster.operator.run(line_of, &[]).out;
+    let command = "force fra down --for 5m --reason test --wait --timeout 30s";
+    let output = cluster.operator.run(command, &[]).out;
     for name in ["n1", "near", "far", "edge"] {
-        assert!(said.contains("served by") && said.contains(name), "{said}");
+        assert!(output.contains("served by") && output.contains(name), "{output}");
     }
     let wanted = answers(cluster.nodes[0].dns());
     assert!(!wanted.iter().any(|answer| answer.contains(&REGIONS[0].v4())), "fra is out");
     for observer in [&near, &far, &edge] {
-        same_answers(observer, &wanted);
+        assert_same_answers(observer, &wanted);
     }
 
-    a_frozen_one_is_named_soon(&cluster, &mut edge);
+    frozen_observer_is_reported(&cluster, &mut edge);
 
     // An observer refuses changes, which only members accept.
-    let only = of_node(&cluster, &near);
+    let only = for_node(&cluster, &near);
     let refused = only.attempt("set-weight fra 3", &[]);
     assert!(refused.code == 1 && refused.err.contains("observer"), "{refused:?}");
     let status = only.json("status");
@@ -114,7 +114,7 @@ fn observers_answer_as_members_do_move_on_and_start_with_nobody_there() {
     let dead = cluster.nodes.iter().position(|node| node.name == fed_by[0]).unwrap();
     cluster.nodes[dead].kill();
     let others = cluster.nodes.iter().map(|node| &*node.name).filter(|name| *name != fed_by[0]);
-    wait_until_fed_by(&cluster, &near, &others.collect::<Vec<_>>());
+    wait_for_upstream(&cluster, &near, &others.collect::<Vec<_>>());
     // Move the dead node to index 0, so that the following code queries live nodes.
     cluster.nodes.swap(0, dead);
     cluster.operator.run("clear fra --wait --timeout 30s", &[]);
@@ -136,15 +136,15 @@ fn observers_answer_as_members_do_move_on_and_start_with_nobody_there() {
     // Members refuse a removed observer, but it keeps answering DNS queries.
     cluster.operator.run("node remove edge", &[]);
     let is_refused = |log: &String| log.contains("was removed");
-    wait::until_fits("the removed observer to be refused", || edge.log(), is_refused);
-    same_answers(&edge, &wanted);
+    wait::until_matches("the removed observer to be refused", || edge.log(), is_refused);
+    assert_same_answers(&edge, &wanted);
     edge.kill();
 
-    they_go_on_alone(&mut cluster, [near, far]);
+    observers_work_without_members(&mut cluster, [near, far]);
 }
 
 /// Checks that `status` soon warns about a frozen observer instead of treating its last report as current.
-fn a_frozen_one_is_named_soon(cluster: &Cluster, observer: &mut Node) {
+fn frozen_observer_is_reported(cluster: &Cluster, observer: &mut Node) {
     observer.process().signal("STOP");
     cluster.operator.until("status to name the frozen observer", "status", |status| {
         status["warnings"].to_string().contains(&observer.name)
@@ -154,7 +154,7 @@ fn a_frozen_one_is_named_soon(cluster: &Cluster, observer: &mut Node) {
 
 /// Checks that, with all members down, observers keep answering, mark their answers as stale, and restart from their
 /// stored state.
-fn they_go_on_alone(cluster: &mut Cluster, mut observers: [Node; 2]) {
+fn observers_work_without_members(cluster: &mut Cluster, mut observers: [Node; 2]) {
     let query = Query::new("near.shop.example.", "A").subnet("10.3.7.0/24");
     let before = query.ask(cluster.nodes[1].dns());
     for node in &mut cluster.nodes[1..] {

@@ -14,10 +14,10 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 /// Record count and bytes per record of a 9 MB zone, which is large enough to trigger a snapshot immediately.
-const LARGE: (usize, usize) = (450, 20_000);
+const LARGE_ZONE: (usize, usize) = (450, 20_000);
 
 /// A cluster whose nodes run two versions.
-struct Mixed {
+struct MixedCluster {
     cluster: Cluster,
     old: Programs,
     new: Programs,
@@ -27,21 +27,21 @@ struct Mixed {
     generation: Value,
 }
 
-impl Mixed {
+impl MixedCluster {
     /// Sets the next weight, and retries until the change is acknowledged.
     fn write(&mut self) {
         self.weight += 1;
         let line = format!("set-weight iad {}", self.weight);
         wait::until("a change to be acknowledged", || {
-            let said = self.cluster.operator.attempt(&line, &[]);
-            if said.code == 0 { Ok(()) } else { Err(said) }
+            let output = self.cluster.operator.attempt(&line, &[]);
+            if output.code == 0 { Ok(()) } else { Err(output) }
         });
     }
 
     /// Applies a change so large that it is purged from the log immediately, then makes `next_leader`, which has purged
     /// it, the leader. A stopped node must then catch up from that leader's snapshot.
-    fn write_much(&mut self, next_leader: usize) {
-        let (records, bytes) = LARGE;
+    fn write_large_change(&mut self, next_leader: usize) {
+        let (records, bytes) = LARGE_ZONE;
         let mut zone =
             "[[zones]]\nname = \"large.example.\"\nrecords = \"\"\"\n@ 300 SOA ns1 host 1 \
                         7200 900 86400 60\n@ 300 NS ns1\nns1 300 A 192.0.2.53\n"
@@ -51,15 +51,19 @@ impl Mixed {
             let _ = writeln!(zone, "x{record} 300 TYPE65280 \\\\# {bytes} {content}");
         }
         zone.push_str("\"\"\"\n");
-        let file = self.cluster.folder().join("large.toml");
+        let file = self.cluster.directory().join("large.toml");
         std::fs::write(&file, zone + &traffic::file(&[])).unwrap();
         let before = self.newest_snapshot(next_leader);
-        assert_ne!(self.cluster.leader(), next_leader, "a leader does not purge entries that it still has to send");
+        assert_ne!(
+            self.cluster.leader(),
+            next_leader,
+            "a leader does not purge entries that it still has to send"
+        );
         // On a busy machine, the command may report an unknown outcome.
         let file = file.display().to_string();
-        let said = self.cluster.operator.attempt("apply --timeout 60s -f", &[&file]);
+        let output = self.cluster.operator.attempt("apply --timeout 60s -f", &[&file]);
         wait::until("a snapshot with the large change", || {
-            if self.newest_snapshot(next_leader) > before { Ok(()) } else { Err(&said) }
+            if self.newest_snapshot(next_leader) > before { Ok(()) } else { Err(&output) }
         });
         self.make_lead(next_leader);
         self.write();
@@ -67,14 +71,14 @@ impl Mixed {
 
     /// Returns the file name of a node's newest snapshot. Snapshot names sort by log index.
     fn newest_snapshot(&self, index: usize) -> Option<String> {
-        let folder = self.cluster.nodes[index].folder.join("data/snapshots");
-        let names = std::fs::read_dir(folder).unwrap().flatten();
+        let dir = self.cluster.nodes[index].directory.join("data/snapshots");
+        let names = std::fs::read_dir(dir).unwrap().flatten();
         let names = names.map(|entry| entry.file_name().to_string_lossy().into_owned());
         names.filter(|name| name.ends_with(".snp")).max()
     }
 
     /// Restarts a node with another version, while the other nodes answer queries and accept changes.
-    fn replace(&mut self, index: usize, with: &Programs, much: Option<usize>) {
+    fn replace(&mut self, index: usize, with: &Programs, snapshot_leader: Option<usize>) {
         let others = (0..3).filter(|other| *other != index);
         let load = Load::start(&others.map(|i| self.cluster.nodes[i].dns()).collect::<Vec<_>>());
         assert_eq!(
@@ -83,21 +87,21 @@ impl Mixed {
             "{}",
             self.cluster.nodes[index].log()
         );
-        match much {
-            Some(next_leader) => self.write_much(next_leader),
+        match snapshot_leader {
+            Some(next_leader) => self.write_large_change(next_leader),
             None => self.write(),
         }
         self.cluster.nodes[index].program = with.node();
         self.cluster.nodes[index].start();
         wait_for_sync(&self.cluster);
         self.write();
-        let (asked, wrong) = load.finish();
-        assert!(wrong.is_empty(), "{} of {asked} queries: {:?}", wrong.len(), wrong.first());
-        self.nothing_is_lost();
+        let (sent, wrong) = load.finish();
+        assert!(wrong.is_empty(), "{} of {sent} queries: {:?}", wrong.len(), wrong.first());
+        self.assert_no_change_lost();
     }
 
     /// Asserts that the cluster has the last acknowledged weight.
-    fn nothing_is_lost(&self) {
+    fn assert_no_change_lost(&self) {
         let status = self.cluster.operator.json("status --consistency linearizable");
         let regions = status["regions"].as_array().unwrap();
         let iad = regions.iter().find(|region| region["id"] == "iad").unwrap();
@@ -111,16 +115,20 @@ impl Mixed {
 
     /// Asserts that the cluster still writes the old generation, and that `status` lists the nodes in `behind` as the
     /// cause.
-    fn is_unfinished(&self, asked: usize, behind: &[usize]) {
+    fn assert_upgrade_unfinished(&self, queried: usize, behind: &[usize]) {
         if !self.raises_generation() {
             return;
         }
         let status = wait::until("status to report the unfinished upgrade", || {
-            let status = self.status(asked);
-            let told = status["warnings"].to_string();
+            let status = self.status(queried);
+            let warnings = status["warnings"].to_string();
             let runs = |i: &usize| format!("{} runs an older version", self.cluster.nodes[*i].name);
-            let all = behind.iter().all(|index| told.contains(&runs(index)));
-            if all && told.contains("the upgrade is not finished") { Ok(status) } else { Err(told) }
+            let all = behind.iter().all(|index| warnings.contains(&runs(index)));
+            if all && warnings.contains("the upgrade is not finished") {
+                Ok(status)
+            } else {
+                Err(warnings)
+            }
         });
         assert_eq!(status["generation"], self.generation, "{status}");
     }
@@ -131,15 +139,15 @@ impl Mixed {
     }
 
     /// Returns whether the old version's format is too old for the change that `write_something_new` makes.
-    fn knows_less(&self) -> bool {
+    fn old_version_lacks_feature(&self) -> bool {
         self.generation == 2
     }
 
     /// Sends a change that needs a newer format to a node of the new version, and returns the output.
     fn write_something_new(&self, index: usize) -> String {
-        let said = only(&self.cluster, index)
+        let output = only(&self.cluster, index)
             .attempt("rule add wipes max-removal --json", &["--reason", "CHG-1"]);
-        format!("{}{}", said.out, said.err)
+        format!("{}{}", output.out, output.err)
     }
 
     /// Makes a node the leader by briefly draining the other two.
@@ -162,25 +170,25 @@ impl Mixed {
 }
 
 #[test]
-fn nodes_are_upgraded_one_by_one_from_the_first_release() {
+fn rolling_upgrade_from_first_release() {
     upgrade_from(RELEASED[0]);
 }
 
 #[test]
-fn nodes_are_upgraded_one_by_one_from_the_second_release() {
+fn rolling_upgrade_from_second_release() {
     upgrade_from(RELEASED[1]);
 }
 
 #[test]
-fn nodes_are_upgraded_one_by_one_from_the_third_release() {
+fn rolling_upgrade_from_third_release() {
     upgrade_from(RELEASED[2]);
 }
 
 #[test]
-fn the_previous_gslbctl_saves_backups_until_they_need_the_new_format() {
+fn previous_gslbctl_saves_backups_until_format_changes() {
     let old = match old::release(RELEASED[2]) {
         Ok(programs) => programs,
-        Err(why) => return programs::skip(RELEASED[2], &why),
+        Err(reason) => return programs::skip(RELEASED[2], &reason),
     };
     let mut cluster = Cluster::form(&Setup { nodes: 1, programs: old.clone(), ..Setup::default() });
     cluster.apply(&traffic::file(&[]));
@@ -193,7 +201,7 @@ fn the_previous_gslbctl_saves_backups_until_they_need_the_new_format() {
     });
     let mut previous = new.clone();
     previous.program = old.ctl();
-    let file = cluster.folder().join("lab.gslb").display().to_string();
+    let file = cluster.directory().join("lab.gslb").display().to_string();
     previous.run("snapshot save", &[&file]);
     new.run("audit retention --max-records 1000000 --reason CHG-1", &[]);
     let refused = previous.attempt("snapshot save", &[&file]);
@@ -206,24 +214,24 @@ fn the_previous_gslbctl_saves_backups_until_they_need_the_new_format() {
 fn upgrade_from(commit: &str) {
     let old = match old::release(commit) {
         Ok(programs) => programs,
-        Err(why) => return programs::skip(commit, &why),
+        Err(reason) => return programs::skip(commit, &reason),
     };
     let setup = Setup { programs: old.clone(), ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
     let from = [cluster.nodes[0].raft(), cluster.nodes[1].raft()];
-    let mut edge = cluster.add_observer("edge", &setup, &from, &setup.places);
+    let mut edge = cluster.add_observer("edge", &setup, &from, &setup.geoip_files);
     cluster.apply(&traffic::file(&[]));
     let leader = cluster.leader();
     let [first, second] = [(leader + 1) % 3, (leader + 2) % 3];
     let new = Programs::built();
     let generation = cluster.operator.json("status")["generation"].clone();
-    let mut mixed = Mixed { cluster, old, new: new.clone(), weight: 100, generation };
+    let mut mixed = MixedCluster { cluster, old, new: new.clone(), weight: 100, generation };
 
     // A node of the new version catches up from an old leader's snapshot, and can still be downgraded.
     mixed.make_lead(leader);
     mixed.replace(first, &new, Some(second));
     assert!(mixed.logged(first, "installed a snapshot"));
-    mixed.is_unfinished(first, &[leader, second]);
+    mixed.assert_upgrade_unfinished(first, &[leader, second]);
     let old = mixed.old.clone();
     mixed.replace(first, &old, None);
     mixed.replace(first, &new, None);
@@ -234,25 +242,25 @@ fn upgrade_from(commit: &str) {
     wait::until("an upgraded leader to refuse the new feature with a reason", || {
         // Another node may have become leader during the previous writes.
         mixed.make_lead(first);
-        if !mixed.knows_less() {
+        if !mixed.old_version_lacks_feature() {
             return Ok(());
         }
         let refused = mixed.write_something_new(first);
-        let told = ["upgrade_unfinished", "runs an older version (format generation 2)"];
-        if told.iter().all(|part| refused.contains(part)) { Ok(()) } else { Err(refused) }
+        let expected = ["upgrade_unfinished", "runs an older version (format generation 2)"];
+        if expected.iter().all(|part| refused.contains(part)) { Ok(()) } else { Err(refused) }
     });
-    mixed.is_unfinished(first, &[leader, second]);
+    mixed.assert_upgrade_unfinished(first, &[leader, second]);
     mixed.replace(second, &new, None);
-    mixed.is_unfinished(first, &[leader]);
+    mixed.assert_upgrade_unfinished(first, &[leader]);
 
     mixed.replace(leader, &new, None);
     wait::until("status to name the observer that cannot follow yet", || {
-        let told = mixed.status(leader)["warnings"].to_string();
-        let is_named = told.contains("observer edge runs an older version");
-        if is_named == mixed.raises_generation() { Ok(()) } else { Err(told) }
+        let warnings = mixed.status(leader)["warnings"].to_string();
+        let is_named = warnings.contains("observer edge runs an older version");
+        if is_named == mixed.raises_generation() { Ok(()) } else { Err(warnings) }
     });
     // A member reports support for a newer generation only once it has reports from the observers that follow it.
-    if mixed.knows_less() {
+    if mixed.old_version_lacks_feature() {
         let refused = mixed.write_something_new(first);
         assert!(refused.contains("upgrade_unfinished"), "{refused}");
     }
@@ -268,24 +276,28 @@ fn upgrade_from(commit: &str) {
         }
     });
     mixed.write();
-    let taken = mixed.write_something_new(first);
-    assert!(taken.contains("\"revision\""), "{taken}");
+    let accepted = mixed.write_something_new(first);
+    assert!(accepted.contains("\"revision\""), "{accepted}");
     assert!(!mixed.status(first)["warnings"].to_string().contains("upgrade"));
     if mixed.raises_generation() {
-        an_old_program_refuses_what_is_written_now(&mut mixed, second);
+        old_binary_refuses_new_format(&mut mixed, second);
     }
-    mixed.nothing_is_lost();
+    mixed.assert_no_change_lost();
 }
 
-fn an_old_program_refuses_what_is_written_now(mixed: &mut Mixed, index: usize) {
+fn old_binary_refuses_new_format(mixed: &mut MixedCluster, index: usize) {
     assert_eq!(mixed.cluster.nodes[index].stop(), Some(0));
     let before = mixed.cluster.nodes[index].log().len();
     mixed.cluster.nodes[index].program = mixed.old.node();
     mixed.cluster.nodes[index].start();
     wait::until("the old binary to refuse the new format", || {
         let log = mixed.cluster.nodes[index].log();
-        let told = log.get(before..).unwrap_or_default().to_owned();
-        if told.contains("must be upgraded before it can follow") { Ok(()) } else { Err(told) }
+        let new_lines = log.get(before..).unwrap_or_default().to_owned();
+        if new_lines.contains("must be upgraded before it can follow") {
+            Ok(())
+        } else {
+            Err(new_lines)
+        }
     });
     mixed.write();
     mixed.cluster.nodes[index].kill();

@@ -1,12 +1,12 @@
 //! Tests every kind of large change against a budget that is too small for any growth.
 
-use crate::dns::secondary_zones::{declared, wait_for_serial, with_key, zone};
-use crate::traffic::{self, gives};
+use crate::dns::secondary_zones::{secondary_zone_toml, wait_for_serial, with_key, zone};
+use crate::traffic::{self, steers_to};
 use gslb_test_geoip::Database;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
-use gslb_tests::name_server::{Maker, NameServer};
-use gslb_tests::operator::{Operator, Said, list};
+use gslb_tests::name_server::{NameServer, Vendor};
+use gslb_tests::operator::{CommandOutput, Operator, list};
 use gslb_tests::{programs, tree};
 use std::fmt::Write as _;
 use std::fs;
@@ -18,12 +18,12 @@ const FORCE: &str = "--override-safety --reason CHG-1";
 fn shrink_budget(cluster: &mut Cluster, node: usize) {
     cluster.nodes[node].restart_with(|text| format!("{text}\n[budget]\nmemory_mib = 1\n"));
     let context = fs::read_to_string(cluster.operator.context()).unwrap();
-    for asked in &cluster.nodes {
+    for member in &cluster.nodes {
         let mut fields: toml::Table = context.parse().unwrap();
-        fields["servers"] = vec![format!("https://{}", asked.api())].into();
-        let only_asked = cluster.operator.context().with_file_name("one-node.toml");
-        fs::write(&only_asked, fields.to_string()).unwrap();
-        Operator::new(&only_asked).until("the budget", "status", |status| {
+        fields["servers"] = vec![format!("https://{}", member.api())].into();
+        let single_node_context = cluster.operator.context().with_file_name("one-node.toml");
+        fs::write(&single_node_context, fields.to_string()).unwrap();
+        Operator::new(&single_node_context).until("the budget", "status", |status| {
             let mut nodes = list(&status["nodes"]).iter();
             nodes.any(|node| node["report"]["budget"]["memory_bytes"] == 1 << 20)
         });
@@ -44,10 +44,11 @@ fn with_records(count: usize) -> String {
 }
 
 #[track_caller]
-fn assert_refused(said: &Said, texts: &[&str]) {
-    let all = format!("{}{}", said.out, said.err).split_whitespace().collect::<Vec<_>>().join(" ");
+fn assert_refused(output: &CommandOutput, texts: &[&str]) {
+    let all =
+        format!("{}{}", output.out, output.err).split_whitespace().collect::<Vec<_>>().join(" ");
     let has_all = ["exceeds the budget"].iter().chain(texts).all(|text| all.contains(text));
-    assert!(said.code != 0 && has_all, "{said:?}");
+    assert!(output.code != 0 && has_all, "{output:?}");
 }
 
 fn wait_until_no_refusal(operator: &Operator) {
@@ -57,7 +58,7 @@ fn wait_until_no_refusal(operator: &Operator) {
 }
 
 #[test]
-fn the_smallest_member_limits_applies_and_previews_but_no_rollback_or_drain() {
+fn smallest_budget_limits_applies_but_not_rollbacks() {
     let mut cluster = traffic::cluster(3);
     let small = (cluster.leader() + 1) % 3;
     shrink_budget(&mut cluster, small);
@@ -79,11 +80,11 @@ fn the_smallest_member_limits_applies_and_previews_but_no_rollback_or_drain() {
     cluster.wait_for_answer(&[0, 1, 2], &added, |answer| answer.rcode == "NOERROR");
     operator.run("record set one.shop.example TXT more", &[]);
     operator.run("drain fra --for 10m --reason INC-1", &[]);
-    cluster.wait_for_answer(&[0, 1, 2], &traffic::www(), gives(1));
+    cluster.wait_for_answer(&[0, 1, 2], &traffic::www(), steers_to(1));
 }
 
 #[test]
-fn signing_a_zone_is_tried_and_a_rollover_that_costs_no_more_passes() {
+fn budget_limits_signing_but_not_plain_rollover() {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     // A rollover can start only once the unsigned zone has expired from caches.
     let short_lived = zone(1, &records(300)).replace(" 60", " 1");
@@ -92,8 +93,8 @@ fn signing_a_zone_is_tried_and_a_rollover_that_costs_no_more_passes() {
     shrink_budget(&mut cluster, 0);
     let operator = &cluster.operator;
     for line in ["--reason CHG-1 --plan", "--reason CHG-1"] {
-        let said = operator.attempt(&format!("dnssec enable shop.example {line}"), &[]);
-        assert_refused(&said, &["signing the zone shop.example.", "zone shop.example. ("]);
+        let output = operator.attempt(&format!("dnssec enable shop.example {line}"), &[]);
+        assert_refused(&output, &["signing the zone shop.example.", "zone shop.example. ("]);
     }
     operator.run(&format!("dnssec enable shop.example --wait {FORCE}"), &[]);
     operator.wait_for("audit --json", "CHG-1 (with --override-safety)");
@@ -104,13 +105,13 @@ fn signing_a_zone_is_tried_and_a_rollover_that_costs_no_more_passes() {
 }
 
 #[test]
-fn a_geoip_rollout_is_tried_and_its_rollback_is_not() {
+fn budget_limits_geoip_rollout_but_not_rollback() {
     let mut cluster = traffic::cluster(1);
     shrink_budget(&mut cluster, 0);
     let operator = &cluster.operator;
     let small = tree::data("place/lab/lab-city.mmdb").display().to_string();
     let [city, isp] = [Database::City, Database::Isp]
-        .map(|database| database.write_to(cluster.folder()).display().to_string());
+        .map(|database| database.write_to(cluster.directory()).display().to_string());
     let refused = operator.attempt("geo rollout", &[&city, &isp]);
     assert_refused(&refused, &["this GeoIP data", "file Test-Isp.mmdb ("]);
     assert!(operator.json("geo status")["next"].is_null());
@@ -120,7 +121,7 @@ fn a_geoip_rollout_is_tried_and_its_rollback_is_not() {
 }
 
 #[test]
-fn a_refused_latency_table_shows_in_status_and_an_admin_can_force_it() {
+fn refused_latency_table_is_reported_and_forced() {
     let mut cluster = traffic::cluster(1);
     cluster.apply(&traffic::file(&[]).replace("kind = \"proximity\"", "kind = \"latency\""));
     shrink_budget(&mut cluster, 0);
@@ -132,13 +133,13 @@ fn a_refused_latency_table_shows_in_status_and_an_admin_can_force_it() {
     let mut report = Command::new(programs::gslbctl());
     report.arg("--context").arg(cluster.operator.context());
     report.args(["latency", "report", "--region", "fra"]).stdin(fs::File::open(log).unwrap());
-    assert_eq!(Said::of(&report.output().unwrap()).code, 0);
+    assert_eq!(CommandOutput::from_output(&report.output().unwrap()).code, 0);
     let status =
         cluster.operator.wait_for("status --json", "the new latency table exceeds the budget");
     assert!(status.contains("over_budget") && status.contains("latency resume"), "{status}");
 
     let (admin, force) = (&cluster.operator, format!("latency resume {FORCE}"));
-    let directory = cluster.folder().join("on-call");
+    let directory = cluster.directory().join("on-call");
     admin.run("token add on-call --role operator --out", &[directory.to_str().unwrap()]);
     let refused = Operator::new(&directory.join("ctl.toml")).attempt(&force, &[]);
     assert!(refused.code == 1 && refused.err.contains("admin"), "{refused:?}");
@@ -151,14 +152,14 @@ fn a_refused_latency_table_shows_in_status_and_an_admin_can_force_it() {
 }
 
 #[test]
-fn a_refused_transfer_shows_in_status_and_an_admin_can_force_it() {
+fn refused_transfer_is_reported_and_forced() {
     let Some(()) = programs::need(&["knotd", "dig"]) else { return };
     let (mut cluster, apex) = (with_key(1), "other.example");
-    let mut primary = NameServer::new(Maker::Knot, &[apex]);
+    let mut primary = NameServer::new(Vendor::Knot, &[apex]);
     primary.notify = vec![cluster.nodes[0].dns()];
     primary.write_zone(apex, &zone(1, &records(10)));
     primary.start();
-    cluster.apply(&declared(apex, &primary));
+    cluster.apply(&secondary_zone_toml(apex, &primary));
     wait_for_serial(&cluster, apex, 1);
     shrink_budget(&mut cluster, 0);
 
@@ -173,15 +174,15 @@ fn a_refused_transfer_shows_in_status_and_an_admin_can_force_it() {
 }
 
 #[test]
-fn a_catalog_and_each_of_its_zones_are_tried_and_forced_separately() {
+fn catalog_and_member_zones_are_forced_separately() {
     let Some(()) = programs::need(&["knotd", "dig"]) else { return };
     let (mut cluster, catalog, member) = (with_key(1), "catalog.invalid", "member.example");
-    let mut primary = NameServer::new(Maker::Knot, &[catalog, member]);
+    let mut primary = NameServer::new(Vendor::Knot, &[catalog, member]);
     primary.notify = vec![cluster.nodes[0].dns()];
     primary.write_zone(catalog, &zone(1, "version TXT 2"));
     primary.write_zone(member, &zone(1, &records(500)));
     primary.start();
-    cluster.apply(&(declared(catalog, &primary) + "catalog = true\n"));
+    cluster.apply(&(secondary_zone_toml(catalog, &primary) + "catalog = true\n"));
     cluster
         .operator
         .until("the catalog", "zone list", |listed| listed["zones"][0]["primary"]["serial"] == 1);
@@ -201,8 +202,8 @@ fn a_catalog_and_each_of_its_zones_are_tried_and_forced_separately() {
 }
 
 #[test]
-fn a_refused_scheduled_rollover_shows_in_status_and_an_admin_can_force_it() {
-    let Some(()) = programs::need_wrong_clock() else { return };
+fn refused_scheduled_rollover_is_reported_and_forced() {
+    let Some(()) = programs::need_libfaketime() else { return };
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let short_lived = zone(1, &records(2_000)).replace(" 60", " 1");
     cluster

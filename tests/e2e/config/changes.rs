@@ -1,6 +1,6 @@
 //! Tests that all nodes serve the changes that an operator makes.
 
-use crate::traffic::{self, REGIONS, gives, www};
+use crate::traffic::{self, REGIONS, steers_to, www};
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
@@ -14,63 +14,63 @@ use std::collections::BTreeSet;
 /// Waits until every node answers with `region`. The change used `--wait`, so only a node that was unreachable at the
 /// time may lag.
 fn assert_all(cluster: &Cluster, query: &Query, region: usize) {
-    cluster.wait_for_answer(&[0, 1, 2], query, gives(region));
+    cluster.wait_for_answer(&[0, 1, 2], query, steers_to(region));
 }
 
 /// Returns the distinct addresses with which a node answers `name` across many clients.
-fn seen(node: &Node, name: &str) -> BTreeSet<String> {
+fn distinct_answers(node: &Node, name: &str) -> BTreeSet<String> {
     let clients = (0..240).map(|n| format!("10.{}.{n}.0/24", 1 + n % 36));
     let ask = |client: String| Query::new(name, "A").subnet(&client).ask(node.dns()).data();
     clients.flat_map(ask).collect()
 }
 
 #[test]
-fn three_nodes_follow_what_an_operator_changes() {
+fn all_nodes_serve_operator_changes() {
     let cluster = traffic::cluster(3);
     assert_all(&cluster, &www(), 0);
-    an_export_applied_again_changes_nothing(&cluster);
-    a_file_with_faults_is_refused_whole(&cluster);
-    a_weight_of_zero_empties_a_region_until_it_is_cleared(&cluster);
-    overrides_move_traffic_and_end_when_they_are_cleared(&cluster);
+    reapplied_export_changes_nothing(&cluster);
+    invalid_file_is_refused_entirely(&cluster);
+    zero_weight_empties_region_until_cleared(&cluster);
+    overrides_move_traffic_until_cleared(&cluster);
     every_node_takes_commands(&cluster);
-    the_cluster_says_what_it_does(&cluster);
-    both_families_lead_to_one_region_on_every_node(&cluster);
-    metrics_and_readiness_are_told(&cluster);
+    status_and_explain_describe_the_cluster(&cluster);
+    a_and_aaaa_get_same_region_across_nodes(&cluster);
+    metrics_and_readiness_are_served(&cluster);
 }
 
 /// Number of names at which `gslbctl` sends only the changed parts of a file.
-const LARGE: usize = 5_200;
+const LARGE_NAME_COUNT: usize = 5_200;
 
 #[test]
-fn a_large_file_is_followed_by_what_changed_of_it() {
+fn large_file_is_applied_incrementally() {
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let large = |gone: usize, nearest: usize| {
         let mut file = TrafficFile::extending(traffic::file(&[]));
-        for name in (0..LARGE).filter(|name| *name != gone) {
+        for name in (0..LARGE_NAME_COUNT).filter(|name| *name != gone) {
             let policy = if name == nearest { "nearest" } else { "first-fra" };
             file.name(format!("n{name}.shop.example."), "web").policy(policy);
         }
         file.finish()
     };
-    cluster.apply(&large(LARGE, LARGE));
+    cluster.apply(&large(LARGE_NAME_COUNT, LARGE_NAME_COUNT));
     let applied = cluster.apply(&large(17, 4_000));
     let paths: Vec<&str> = applied["changes"]
         .as_array()
         .unwrap()
         .iter()
-        .filter_map(|of| of["path"].as_str())
+        .filter_map(|change| change["path"].as_str())
         .collect();
     assert_eq!(paths, ["names[n17.shop.example.]", "names[n4000.shop.example.]"], "{applied}");
-    let asked =
+    let query =
         |name: &str| Query::new(name, "A").subnet("10.3.1.0/24").ask(cluster.nodes[0].dns());
-    assert_eq!(asked("n17.shop.example.").rcode, "NXDOMAIN");
-    assert_eq!(asked("n18.shop.example.").data(), [REGIONS[0].v4()]);
-    assert_eq!(asked("n4000.shop.example.").data(), asked("near.shop.example.").data());
+    assert_eq!(query("n17.shop.example.").rcode, "NXDOMAIN");
+    assert_eq!(query("n18.shop.example.").data(), [REGIONS[0].v4()]);
+    assert_eq!(query("n4000.shop.example.").data(), query("near.shop.example.").data());
     let again = cluster.apply(&large(17, 4_000));
     assert_eq!(again["changes"], Value::Array(Vec::new()), "{again}");
 }
 
-fn metrics_and_readiness_are_told(cluster: &Cluster) {
+fn metrics_and_readiness_are_served(cluster: &Cluster) {
     for node in &cluster.nodes {
         let (status, ready) = node.get("/readyz");
         assert!(status.contains("200"), "{status} {ready}");
@@ -85,7 +85,7 @@ fn metrics_and_readiness_are_told(cluster: &Cluster) {
     assert!(status.contains("404"), "operators need a certificate: {status}");
 }
 
-fn an_export_applied_again_changes_nothing(cluster: &Cluster) {
+fn reapplied_export_changes_nothing(cluster: &Cluster) {
     let first = cluster.operator.run("export", &[]).out;
     let applied = cluster.apply(&first);
     assert_eq!(applied["changes"], Value::Array(Vec::new()), "{applied}");
@@ -95,47 +95,50 @@ fn an_export_applied_again_changes_nothing(cluster: &Cluster) {
     assert_eq!(cluster.operator.run("export", &[]).out, first, "a dry run changes nothing");
 }
 
-fn a_file_with_faults_is_refused_whole(cluster: &Cluster) {
+fn invalid_file_is_refused_entirely(cluster: &Cluster) {
     let before = cluster.operator.run("export", &[]).out;
     let broken = traffic::file(&[])
         .replace("order = [\"fra\", \"iad\", \"sin\"]", "order = [\"fra\", \"nowhere\"]")
         .replace("pool = \"web\"\npolicy = \"nearest\"", "pool = \"none\"\npolicy = \"nearest\"");
-    let said = cluster.operator.attempt("apply -f", &[&cluster.write("broken.toml", broken)]);
-    assert_eq!(said.code, 2, "{said:?}");
+    let output = cluster.operator.attempt("apply -f", &[&cluster.write("broken.toml", broken)]);
+    assert_eq!(output.code, 2, "{output:?}");
     for word in ["broken.toml", "nowhere", "there is no pool none", "names[near.shop.example.]"] {
-        assert!(said.err.contains(word), "{word} in {}", said.err);
+        assert!(output.err.contains(word), "{word} in {}", output.err);
     }
     assert_eq!(cluster.operator.run("export", &[]).out, before);
 }
 
-fn a_weight_of_zero_empties_a_region_until_it_is_cleared(cluster: &Cluster) {
+fn zero_weight_empties_region_until_cleared(cluster: &Cluster) {
     let name = "shares.shop.example.";
-    assert_eq!(seen(&cluster.nodes[0], name).len(), 3);
+    assert_eq!(distinct_answers(&cluster.nodes[0], name).len(), 3);
     let set = cluster.operator.json("set-weight fra 0 --wait --timeout 30s");
     assert!(set["revision"].as_str().is_some_and(|r| r.contains('.')), "{set}");
-    let wait_until_it_is = |given: bool| {
-        let is_given = |node: &Node| seen(node, name).contains(&REGIONS[0].v4());
+    let wait_until_in_answers = |given: bool| {
+        let is_given = |node: &Node| distinct_answers(node, name).contains(&REGIONS[0].v4());
         wait::until_true("every node to serve the weight", || {
             cluster.nodes.iter().all(|node| is_given(node) == given)
         });
     };
-    wait_until_it_is(false);
+    wait_until_in_answers(false);
     cluster.apply(&traffic::file(&[]));
-    assert!(!seen(&cluster.nodes[1], name).contains(&REGIONS[0].v4()), "the runtime weight must survive an apply");
+    assert!(
+        !distinct_answers(&cluster.nodes[1], name).contains(&REGIONS[0].v4()),
+        "the runtime weight must survive an apply"
+    );
     let status = cluster.operator.json("status");
     let fra = find(&status["regions"], "id", "fra");
     assert_eq!((&fra["weight"], &fra["declared"]), (&0.into(), &60.into()), "{fra}");
     cluster.operator.run("set-weight fra --clear --wait --timeout 30s", &[]);
-    wait_until_it_is(true);
+    wait_until_in_answers(true);
     cluster.operator.run("set-weight iad 0 --pool web --wait --timeout 30s", &[]);
-    assert!(!seen(&cluster.nodes[2], name).contains(&REGIONS[1].v4()));
+    assert!(!distinct_answers(&cluster.nodes[2], name).contains(&REGIONS[1].v4()));
     cluster.operator.run("set-weight iad --clear --pool web --wait --timeout 30s", &[]);
     let refused = cluster.operator.attempt("set-weight nowhere 5", &[]);
     assert_eq!(refused.code, 1, "{refused:?}");
     assert!(refused.err.contains("nowhere"), "{refused:?}");
 }
 
-fn overrides_move_traffic_and_end_when_they_are_cleared(cluster: &Cluster) {
+fn overrides_move_traffic_until_cleared(cluster: &Cluster) {
     let operator = &cluster.operator;
     for (change, region) in [
         ("force fra down --for 30m --wait --timeout 30s --reason test", 1),
@@ -151,13 +154,13 @@ fn overrides_move_traffic_and_end_when_they_are_cleared(cluster: &Cluster) {
     }
     operator.run("clear web-fra-4 --wait --timeout 30s", &[]);
     assert_all(cluster, &www(), 0);
-    overrides_of_one_pool_leave_the_others(cluster);
+    pool_override_affects_only_that_pool(cluster);
     let refused = operator.attempt("force fra down --for 73h --reason test", &[]);
     assert_ne!(refused.code, 0, "{refused:?}");
     assert_eq!(operator.json("clear fra")["change"], "no changes");
 }
 
-fn overrides_of_one_pool_leave_the_others(cluster: &Cluster) {
+fn pool_override_affects_only_that_pool(cluster: &Cluster) {
     let operator = &cluster.operator;
     operator.run("drain fra --pool web --for 30m --reason test --wait --timeout 30s", &[]);
     assert_all(cluster, &www(), 1);
@@ -165,16 +168,19 @@ fn overrides_of_one_pool_leave_the_others(cluster: &Cluster) {
     assert_eq!((&listed[0]["scope"], &listed[0]["pool"]), (&"pool".into(), &"web".into()));
     let explained = operator.run("explain www.shop.example. --client 10.28.0.9", &[]).out;
     assert!(explained.contains("drained (override of its pool in its region)"), "{explained}");
-    let said = operator
+    let output = operator
         .run("force fra up --pool web --for 30m --reason test --wait --timeout 30s", &[])
         .out;
-    assert!(said.contains("replaces the drain by admin ("), "{said}");
+    assert!(output.contains("replaces the drain by admin ("), "{output}");
     assert_all(cluster, &www(), 0);
     // The more restrictive override wins: forcing the region down overrules an earlier force-up of its pool.
     operator.run("force fra down --for 30m --reason test --wait --timeout 30s", &[]);
     assert_all(cluster, &www(), 1);
-    let said = operator.run("force web-fra-4 up --for 30m --reason test", &[]).out;
-    assert!(said.contains("it stays out: the force down on region fra takes precedence"), "{said}");
+    let output = operator.run("force web-fra-4 up --for 30m --reason test", &[]).out;
+    assert!(
+        output.contains("it stays out: the force down on region fra takes precedence"),
+        "{output}"
+    );
     operator.run("clear web-fra-4 --wait --timeout 30s", &[]);
     let (_, metrics) = cluster.nodes[1].get("/metrics");
     for line in ["gslb_overrides{kind=\"force_up\"} 1", "gslb_overrides{kind=\"force_down\"} 1"] {
@@ -199,25 +205,25 @@ fn every_node_takes_commands(cluster: &Cluster) {
     }
 }
 
-fn the_cluster_says_what_it_does(cluster: &Cluster) {
+fn status_and_explain_describe_the_cluster(cluster: &Cluster) {
     // Counts the distinct values of a field in the nodes' reports.
-    let differ = |status: &Value, of: fn(&Value) -> &Value| {
+    let count_distinct = |status: &Value, field: fn(&Value) -> &Value| {
         list(&status["nodes"])
             .iter()
-            .map(|n| of(&n["report"]).to_string())
+            .map(|n| field(&n["report"]).to_string())
             .collect::<BTreeSet<_>>()
             .len()
     };
     let status = cluster.operator.until("all to serve one revision", "status", |status| {
-        list(&status["nodes"]).len() == 3 && differ(status, |report| &report["served"]) == 1
+        list(&status["nodes"]).len() == 3 && count_distinct(status, |report| &report["served"]) == 1
     });
-    let editions = differ(&status, |report| &report["places"]["id"]);
+    let editions = count_distinct(&status, |report| &report["places"]["id"]);
     assert_eq!(editions, 1, "all nodes must use the same GeoIP data: {status}");
     for line in ["status", "health", "audit", "overrides", "node list"] {
-        let said = cluster.operator.run(line, &[]);
+        let output = cluster.operator.run(line, &[]);
         assert!(
-            !said.out.is_empty() && !said.out.contains('\x1b'),
-            "no colour in a pipe: {said:?}"
+            !output.out.is_empty() && !output.out.contains('\x1b'),
+            "no colour in a pipe: {output:?}"
         );
     }
     let explain = cluster.operator.json("explain near.shop.example. --client 10.28.0.9");
@@ -232,7 +238,7 @@ fn the_cluster_says_what_it_does(cluster: &Cluster) {
     assert!(!nothing.is_empty());
 }
 
-fn both_families_lead_to_one_region_on_every_node(cluster: &Cluster) {
+fn a_and_aaaa_get_same_region_across_nodes(cluster: &Cluster) {
     let name = "shares.shop.example.";
     let mut differ = 0;
     for client in 0..60 {

@@ -3,7 +3,7 @@
 use crate::traffic;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
-use gslb_tests::operator::Said;
+use gslb_tests::operator::CommandOutput;
 use gslb_tests::wait;
 use nix::pty::openpty;
 use serde_json::Value;
@@ -22,50 +22,50 @@ ns1 300 A 192.0.2.53
 "#;
 
 /// Runs `gslbctl` in a pseudo-terminal, and responds to its confirmation prompt with `answer`.
-fn at_terminal(cluster: &Cluster, arguments: &[&str], answer: &str) -> Said {
+fn at_terminal(cluster: &Cluster, arguments: &[&str], answer: &str) -> CommandOutput {
     let terminal = openpty(None, None).unwrap();
-    let (mut screen, theirs) = (File::from(terminal.master), terminal.slave);
+    let (mut screen, slave) = (File::from(terminal.master), terminal.slave);
     let mut child = Command::new(&cluster.operator.program)
         .arg("--context")
         .arg(cluster.operator.context())
         .args(arguments)
-        .stdin(theirs.try_clone().unwrap())
-        .stderr(theirs)
+        .stdin(slave.try_clone().unwrap())
+        .stderr(slave)
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let (mut told, mut some) = (Vec::new(), [0; 1_024]);
+    let (mut output, mut buffer) = (Vec::new(), [0; 1_024]);
     // The read fails once the child has closed its end of the terminal.
-    while let Ok(length @ 1..) = screen.read(&mut some) {
-        told.extend_from_slice(&some[..length]);
-        if told.ends_with(b"Continue? [y/N] ") {
+    while let Ok(length @ 1..) = screen.read(&mut buffer) {
+        output.extend_from_slice(&buffer[..length]);
+        if output.ends_with(b"Continue? [y/N] ") {
             screen.write_all(answer.as_bytes()).unwrap();
         }
     }
     let mut out = String::new();
     child.stdout.take().unwrap().read_to_string(&mut out).unwrap();
     let code = child.wait().unwrap().code().unwrap_or(-1);
-    Said { out, err: String::from_utf8_lossy(&told).replace("\r\n", "\n"), code }
+    CommandOutput { out, err: String::from_utf8_lossy(&output).replace("\r\n", "\n"), code }
 }
 
-fn ask_until_it_counts(cluster: &Cluster, query: &Query) -> Value {
-    let ask_and_try = || {
+fn query_until_counted(cluster: &Cluster, query: &Query) -> Value {
+    let query_and_preview = || {
         cluster.nodes.iter().for_each(|node| drop(query.ask(node.dns())));
         cluster.apply_dry(OTHER)["removal"].clone()
     };
-    wait::until_fits("the nodes to count the queries", ask_and_try, |removal| {
+    wait::until_matches("the nodes to count the queries", query_and_preview, |removal| {
         removal["queries"].as_f64() > Some(0.0)
     })
 }
 
 #[test]
-fn a_file_of_another_team_does_not_pass_unasked_and_is_taken_back() {
+fn mistaken_apply_needs_confirmation_and_can_be_undone() {
     let cluster = Cluster::form(&Setup::default());
     let operator = &cluster.operator;
     let first = cluster.apply(&traffic::file(&[]))["revision"].as_str().unwrap().to_owned();
     let ours = operator.export();
     let www = Query::new("www.shop.example.", "A");
-    let removal = ask_until_it_counts(&cluster, &www);
+    let removal = query_until_counted(&cluster, &www);
     assert_eq!((&removal["names"], &removal["of"]), (&6.into(), &6.into()), "{removal}");
     let file = cluster.write("other.toml", OTHER);
 
@@ -92,11 +92,11 @@ fn a_file_of_another_team_does_not_pass_unasked_and_is_taken_back() {
     cluster.wait_for_answer(&[0, 1, 2], &www, |answer| answer.data().is_empty());
     assert_eq!(operator.json("overrides"), Value::Array(Vec::new()));
 
-    all_is_as_before(&cluster, &ours, &www);
-    the_history_tells_it(&cluster, &first, &ours);
+    undo_restores_config_and_overrides(&cluster, &ours, &www);
+    history_records_mistake_and_undo(&cluster, &first, &ours);
 }
 
-fn all_is_as_before(cluster: &Cluster, ours: &str, www: &Query) {
+fn undo_restores_config_and_overrides(cluster: &Cluster, ours: &str, www: &Query) {
     let operator = &cluster.operator;
     let plan = operator.run("undo --plan", &[]).out;
     for part in
@@ -107,19 +107,20 @@ fn all_is_as_before(cluster: &Cluster, ours: &str, www: &Query) {
     operator.run("undo --wait --timeout 30s --reason INC-7", &[]);
     assert_eq!(operator.export(), ours);
     // Frankfurt is drained again.
-    cluster.wait_for_answer(&[0, 1, 2], www, traffic::gives(1));
+    cluster.wait_for_answer(&[0, 1, 2], www, traffic::steers_to(1));
     let drained = &operator.json("overrides")[0];
     let left = drained["expires_ms"].as_u64().unwrap() - drained["since_ms"].as_u64().unwrap();
     assert!((30 * 60_000..40 * 60_000).contains(&left), "{drained}");
 }
 
-fn the_history_tells_it(cluster: &Cluster, first: &str, ours: &str) {
+fn history_records_mistake_and_undo(cluster: &Cluster, first: &str, ours: &str) {
     let operator = &cluster.operator;
     let history = operator.json("history");
     let applied = history["applied"].as_array().unwrap();
-    let told: Vec<&str> = applied.iter().filter_map(|of| of["command"].as_str()).collect();
+    let commands: Vec<&str> =
+        applied.iter().filter_map(|entry| entry["command"].as_str()).collect();
     let mistake = applied[1]["revision"].as_str().unwrap();
-    assert_eq!(told, [&format!("undo {mistake}"), "apply", "apply"], "{history}");
+    assert_eq!(commands, [&format!("undo {mistake}"), "apply", "apply"], "{history}");
     assert_eq!(
         (&applied[0]["reason"], &applied[1]["undone"]),
         (&"INC-7".into(), &applied[0]["revision"])

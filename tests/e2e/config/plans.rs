@@ -8,11 +8,11 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// Maximum difference between a forecast and the measured share, in percentage points.
-const POINTS: f64 = 5.0;
+const TOLERANCE_POINTS: f64 = 5.0;
 
 /// Queries two names from clients in many locations, some more often than others. Returns each region's share of the
 /// answers in percent, and the number of queries.
-fn ask(cluster: &Cluster) -> (BTreeMap<String, f64>, f64) {
+fn measure_shares(cluster: &Cluster) -> (BTreeMap<String, f64>, f64) {
     let mut counts: BTreeMap<String, f64> = BTreeMap::new();
     let mut all = 0.0;
     for (nth, number) in numbers_with_one_region().into_iter().enumerate() {
@@ -31,86 +31,85 @@ fn ask(cluster: &Cluster) -> (BTreeMap<String, f64>, f64) {
     (shares.collect(), all)
 }
 
-fn told(plan: &Value, when: &str) -> BTreeMap<String, f64> {
+fn forecast_shares(plan: &Value, when: &str) -> BTreeMap<String, f64> {
     let all = plan["forecast"]["queries"].as_f64().unwrap();
     let regions = plan["forecast"]["regions"].as_object().unwrap();
     let share = |load: &Value| 100.0 * load[when].as_f64().unwrap() / all;
     regions.iter().map(|(region, load)| (region.clone(), share(load))).collect()
 }
 
-fn assert_near(told: &BTreeMap<String, f64>, measured: &BTreeMap<String, f64>) {
+fn assert_near(forecast: &BTreeMap<String, f64>, measured: &BTreeMap<String, f64>) {
     for region in REGIONS.iter().map(|r| r.id) {
-        let of = |shares: &BTreeMap<String, f64>| shares.get(region).copied().unwrap_or(0.0);
-        let off = (of(told) - of(measured)).abs();
-        assert!(off < POINTS, "{region}: forecast {told:?}, measured {measured:?}");
+        let share = |shares: &BTreeMap<String, f64>| shares.get(region).copied().unwrap_or(0.0);
+        let off = (share(forecast) - share(measured)).abs();
+        assert!(off < TOLERANCE_POINTS, "{region}: forecast {forecast:?}, measured {measured:?}");
     }
 }
 
 #[test]
-fn a_plan_tells_within_five_points_what_the_change_then_does() {
+fn drain_forecast_is_within_five_points() {
     let cluster = traffic::cluster(3);
     let operator = &cluster.operator;
     let quiet = operator.run("drain fra --for 10m --reason test --plan", &[]).out;
     assert!(quiet.contains("there were no recent queries for steered names"), "{quiet}");
 
-    let (before, asked) = ask(&cluster);
+    let (before, sent) = measure_shares(&cluster);
     let drain = "drain fra --for 10m --reason test --plan";
     let plan = operator.until("the nodes to count the queries", drain, |plan| {
-        plan["forecast"]["seen"].as_f64() > Some(0.98 * asked)
+        plan["forecast"]["seen"].as_f64() > Some(0.98 * sent)
     });
     assert_eq!(plan["nodes"].as_array().map(Vec::len), Some(3), "{plan}");
-    assert_near(&told(&plan, "now"), &before);
-    let said = operator.run(drain, &[]).out;
+    assert_near(&forecast_shares(&plan, "now"), &before);
+    let output = operator.run(drain, &[]).out;
     assert!(
-        said.contains("nothing was changed") && said.contains("of the queries would move"),
-        "{said}"
+        output.contains("nothing was changed") && output.contains("of the queries would move"),
+        "{output}"
     );
     assert_eq!(operator.json("overrides"), Value::Array(Vec::new()), "a plan changes nothing");
     // Exactly the clients that are now routed to Frankfurt would move.
     let moved: f64 =
         plan["forecast"]["moved"].as_object().unwrap().values().filter_map(Value::as_f64).sum();
     let share = 100.0 * moved / plan["forecast"]["queries"].as_f64().unwrap();
-    assert!((share - told(&plan, "now")["fra"]).abs() < 0.01, "{plan}");
+    assert!((share - forecast_shares(&plan, "now")["fra"]).abs() < 0.01, "{plan}");
 
     operator.run("drain fra --for 10m --reason test --wait --timeout 30s", &[]);
-    assert_near(&told(&plan, "after"), &ask(&cluster).0);
+    assert_near(&forecast_shares(&plan, "after"), &measure_shares(&cluster).0);
 
     let wrong = operator.attempt("drain nowhere --for 10m --reason test --plan", &[]);
     assert!(wrong.err.contains("there is no region or endpoint nowhere"), "{wrong:?}");
     let clear = operator.json("clear fra --plan");
-    assert!(told(&clear, "after")["fra"] > 10.0, "{clear}");
+    assert!(forecast_shares(&clear, "after")["fra"] > 10.0, "{clear}");
 }
 
 #[test]
-fn a_plan_of_a_file_tells_what_would_change_and_who_would_move() {
+fn file_preview_shows_changes_and_forecast() {
     let cluster = Cluster::form(&Setup::default());
     let file = traffic::file(&[]);
     let now = cluster.apply(&file)["revision"].clone();
-    let (before, asked) = ask(&cluster);
+    let (before, sent) = measure_shares(&cluster);
     // In the new file, the proximity name prefers Ashburn, which has enough capacity for all its traffic.
     let other = file
         .replace("policy = \"nearest\"", "policy = \"first-iad\"")
         .replace("id = \"iad\"\n", "id = \"iad\"\ncapacity = 9000\n")
         + "[[policies]]\nid = \"first-iad\"\nfilters = [{ kind = \"failover\", order = [\"iad\"] }]\n";
     let line = format!("apply --plan -f {}", cluster.write("other.toml", &other));
-    let planned =
-        cluster.operator.until("the nodes to count the queries", &line, |planned| {
-            planned["plan"]["forecast"]["seen"].as_f64() > Some(0.98 * asked)
-        });
+    let planned = cluster.operator.until("the nodes to count the queries", &line, |planned| {
+        planned["plan"]["forecast"]["seen"].as_f64() > Some(0.98 * sent)
+    });
     let plan = &planned["plan"];
     assert_eq!(planned["changes"], cluster.apply_dry(&other)["changes"]);
     assert_eq!((&planned["dry_run"], &plan["capacities"]["iad"]), (&true.into(), &9_000.0.into()));
-    assert_near(&told(plan, "now"), &before);
-    let said = cluster.operator.run(&line, &[]).out;
+    assert_near(&forecast_shares(plan, "now"), &before);
+    let output = cluster.operator.run(&line, &[]).out;
     for part in
         ["~ names[near.shop.example.]", "OF CAPACITY", "of the queries would move", "n1, n2, n3"]
     {
-        assert!(said.contains(part), "{part}: {said}");
+        assert!(output.contains(part), "{part}: {output}");
     }
     assert_eq!(cluster.operator.json("status")["config"], now, "a plan changes nothing");
 
     cluster.apply(&other);
-    assert_near(&told(plan, "after"), &ask(&cluster).0);
+    assert_near(&forecast_shares(plan, "after"), &measure_shares(&cluster).0);
     let both = cluster.operator.attempt(&line, &["--wait"]);
     assert_eq!(both.code, 2, "{both:?}");
 }

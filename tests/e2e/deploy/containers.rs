@@ -2,9 +2,9 @@
 //! files declare: a read-only root with only the binaries, an unprivileged user, a network, volumes and arguments.
 
 use crate::deploy::pipelines::assert_valid;
-use crate::traffic::{self, gives, www};
+use crate::traffic::{self, steers_to, www};
 use gslb_tests::hosts::Hosts;
-use gslb_tests::operator::{Operator, Said, find, list};
+use gslb_tests::operator::{CommandOutput, Operator, find, list};
 use gslb_tests::process::Process;
 use gslb_tests::{programs, tree, wait};
 use serde_json::Value;
@@ -28,34 +28,35 @@ fn texts(value: &Value) -> Vec<String> {
 }
 
 /// Returns the arguments of a Dockerfile instruction that is written in JSON (exec) form.
-fn instruction(word: &str) -> Vec<String> {
+fn instruction(keyword: &str) -> Vec<String> {
     let text = fs::read_to_string(sample("Dockerfile")).unwrap();
-    let line = text.lines().find(|line| line.starts_with(word)).unwrap();
+    let line = text.lines().find(|line| line.starts_with(keyword)).unwrap();
     serde_json::from_str(&line[line.find('[').unwrap()..]).unwrap()
 }
 
 /// Returns the `gslbctl` arguments from the line of docs/containers.md that contains `text`.
-fn of_the_manual(text: &str) -> String {
+fn command_from_manual(text: &str) -> String {
     let page = fs::read_to_string(tree::root().join("docs/containers.md")).unwrap();
     let line = page.lines().find(|line| line.contains(text)).unwrap();
     line.split_once("ctl ").unwrap().1.to_owned()
 }
 
 fn sh(script: &str) {
-    let said = Said::of(&Command::new("sh").args(["-ec", script]).output().unwrap());
-    assert_eq!(said.code, 0, "{script}\n{said:?}");
+    let output =
+        CommandOutput::from_output(&Command::new("sh").args(["-ec", script]).output().unwrap());
+    assert_eq!(output.code, 0, "{script}\n{output:?}");
 }
 
 #[test]
-fn the_files_follow_the_published_schemas() {
+fn container_files_match_published_schemas() {
     let Some(()) = programs::need(&["check-jsonschema", "kubernetes-validate"]) else { return };
     assert_valid("vendor.compose-spec", &[sample("compose.yaml")]);
     let mut check = Command::new(programs::find("kubernetes-validate").unwrap());
     check
         .arg("--strict")
         .args(["kubernetes-members.yaml", "kubernetes-observers.yaml"].map(sample));
-    let said = Said::of(&check.output().unwrap());
-    assert!(said.code == 0 && said.out.matches(" passed ").count() == 5, "{said:?}");
+    let output = CommandOutput::from_output(&check.output().unwrap());
+    assert!(output.code == 0 && output.out.matches(" passed ").count() == 5, "{output:?}");
     let read = |path: PathBuf| fs::read_to_string(path).unwrap();
     let manifest: toml::Table = read(tree::root().join("Cargo.toml")).parse().unwrap();
     let rust = manifest["workspace"]["package"]["rust-version"].as_str().unwrap();
@@ -66,7 +67,7 @@ fn the_files_follow_the_published_schemas() {
 /// A stand-in for a container engine: an image directory, and hosts to run it on.
 struct Engine {
     hosts: Hosts,
-    folder: tempfile::TempDir,
+    dir: tempfile::TempDir,
 }
 
 #[derive(Clone, Default)]
@@ -82,19 +83,19 @@ struct Container {
 
 impl Engine {
     fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let (root, program) = (folder.path().join("root"), programs::gslb_node());
+        let dir = tempfile::tempdir().unwrap();
+        let (root, program) = (dir.path().join("root"), programs::gslb_node());
         // Unlike the binary in the real image, the test binary needs the C library.
         sh(&format!(
             "umask 022; mkdir {root:?}; cd {root:?}; mkdir -p usr/bin etc proc project var/lib/gslb secrets/gslb-0 \
              secrets/gslb-1 secrets/gslb-2; touch usr/bin/gslb-node etc/hosts; ln -s gslb-node usr/bin/gslbctl; \
              for library in $(ldd {program:?} | grep -o '/[^ ]*'); do install -D $library ./$library; done"
         ));
-        Self { hosts: Hosts::new(4), folder }
+        Self { hosts: Hosts::new(4), dir }
     }
 
     fn path(&self, name: &str) -> String {
-        self.folder.path().join(name).display().to_string()
+        self.dir.path().join(name).display().to_string()
     }
 
     fn command(&self, container: &Container, args: &[String]) -> Command {
@@ -103,10 +104,10 @@ impl Engine {
         let mut script =
             format!("mount --bind {root} {root}; mount -o remount,bind,ro {root}; cd {root}; ");
         script += &format!("mount -t proc proc proc; mount --bind {program:?} usr/bin/gslb-node; ");
-        for (name, value) in sysctls.iter().map(|of| of.split_once('=').unwrap()) {
+        for (name, value) in sysctls.iter().map(|sysctl| sysctl.split_once('=').unwrap()) {
             script += &format!("echo '{value}' > /proc/sys/{}; ", name.replace('.', "/"));
         }
-        for (from, to) in volumes.iter().map(|of| of.split_once(':').unwrap()) {
+        for (from, to) in volumes.iter().map(|volume| volume.split_once(':').unwrap()) {
             script += &format!("mount --bind {from} .{to}; ");
         }
         script += &format!(
@@ -120,8 +121,8 @@ impl Engine {
         command
     }
 
-    fn run(&self, container: &Container, args: &[String]) -> Said {
-        Said::of(&self.command(container, args).output().unwrap())
+    fn run(&self, container: &Container, args: &[String]) -> CommandOutput {
+        CommandOutput::from_output(&self.command(container, args).output().unwrap())
     }
 
     fn start(&self, container: &Container, args: &[String]) -> Process {
@@ -141,17 +142,17 @@ impl Engine {
     }
 
     fn assert_answers(&self, host: usize) {
-        www().until(SocketAddr::new(self.hosts.address(host), 53), gives(0));
+        www().until(SocketAddr::new(self.hosts.address(host), 53), steers_to(0));
     }
 }
 
 /// Configures a node with the `patient` Raft timers, because the test machine may be slow.
-fn be_patient(folder: &str) {
-    sh(&format!("echo 'timers = \"patient\"' >> {folder}/node.toml"));
+fn use_patient_timers(dir: &str) {
+    sh(&format!("echo 'timers = \"patient\"' >> {dir}/node.toml"));
 }
 
 #[test]
-fn the_services_of_the_compose_file_form_a_cluster() {
+fn compose_services_form_cluster() {
     let Some(()) = Hosts::enter(&["setpriv"]) else { return };
     let (engine, compose) = (Engine::new(), objects("compose.yaml"));
     let (services, here) = (&compose[0]["services"], engine.path("here"));
@@ -162,10 +163,14 @@ fn the_services_of_the_compose_file_form_a_cluster() {
         sysctls: (service["sysctls"].as_object().unwrap().iter())
             .map(|(name, value)| format!("{name}={}", value.as_str().unwrap()))
             .collect(),
-        volumes: texts(&service["volumes"]).iter().map(|of| of.replacen('.', &here, 1)).collect(),
+        volumes: texts(&service["volumes"])
+            .iter()
+            .map(|volume| volume.replacen('.', &here, 1))
+            .collect(),
         directory: service["working_dir"].as_str().unwrap_or_default().to_owned(),
     };
-    let init = of_the_manual("cluster init --dir lab").split(' ').map(str::to_owned).collect();
+    let init =
+        command_from_manual("cluster init --dir lab").split(' ').map(str::to_owned).collect();
     let init = [texts(&services["gslbctl"]["entrypoint"]), init].concat();
     let made = engine.run(&container(3, &services["gslbctl"]), &init);
     assert_eq!(made.code, 0, "{made:?}");
@@ -176,17 +181,17 @@ fn the_services_of_the_compose_file_form_a_cluster() {
         let service = &services[format!("n{}", host + 1)];
         let address = service["networks"]["nodes"]["ipv4_address"].as_str().unwrap();
         sh(&format!("ip -n {} addr add {address}/24 dev eth0", engine.hosts.name(host)));
-        be_patient(&format!("{here}/lab/n{}", host + 1));
+        use_patient_timers(&format!("{here}/lab/n{}", host + 1));
         engine.start(&container(host, service), &instruction("CMD"))
     });
     let context = services["gslbctl"]["environment"]["GSLBCTL_CONTEXT"].as_str().unwrap();
     let operator = Operator::new(Path::new(&context.replace("/project", &here)));
     // The health check must pass without a traffic file, because `up --wait` runs before one is applied.
-    wait::until_fits("a healthy container", health, |said| said.code == 0);
+    wait::until_matches("a healthy container", health, |output| output.code == 0);
     engine.assert_cluster(&operator);
     operator.retry("node drain n1", &[]);
-    wait::until_fits("an unhealthy container", health, |said| {
-        said.code == 1 && said.err.contains("[-]drained")
+    wait::until_matches("an unhealthy container", health, |output| {
+        output.code == 1 && output.err.contains("[-]drained")
     });
     let status = fs::read_to_string(format!("/proc/{}/status", nodes[0].id())).unwrap();
     assert!(
@@ -198,19 +203,20 @@ fn the_services_of_the_compose_file_form_a_cluster() {
 
 /// Mounts a node's files the way the kubelet mounts a Secret: owned by root, readable by the group, and behind
 /// symlinks.
-fn mount_secret(folder: &str, at: &str) {
+fn mount_secret(source: &str, target: &str) {
     sh(&format!(
-        "install -d -m 755 {at} {at}/..data; find {folder} -maxdepth 1 -type f -exec install -m 440 -g 65532 -t {at}/..data {{}} +"
+        "install -d -m 755 {target} {target}/..data; find {source} -maxdepth 1 -type f -exec install -m 440 -g 65532 -t {target}/..data {{}} +"
     ));
-    for file in fs::read_dir(format!("{at}/..data")).unwrap().map(|file| file.unwrap().file_name())
+    for file in
+        fs::read_dir(format!("{target}/..data")).unwrap().map(|file| file.unwrap().file_name())
     {
-        symlink(Path::new("..data").join(&file), Path::new(at).join(&file)).unwrap();
+        symlink(Path::new("..data").join(&file), Path::new(target).join(&file)).unwrap();
     }
 }
 
 /// Returns a container of a pod, and its arguments. Each Secret maps to a directory named after it, and other volumes
 /// map to a directory private to the pod.
-fn of_pod(
+fn pod_container(
     engine: &Engine,
     host: usize,
     pod: &Value,
@@ -220,20 +226,20 @@ fn of_pod(
     let volume = |mount: &Value| {
         let secret =
             find(&pod["volumes"], "name", &text(&mount["name"]))["secret"]["secretName"].as_str();
-        let folder = secret.map_or(format!("volume-{host}"), |name| format!("secret-{name}"));
-        format!("{}:{}", engine.path(&folder), text(&mount["mountPath"]))
+        let dir = secret.map_or(format!("volume-{host}"), |name| format!("secret-{name}"));
+        format!("{}:{}", engine.path(&dir), text(&mount["mountPath"]))
     };
     let mut volumes: Vec<String> = list(&container["volumeMounts"]).iter().map(volume).collect();
     volumes.push("/etc/hosts:/etc/hosts".to_owned());
     let security = &pod["securityContext"];
-    let sysctl = |of: &Value| format!("{}={}", text(&of["name"]), text(&of["value"]));
+    let sysctl = |entry: &Value| format!("{}={}", text(&entry["name"]), text(&entry["value"]));
     let (user, sysctls) = (
         security["runAsUser"].as_u64().unwrap(),
         list(&security["sysctls"]).iter().map(sysctl).collect(),
     );
     let args = texts(&container["args"])
         .iter()
-        .map(|of| of.replace("$(POD)", &format!("gslb-{host}")))
+        .map(|arg| arg.replace("$(POD)", &format!("gslb-{host}")))
         .collect();
     (Container { host, user, sysctls, volumes, ..Container::default() }, args)
 }
@@ -242,49 +248,51 @@ fn of_pod(
 /// the node's certificate.
 fn assert_probes_pass(engine: &Engine, host: usize, container: &Value) {
     for probe in
-        ["startupProbe", "livenessProbe", "readinessProbe"].map(|of| &container[of]["httpGet"])
+        ["startupProbe", "livenessProbe", "readinessProbe"].map(|kind| &container[kind]["httpGet"])
     {
         let [scheme, port, path] =
             ["scheme", "port", "path"].map(|key| probe[key].as_str().unwrap());
         let port = &find(&container["ports"], "name", port)["containerPort"];
         let url = format!("{scheme}://{}:{port}{path}", engine.hosts.address(host));
         let get = || {
-            Said::of(&Command::new("curl").args(["-ksf", "--noproxy", "*", &url]).output().unwrap())
+            CommandOutput::from_output(
+                &Command::new("curl").args(["-ksf", "--noproxy", "*", &url]).output().unwrap(),
+            )
         };
-        wait::until_fits(&url, get, |said| said.code == 0);
+        wait::until_matches(&url, get, |output| output.code == 0);
     }
 }
 
 #[test]
-fn the_pods_of_the_manifests_form_a_cluster_with_an_observer() {
+fn kubernetes_pods_form_cluster_with_observer() {
     let Some(()) = Hosts::enter(&["setpriv", "curl"]) else { return };
     let (engine, members) = (Engine::new(), objects("kubernetes-members.yaml"));
     let set = find(&members, "kind", "StatefulSet");
     let (pod, prod) = (&set["spec"]["template"]["spec"], engine.path("prod"));
-    let [service, namespace] =
-        [&set["spec"]["serviceName"], &set["metadata"]["namespace"]].map(|of| of.as_str().unwrap());
+    let [service, namespace] = [&set["spec"]["serviceName"], &set["metadata"]["namespace"]]
+        .map(|value| value.as_str().unwrap());
     let domain = format!("{service}.{namespace}.svc.cluster.local");
     let line = |host| format!("{} gslb-{host}.{domain}\n", engine.hosts.address(host));
     fs::write(engine.path("hosts"), [0, 1, 2].map(line).concat()).unwrap();
-    let init = of_the_manual("cluster init --dir prod");
+    let init = command_from_manual("cluster init --dir prod");
     let (work, program) = (engine.path(""), programs::gslbctl());
     sh(&format!(
         "cd {work}; chmod 644 hosts; mount --bind hosts /etc/hosts; D={domain}; {program:?} {init}"
     ));
     for host in 0..3 {
-        be_patient(&format!("{prod}/gslb-{host}"));
+        use_patient_timers(&format!("{prod}/gslb-{host}"));
         mount_secret(&format!("{prod}/gslb-{host}"), &engine.path(&format!("secret-gslb-{host}")));
     }
-    let copy = |host: usize, of: usize| {
-        let (container, _) = of_pod(&engine, host, pod, &pod["initContainers"][0]);
-        let (_, args) = of_pod(&engine, of, pod, &pod["initContainers"][0]);
+    let copy = |host: usize, identity_host: usize| {
+        let (container, _) = pod_container(&engine, host, pod, &pod["initContainers"][0]);
+        let (_, args) = pod_container(&engine, identity_host, pod, &pod["initContainers"][0]);
         engine.run(&container, &[instruction("ENTRYPOINT"), args].concat())
     };
     let start = |host: usize| {
         sh(&format!("install -d -m 2775 -g 65532 {work}/volume-{host}"));
         let copied = copy(host, host);
         assert_eq!(copied.code, 0, "{copied:?}");
-        let (container, args) = of_pod(&engine, host, pod, &pod["containers"][0]);
+        let (container, args) = pod_container(&engine, host, pod, &pod["containers"][0]);
         engine.start(&container, &args)
     };
     let mut nodes = [0, 1, 2].map(start);
@@ -297,11 +305,11 @@ fn the_pods_of_the_manifests_form_a_cluster_with_an_observer() {
     assert_probes_pass(&engine, 1, &pod["containers"][0]);
     engine.assert_answers(1);
 
-    let add = of_the_manual("node add edge-1").replace("203.0.113.7", "10.77.0.4");
+    let add = command_from_manual("node add edge-1").replace("203.0.113.7", "10.77.0.4");
     operator.retry(&add.replace("--out edge-1", "--out"), &[&engine.path("volume-3")]);
     sh(&format!("chown -R 65532:65532 {work}/volume-3"));
     let pod = &objects("kubernetes-observers.yaml")[0]["spec"]["template"]["spec"];
-    let (mut container, args) = of_pod(&engine, 3, pod, &pod["containers"][0]);
+    let (mut container, args) = pod_container(&engine, 3, pod, &pod["containers"][0]);
     container.sysctls.push("net.ipv4.ip_unprivileged_port_start=53".to_owned());
     let _observer = engine.start(&container, &args);
     assert_probes_pass(&engine, 3, &pod["containers"][0]);

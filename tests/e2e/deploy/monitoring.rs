@@ -12,7 +12,7 @@ use std::fs;
 use std::process::Command;
 
 /// The metric series of a healthy cluster, with one sample per minute for an hour.
-const WELL: [(&str, &str); 35] = [
+const HEALTHY: [(&str, &str); 35] = [
     (r#"up{job="gslb",instance="n1"}"#, "1x60"),
     (r#"up{job="gslb",instance="n2"}"#, "1x60"),
     (r#"gslb_endpoint_up{pool="web",region="fra",endpoint="fra-1"}"#, "1x60"),
@@ -52,7 +52,7 @@ const WELL: [(&str, &str); 35] = [
 
 /// Each alert, with the series and values that must make it fire. The series replaces its entry in `HEALTHY`, or is
 /// added. The same metric stays healthy in another pool, region or node, and in a second cluster.
-const FAULTS: [(&str, &str, &str); 24] = [
+const FAILURES: [(&str, &str, &str); 24] = [
     ("GslbEveryRegionDown", r#"gslb_all_down_names{pool="web",all_down="nodata"}"#, "3x60"),
     ("GslbClientsGetFailing", r#"gslb_clients_ratio{instance="n1",get="failing"}"#, "0.3x60"),
     ("GslbRegionDown", r#"gslb_endpoint_up{pool="web",region="fra",endpoint="fra-1"}"#, "0x60"),
@@ -93,7 +93,7 @@ const FAULTS: [(&str, &str, &str); 24] = [
 
 /// Like `FAILURES`, but for nodes that have just started. Their series restart, some with the failure already present
 /// and some with missing samples (`_`).
-const STARTED: [(&str, &str, &str); 4] = [
+const FAILURES_AFTER_START: [(&str, &str, &str); 4] = [
     ("GslbNoQuorum", r#"gslb_raft_leader_known{instance="n1"}"#, "_x10 0x50"),
     ("GslbQueryFailed", r#"gslb_dns_panics_total{instance="n1"}"#, "_x25 1x35"),
     ("GslbRegionDown", r#"gslb_region_up{pool="api",region="fra"}"#, "_x20 0x40"),
@@ -101,90 +101,91 @@ const STARTED: [(&str, &str, &str); 4] = [
 ];
 
 /// The times at which alerts are evaluated, in minutes. The later time is for alerts that wait an hour before firing.
-const LOOK: [u64; 2] = [30, 70];
+const EVAL_MINUTES: [u64; 2] = [30, 70];
 
 fn rules() -> String {
     fs::read_to_string(tree::root().join("deploy/monitoring/alerts.yml")).unwrap()
 }
 
 /// Returns the values of all lines in the rules that start with `key`.
-fn lines<'r>(rules: &'r str, key: &str) -> Vec<&'r str> {
+fn values_of_key<'r>(rules: &'r str, key: &str) -> Vec<&'r str> {
     rules.lines().filter_map(|line| line.trim().strip_prefix(key)).map(str::trim).collect()
 }
 
 #[test]
-fn every_alert_fires_for_its_fault_and_no_other() {
+fn each_alert_fires_only_for_its_failure() {
     let Some(()) = programs::need(&["promtool"]) else { return };
     let rules = rules();
-    let names = lines(&rules, "- alert:");
-    assert_eq!(names, FAULTS.map(|(name, ..)| name), "FAILURES must list every alert, in order");
-    for page in lines(&rules, "runbook:") {
+    let names = values_of_key(&rules, "- alert:");
+    assert_eq!(names, FAILURES.map(|(name, ..)| name), "FAILURES must list every alert, in order");
+    for page in values_of_key(&rules, "runbook:") {
         assert!(tree::root().join(page).exists(), "{page}");
     }
     let late = ["GslbCertificateExpires", "GslbOverrideForgotten"];
-    let case = |fault: Option<(&str, &str, &str)>| {
-        let (fires, series, values) = fault.unwrap_or_default();
-        let at = LOOK[usize::from(late.contains(&fires))];
+    let case = |failure: Option<(&str, &str, &str)>| {
+        let (fires, series, values) = failure.unwrap_or_default();
+        let at = EVAL_MINUTES[usize::from(late.contains(&fires))];
         let mut all: Vec<(&str, &str)> =
-            WELL.iter().filter(|(of, _)| *of != series).copied().collect();
-        all.extend(fault.map(|_| (series, values)));
-        let of_cluster = |cluster: &str, (series, values): &(&str, &str)| {
+            HEALTHY.iter().filter(|(name, _)| *name != series).copied().collect();
+        all.extend(failure.map(|_| (series, values)));
+        let in_cluster = |cluster: &str, (series, values): &(&str, &str)| {
             let series = series.replacen('{', &format!("{{cluster={cluster:?},"), 1);
             json!({"series": series, "values": values})
         };
-        let input = all.iter().map(|of| of_cluster("one", of));
-        let input: Vec<Value> = input.chain(WELL.iter().map(|of| of_cluster("two", of))).collect();
+        let input = all.iter().map(|entry| in_cluster("one", entry));
+        let input: Vec<Value> =
+            input.chain(HEALTHY.iter().map(|entry| in_cluster("two", entry))).collect();
         // An alert fires if any of its series does, so a query that counts firing series by alert name is enough.
         let expr = r#"count by (alertname) (ALERTS{alertstate="firing"})"#;
-        let samples: Vec<Value> = fault
+        let samples: Vec<Value> = failure
             .map(|_| json!({"labels": format!("{{alertname={fires:?}}}"), "value": 1}))
             .into_iter()
             .collect();
-        let look = json!({"expr": expr, "eval_time": format!("{at}m"), "exp_samples": samples});
-        json!({"name": fires, "interval": "1m", "input_series": input, "promql_expr_test": [look]})
+        let check = json!({"expr": expr, "eval_time": format!("{at}m"), "exp_samples": samples});
+        json!({"name": fires, "interval": "1m", "input_series": input, "promql_expr_test": [check]})
     };
-    let faults = FAULTS.into_iter().chain(STARTED).map(Some);
-    let tests: Vec<Value> = [None].into_iter().chain(faults).map(case).collect();
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("alerts.yml"), &rules).unwrap();
+    let failures = FAILURES.into_iter().chain(FAILURES_AFTER_START).map(Some);
+    let tests: Vec<Value> = [None].into_iter().chain(failures).map(case).collect();
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("alerts.yml"), &rules).unwrap();
     let file = json!({"rule_files": ["alerts.yml"], "evaluation_interval": "1m", "tests": tests});
     // JSON is YAML.
-    fs::write(folder.path().join("tests.yml"), file.to_string()).unwrap();
+    fs::write(dir.path().join("tests.yml"), file.to_string()).unwrap();
     let mut promtool = Command::new("promtool");
-    let out = promtool.current_dir(folder.path()).args(["test", "rules", "tests.yml"]).output();
+    let out = promtool.current_dir(dir.path()).args(["test", "rules", "tests.yml"]).output();
     let out = out.unwrap();
-    let told = [out.stdout, out.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
-    assert!(out.status.success(), "{}", told.concat());
+    let output = [out.stdout, out.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
+    assert!(out.status.success(), "{}", output.concat());
 }
 
 /// Panels that may be empty, because this test declares no capacity.
 const EMPTY: [&str; 1] = ["Used capacity"];
 
 #[test]
-fn prometheus_reads_a_node_and_every_panel_shows_something() {
+fn prometheus_scrapes_node_and_panels_have_data() {
     let Some(()) = programs::need(&["prometheus", "curl"]) else { return };
     let (cluster, servers) = traffic::probed(1);
     let node = &cluster.nodes[0];
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let sample = fs::read_to_string(tree::root().join("deploy/monitoring/prometheus.yml")).unwrap();
-    let token = folder.path().join("gslb").display().to_string();
+    let token = dir.path().join("gslb").display().to_string();
     cluster.operator.run("token add prometheus --role viewer --out", &[&token]);
     // Use the sample configuration, with shorter intervals and no alert delays.
     let targets = r#""10.0.0.1:8053", "10.0.0.2:8053", "10.0.0.3:8053""#;
     assert!(sample.contains(targets), "{sample}");
     let config = sample.replace(targets, &format!("{:?}", node.api())).replace("15s", "1s");
-    fs::write(folder.path().join("prometheus.yml"), config).unwrap();
+    fs::write(dir.path().join("prometheus.yml"), config).unwrap();
     let rules = rules();
     let quick = rules.lines().filter(|line| !line.trim().starts_with("for:"));
     let quick = quick.collect::<Vec<_>>().join("\n");
-    fs::write(folder.path().join("alerts.yml"), quick).unwrap();
-    let at = format!("{}:9090", loopback::fresh());
+    fs::write(dir.path().join("alerts.yml"), quick).unwrap();
+    let address = format!("{}:9090", loopback::fresh());
     let mut command = Command::new("prometheus");
     command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=db"]);
-    command.current_dir(folder.path());
-    command.arg(format!("--web.listen-address={at}"));
-    let _prometheus = Process::start("prometheus", &mut command, &folder.path().join("log"));
-    let ask = |query: &str| -> Result<Vec<Value>, String> {
+    command.current_dir(dir.path());
+    command.arg(format!("--web.listen-address={address}"));
+    let _prometheus = Process::start("prometheus", &mut command, &dir.path().join("log"));
+    let run_query = |query: &str| -> Result<Vec<Value>, String> {
         let mut curl = Command::new("curl");
         curl.args([
             "--silent",
@@ -193,7 +194,7 @@ fn prometheus_reads_a_node_and_every_panel_shows_something() {
             "--get",
             "--data-urlencode",
         ]);
-        curl.arg(format!("query={query}")).arg(format!("http://{at}/api/v1/query"));
+        curl.arg(format!("query={query}")).arg(format!("http://{address}/api/v1/query"));
         let out = curl.output().unwrap();
         let reply: Value =
             serde_json::from_slice(&out.stdout).map_err(|_| "no answer".to_owned())?;
@@ -203,8 +204,11 @@ fn prometheus_reads_a_node_and_every_panel_shows_something() {
     // Ignore the slow-disk alert, because the test machine's disk may really be slow.
     let firing = || -> BTreeSet<String> {
         let query = r#"ALERTS{alertstate="firing",alertname!="GslbDiskSlow"}"#;
-        let alerts = ask(query).unwrap_or_default();
-        alerts.iter().map(|of| of["metric"]["alertname"].as_str().unwrap().to_owned()).collect()
+        let alerts = run_query(query).unwrap_or_default();
+        alerts
+            .iter()
+            .map(|alert| alert["metric"]["alertname"].as_str().unwrap().to_owned())
+            .collect()
     };
     let mut panels = Vec::new();
     for board in ["grafana-traffic.json", "grafana-nodes.json"] {
@@ -222,13 +226,14 @@ fn prometheus_reads_a_node_and_every_panel_shows_something() {
         wait::until(title, || {
             // Send a query, because the rate panels need traffic.
             let _ = Query::new("www.shop.example.", "A").ask(node.dns());
-            ask(query).and_then(|shown| if shown.is_empty() { Err(query.clone()) } else { Ok(()) })
+            run_query(query)
+                .and_then(|shown| if shown.is_empty() { Err(query.clone()) } else { Ok(()) })
         });
     }
-    wait::until_fits("no alert", firing, BTreeSet::is_empty);
+    wait::until_matches("no alert", firing, BTreeSet::is_empty);
     servers[0].answer_with(503);
     let expected = BTreeSet::from(["GslbRegionDown".to_owned()]);
-    wait::until_fits("the region's alert", firing, |firing| *firing == expected);
+    wait::until_matches("the region's alert", firing, |firing| *firing == expected);
     servers[0].answer_with(200);
-    wait::until_fits("no alert again", firing, BTreeSet::is_empty);
+    wait::until_matches("no alert again", firing, BTreeSet::is_empty);
 }

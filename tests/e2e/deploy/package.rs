@@ -16,9 +16,9 @@ use std::process::Command;
 const HOME: &str = "/srv/desk";
 
 /// Packages a binary with `cargo dist`, with minimal compression to save time.
-fn pack(program: &Path, out: &Path) {
+fn pack(binary: &Path, out: &Path) {
     let mut dist = Command::new(programs::gslb_node().with_file_name("dist"));
-    dist.arg("--program").arg(program).arg("--out").arg(out).args(["--revision", "2"]);
+    dist.arg("--program").arg(binary).arg("--out").arg(out).args(["--revision", "2"]);
     dist.env("DEB_BUILD_OPTIONS", "noautodbgsym").env("DPKG_DEB_COMPRESSOR_TYPE", "none");
     dist.env("GZIP", "-1");
     let done = dist.output().unwrap();
@@ -28,112 +28,117 @@ fn pack(program: &Path, out: &Path) {
 /// Returns a copy of the package with the next Debian revision. Packaging again would take as long as the rest of the
 /// test.
 fn raise_revision(machine: &Machine, package: &str) -> String {
-    let (folder, newer) = (format!("{HOME}/newer"), format!("{HOME}/newer.deb"));
+    let (dir, newer) = (format!("{HOME}/newer"), format!("{HOME}/newer.deb"));
     machine.run(&format!(
-        "dpkg-deb --raw-extract {package} {folder} && grep '^Version: .*-2$' {folder}/DEBIAN/control && \
-         sed -i '/^Version:/s/2$/3/' {folder}/DEBIAN/control && dpkg-deb -Znone --build {folder} {newer}"
+        "dpkg-deb --raw-extract {package} {dir} && grep '^Version: .*-2$' {dir}/DEBIAN/control && \
+         sed -i '/^Version:/s/2$/3/' {dir}/DEBIAN/control && dpkg-deb -Znone --build {dir} {newer}"
     ));
     newer
 }
 
 /// Returns the sorted paths of the packages in `out` that have the given suffix.
-fn packed(out: &Path, end: &str) -> Vec<PathBuf> {
+fn packed(out: &Path, suffix: &str) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(out).unwrap().map(|entry| entry.unwrap().path());
     let mut packages: Vec<PathBuf> =
-        entries.filter(|path| path.to_string_lossy().ends_with(end)).collect();
+        entries.filter(|path| path.to_string_lossy().ends_with(suffix)).collect();
     packages.sort();
     packages
 }
 
 /// Runs the lines of a manual page that start with the given prefixes, unchanged, in one of the operator's directories.
-fn follow(machine: &Machine, page: &str, folder: &str, begins: &[&str]) {
+fn run_documented_steps(machine: &Machine, page: &str, dir: &str, prefixes: &[&str]) {
     let text = std::fs::read_to_string(tree::root().join(page)).unwrap();
-    for begin in begins {
-        let line = text.lines().find(|line| line.starts_with(begin));
-        let line = line.unwrap_or_else(|| panic!("{page} has no line {begin}"));
-        machine.run(&format!("cd {HOME}/{folder} && {line}"));
+    for prefix in prefixes {
+        let line = text.lines().find(|line| line.starts_with(prefix));
+        let line = line.unwrap_or_else(|| panic!("{page} has no line {prefix}"));
+        machine.run(&format!("cd {HOME}/{dir} && {line}"));
     }
 }
 
 #[test]
-fn the_package_is_installed_upgraded_and_removed() {
+fn package_is_installed_upgraded_and_removed() {
     let Some(()) = Hosts::enter(&["dpkg-buildpackage", "dh"]) else { return };
     let machine = match Machine::start() {
         Ok(machine) => machine,
-        Err(why) => return programs::skip(&programs::test(), &why),
+        Err(reason) => return programs::skip(&programs::current_test_name(), &reason),
     };
-    let (out, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (out, dir) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     // Strip the binary, because its symbols double its size.
-    let program = folder.path().join("gslb-node");
-    let strip = Command::new("strip").arg(programs::gslb_node()).arg("-o").arg(&program).status();
+    let binary = dir.path().join("gslb-node");
+    let strip = Command::new("strip").arg(programs::gslb_node()).arg("-o").arg(&binary).status();
     assert!(strip.unwrap().success());
-    pack(&program, out.path());
+    pack(&binary, out.path());
     // Otherwise man-db would reindex all manual pages of the machine for each package.
     machine.run(&format!("mkdir {HOME} && rm -f /var/lib/man-db/auto-update"));
-    let bring = |file: &PathBuf| {
+    let copy_in = |file: &PathBuf| {
         let inside = format!("{HOME}/{}", file.file_name().unwrap().to_string_lossy());
         std::fs::copy(file, machine.path(&inside)).unwrap();
         inside
     };
-    let tarball: Vec<String> = packed(out.path(), ".tar.gz").iter().map(bring).collect();
-    let package = bring(&packed(out.path(), ".deb")[0]);
+    let tarball: Vec<String> = packed(out.path(), ".tar.gz").iter().map(copy_in).collect();
+    let package = copy_in(&packed(out.path(), ".deb")[0]);
     let newer = raise_revision(&machine, &package);
     let install = |package: &str| machine.run(&format!("dpkg --install {package}"));
 
-    the_tarball_is_installed_as_it_says(&machine, &tarball[0]);
-    what_goes_before_the_package_is_named(&machine, &install(&package));
-    let server = a_node_is_configured(&machine);
+    tarball_installs_as_documented(&machine, &tarball[0]);
+    package_warns_about_shadowing_files(&machine, &install(&package));
+    let server = configure_node(&machine);
     let process = || machine.run("systemctl show --property=MainPID gslb-node");
     let before = process();
     let load = Load::start(&[server]);
-    let said = install(&newer);
-    let (asked, wrong) = load.finish();
-    assert!(asked > 50 && wrong.is_empty(), "{asked} queries sent, {wrong:?}");
+    let output = install(&newer);
+    let (sent, wrong) = load.finish();
+    assert!(sent > 50 && wrong.is_empty(), "{sent} queries sent, {wrong:?}");
     assert_eq!(process(), before, "the upgrade must not restart the node");
-    assert!(said.contains("\n  systemctl restart gslb-node\n"), "{said}");
+    assert!(output.contains("\n  systemctl restart gslb-node\n"), "{output}");
     machine.run("systemctl restart gslb-node");
     assert_ne!(process(), before);
     wait_for_answer(server);
-    the_demo_runs_as_anybody(&machine);
-    the_timer_hands_place_data_over(&machine);
-    keys_and_data_outlive_the_package(&machine, server);
+    demo_runs_unprivileged(&machine);
+    timer_rolls_out_geoip_data(&machine);
+    keys_and_data_survive_package_removal(&machine, server);
     machine.run("! systemctl is-active gslb-geoip.timer && ! ls /var/lib/gslb-geoip");
     machine.run("rm -r /etc/gslb /var/lib/gslb");
     install(&newer);
     machine.run("dpkg --purge gslb && ! ls -d /etc/gslb /var/lib/gslb /usr/bin/gslb*");
     install(&newer);
-    a_node_joins_as_the_service(&machine);
+    node_joins_as_service(&machine);
 }
 
 /// Joins a node to a running cluster with the commands from the manual, and runs it as the systemd service.
-fn a_node_joins_as_the_service(machine: &Machine) {
+fn node_joins_as_service(machine: &Machine) {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    let node = Node::new("fra-2", cluster.folder().join("fra-2"), loopback::fresh(), 53);
+    let node = Node::new("fra-2", cluster.directory().join("fra-2"), loopback::fresh(), 53);
     let token = cluster.token(&node, "1h");
     std::fs::copy(token, machine.path(HOME).join("fra-2.token")).unwrap();
     let page = std::fs::read_to_string(tree::root().join("docs/nodes.md")).unwrap();
     let join = page.lines().find(|line| line.ends_with("--no-start")).unwrap();
     let join = join.replace("192.0.2.53:8053", &cluster.nodes[0].api());
-    let said = machine.run(&format!("cd {HOME} && {join}"));
-    assert!(said.contains("joined"), "{said}");
-    follow(machine, "docs/nodes.md", "", &["chown -R", "systemctl enable"]);
+    let output = machine.run(&format!("cd {HOME} && {join}"));
+    assert!(output.contains("joined"), "{output}");
+    run_documented_steps(machine, "docs/nodes.md", "", &["chown -R", "systemctl enable"]);
     cluster.nodes.push(node);
     cluster.wait_for_voters();
     machine.run("systemctl stop gslb-node");
 }
 
-fn the_tarball_is_installed_as_it_says(machine: &Machine, tarball: &str) {
+fn tarball_installs_as_documented(machine: &Machine, tarball: &str) {
     machine.run(&format!("cd {HOME} && tar -xzf {tarball} && mv gslb-*-linux unpacked"));
-    follow(machine, "deploy/tarball.md", "unpacked", &["cp -r --", "systemd-sys", "systemctl dae"]);
+    run_documented_steps(
+        machine,
+        "deploy/tarball.md",
+        "unpacked",
+        &["cp -r --", "systemd-sys", "systemctl dae"],
+    );
     let command = machine.run("systemctl show --property=ExecStart gslb-node");
     assert!(command.contains("path=/usr/local/bin/gslb-node "), "{command}");
     machine.run("gslbctl --version && gslb-node --version");
 }
 
-fn what_goes_before_the_package_is_named(machine: &Machine, said: &str) {
+fn package_warns_about_shadowing_files(machine: &Machine, output: &str) {
     let hidden = ["bin/gslb-node", "bin/gslbctl", "lib/systemd/system/gslb-node.service"];
     for path in hidden.map(|path| format!("/usr/local/{path}")) {
-        assert!(said.contains(&path), "{said}");
+        assert!(output.contains(&path), "{output}");
         machine.run(&format!("rm {path}"));
     }
     machine.run("systemctl daemon-reload");
@@ -149,20 +154,20 @@ fn what_goes_before_the_package_is_named(machine: &Machine, said: &str) {
 }
 
 /// Configures and starts a node as the manual describes. Returns its DNS address.
-fn a_node_is_configured(machine: &Machine) -> SocketAddr {
+fn configure_node(machine: &Machine) -> SocketAddr {
     let address = loopback::fresh();
     machine.run(&format!(
         "cd {HOME} && gslbctl cluster init --dir prod --name prod --node fra-1={address}"
     ));
     let steps = ["cp -r fra-1", "chown -R", "systemctl enable"];
-    follow(machine, "docs/install.md", "prod", &steps);
+    run_documented_steps(machine, "docs/install.md", "prod", &steps);
     std::fs::write(machine.path(HOME).join("traffic.toml"), traffic::file(&[])).unwrap();
     let apply =
         format!("cd {HOME} && gslbctl --context prod/ctl.toml apply --wait -f traffic.toml");
     wait::until("the traffic file to be applied", || {
-        let said = machine.attempt(&apply);
+        let output = machine.attempt(&apply);
         let log = || machine.run("journalctl --unit=gslb-node --lines=20");
-        if said.code == 0 { Ok(()) } else { Err(format!("{said:?}\n{}", log())) }
+        if output.code == 0 { Ok(()) } else { Err(format!("{output:?}\n{}", log())) }
     });
     machine.run("test -s /var/lib/gslb/data.toml");
     let server = SocketAddr::new(address, 53);
@@ -171,9 +176,9 @@ fn a_node_is_configured(machine: &Machine) -> SocketAddr {
 }
 
 /// Checks that the GeoIP timer, set up with the commands from the manual, rolls out a new database.
-fn the_timer_hands_place_data_over(machine: &Machine) {
-    let program = machine.path("/usr/local/bin/geoipupdate");
-    crate::steering::geoip_updates::write_geoipupdate(&program, Path::new(HOME));
+fn timer_rolls_out_geoip_data(machine: &Machine) {
+    let script = machine.path("/usr/local/bin/geoipupdate");
+    crate::steering::geoip_updates::write_geoipupdate(&script, Path::new(HOME));
     let file = machine.path(HOME).join("GeoLite2-City.mmdb");
     std::fs::copy(tree::data("place/lab/lab-city.mmdb"), file).unwrap();
     let ctl = format!("GSLBCTL_CONTEXT={HOME}/prod/ctl.toml gslbctl");
@@ -182,9 +187,9 @@ fn the_timer_hands_place_data_over(machine: &Machine) {
     let wider = "[Service]\nEnvironment=MAX_MOVED=100%%\n";
     machine.run("mkdir /run/systemd/system/gslb-geoip.service.d");
     machine.run(&format!("echo '{wider}' > /run/systemd/system/gslb-geoip.service.d/wider.conf"));
-    follow(machine, "docs/steering.md", "", &["chown -R gslb", "systemctl enable"]);
-    let said = machine.attempt("systemctl daemon-reload && systemctl start gslb-geoip");
-    assert_eq!(said.code, 0, "{}", machine.run("journalctl --unit=gslb-geoip"));
+    run_documented_steps(machine, "docs/steering.md", "", &["chown -R gslb", "systemctl enable"]);
+    let output = machine.attempt("systemctl daemon-reload && systemctl start gslb-geoip");
+    assert_eq!(output.code, 0, "{}", machine.run("journalctl --unit=gslb-geoip"));
     let status = machine.run(&format!("{ctl} geo status"));
     assert!(status.contains("all nodes use GeoLite2-City.mmdb"), "{status}");
 }
@@ -193,21 +198,24 @@ fn wait_for_answer(server: SocketAddr) {
     wait::until("an answer", || Query::new("www.shop.example.", "A").send(server));
 }
 
-fn the_demo_runs_as_anybody(machine: &Machine) {
-    let folder = format!("{HOME}/empty");
-    machine.run(&format!("mkdir {folder} && chown nobody {folder}"));
-    let demo = format!("systemd-run --unit=demo --uid=nobody --working-directory={folder}");
+fn demo_runs_unprivileged(machine: &Machine) {
+    let dir = format!("{HOME}/empty");
+    machine.run(&format!("mkdir {dir} && chown nobody {dir}"));
+    let demo = format!("systemd-run --unit=demo --uid=nobody --working-directory={dir}");
     machine.run(&format!("{demo} gslb-node demo"));
     let log = || machine.run("journalctl --unit=demo");
-    wait::until_fits("the demo to be ready", log, |log| log.contains("Ctrl-C ends the demo."));
-    machine.run(&format!("systemctl stop demo && rmdir {folder}"));
+    wait::until_matches("the demo to be ready", log, |log| log.contains("Ctrl-C ends the demo."));
+    machine.run(&format!("systemctl stop demo && rmdir {dir}"));
     assert_eq!(machine.attempt("systemctl is-failed demo").out, "inactive\n");
 }
 
-fn keys_and_data_outlive_the_package(machine: &Machine, server: SocketAddr) {
+fn keys_and_data_survive_package_removal(machine: &Machine, server: SocketAddr) {
     machine.run("dpkg --remove gslb && ! ls /usr/bin/gslb-node");
-    assert!(Query::new("www.shop.example.", "A").send(server).is_err(), "the node is still running");
-    let said = machine.run("dpkg --purge gslb");
-    assert!(said.contains("\n  rm -r /etc/gslb /var/lib/gslb\n"), "{said}");
+    assert!(
+        Query::new("www.shop.example.", "A").send(server).is_err(),
+        "the node is still running"
+    );
+    let output = machine.run("dpkg --purge gslb");
+    assert!(output.contains("\n  rm -r /etc/gslb /var/lib/gslb\n"), "{output}");
     machine.run("test -s /etc/gslb/node.key && test -s /var/lib/gslb/data.toml");
 }

@@ -1,9 +1,9 @@
 //! Tests the behaviour that scripts rely on, and runs the samples in deploy/pipelines against a node.
 
-use crate::traffic::{self, gives, www};
+use crate::traffic::{self, steers_to, www};
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::Cluster;
-use gslb_tests::operator::{Operator, Said, list};
+use gslb_tests::operator::{CommandOutput, Operator, list};
 use gslb_tests::{programs, tree};
 use serde_json::Value;
 use std::fs;
@@ -18,12 +18,14 @@ fn sample(name: &str) -> PathBuf {
 /// Validates files against a schema that is built into check-jsonschema.
 pub(crate) fn assert_valid(schema: &str, files: &[PathBuf]) {
     let mut check = Command::new(programs::find("check-jsonschema").unwrap());
-    let said = Said::of(&check.args(["--builtin-schema", schema]).args(files).output().unwrap());
-    assert_eq!(said.code, 0, "{said:?}");
+    let output = CommandOutput::from_output(
+        &check.args(["--builtin-schema", schema]).args(files).output().unwrap(),
+    );
+    assert_eq!(output.code, 0, "{output:?}");
 }
 
 #[test]
-fn the_samples_follow_the_published_schemas() {
+fn pipeline_samples_match_published_schemas() {
     let Some(()) = programs::need(&["check-jsonschema"]) else { return };
     let workflows = ["github-traffic.yml", "github-deploy.yml"].map(sample);
     assert_valid("vendor.github-workflows", &workflows);
@@ -31,13 +33,13 @@ fn the_samples_follow_the_published_schemas() {
 }
 
 #[test]
-fn scripts_can_run_twice_and_monitors_get_their_exit_codes() {
+fn removals_are_idempotent_and_check_sets_exit_codes() {
     let mut cluster = traffic::cluster(1);
-    what_is_removed_can_be_removed_again(&cluster);
+    removals_are_idempotent(&cluster);
     let operator = cluster.operator.clone();
     let check = |line: &str, code: i32, first: &str| {
-        let said = operator.attempt(line, &[]);
-        assert!(said.code == code && said.out.starts_with(first), "{said:?}");
+        let output = operator.attempt(line, &[]);
+        assert!(output.code == code && output.out.starts_with(first), "{output:?}");
     };
     operator.wait_for("status --check", "GSLB OK - All well");
     check("status --check", 0, "GSLB OK - All well: 3 regions up, 1 node. | nodes_up=1;;;0;1");
@@ -60,9 +62,9 @@ fn scripts_can_run_twice_and_monitors_get_their_exit_codes() {
     check("status --check --wacth", 3, "GSLB UNKNOWN - error: unexpected argument");
 }
 
-fn what_is_removed_can_be_removed_again(cluster: &Cluster) {
+fn removals_are_idempotent(cluster: &Cluster) {
     let operator = &cluster.operator;
-    let at = cluster.nodes[0].address();
+    let address = cluster.nodes[0].address();
     // Pairs of commands that create and remove an object. NAME is replaced by an existing name, and later by one that
     // never existed.
     for (make, remove) in [
@@ -78,18 +80,19 @@ fn what_is_removed_can_be_removed_again(cluster: &Cluster) {
         ("node invite NAME --raft AT:1 --api AT:2 --out OUT", "node uninvite NAME"),
         ("node add NAME --observer --feed AT:3 --api AT:4 --out OUT", "node remove NAME"),
     ] {
-        let out = cluster.folder().join(remove.replace(' ', "-")).display().to_string();
-        let make = make.replace("NAME", "one").replace("OUT", &out).replace("AT", &at.to_string());
+        let out = cluster.directory().join(remove.replace(' ', "-")).display().to_string();
+        let make =
+            make.replace("NAME", "one").replace("OUT", &out).replace("AT", &address.to_string());
         let words: Vec<String> = make.split(' ').map(|word| word.replace(',', " ")).collect();
         operator.run("", &words.iter().map(String::as_str).collect::<Vec<_>>());
         let [known, unknown] = ["one", "on"].map(|name| remove.replace("NAME", name));
         assert_ne!(operator.json(&known)["change"], "no changes", "{known}");
         let again = operator.run(&known, &[]).out;
-        let is_told = again.starts_with("no changes") && again.contains("gone already");
-        assert!(is_told, "{known}: {again}");
+        let is_reported = again.starts_with("no changes") && again.contains("gone already");
+        assert!(is_reported, "{known}: {again}");
         operator.run(&known, &["--plan"]);
-        let said = operator.attempt(&unknown, &["--json"]);
-        assert!(said.code == 1 && said.err.contains("not_found"), "{unknown}: {said:?}");
+        let output = operator.attempt(&unknown, &["--json"]);
+        assert!(output.code == 1 && output.err.contains("not_found"), "{unknown}: {output:?}");
     }
     (0..2).for_each(|_| drop(operator.run("user remove spare", &[])));
     for line in [
@@ -112,14 +115,17 @@ fn what_is_removed_can_be_removed_again(cluster: &Cluster) {
     operator.run("clear fra --pool web", &[]);
     let viewer = Operator::new(&token(cluster, "viewer").join("ctl.toml"));
     for (line, role) in [("node remove one", "admin"), ("clear fra", "operator")] {
-        let said = viewer.attempt(line, &[]);
-        assert!(said.code == 1 && said.err.contains(&format!("needs the role {role}")), "{said:?}");
+        let output = viewer.attempt(line, &[]);
+        assert!(
+            output.code == 1 && output.err.contains(&format!("needs the role {role}")),
+            "{output:?}"
+        );
     }
 }
 
 /// Creates a token named after its role, and returns its directory.
 fn token(cluster: &Cluster, role: &str) -> PathBuf {
-    let out = cluster.folder().join(role);
+    let out = cluster.directory().join(role);
     cluster
         .operator
         .run(&format!("token add {role} --role {role} --out"), &[out.to_str().unwrap()]);
@@ -135,20 +141,20 @@ struct Runner {
 
 impl Runner {
     fn new(cluster: &Cluster) -> Self {
-        let checkout = cluster.folder().join("checkout");
+        let checkout = cluster.directory().join("checkout");
         fs::create_dir_all(checkout.join("gslb")).unwrap();
         let [viewer, operator] = ["viewer", "operator"].map(|role| {
-            let folder = token(cluster, role);
+            let dir = token(cluster, role);
             for file in ["ctl.toml", "ca.pem"] {
-                fs::copy(folder.join(file), checkout.join("gslb").join(file)).unwrap();
+                fs::copy(dir.join(file), checkout.join("gslb").join(file)).unwrap();
             }
-            fs::read_to_string(folder.join("token")).unwrap().trim().to_owned()
+            fs::read_to_string(dir.join("token")).unwrap().trim().to_owned()
         });
         Self { checkout, viewer, operator }
     }
 
     /// Runs a job's script with the variables from its pipeline file, plus those in `more`.
-    fn run(&self, file: &str, job: &str, more: &[(&str, &str)]) -> Said {
+    fn run(&self, file: &str, job: &str, more: &[(&str, &str)]) -> CommandOutput {
         let yaml: Value =
             serde_saphyr::from_str(&fs::read_to_string(sample(file)).unwrap()).unwrap();
         let (variables, lines) = match list(&yaml["jobs"][job]["steps"]).last() {
@@ -159,7 +165,7 @@ impl Runner {
         assert!(!script.is_empty(), "{file} has no job {job}");
         let mut bash = Command::new("bash");
         bash.args(["-euo", "pipefail", "-c", &script.join("\n")]).current_dir(&self.checkout);
-        for (name, value) in variables.iter().flat_map(|of| of.as_object().unwrap()) {
+        for (name, value) in variables.iter().flat_map(|section| section.as_object().unwrap()) {
             let value = value.as_str().unwrap();
             let secrets =
                 [("GSLB_VIEWER_TOKEN", &self.viewer), ("GSLB_OPERATOR_TOKEN", &self.operator)];
@@ -175,7 +181,7 @@ impl Runner {
             ("CI_COMMIT_SHA", "c0ffee"),
             ("GITHUB_STEP_SUMMARY", "summary.md"),
         ]);
-        Said::of(&bash.envs(more.iter().copied()).output().unwrap())
+        CommandOutput::from_output(&bash.envs(more.iter().copied()).output().unwrap())
     }
 
     fn write(&self, name: &str, text: &str) {
@@ -186,22 +192,22 @@ impl Runner {
 }
 
 #[test]
-fn the_jobs_of_the_samples_plan_apply_and_drain() {
+fn sample_jobs_plan_apply_and_drain() {
     let Some(()) = programs::need(&["jq", "dig", "check-jsonschema"]) else { return };
     let cluster = traffic::cluster(1);
     let runner = Runner::new(&cluster);
     for file in ["github-traffic.yml", "gitlab-ci.yml"] {
-        a_removal_is_applied_once_its_number_is_confirmed(&cluster, &runner, file);
+        removal_needs_confirmed_count(&cluster, &runner, file);
     }
     for file in ["github-deploy.yml", "gitlab-ci.yml"] {
-        a_deployment_ends_its_own_drain_only(&cluster, &runner, file);
+        deployment_clears_only_its_own_drain(&cluster, &runner, file);
     }
     let python = |token: &str| {
         let mut python = Command::new(programs::python_environment().join("bin/python3"));
         python.arg(sample("drain.py")).arg(format!("https://{}", cluster.nodes[0].api()));
         python.args([Path::new("gslb/ca.pem"), "fra".as_ref(), "30m".as_ref()]);
         python.current_dir(&runner.checkout).env("GSLBCTL_TOKEN", token).env("no_proxy", "*");
-        Said::of(&python.output().unwrap())
+        CommandOutput::from_output(&python.output().unwrap())
     };
     let refused = python(&runner.viewer);
     assert!(refused.code == 1 && refused.err.contains("needs the role operator"), "{refused:?}");
@@ -211,15 +217,11 @@ fn the_jobs_of_the_samples_plan_apply_and_drain() {
         (0, "drain region fra: served by n1\n"),
         "{drained:?}"
     );
-    assert!(gives(1)(&www().ask(cluster.nodes[0].dns())));
+    assert!(steers_to(1)(&www().ask(cluster.nodes[0].dns())));
     assert!(fs::read_to_string(sample("drain.py")).unwrap().lines().count() <= 20);
 }
 
-fn a_removal_is_applied_once_its_number_is_confirmed(
-    cluster: &Cluster,
-    runner: &Runner,
-    file: &str,
-) {
+fn removal_needs_confirmed_count(cluster: &Cluster, runner: &Runner, file: &str) {
     let few = traffic::file(&[]);
     let mut many = TrafficFile::extending(&few);
     for n in 0..12 {
@@ -232,28 +234,28 @@ fn a_removal_is_applied_once_its_number_is_confirmed(
     assert_eq!(runner.run(file, "apply", &[]).code, 0);
     runner.write("traffic.toml", &few);
     for (job, number) in [("plan", "0"), ("apply", "0"), ("apply", "11"), ("apply", "13")] {
-        let said = runner.run(file, job, &[("REMOVED_NAMES", number)]);
-        let is_told = (said.out.clone() + &said.err).contains("--confirm-removal 12");
-        assert!(said.code == 1 && is_told && has_them(), "{job} with {number}: {said:?}");
+        let output = runner.run(file, job, &[("REMOVED_NAMES", number)]);
+        let is_suggested = (output.out.clone() + &output.err).contains("--confirm-removal 12");
+        assert!(output.code == 1 && is_suggested && has_them(), "{job} with {number}: {output:?}");
     }
     for job in ["plan", "apply", "apply"] {
-        let said = runner.run(file, job, &[("REMOVED_NAMES", "12")]);
-        assert!(said.code == 0 && has_them() == (job == "plan"), "{job}: {said:?}");
+        let output = runner.run(file, job, &[("REMOVED_NAMES", "12")]);
+        assert!(output.code == 0 && has_them() == (job == "plan"), "{job}: {output:?}");
     }
 }
 
-fn a_deployment_ends_its_own_drain_only(cluster: &Cluster, runner: &Runner, file: &str) {
+fn deployment_clears_only_its_own_drain(cluster: &Cluster, runner: &Runner, file: &str) {
     let (operator, dns) = (&cluster.operator, cluster.nodes[0].dns());
     let deploy = |line: &str| {
         runner.write("deploy.sh", &format!("#!/bin/sh\n{line}\n"));
         runner.run(file, "deploy", &[])
     };
-    let said = deploy(&format!("dig +short -p {} @{} www.shop.example", dns.port(), dns.ip()));
-    assert!(said.code == 0 && said.out.starts_with("198.51.100.2\n"), "{said:?}");
-    assert!(gives(0)(&www().ask(dns)));
+    let output = deploy(&format!("dig +short -p {} @{} www.shop.example", dns.port(), dns.ip()));
+    assert!(output.code == 0 && output.out.starts_with("198.51.100.2\n"), "{output:?}");
+    assert!(steers_to(0)(&www().ask(dns)));
     // During the deployment, another user clears the drain and sets a weight.
-    let said = deploy("gslbctl clear fra && gslbctl set-weight fra 7");
-    assert!(said.code == 0 && said.out.contains("still has the weight 7"), "{said:?}");
+    let output = deploy("gslbctl clear fra && gslbctl set-weight fra 7");
+    assert!(output.code == 0 && output.out.contains("still has the weight 7"), "{output:?}");
     operator.run("set-weight fra --clear", &[]);
     // Another user drains the region for longer. Neither this run nor the next one clears that drain.
     assert_eq!(deploy("gslbctl drain fra --for 9h --reason incident").code, 1);

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 #[test]
-fn every_sample_is_in_the_index_and_named_by_a_test() {
+fn every_sample_is_listed_and_tested() {
     let index = std::fs::read_to_string(tree::root().join("deploy/README.md")).unwrap();
     let read = |path: PathBuf| std::fs::read_to_string(path).unwrap();
     let tests: String = tree::files("tests", ".rs").into_iter().map(read).collect();
@@ -15,7 +15,7 @@ fn every_sample_is_in_the_index_and_named_by_a_test() {
         let file = name.rsplit('/').next().unwrap();
         name.starts_with("debian/") || name.ends_with(".zone") || tests.contains(file)
     };
-    for path in tree::files("deploy", "").iter().map(|path| tree::shown(path)) {
+    for path in tree::files("deploy", "").iter().map(|path| tree::relative_path(path)) {
         let name = path.strip_prefix("deploy/").unwrap();
         assert!(name == "README.md" || index.contains(&format!("`{name}`")), "{name}");
         assert!(is_used(name), "no test uses {name}");
@@ -23,28 +23,31 @@ fn every_sample_is_in_the_index_and_named_by_a_test() {
 }
 
 #[test]
-fn the_traffic_file_is_read_with_its_zone_and_its_export_stands_alone() {
-    let folder = tree::root().join("deploy/examples");
-    let text = std::fs::read_to_string(folder.join("traffic.toml")).unwrap();
-    let source = |path: &str| std::fs::read(folder.join(path)).map_err(|e| e.to_string());
+fn sample_traffic_file_round_trips_through_export() {
+    let dir = tree::root().join("deploy/examples");
+    let text = std::fs::read_to_string(dir.join("traffic.toml")).unwrap();
+    let source = |path: &str| std::fs::read(dir.join(path)).map_err(|e| e.to_string());
     let config = document::read(&text, Some("traffic.toml"), &source);
-    let config = config.unwrap_or_else(|faults| panic!("{faults}"));
+    let config = config.unwrap_or_else(|errors| panic!("{errors}"));
     let export = document::write(&config);
     let again = document::read(&export, None, &|path| Err(path.to_owned()));
-    assert_eq!(again.unwrap_or_else(|faults| panic!("{faults}")), config);
+    assert_eq!(again.unwrap_or_else(|errors| panic!("{errors}")), config);
 }
 
 #[test]
-fn the_agent_says_how_much_of_a_server_is_free() {
-    let said = Command::new("sh").arg(tree::root().join("deploy/balancers/agent.sh")).output();
-    let said = String::from_utf8(said.unwrap().stdout).unwrap();
-    let percent = said.trim().strip_prefix("up ").and_then(|rest| rest.strip_suffix('%'));
-    assert!(percent.is_some_and(|of| (10..=100).contains(&of.parse().unwrap_or(0))), "{said}");
+fn agent_reports_free_capacity() {
+    let output = Command::new("sh").arg(tree::root().join("deploy/balancers/agent.sh")).output();
+    let output = String::from_utf8(output.unwrap().stdout).unwrap();
+    let percent = output.trim().strip_prefix("up ").and_then(|rest| rest.strip_suffix('%'));
+    assert!(
+        percent.is_some_and(|text| (10..=100).contains(&text.parse().unwrap_or(0))),
+        "{output}"
+    );
 }
 
 /// Envoy is not packaged here, so this only checks that the sample serves its admin page on the port that monitors use.
 #[test]
-fn envoy_shows_its_page_where_monitors_look() {
+fn envoy_sample_exposes_admin_port() {
     let sample = tree::root().join("deploy/balancers/envoy.yaml");
     let text = std::fs::read_to_string(sample).unwrap();
     assert!(text.contains(
@@ -54,17 +57,17 @@ fn envoy_shows_its_page_where_monitors_look() {
 
 /// Checks the first traffic file in the manual, and the zone file on the installation page.
 #[test]
-fn what_the_manual_shows_to_begin_with_is_accepted() {
+fn introductory_examples_are_valid() {
     let page = |name: &str| std::fs::read_to_string(tree::root().join("docs").join(name)).unwrap();
-    let block = |text: &str, begins: &str| {
+    let block = |text: &str, prefix: &str| {
         let blocks = text.split("```").skip(1).step_by(2);
         let mut found = blocks.filter_map(|block| block.split_once('\n').map(|(_, rest)| rest));
-        found.find(|block| block.starts_with(begins)).unwrap().to_owned()
+        found.find(|block| block.starts_with(prefix)).unwrap().to_owned()
     };
     let first = block(&page("traffic-file.md"), "[[zones]]");
     let zone = block(&page("install.md"), "@     3600 IN SOA");
-    let of_file = "[[zones]]\nname = \"gslb.example.com\"\nfile = \"zone\"\n";
-    for text in [&*first, of_file] {
+    let with_zone_file = "[[zones]]\nname = \"gslb.example.com\"\nfile = \"zone\"\n";
+    for text in [&*first, with_zone_file] {
         let read = document::read(text, None, &|_| Ok(zone.clone().into_bytes()));
         assert!(read.is_ok_and(|config| config.zones.len() == 1), "{text}");
     }
@@ -84,18 +87,18 @@ fn fields(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_file_of_a_node_is_read_and_faults_of_this_machine_only_are_left() {
+fn sample_node_configs_are_valid() {
     for name in ["node.toml", "observer.toml"] {
         let sample = tree::root().join("deploy/examples").join(name);
         assert!(fields(&std::fs::read_to_string(&sample).unwrap()).len() > 9);
         let out =
             Command::new(programs::gslb_node()).arg("check").arg("--config").arg(&sample).output();
         let out = out.unwrap();
-        let said = String::from_utf8_lossy(&[out.stdout, out.stderr].concat()).into_owned();
+        let output = String::from_utf8_lossy(&[out.stdout, out.stderr].concat()).into_owned();
         // The sample's addresses do not belong to this machine, and that must be the only error.
-        assert!(said.contains("does not have this address"), "{said}");
+        assert!(output.contains("does not have this address"), "{output}");
         for word in ["unknown field", "expected", "is not within", "required"] {
-            assert!(!said.contains(word), "{said}");
+            assert!(!output.contains(word), "{output}");
         }
     }
 }
@@ -116,7 +119,7 @@ fn settings(text: &str) -> Vec<(String, String, String)> {
 }
 
 #[test]
-fn the_unit_runs_the_node_as_nobody_special_and_may_bind_port_53() {
+fn unit_runs_unprivileged_and_can_bind_port_53() {
     let path = tree::root().join("deploy/systemd/gslb-node.service");
     let settings = settings(&std::fs::read_to_string(&path).unwrap());
     let value = |section: &str, key: &str| {
@@ -138,8 +141,8 @@ fn the_unit_runs_the_node_as_nobody_special_and_may_bind_port_53() {
 pub(crate) fn verify_by_systemd(path: &Path) {
     let Some(analyze) = programs::find("systemd-analyze") else { return };
     let out = Command::new(analyze).args(["verify", "--man=no"]).arg(path).output().unwrap();
-    let said = String::from_utf8_lossy(&out.stderr);
+    let output = String::from_utf8_lossy(&out.stderr);
     for word in ["Unknown", "Failed to parse", "Invalid"] {
-        assert!(!said.contains(word), "{said}");
+        assert!(!output.contains(word), "{output}");
     }
 }

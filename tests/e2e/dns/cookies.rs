@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::process::Command;
 
 /// Sends a query with the cookie `sent`, and returns the cookie in the response.
-fn given(server: SocketAddr, sent: &str) -> Result<String, String> {
+fn returned_cookie(server: SocketAddr, sent: &str) -> Result<String, String> {
     let mut dig = Command::new("dig");
     dig.arg(format!("@{}", server.ip())).args(["-p", &server.port().to_string()]);
     dig.args([
@@ -27,12 +27,12 @@ fn given(server: SocketAddr, sent: &str) -> Result<String, String> {
 }
 
 #[test]
-fn a_cookie_of_knot_is_good_for_a_node_with_the_same_secret() {
+fn knot_cookie_is_valid_with_shared_secret() {
     let Some(()) = programs::need(&["knotd", "dig"]) else { return };
     const SECRET: &str = "445536bcd2513298075a5d379663c962";
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let knot = SocketAddr::new(loopback::fresh(), 5300);
-    let dir = cluster.folder().join("knot");
+    let dir = cluster.directory().join("knot");
     std::fs::create_dir(&dir).unwrap();
     let config = format!(
         "server:\n  listen: {}@5300\n  rundir: \"{}\"\ndatabase:\n  storage: \"{}\"\nmod-cookies:\n\
@@ -44,11 +44,11 @@ fn a_cookie_of_knot_is_good_for_a_node_with_the_same_secret() {
     let path = cluster.write("knot.conf", &config);
     let mut command = Command::new(programs::find("knotd").unwrap());
     let _knot = Process::start("knotd", command.args(["-c", &path]), &dir.join("knot.log"));
-    const OWN: &str = "2464c4abcf10c957";
-    let cookie = wait::until("Knot to return a cookie", || given(knot, OWN));
+    const CLIENT_COOKIE: &str = "2464c4abcf10c957";
+    let cookie = wait::until("Knot to return a cookie", || returned_cookie(knot, CLIENT_COOKIE));
     assert_eq!(cookie.len(), 48, "{cookie}");
     let dns = cluster.nodes[0].dns();
-    let by_node = || wait::until("the node to return a cookie", || given(dns, &cookie));
+    let by_node = || wait::until("the node to return a cookie", || returned_cookie(dns, &cookie));
     assert_ne!(by_node(), cookie, "a node with another secret must issue a new cookie");
     cluster.nodes[0].restart_with_dns(&format!("cookie_secret = {SECRET:?}"));
     assert_eq!(by_node(), cookie);

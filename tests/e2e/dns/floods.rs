@@ -23,15 +23,15 @@ const QUERY: &[u8] = b"\0\x07\0\0\0\x01\0\0\0\0\0\x01\x04shop\x07example\0\0\x30
 /// After each burst it waits for `waited_for` responses, so that a stalled node loses no queries.
 fn flood(server: SocketAddr, waited_for: usize) -> (usize, usize, usize) {
     let socket = UdpSocket::bind((server.ip(), 0)).unwrap();
-    let (mut whole, mut short, mut bytes) = (0, 0, 0);
+    let (mut full, mut truncated, mut bytes) = (0, 0, 0);
     let mut buffer = [0; 2_048];
-    let mut take = |patience: u64| {
-        socket.set_read_timeout(Some(Duration::from_millis(patience))).unwrap();
+    let mut receive = |timeout_ms: u64| {
+        socket.set_read_timeout(Some(Duration::from_millis(timeout_ms))).unwrap();
         let Ok(length) = socket.recv(&mut buffer) else { return false };
         if buffer[2] & 0x02 == 0 {
-            whole += 1
+            full += 1
         } else {
-            short += 1
+            truncated += 1
         }
         bytes += length;
         true
@@ -41,15 +41,15 @@ fn flood(server: SocketAddr, waited_for: usize) -> (usize, usize, usize) {
             socket.send_to(QUERY, server).unwrap();
         }
         for _ in 0..waited_for {
-            assert!(take(scaled_count(10_000)), "the node stopped answering");
+            assert!(receive(scaled_count(10_000)), "the node stopped answering");
         }
-        while take(2) {}
+        while receive(2) {}
     }
-    while take(scaled_count(500)) {}
-    (whole, short, bytes)
+    while receive(scaled_count(500)) {}
+    (full, truncated, bytes)
 }
 
-fn limited(node: &Node, name: &str) -> usize {
+fn dns_counter(node: &Node, name: &str) -> usize {
     let text = node.get("/metrics").1;
     let line = text.lines().find(|line| line.starts_with(&format!("gslb_dns_{name}_total")));
     let value = line.and_then(|line| line.rsplit_once(' ')?.1.parse::<f64>().ok());
@@ -71,7 +71,7 @@ fn exchange(socket: &UdpSocket, server: SocketAddr, cookie: &[u8]) -> Option<Vec
 }
 
 #[test]
-fn a_client_with_a_cookie_of_any_node_is_not_limited() {
+fn valid_cookie_bypasses_rate_limit() {
     let setup = Setup { nodes: 2, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
     cluster.apply(&traffic::file(&[]));
@@ -91,7 +91,7 @@ fn a_client_with_a_cookie_of_any_node_is_not_limited() {
     for _ in 0..200 {
         assert_eq!(exchange(&socket, cluster.nodes[1].dns(), &given).as_ref(), Some(&given));
     }
-    assert_eq!(limited(&cluster.nodes[1], "rate_limited"), 0);
+    assert_eq!(dns_counter(&cluster.nodes[1], "rate_limited"), 0);
     let text = cluster.nodes[1].get("/metrics").1;
     assert!(text.contains("gslb_dns_cookies_total{result=\"known\"} 20"), "{text}");
     // Check that BIND's `dig` accepts the cookie too.
@@ -99,21 +99,21 @@ fn a_client_with_a_cookie_of_any_node_is_not_limited() {
         return programs::skip("the cookie check with dig", "not installed: dig");
     };
     let mut dig = std::process::Command::new(dig);
-    let (at, port) = (edge.dns().ip(), edge.dns().port().to_string());
-    let said =
-        dig.args(["+cookie", "-p", &port, &format!("@{at}"), "shop.example", "SOA"]).output();
-    let said = String::from_utf8(said.unwrap().stdout).unwrap();
-    assert!(said.contains("(good)"), "{said}");
+    let (ip, port) = (edge.dns().ip(), edge.dns().port().to_string());
+    let output =
+        dig.args(["+cookie", "-p", &port, &format!("@{ip}"), "shop.example", "SOA"]).output();
+    let output = String::from_utf8(output.unwrap().stdout).unwrap();
+    assert!(output.contains("(good)"), "{output}");
 }
 
 #[test]
-fn a_flood_of_one_network_gets_few_answers_once_there_is_a_limit() {
+fn rate_limit_reduces_responses_to_flood() {
     let mut cluster = traffic::cluster(1);
     cluster.operator.run("dnssec enable shop.example --reason test --wait", &[]);
     let node = &mut cluster.nodes[0];
-    let (whole, short, bytes) = flood(node.dns(), BURST);
-    assert_eq!((whole, short), (QUERIES, 0), "without a configured limit, the node only counts");
-    assert!(limited(node, "above_rate_limit") > 0 && limited(node, "rate_limited") == 0);
+    let (full, truncated, bytes) = flood(node.dns(), BURST);
+    assert_eq!((full, truncated), (QUERIES, 0), "without a configured limit, the node only counts");
+    assert!(dns_counter(node, "above_rate_limit") > 0 && dns_counter(node, "rate_limited") == 0);
     let factor = |bytes: usize| bytes as f64 / (QUERIES * QUERY.len()) as f64;
     println!("amplification without a limit: {:.1}", factor(bytes));
 
@@ -121,15 +121,18 @@ fn a_flood_of_one_network_gets_few_answers_once_there_is_a_limit() {
     wait::until("the node to answer again", || {
         Query::new("shop.example.", "SOA").send(node.dns()).map(drop)
     });
-    let (whole, short, bytes) = flood(node.dns(), BURST / 2 - 1);
-    println!("with 20 answers per second: {:.1}, {whole} full, {short} truncated", factor(bytes));
-    assert!(whole < QUERIES / 4 && short > QUERIES / 4 && short < QUERIES * 3 / 5);
-    assert_eq!(limited(node, "rate_limited"), QUERIES - whole);
+    let (full, truncated, bytes) = flood(node.dns(), BURST / 2 - 1);
+    println!(
+        "with 20 answers per second: {:.1}, {full} full, {truncated} truncated",
+        factor(bytes)
+    );
+    assert!(full < QUERIES / 4 && truncated > QUERIES / 4 && truncated < QUERIES * 3 / 5);
+    assert_eq!(dns_counter(node, "rate_limited"), QUERIES - full);
     // `status` lists rate-limited networks, so that operators can find out why those clients are slow.
     let address = node.dns().ip().to_string();
     let network = format!("{}.0", address.rsplit_once('.').unwrap().0);
     cluster.operator.until("status to name the network", "status", |status| {
-        let at = list(&status["codes"]).iter().position(|code| code == "rate_limited");
-        at.is_some_and(|at| status["warnings"][at].to_string().contains(&network))
+        let index = list(&status["codes"]).iter().position(|code| code == "rate_limited");
+        index.is_some_and(|index| status["warnings"][index].to_string().contains(&network))
     });
 }

@@ -12,7 +12,7 @@ use std::time::Instant;
 const CLIENTS: [&str; 3] = ["127.1.0.1", "127.11.0.1", "127.27.0.1"];
 
 #[test]
-fn clients_of_dnsdist_are_steered_by_their_own_addresses() {
+fn dnsdist_clients_are_steered_by_own_address() {
     let Some(()) = programs::need(&["dnsdist", "dig"]) else { return };
     let mut cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
     let (node, proxy) = (cluster.nodes[0].dns(), SocketAddr::new(loopback::fresh(), 5300));
@@ -34,19 +34,20 @@ fn clients_of_dnsdist_are_steered_by_their_own_addresses() {
         "-C",
         &cluster.write("dnsdist.conf", config),
     ]);
-    let _dnsdist = Process::start("dnsdist", &mut command, &cluster.folder().join("dnsdist.log"));
+    let _dnsdist =
+        Process::start("dnsdist", &mut command, &cluster.directory().join("dnsdist.log"));
 
     // Wait until dnsdist's health check of the node passes.
-    traffic::www().until(proxy, traffic::gives(0));
-    let dig = |words: &str| {
+    traffic::www().until(proxy, traffic::steers_to(0));
+    let dig = |args: &str| {
         let mut dig = Command::new("dig");
-        dig.arg(format!("@{}", proxy.ip())).args(["-p", "5300"]).args(words.split(' '));
+        dig.arg(format!("@{}", proxy.ip())).args(["-p", "5300"]).args(args.split(' '));
         String::from_utf8(dig.output().unwrap().stdout).unwrap()
     };
     for (client, region) in CLIENTS.into_iter().zip(traffic::REGIONS) {
         for transport in ["+notcp", "+tcp"] {
-            let ask = || dig(&format!("-b {client} {transport} +short near.shop.example"));
-            let answer = wait::until_fits("an address", ask, |text| text.starts_with("198."));
+            let query = || dig(&format!("-b {client} {transport} +short near.shop.example"));
+            let answer = wait::until_matches("an address", query, |text| text.starts_with("198."));
             assert_eq!(answer.trim(), region.v4(), "{client} {transport}");
         }
     }
@@ -58,7 +59,7 @@ fn clients_of_dnsdist_are_steered_by_their_own_addresses() {
 }
 
 #[test]
-fn a_node_without_file_descriptors_does_not_spin_and_accepts_again_once_it_has_some() {
+fn accept_backs_off_without_file_descriptors() {
     let Some(()) = programs::need(&["prlimit"]) else { return };
     let mut cluster = traffic::cluster(1);
     let (dns, id) = (cluster.nodes[0].dns(), cluster.nodes[0].process().id().to_string());
@@ -70,12 +71,12 @@ fn a_node_without_file_descriptors_does_not_spin_and_accepts_again_once_it_has_s
     allow(3);
     let _waiting = TcpStream::connect(dns).unwrap();
     cluster.nodes[0].process().wait_for("cannot accept DNS connections");
-    traffic::www().until(dns, traffic::gives(0));
+    traffic::www().until(dns, traffic::steers_to(0));
     allow(1_000);
-    traffic::www().tcp().until(dns, traffic::gives(0));
+    traffic::www().tcp().until(dns, traffic::steers_to(0));
     let metrics = cluster.nodes[0].get("/metrics").1;
     let failed =
-        metrics.lines().find_map(|of| of.strip_prefix("gslb_dns_tcp_accepts_failed_total{} "));
+        metrics.lines().find_map(|line| line.strip_prefix("gslb_dns_tcp_accepts_failed_total{} "));
     let failed: u128 = failed.unwrap().parse().unwrap();
     // The listener sleeps for 50 ms after each failed accept.
     assert!((1..=start.elapsed().as_millis() / 50 + 1).contains(&failed), "{failed}");

@@ -6,12 +6,12 @@ use crate::updates::update;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::Setup;
 use gslb_tests::node::Node;
-use gslb_tests::operator::Said;
+use gslb_tests::operator::CommandOutput;
 use gslb_tests::{programs, wait};
 use std::process::Command;
 
 #[test]
-fn a_member_and_its_observer_give_valid_answers_before_and_after_all_names_are_compiled_again() {
+fn answers_validate_before_and_after_full_recompile() {
     let Some(()) = programs::need(&["nsupdate", "delv"]) else { return };
     let mut cluster = traffic::cluster(1);
     let from = [cluster.nodes[0].raft()];
@@ -23,16 +23,16 @@ fn a_member_and_its_observer_give_valid_answers_before_and_after_all_names_are_c
     let anchors = cluster.write("anchors", anchors);
     let key = cluster.write("key", cluster.operator.run("key add k --zone shop.example", &[]).out);
     let send = |lines: &str| {
-        let (done, told) = update(&cluster, 0, key.as_ref(), lines);
-        assert!(done, "{told}");
+        let (done, output) = update(&cluster, 0, key.as_ref(), lines);
+        assert!(done, "{output}");
     };
-    let serves = |node: &Node, label: &str| {
+    let wait_until_served = |node: &Node, label: &str| {
         let query = Query::new(&format!("{label}.shop.example."), "A");
         query.until(node.dns(), |answer| !answer.answers.is_empty());
     };
     let all_validate = |newest: &str| {
         for node in [&cluster.nodes[0], &observer] {
-            serves(node, newest);
+            wait_until_served(node, newest);
             for (label, rtype) in [(newest, "A"), ("alias", "AAAA"), ("n5x", "A")] {
                 let mut delv = Command::new(programs::find("delv").unwrap());
                 delv.args([
@@ -47,7 +47,8 @@ fn a_member_and_its_observer_give_valid_answers_before_and_after_all_names_are_c
                     &format!("{label}.shop.example."),
                     rtype,
                 ]);
-                let Said { out, err, .. } = Said::of(&delv.output().unwrap());
+                let CommandOutput { out, err, .. } =
+                    CommandOutput::from_output(&delv.output().unwrap());
                 assert!(
                     out.contains("fully validated") && !err.contains("trust"),
                     "{label}: {out}{err}"
@@ -62,12 +63,15 @@ fn a_member_and_its_observer_give_valid_answers_before_and_after_all_names_are_c
     send(&each.join("send\n"));
     all_validate("n19");
     let denied = Query::new("alias.shop.example.", "AAAA").ask(cluster.nodes[0].dns());
-    assert!(denied.authorities[0].contains(" 22 7200 "), "the SOA must have the current serial: {denied:?}");
+    assert!(
+        denied.authorities[0].contains(" 22 7200 "),
+        "the SOA must have the current serial: {denied:?}"
+    );
 
     // Add more than the 1,024 names that an overlay holds, in batches that each fit into it.
     for round in 0..6 {
         send(&(0..200).map(|number| add(&format!("r{round}-{number}"))).collect::<String>());
-        serves(&cluster.nodes[0], &format!("r{round}-0"));
+        wait_until_served(&cluster.nodes[0], &format!("r{round}-0"));
     }
     wait::until_true("all names to be compiled", || {
         cluster.nodes[0].log().contains("compiled all names again")

@@ -5,7 +5,7 @@ use gslb_slowdown::scaled;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
-use gslb_tests::operator::{Operator, Said, list};
+use gslb_tests::operator::{CommandOutput, Operator, list};
 use gslb_tests::process::Process;
 use gslb_tests::{programs, wait};
 use serde_json::{Value, json};
@@ -21,12 +21,15 @@ fn wait_for_zone(node: &Node) {
     Query::new("shop.example.", "SOA").until(node.dns(), |answer| answer.rcode == "NOERROR");
 }
 
-fn rows(askers: &Value) -> Value {
-    list(&askers["listed"]).iter().map(|of| json!([of["address"], of["queries"]])).collect()
+fn rows(sources: &Value) -> Value {
+    list(&sources["listed"])
+        .iter()
+        .map(|source| json!([source["address"], source["queries"]]))
+        .collect()
 }
 
 #[test]
-fn one_command_says_who_asked_any_node_for_a_name_and_what_it_cannot_know() {
+fn queries_command_merges_logs_and_reports_gaps() {
     let setup = Setup { nodes: 2, ..Setup::default() };
     let mut cluster = Cluster::init(&["n1", "n2"], &setup);
     cluster.nodes[0].edit_config(|text| format!("{text}\n[query_log]\n"));
@@ -44,7 +47,8 @@ fn one_command_says_who_asked_any_node_for_a_name_and_what_it_cannot_know() {
     Query::new("none.shop.example.", "A").source("127.3.0.1".parse().unwrap()).ask(logging);
 
     let operator = &cluster.operator;
-    let found = operator.until("all queries", "queries WWW.shop.example", |of| of["queries"] == 4);
+    let found =
+        operator.until("all queries", "queries WWW.shop.example", |reply| reply["queries"] == 4);
     assert_eq!(rows(&found["resolvers"]), json!([["127.1.0.1", 3], ["127.2.0.1", 1]]));
     assert_eq!(rows(&found["subnets"]), json!([["198.51.100.0/24", 3]]));
     assert_eq!(found["complete"], false);
@@ -52,20 +56,21 @@ fn one_command_says_who_asked_any_node_for_a_name_and_what_it_cannot_know() {
     for part in ["at 2 of 3 nodes", "! n2: the query log is off", "n1", "the node started then"] {
         assert!(text.contains(part), "{part}: {text}");
     }
-    let lines = std::fs::read_to_string(cluster.nodes[0].folder.join("data/queries/queries.jsonl"));
+    let lines =
+        std::fs::read_to_string(cluster.nodes[0].directory.join("data/queries/queries.jsonl"));
     let first: Value = serde_json::from_str(lines.unwrap().lines().next().unwrap()).unwrap();
     assert_eq!((&first["rcode"], &first["answers"]), (&json!("NOERROR"), &json!(["198.51.100.1"])));
 
     let token = |name: &str, role: &str| {
-        let folder = cluster.folder().join(name);
-        operator.run(&format!("token add {name} --role {role} --out"), &[folder.to_str().unwrap()]);
-        Operator::new(&folder.join("ctl.toml"))
+        let dir = cluster.directory().join(name);
+        operator.run(&format!("token add {name} --role {role} --out"), &[dir.to_str().unwrap()]);
+        Operator::new(&dir.join("ctl.toml"))
     };
     let (viewer, team) = (token("wall", "viewer"), token("team", "operator --zone shop.example"));
     let text = team.wait_for("queries www.shop.example", "127.2.0.1");
     assert!(text.contains("! o1: not counted: an observer answers only"), "{text}");
-    for (who, name) in [(viewer, "www.shop.example"), (team, "other.example")] {
-        let refused = who.attempt("queries", &[name]);
+    for (caller, name) in [(viewer, "www.shop.example"), (team, "other.example")] {
+        let refused = caller.attempt("queries", &[name]);
         assert!(refused.code == 1 && refused.err.contains("need the role operator"), "{refused:?}");
     }
 }
@@ -78,20 +83,22 @@ fn counted(node: &Node, metric: &str) -> u64 {
 
 /// Returns the output of BIND's `dnstap-read` for a file.
 fn read_by_bind(file: &Path, options: &[&str]) -> String {
-    let said = Said::of(&Command::new("dnstap-read").args(options).arg(file).output().unwrap());
-    assert_eq!((said.code, &*said.err), (0, ""), "{said:?}");
-    said.out
+    let output = CommandOutput::from_output(
+        &Command::new("dnstap-read").args(options).arg(file).output().unwrap(),
+    );
+    assert_eq!((output.code, &*output.err), (0, ""), "{output:?}");
+    output.out
 }
 
 /// Sends 1.3 kB queries until the reader's socket and the node's ring buffer are full. Every query must still be
 /// answered.
-fn ask_until_some_are_dropped(node: &Node) {
+fn query_until_log_drops(node: &Node) {
     let question = b"\0\x07\0\0\0\x01\0\0\0\0\0\x01\x04shop\x07example\0\0\x06\0\x01";
     let opt = b"\0\0\x29\x04\xd0\0\0\0\0\x05\x04\xfd\xe9\x05\0";
     let (query, before) =
         ([&question[..], opt, &[0; 1_280]].concat(), counted(node, "log_dropped"));
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    socket.set_read_timeout(Some(scaled(wait::PATIENCE))).unwrap();
+    socket.set_read_timeout(Some(scaled(wait::DEFAULT_TIMEOUT))).unwrap();
     wait::until_true("queries to be dropped", || {
         for _ in 0..500 {
             socket.send_to(&query, node.dns()).unwrap();
@@ -102,11 +109,11 @@ fn ask_until_some_are_dropped(node: &Node) {
 }
 
 #[test]
-fn dnstap_reaches_a_reader_that_comes_late_or_stands_still_and_is_written_to_files() {
+fn dnstap_handles_late_and_stalled_readers_and_files() {
     let Some(()) = programs::need(&["fstrm_capture", "dnstap-read"]) else { return };
     let mut cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
     let [socket, captured, log] =
-        ["tap", "captured", "reader.log"].map(|of| cluster.folder().join(of));
+        ["tap", "captured", "reader.log"].map(|name| cluster.directory().join(name));
     let to_socket = format!("socket = {socket:?}\n");
     cluster.nodes[0].edit_config(|text| format!("{text}\n[dnstap]\n{to_socket}"));
     cluster.start();
@@ -124,21 +131,21 @@ fn dnstap_reaches_a_reader_that_comes_late_or_stands_still_and_is_written_to_fil
         counted(node, "logged") > 0
     });
     reader.signal("STOP");
-    ask_until_some_are_dropped(node);
+    query_until_log_drops(node);
     reader.signal("CONT");
     let total = |node: &Node| counted(node, "logged") + counted(node, "log_dropped");
-    let asked = |node: &Node| {
+    let received = |node: &Node| {
         let text = node.get("/metrics").1;
         let lines = text.lines().filter(|line| line.starts_with("gslb_dns_queries_total"));
         lines.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum::<u64>()
     };
-    wait::until_true("each query to be logged or dropped", || total(node) == asked(node));
+    wait::until_true("each query to be logged or dropped", || total(node) == received(node));
     let logged = counted(node, "logged") as usize;
     node.restart_with(|text| text.replace(&to_socket, ""));
     wait::until_true("the reader to receive all messages", || {
         reader.signal("HUP");
         let read = Command::new("dnstap-read").arg(&captured).output().unwrap();
-        Said::of(&read).out.lines().count() == 2 * logged
+        CommandOutput::from_output(&read).out.lines().count() == 2 * logged
     });
     reader.stop();
     let text = read_by_bind(&captured, &[]);
@@ -150,7 +157,7 @@ fn dnstap_reaches_a_reader_that_comes_late_or_stands_still_and_is_written_to_fil
     wait_for_zone(node);
     traffic::www().tcp().ask(node.dns());
     assert_eq!(node.stop(), Some(0));
-    let text = read_by_bind(&node.folder.join("data/dnstap/dnstap.fstrm"), &["-y"]);
+    let text = read_by_bind(&node.directory.join("data/dnstap/dnstap.fstrm"), &["-y"]);
     for part in
         ["identity: n1", "AUTH_RESPONSE", "socket_protocol: TCP", "127.0.0.1", "IN A 198.51.100.1"]
     {

@@ -6,7 +6,7 @@
 //!
 //! The zone is not under `test.`, because resolvers answer that domain locally.
 
-use crate::traffic::{self, gives};
+use crate::traffic::{self, steers_to};
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
@@ -18,12 +18,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::process::Command;
 
-fn write(folder: &Path, name: &str, text: &str) {
-    std::fs::write(folder.join(name), text).unwrap();
+fn write(dir: &Path, name: &str, text: &str) {
+    std::fs::write(dir.join(name), text).unwrap();
 }
 
 /// Starts NSD with the root zone and `example.`, which delegates `shop.example.` to `nodes`.
-fn start_parent(folder: &Path, address: IpAddr, nodes: &[IpAddr]) -> Process {
+fn start_parent(directory: &Path, address: IpAddr, nodes: &[IpAddr]) -> Process {
     let root = format!(
         ". 3600 SOA a.root. host.root. 1 7200 900 86400 60\n. 3600 NS a.root.\na.root. 3600 A {address}\n\
          example. 3600 NS ns.example.\nns.example. 3600 A {address}\n"
@@ -38,36 +38,36 @@ fn start_parent(folder: &Path, address: IpAddr, nodes: &[IpAddr]) -> Process {
             "shop.example. 300 NS ns{number}.shop.example.\nns{number}.shop.example. 300 A {node}\n"
         );
     }
-    write(folder, "root.zone", &root);
-    write(folder, "example.zone", &parent);
-    let dir = folder.display();
+    write(directory, "root.zone", &root);
+    write(directory, "example.zone", &parent);
+    let dir = directory.display();
     let config = format!(
         "server:\n  ip-address: {address}@53\n  username: \"\"\n  chroot: \"\"\n  zonesdir: \"{dir}\"\n\
          \x20 database: \"\"\n  pidfile: \"{dir}/nsd.pid\"\n  xfrdfile: \"{dir}/xfrd.state\"\n  xfrdir: \"{dir}\"\n\
          \x20 zonelistfile: \"{dir}/zone.list\"\n  server-count: 1\nremote-control:\n  control-enable: no\n\
          zone:\n  name: \".\"\n  zonefile: \"root.zone\"\nzone:\n  name: \"example.\"\n  zonefile: \"example.zone\"\n"
     );
-    write(folder, "nsd.conf", &config);
+    write(directory, "nsd.conf", &config);
     let mut command = Command::new(programs::find("nsd").unwrap());
-    command.arg("-d").arg("-c").arg(folder.join("nsd.conf"));
-    Process::start("nsd", &mut command, &folder.join("nsd.log"))
+    command.arg("-d").arg("-c").arg(directory.join("nsd.conf"));
+    Process::start("nsd", &mut command, &directory.join("nsd.log"))
 }
 
 /// Starts Unbound. `server` is appended to its `server:` section, and `zones` to the end of its configuration.
-pub(crate) fn unbound(folder: &Path, at: SocketAddr, server: &str, zones: &str) -> Process {
+pub(crate) fn unbound(dir: &Path, address: SocketAddr, server: &str, zones: &str) -> Process {
     let config = format!(
         "server:\n  interface: {}@{}\n  access-control: 127.0.0.0/8 allow\n  access-control: 10.77.0.0/24 allow\n\
          \x20 do-not-query-localhost: no\n  do-daemonize: no\n  use-syslog: no\n  logfile: \"\"\n  verbosity: 1\n\
          \x20 username: \"\"\n  chroot: \"\"\n  pidfile: \"\"\n  directory: \"{}\"\n  num-threads: 1\n{server}\
          remote-control:\n  control-enable: no\n{zones}",
-        at.ip(),
-        at.port(),
-        folder.display()
+        address.ip(),
+        address.port(),
+        dir.display()
     );
-    write(folder, "unbound.conf", &config);
+    write(dir, "unbound.conf", &config);
     let mut command = Command::new(programs::find("unbound").unwrap());
-    command.arg("-d").arg("-c").arg(folder.join("unbound.conf"));
-    Process::start("unbound", &mut command, &folder.join("unbound.log"))
+    command.arg("-d").arg("-c").arg(dir.join("unbound.conf"));
+    Process::start("unbound", &mut command, &dir.join("unbound.log"))
 }
 
 /// Returns the traffic file, with the nodes as the zone's name servers, a wildcard, and short TTLs.
@@ -84,45 +84,45 @@ fn traffic(nodes: &[IpAddr], servers: &[Endpoint; 3]) -> String {
 }
 
 #[test]
-fn a_resolver_follows_the_delegation_and_its_clients_see_a_failover() {
+fn resolver_follows_delegation_and_sees_failover() {
     let Some(()) = programs::need(&["unbound", "nsd"]) else { return };
-    if let Some(why) = loopback::port_53_refused() {
-        return programs::skip(&programs::test(), &why);
+    if let Some(reason) = loopback::port_53_refused() {
+        return programs::skip(&programs::current_test_name(), &reason);
     }
     let servers = traffic::servers();
     let mut cluster = Cluster::form(&Setup { dns_port: 53, ..Setup::default() });
     let nodes: Vec<IpAddr> = cluster.nodes.iter().map(|n| n.address()).collect();
     cluster.apply(&traffic(&nodes, &servers));
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let (parent, resolver) = (loopback::fresh(), loopback::fresh());
-    let _nsd = start_parent(folder.path(), parent, &nodes);
+    let _nsd = start_parent(dir.path(), parent, &nodes);
     let resolver = SocketAddr::new(resolver, 53);
     // The parent server is the resolver's only root hint.
-    write(folder.path(), "root.hints", &format!(". 3600 NS a.root.\na.root. 3600 A {parent}\n"));
+    write(dir.path(), "root.hints", &format!(". 3600 NS a.root.\na.root. 3600 A {parent}\n"));
     let hints = "  root-hints: \"root.hints\"\n  module-config: \"iterator\"\n";
-    let _unbound = unbound(folder.path(), resolver, hints, "");
+    let _unbound = unbound(dir.path(), resolver, hints, "");
 
     let www = Query::new("www.shop.example.", "A").recursive();
-    www.until(resolver, gives(0));
-    the_delegation_is_judged(&cluster, parent);
+    www.until(resolver, steers_to(0));
+    check_delegation_reports_good_and_bad_zones(&cluster, parent);
 
     servers[0].answer_with(503);
-    www.until(resolver, gives(1));
+    www.until(resolver, steers_to(1));
     servers[0].answer_with(200);
-    www.until(resolver, gives(0));
+    www.until(resolver, steers_to(0));
 
     // When a node dies, the resolver queries the other nodes, and its clients notice only a delay.
     let leader = cluster.leader();
     cluster.nodes[leader].kill();
     for tenant in 0..20 {
         let query = Query::new(&format!("t{tenant}.tenants.shop.example."), "A").recursive();
-        query.until(resolver, gives(0));
+        query.until(resolver, steers_to(0));
     }
     let nothing = Query::new("nothing.shop.example.", "A").recursive().ask(resolver);
     assert_eq!(nothing.rcode, "NXDOMAIN");
 }
 
-fn the_delegation_is_judged(cluster: &Cluster, parent: IpAddr) {
+fn check_delegation_reports_good_and_bad_zones(cluster: &Cluster, parent: IpAddr) {
     let parent = parent.to_string();
     let line = "zone check-delegation shop.example. --parent";
     let good = cluster.operator.attempt(line, &[&parent]);

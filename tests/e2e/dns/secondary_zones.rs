@@ -3,7 +3,7 @@
 use crate::traffic;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
-use gslb_tests::name_server::{KEY, MAKERS, Maker, NameServer, PROGRAMS, dig, key_file};
+use gslb_tests::name_server::{KEY, NameServer, PROGRAMS, VENDORS, Vendor, dig, key_file};
 use gslb_tests::operator::{find, list};
 use gslb_tests::{programs, wait};
 
@@ -17,9 +17,9 @@ pub(crate) fn with_key(nodes: usize) -> Cluster {
 }
 
 /// Returns the traffic file section for a secondary zone of `primary`.
-pub(crate) fn declared(zone: &str, primary: &NameServer) -> String {
+pub(crate) fn secondary_zone_toml(zone: &str, primary: &NameServer) -> String {
     let key =
-        if primary.maker == Maker::PowerDns { String::new() } else { format!("key = {KEY:?}\n") };
+        if primary.vendor == Vendor::PowerDns { String::new() } else { format!("key = {KEY:?}\n") };
     format!("[[zones]]\nname = {zone:?}\nprimaries = [\"{}\"]\n{key}", primary.address)
 }
 
@@ -42,24 +42,24 @@ pub(crate) fn wait_for_serial(cluster: &Cluster, zone: &str, serial: u32) {
 }
 
 #[test]
-fn the_nodes_follow_bind_knot_nsd_and_powerdns_whichever_of_them_leads() {
+fn zones_transfer_from_bind_knot_nsd_and_powerdns() {
     let Some(()) = programs::need(&PROGRAMS) else { return };
     let mut cluster = with_key(3);
     let leader = cluster.leader();
     let zones = ["shop.example", "knot.example", "nsd.example", "pdns.example"];
     let lines = "www A 192.0.2.7\nwww MX 10 ns1\n*.any CNAME www";
-    let mut primaries = MAKERS.map(|maker| NameServer::new(maker, &[zones[maker as usize]]));
+    let mut primaries = VENDORS.map(|maker| NameServer::new(maker, &[zones[maker as usize]]));
     let mut file = String::new();
     for (primary, apex) in primaries.iter_mut().zip(zones) {
         primary.notify = vec![cluster.nodes[(leader + 1) % 3].dns()];
         primary.write_zone(apex, &zone(1, lines));
         primary.start();
-        file += &declared(apex, primary);
+        file += &secondary_zone_toml(apex, primary);
     }
     cluster.apply(&traffic::with_zone(&file, &[]));
     zones.iter().for_each(|apex| wait_for_serial(&cluster, apex, 1));
     let node = cluster.nodes[0].dns();
-    assert!(traffic::gives(0)(&traffic::www().ask(node)));
+    assert!(traffic::steers_to(0)(&traffic::www().ask(node)));
     assert!(dig(node, "x.any.shop.example A").contains("198.51.100.1"));
     assert_eq!(Query::new("www.shop.example.", "MX").ask(node).answers.len(), 1);
     let explained = cluster.operator.run("explain ns1.knot.example --client DE", &[]).out;
@@ -87,16 +87,16 @@ fn the_nodes_follow_bind_knot_nsd_and_powerdns_whichever_of_them_leads() {
 }
 
 #[test]
-fn a_zone_is_signed_here_expires_without_its_primary_and_comes_back() {
+fn secondary_zone_is_signed_expires_and_recovers() {
     let Some(()) = programs::need(&["knotd", "dig", "delv"]) else { return };
     let cluster = with_key(1);
     let (operator, node, apex) = (&cluster.operator, cluster.nodes[0].dns(), "shop.example");
-    let hasty = |serial| zone(serial, "").replace("86400 86400 864000", "1 1 3");
-    let mut primary = NameServer::new(Maker::Knot, &[apex]);
-    primary.of_zones = "    dnssec-signing: on\n".to_owned();
-    primary.write_zone(apex, &hasty(100));
+    let short_timers = |serial| zone(serial, "").replace("86400 86400 864000", "1 1 3");
+    let mut primary = NameServer::new(Vendor::Knot, &[apex]);
+    primary.zone_options = "    dnssec-signing: on\n".to_owned();
+    primary.write_zone(apex, &short_timers(100));
     primary.start();
-    let file = traffic::with_zone(&declared(apex, &primary), &[]);
+    let file = traffic::with_zone(&secondary_zone_toml(apex, &primary), &[]);
     cluster.apply(&file.replace("key = \"xfr\"", "key = \"other\""));
     operator.wait_for("status", "there is no key other.");
     let failed = traffic::www().ask(node);
@@ -116,25 +116,25 @@ fn a_zone_is_signed_here_expires_without_its_primary_and_comes_back() {
     for name in ["www", "ns1", "none"] {
         let mut delv = std::process::Command::new("delv");
         delv.arg(format!("@{}", node.ip())).args(["-p", &node.port().to_string(), "-a", &anchors]);
-        let said =
+        let output =
             delv.args(["+root=shop.example", &format!("{name}.shop.example")]).output().unwrap();
-        assert!(String::from_utf8_lossy(&said.stdout).contains("fully validated"), "{said:?}");
+        assert!(String::from_utf8_lossy(&output.stdout).contains("fully validated"), "{output:?}");
     }
 
     // The primary sends no NOTIFY, so the periodic SOA refresh must find the new serial.
-    primary.write_zone(apex, &hasty(200));
+    primary.write_zone(apex, &short_timers(200));
     wait_for_serial(&cluster, apex, 200);
     primary.stop();
     operator.wait_for("status", "shop.example. has expired");
     cluster.wait_for_answer(&[0], &traffic::www(), |answer| answer.rcode == "SERVFAIL");
 
-    let mut other = NameServer::new(Maker::Knot, &[apex]);
+    let mut other = NameServer::new(Vendor::Knot, &[apex]);
     other.address = primary.address;
     other.write_zone(apex, &zone(50, "").replace("86400 86400", "1 1"));
     other.start();
     wait_for_serial(&cluster, apex, 50);
     other.stop();
-    primary = NameServer::new(Maker::Knot, &[apex]);
+    primary = NameServer::new(Vendor::Knot, &[apex]);
     primary.address = other.address;
     primary.write_zone(apex, &zone(40, ""));
     primary.start();

@@ -30,7 +30,7 @@ fn calls(log: &str) -> BTreeMap<String, usize> {
 }
 
 #[test]
-fn answering_takes_two_kinds_of_system_calls() {
+fn udp_worker_only_calls_recvmmsg_and_sendmmsg() {
     let Some(()) = programs::need(&["strace"]) else { return };
     let mut cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
     // Enable the query logs, which must not add system calls either.
@@ -39,14 +39,14 @@ fn answering_takes_two_kinds_of_system_calls() {
     cluster.apply(&traffic::file(&[]));
     let server = cluster.nodes[0].dns();
     let thread = worker(cluster.nodes[0].process().id());
-    let log = cluster.folder().join("strace.log");
+    let log = cluster.directory().join("strace.log");
     let mut command = Command::new(programs::find("strace").unwrap());
     command.args(["-p", &thread]);
     let mut strace = Process::start("strace", &mut command, &log);
     let is_tried = |log: &String| log.contains("attached") || log.contains("not permitted");
-    let log = wait::until_fits("strace to be attached", || strace.log(), is_tried);
+    let log = wait::until_matches("strace to be attached", || strace.log(), is_tried);
     if log.contains("not permitted") {
-        return programs::skip(&programs::test(), &log);
+        return programs::skip(&programs::current_test_name(), &log);
     }
     let names = ["www.shop.example.", "ns1.shop.example.", "nothing.shop.example.", "other.test."];
     for (n, name) in names.iter().cycle().take(400).enumerate() {

@@ -130,35 +130,31 @@ pub(crate) const QUERIES: [(&str, &str, &str); 48] = [
 ];
 
 /// Starts a validating Unbound that queries `node` for a zone and caches nothing.
-pub(crate) fn resolver(
-    folder: &Path,
-    zone: (&str, &str),
-    node: SocketAddr,
-) -> (Process, SocketAddr) {
-    resolver_that_keeps(0, folder, zone, node)
+pub(crate) fn resolver(dir: &Path, zone: (&str, &str), node: SocketAddr) -> (Process, SocketAddr) {
+    caching_resolver(0, dir, zone, node)
 }
 
 /// Like `resolver`, but caches answers for up to `max_ttl_s` seconds.
-pub(crate) fn resolver_that_keeps(
-    kept_s: u32,
-    folder: &Path,
+pub(crate) fn caching_resolver(
+    max_ttl_s: u32,
+    dir: &Path,
     (zone, anchor): (&str, &str),
     node: SocketAddr,
 ) -> (Process, SocketAddr) {
-    std::fs::write(folder.join("anchor.key"), format!("{anchor}\n")).unwrap();
+    std::fs::write(dir.join("anchor.key"), format!("{anchor}\n")).unwrap();
     let server = format!(
         "  val-log-level: 2\n  module-config: \"validator iterator\"\n  trust-anchor-file: \"anchor.key\"\n\
-         \x20 cache-max-ttl: {kept_s}\n  cache-max-negative-ttl: {kept_s}\n  aggressive-nsec: no\n"
+         \x20 cache-max-ttl: {max_ttl_s}\n  cache-max-negative-ttl: {max_ttl_s}\n  aggressive-nsec: no\n"
     );
-    let (at, port) = (node.ip(), node.port());
-    let zones = format!("stub-zone:\n  name: \"{zone}\"\n  stub-addr: {at}@{port}\n");
+    let (ip, port) = (node.ip(), node.port());
+    let zones = format!("stub-zone:\n  name: \"{zone}\"\n  stub-addr: {ip}@{port}\n");
     let resolver = SocketAddr::new(loopback::fresh(), 5300);
-    (unbound(folder, resolver, &server, &zones), resolver)
+    (unbound(dir, resolver, &server, &zones), resolver)
 }
 
 /// Sends all `QUERIES` to the resolver, and describes each response that has an unexpected RCODE.
-pub(crate) fn wrong(resolver: SocketAddr) -> Vec<String> {
-    let ask = |(name, rtype, wanted): &(&str, &str, &str)| {
+pub(crate) fn wrong_answers(resolver: SocketAddr) -> Vec<String> {
+    let check = |(name, rtype, wanted): &(&str, &str, &str)| {
         let query = Query::new(&format!("{name}shop.example."), rtype).recursive().dnssec();
         match query.send(resolver) {
             Ok(answer) if answer.rcode == *wanted => None,
@@ -166,23 +162,23 @@ pub(crate) fn wrong(resolver: SocketAddr) -> Vec<String> {
             Err(error) => Some(format!("{name} {rtype}: {error}")),
         }
     };
-    QUERIES.iter().filter_map(ask).collect()
+    QUERIES.iter().filter_map(check).collect()
 }
 
 /// Asserts that a fresh resolver validates a node's answers to all `QUERIES`.
 #[track_caller]
-pub(crate) fn validates(anchor: &str, node: SocketAddr) {
-    let folder = tempfile::tempdir().unwrap();
-    let (_unbound, resolver) = resolver(folder.path(), ("shop.example", anchor.trim()), node);
-    all_validate(resolver, &folder.path().join("unbound.log"));
+pub(crate) fn assert_validates(anchor: &str, node: SocketAddr) {
+    let dir = tempfile::tempdir().unwrap();
+    let (_unbound, resolver) = resolver(dir.path(), ("shop.example", anchor.trim()), node);
+    all_validate(resolver, &dir.path().join("unbound.log"));
 }
 
 pub(crate) fn all_validate(resolver: SocketAddr, log: &Path) {
     wait::until("every answer to validate", || {
-        let wrong = wrong(resolver);
+        let wrong = wrong_answers(resolver);
         let log = std::fs::read_to_string(log).unwrap_or_default();
-        let told: Vec<&str> =
+        let failures: Vec<&str> =
             log.lines().filter(|line| line.contains("validation failure")).collect();
-        if wrong.is_empty() { Ok(()) } else { Err(format!("{wrong:#?}\n{told:#?}")) }
+        if wrong.is_empty() { Ok(()) } else { Err(format!("{wrong:#?}\n{failures:#?}")) }
     });
 }

@@ -2,7 +2,7 @@
 //! becomes SERVFAIL.
 
 use crate::dnssec::signed_zone::{
-    NAMES, QUERIES, UNSIGNED, ZONE, all_validate, resolver, validates, wrong,
+    NAMES, QUERIES, UNSIGNED, ZONE, all_validate, assert_validates, resolver, wrong_answers,
 };
 use crate::traffic::{self, REGIONS};
 use gslb_tests::client::Query;
@@ -13,12 +13,12 @@ use std::process::Command;
 use std::time::Duration;
 
 #[test]
-fn every_answer_of_a_signed_zone_validates_whatever_happens_to_regions_and_nodes() {
+fn answers_validate_through_region_and_node_failures() {
     let Some(()) = programs::need(&["unbound"]) else { return };
     let mut cluster = Cluster::form(&Setup::default());
     cluster.apply(&(traffic::with_zone(ZONE, &[]) + NAMES));
-    let said = cluster.operator.attempt("dnssec ds shop.example", &[]);
-    assert!(said.code != 0 && said.err.contains("is not signed"), "{said:?}");
+    let output = cluster.operator.attempt("dnssec ds shop.example", &[]);
+    assert!(output.code != 0 && output.err.contains("is not signed"), "{output:?}");
     let node = cluster.nodes[0].dns();
     for algorithm in ["ecdsap256sha256", "ed25519"] {
         let line = format!("dnssec enable shop.example --algorithm {algorithm} --wait --reason");
@@ -26,9 +26,9 @@ fn every_answer_of_a_signed_zone_validates_whatever_happens_to_regions_and_nodes
         let early = cluster.operator.attempt("dnssec ds shop.example", &[]);
         assert!(early.code != 0 && early.err.contains("too early"), "{early:?}");
         let anchor = cluster.operator.run("dnssec ds shop.example --dnskey", &[]).out;
-        let folder = tempfile::tempdir().unwrap();
-        let (_unbound, resolver) = resolver(folder.path(), ("shop.example", anchor.trim()), node);
-        let log = folder.path().join("unbound.log");
+        let dir = tempfile::tempdir().unwrap();
+        let (_unbound, resolver) = resolver(dir.path(), ("shop.example", anchor.trim()), node);
+        let log = dir.path().join("unbound.log");
         all_validate(resolver, &log);
         for region in &REGIONS {
             let over = format!("force {} down --for 5m --wait --reason", region.id);
@@ -52,13 +52,13 @@ fn every_answer_of_a_signed_zone_validates_whatever_happens_to_regions_and_nodes
         }
         // A restarted node decrypts the key again. Without its stored signatures and with a wrong clock, it signs using
         // the time of the other nodes.
-        let clock = folder.path().join("clock");
-        for by in ["+0", "+40d", "-40d"] {
+        let clock = dir.path().join("clock");
+        for offset in ["+0", "+40d", "-40d"] {
             let node = &mut cluster.nodes[0];
             assert_eq!(node.stop(), Some(0));
             std::fs::remove_file(node.config().with_file_name("data").join("signatures")).unwrap();
-            std::fs::write(&clock, by).unwrap();
-            node.clock = programs::wrong_clock().map(|_| clock.clone());
+            std::fs::write(&clock, offset).unwrap();
+            node.clock = programs::libfaketime().map(|_| clock.clone());
             node.start();
             all_validate(resolver, &log);
         }
@@ -70,10 +70,14 @@ fn every_answer_of_a_signed_zone_validates_whatever_happens_to_regions_and_nodes
         let other = anchor.trim().rsplit_once(' ').unwrap().0.to_owned()
             + " l02Woi0iS8Aa25FQkUd9RMzZHJpBoRQwAQEX1SxZJA4=";
         if algorithm == "ed25519" {
-            let folder = tempfile::tempdir().unwrap();
-            let (_unbound, strict) = self::resolver(folder.path(), ("shop.example", &other), node);
+            let dir = tempfile::tempdir().unwrap();
+            let (_unbound, strict) = self::resolver(dir.path(), ("shop.example", &other), node);
             let is_all = |wrong: &Vec<String>| wrong.len() == QUERIES.len();
-            wait::until_fits("the resolver to refuse another key", || wrong(strict), is_all);
+            wait::until_matches(
+                "the resolver to refuse another key",
+                || wrong_answers(strict),
+                is_all,
+            );
         }
         cluster.operator.run("dnssec disable shop.example --force --wait --reason", &["CHG-2"]);
     }
@@ -82,7 +86,7 @@ fn every_answer_of_a_signed_zone_validates_whatever_happens_to_regions_and_nodes
 }
 
 #[test]
-fn a_node_that_takes_the_place_of_another_signs_for_it() {
+fn replacement_node_signs_zone() {
     let Some(()) = programs::need(&["unbound"]) else { return };
     let setup = Setup::default();
     let mut cluster = Cluster::form(&setup);
@@ -95,11 +99,11 @@ fn a_node_that_takes_the_place_of_another_signs_for_it() {
     cluster.nodes[lost].kill();
     let name = cluster.nodes[lost].name.clone();
     cluster.operator.run("node remove", &[&name]);
-    cluster.nodes[2..].iter().for_each(|node| validates(&anchor, node.dns()));
+    cluster.nodes[2..].iter().for_each(|node| assert_validates(&anchor, node.dns()));
 }
 
 /// Returns a traffic file with a zone and its parent, both with a TTL of one second.
-pub(crate) fn family(ds: &str) -> String {
+pub(crate) fn parent_and_child(ds: &str) -> String {
     let zone = |name: &str, more: &str| {
         format!(
             "[[zones]]\nname = \"{name}\"\nrecords = \"\"\"\n@ 1 SOA ns1 host 1 7200 900 86400 1\n@ 1 NS ns1\n\
@@ -111,12 +115,12 @@ pub(crate) fn family(ds: &str) -> String {
 }
 
 /// Forms a one-node cluster that signs both the zone and its parent, and monitors the parent.
-pub(crate) fn signed_family() -> Cluster {
+pub(crate) fn signed_parent_and_child() -> Cluster {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let parent = cluster.nodes[0].dns();
     cluster.nodes[0].restart_with_dns(&format!("parents = \"{parent}\""));
     cluster.wait_for_voters();
-    cluster.apply(&family(""));
+    cluster.apply(&parent_and_child(""));
     for zone in ["example", "shop.example"] {
         cluster.operator.run(&format!("dnssec enable {zone} --wait --reason"), &["CHG-1"]);
     }
@@ -124,10 +128,10 @@ pub(crate) fn signed_family() -> Cluster {
 }
 
 #[test]
-fn disable_and_enable_replace_the_key_of_a_zone_without_a_ds_record() {
+fn reenabling_replaces_key_without_ds_record() {
     // The nodes do not monitor the parent; only `gslbctl` queries it.
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    cluster.apply(&family(""));
+    cluster.apply(&parent_and_child(""));
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
     let enable = "dnssec enable shop.example --reason leaked";
     let served_keys = || {
@@ -144,22 +148,22 @@ fn disable_and_enable_replace_the_key_of_a_zone_without_a_ds_record() {
 }
 
 #[test]
-fn a_chain_of_trust_leads_from_the_parent_to_the_zone() {
+fn chain_of_trust_validates_from_parent() {
     let Some(()) = programs::need(&["unbound"]) else { return };
-    let cluster = signed_family();
+    let cluster = signed_parent_and_child();
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
     // The DS record is available once every node has served signatures for longer than any TTL.
     let ds = operator.retry("dnssec ds shop.example", &[]).out;
     let anchor = operator.run("dnssec ds example --dnskey", &[]).out;
-    let folder = tempfile::tempdir().unwrap();
-    let (_unbound, resolver) = resolver(folder.path(), ("example", anchor.trim()), node);
+    let dir = tempfile::tempdir().unwrap();
+    let (_unbound, resolver) = resolver(dir.path(), ("example", anchor.trim()), node);
     let answers = |wanted: &[(&str, &str)]| {
-        let judge = |(name, _): &(&str, &str)| {
+        let rcode_of = |(name, _): &(&str, &str)| {
             let query = Query::new(name, "A").recursive().dnssec().send(resolver);
             query.map_or_else(|error| error.to_string(), |answer| answer.rcode)
         };
-        let all = || wanted.iter().map(judge).collect::<Vec<String>>();
-        wait::until_fits("the resolver to return the expected RCODEs", all, |got| {
+        let all = || wanted.iter().map(rcode_of).collect::<Vec<String>>();
+        wait::until_matches("the resolver to return the expected RCODEs", all, |got| {
             got.iter().eq(wanted.iter().map(|(_, rcode)| rcode))
         });
     };
@@ -169,7 +173,7 @@ fn a_chain_of_trust_leads_from_the_parent_to_the_zone() {
     let missing = operator.attempt(check, &[&parent]);
     assert!(missing.out.contains("has no DS record for key"), "{missing:?}");
 
-    cluster.apply(&family(&ds));
+    cluster.apply(&parent_and_child(&ds));
     answers(&[
         ("www.example.", "NOERROR"),
         ("www.shop.example.", "NOERROR"),
@@ -193,7 +197,7 @@ fn a_chain_of_trust_leads_from_the_parent_to_the_zone() {
 }
 
 #[test]
-fn an_observer_answers_with_signatures_and_has_no_key() {
+fn observer_serves_signatures_without_key() {
     let Some(()) = programs::need(&["unbound"]) else { return };
     let setup = Setup { nodes: 1, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
@@ -208,7 +212,7 @@ fn an_observer_answers_with_signatures_and_has_no_key() {
         // Wait for the DNSKEY records first, because a resolver would cache their absence.
         let keys = Query::new("shop.example.", "DNSKEY");
         keys.until(node.dns(), |answer| !answer.answers.is_empty());
-        validates(&anchor, node.dns());
+        assert_validates(&anchor, node.dns());
     };
     validate(&edge);
     validate(&far);
@@ -237,13 +241,13 @@ fn an_observer_answers_with_signatures_and_has_no_key() {
 fn signature(node: &Node) -> Result<String, String> {
     let query = Query::new("text.shop.example.", "TXT").dnssec();
     let answer = query.send(node.dns()).map_err(|error| error.to_string())?;
-    let signature = answer.answers.iter().find(|of| of.contains("RRSIG"));
+    let signature = answer.answers.iter().find(|record| record.contains("RRSIG"));
     signature.cloned().ok_or_else(|| format!("{answer:?}"))
 }
 
 #[test]
-fn a_node_whose_clock_is_ahead_signs_validly_without_the_others() {
-    let Some(()) = programs::need(&["unbound"]).and(programs::need_wrong_clock()) else { return };
+fn isolated_node_with_fast_clock_signs_validly() {
+    let Some(()) = programs::need(&["unbound"]).and(programs::need_libfaketime()) else { return };
     let mut cluster = Cluster::form(&Setup { nodes: 2, ..Setup::default() });
     cluster.apply(&(traffic::with_zone(ZONE, &[]) + NAMES));
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
@@ -254,19 +258,19 @@ fn a_node_whose_clock_is_ahead_signs_validly_without_the_others() {
     node.clock = Some(clock.clone().into());
     node.start();
     let first = wait::until("a signature", || signature(node));
-    validates(&anchor, node.dns());
+    assert_validates(&anchor, node.dns());
     // The clock jumps past the end of these signatures while the node runs.
     std::fs::write(clock, "+80d").unwrap();
     wait::until_true("new signatures", || signature(node).is_ok_and(|now| now != first));
-    validates(&anchor, node.dns());
+    assert_validates(&anchor, node.dns());
 }
 
 #[test]
-fn nodes_that_slept_for_weeks_sign_anew_before_they_answer() {
-    let Some(()) = programs::need_wrong_clock() else { return };
+fn suspended_nodes_resign_before_answering() {
+    let Some(()) = programs::need_libfaketime() else { return };
     let setup = Setup::default();
     let mut cluster = Cluster::form(&setup);
-    let clock = cluster.folder().join("clock");
+    let clock = cluster.directory().join("clock");
     std::fs::write(&clock, "+0").unwrap();
     for node in &mut cluster.nodes {
         assert_eq!(node.stop(), Some(0));
@@ -280,8 +284,8 @@ fn nodes_that_slept_for_weeks_sign_anew_before_they_answer() {
     let leader = cluster.leader();
     cluster.nodes.swap(0, leader);
     // Each node has its own signature, because ECDSA is randomized.
-    let of_node = |node| wait::until("a signature", || signature(node));
-    let old: Vec<String> = cluster.nodes.iter().map(of_node).collect();
+    let signature_of = |node| wait::until("a signature", || signature(node));
+    let old: Vec<String> = cluster.nodes.iter().map(signature_of).collect();
     cluster.nodes.iter_mut().for_each(|node| node.process().signal("STOP"));
     std::fs::write(&clock, "+20d").unwrap();
     // The nodes reread the fake clock file once per second, measured in whole seconds.
@@ -294,16 +298,16 @@ fn nodes_that_slept_for_weeks_sign_anew_before_they_answer() {
 }
 
 #[test]
-fn a_zone_comes_from_another_signer_with_its_key() {
+fn key_is_imported_from_bind() {
     let Some(()) = programs::need(&["unbound", "dnssec-keygen"]) else { return };
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let keygen = |more: &[&str]| {
         let mut command = Command::new(programs::find("dnssec-keygen").unwrap());
         command.args(["-q", "-a", "ECDSAP256SHA256"]).args(more).arg("shop.example");
-        let said = command.current_dir(folder.path()).output().unwrap();
-        assert!(said.status.success(), "{said:?}");
-        let name = String::from_utf8(said.stdout).unwrap().trim().to_owned();
-        let file = folder.path().join(&name).display().to_string();
+        let output = command.current_dir(dir.path()).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let name = String::from_utf8(output.stdout).unwrap().trim().to_owned();
+        let file = dir.path().join(&name).display().to_string();
         let record = std::fs::read_to_string(format!("{file}.key")).unwrap();
         let record = record.lines().find(|line| line.contains("DNSKEY")).unwrap().to_owned();
         (file, record)
@@ -320,24 +324,24 @@ fn a_zone_comes_from_another_signer_with_its_key() {
     let node = cluster.nodes[0].dns();
     let keys = Query::new("shop.example.", "DNSKEY").ask(node);
     assert_eq!(keys.answers.len(), 2, "{keys:?}");
-    validates(&anchor, node);
+    assert_validates(&anchor, node);
 }
 
 #[test]
-fn zones_come_from_knot_with_its_pem_files() {
+fn keys_are_imported_from_knot_pem_files() {
     let Some(()) = programs::need(&["keymgr"]) else { return };
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     cluster.apply(&traffic::with_zone(&format!("{ZONE}{UNSIGNED}"), &[]));
     let keymgr = |zone: &str, line: &str| {
         let mut command = Command::new(programs::find("keymgr").unwrap());
-        command.arg("-D").arg(cluster.folder()).arg(zone).args(line.split(' '));
-        let said = command.output().unwrap();
-        assert!(said.status.success(), "{said:?}");
-        String::from_utf8(said.stdout).unwrap().trim().to_owned()
+        command.arg("-D").arg(cluster.directory()).arg(zone).args(line.split(' '));
+        let output = command.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap().trim().to_owned()
     };
     for (zone, algorithm) in [("shop.example", 13), ("other.example", 15)] {
         let id = keymgr(zone, &format!("generate ksk=yes algorithm={algorithm}"));
-        let file = cluster.folder().join(format!("keys/{id}.pem"));
+        let file = cluster.directory().join(format!("keys/{id}.pem"));
         let line = format!("dnssec enable {zone} --wait --reason CHG-1 --import");
         cluster.operator.run(&line, &[file.to_str().unwrap()]);
         let here = cluster.operator.run(&format!("dnssec ds {zone} --dnskey"), &[]).out;

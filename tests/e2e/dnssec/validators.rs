@@ -1,7 +1,7 @@
 //! Tests signed zones with third-party validators: BIND's delv, Knot Resolver, and ldns on the whole zone as a client
 //! sees it.
 
-use crate::dnssec::signed_zone::{NAMES, QUERIES, ZONE, all_validate, validates};
+use crate::dnssec::signed_zone::{NAMES, QUERIES, ZONE, all_validate, assert_validates};
 use crate::traffic::{self, REGIONS};
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
@@ -14,9 +14,9 @@ use std::process::Command;
 /// The ECS subnets of clients on three continents.
 const CLIENTS: [&str; 3] = ["10.1.7.0/24", "10.3.7.0/24", "10.28.7.0/24"];
 
-fn said(command: &mut Command) -> String {
-    let said = command.output().unwrap();
-    let text = [said.stdout, said.stderr].concat();
+fn combined_output(command: &mut Command) -> String {
+    let output = command.output().unwrap();
+    let text = [output.stdout, output.stderr].concat();
     String::from_utf8(text).unwrap()
 }
 
@@ -24,11 +24,11 @@ fn records(node: SocketAddr, client: &str, name: &str, rtype: &str) -> String {
     let mut dig = Command::new(programs::find("dig").unwrap());
     dig.args(["+dnssec", "+noall", "+answer", &format!("+subnet={client}")]);
     dig.args(["-p", &node.port().to_string(), &format!("@{}", node.ip()), name, rtype]);
-    said(&mut dig)
+    combined_output(&mut dig)
 }
 
 /// Returns the whole zone as a client sees it, by walking its NSEC chain.
-fn zone_of(node: SocketAddr, client: &str) -> String {
+fn walk_zone(node: SocketAddr, client: &str) -> String {
     let apex = "shop.example.";
     let (mut name, mut zone) = (apex.to_owned(), String::new());
     loop {
@@ -48,18 +48,18 @@ fn zone_of(node: SocketAddr, client: &str) -> String {
 
 /// Returns the queries whose answers BIND's delv does not validate.
 fn refused_by_delv(node: SocketAddr, anchors: &Path) -> Vec<String> {
-    let ask = |(name, rtype, _): &(&str, &str, &str)| {
+    let check = |(name, rtype, _): &(&str, &str, &str)| {
         let mut delv = Command::new(programs::find("delv").unwrap());
         delv.arg("-a").arg(anchors).arg("+root=shop.example");
         delv.args(["-p", &node.port().to_string(), &format!("@{}", node.ip())]);
-        let said = said(delv.args([&format!("{name}shop.example."), *rtype]));
-        (!said.contains("fully validated")).then(|| format!("{name} {rtype}: {said}"))
+        let output = combined_output(delv.args([&format!("{name}shop.example."), *rtype]));
+        (!output.contains("fully validated")).then(|| format!("{name} {rtype}: {output}"))
     };
-    QUERIES.iter().filter_map(ask).collect()
+    QUERIES.iter().filter_map(check).collect()
 }
 
 /// Starts Knot Resolver, which forwards the zone's queries to a node.
-fn knot_resolver(folder: &Path, anchor: &str, node: SocketAddr) -> (Process, SocketAddr) {
+fn knot_resolver(dir: &Path, anchor: &str, node: SocketAddr) -> (Process, SocketAddr) {
     let address = loopback::fresh();
     let config = format!(
         "net.listen('{address}', 5300)\n\
@@ -69,17 +69,14 @@ fn knot_resolver(folder: &Path, anchor: &str, node: SocketAddr) -> (Process, Soc
         node.ip(),
         node.port()
     );
-    std::fs::write(folder.join("kresd.conf"), config).unwrap();
+    std::fs::write(dir.join("kresd.conf"), config).unwrap();
     let mut command = Command::new(programs::find("kresd").unwrap());
-    command.arg("-n").arg("-c").arg(folder.join("kresd.conf")).arg(folder);
-    (
-        Process::start("kresd", &mut command, &folder.join("kresd.log")),
-        SocketAddr::new(address, 5300),
-    )
+    command.arg("-n").arg("-c").arg(dir.join("kresd.conf")).arg(dir);
+    (Process::start("kresd", &mut command, &dir.join("kresd.log")), SocketAddr::new(address, 5300))
 }
 
 #[test]
-fn all_validators_accept_every_answer_with_names_to_be_listed_and_hidden() {
+fn all_validators_accept_nsec_and_nsec3_answers() {
     let needed = ["unbound", "delv", "kresd", "ldns-verify-zone", "dig"];
     let Some(()) = programs::need(&needed) else { return };
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
@@ -87,8 +84,8 @@ fn all_validators_accept_every_answer_with_names_to_be_listed_and_hidden() {
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
     operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
     let anchor = operator.run("dnssec ds shop.example --dnskey", &[]).out.trim().to_owned();
-    let folder = tempfile::tempdir().unwrap();
-    let path = |name: &str| folder.path().join(name);
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name);
     let key = anchor.rsplit_once(' ').unwrap().1;
     let anchors =
         format!("trust-anchors {{ \"shop.example.\" static-key 257 3 13 \"{key}\"; }};\n");
@@ -96,10 +93,10 @@ fn all_validators_accept_every_answer_with_names_to_be_listed_and_hidden() {
     std::fs::write(path("key"), format!("{anchor}\n")).unwrap();
     let verify = |when: &str| {
         for client in CLIENTS {
-            std::fs::write(path("zone"), zone_of(node, client)).unwrap();
+            std::fs::write(path("zone"), walk_zone(node, client)).unwrap();
             let mut ldns = Command::new(programs::find("ldns-verify-zone").unwrap());
-            let said = said(ldns.arg("-k").arg(path("key")).arg(path("zone")));
-            assert!(said.contains("verified and complete"), "{when}, {client}: {said}");
+            let output = combined_output(ldns.arg("-k").arg(path("key")).arg(path("zone")));
+            assert!(output.contains("verified and complete"), "{when}, {client}: {output}");
         }
     };
     verify("all regions are up");
@@ -113,8 +110,9 @@ fn all_validators_accept_every_answer_with_names_to_be_listed_and_hidden() {
             operator.run("dnssec hide-names shop.example --wait --reason policy", &[]);
             assert_eq!(records(node, CLIENTS[0], "shop.example.", "NSEC"), "");
             // With the SOA record and three NSEC3 records, each signed, NSD's response for these names has 765 octets.
-            let ask = |n| Query::new(&format!("nothing{n}.shop.example."), "A").dnssec().ask(node);
-            let longest = (0..10).map(ask).max_by_key(|answer| answer.length).unwrap();
+            let query =
+                |n| Query::new(&format!("nothing{n}.shop.example."), "A").dnssec().ask(node);
+            let longest = (0..10).map(query).max_by_key(|answer| answer.length).unwrap();
             assert!(longest.authorities.len() == 8 && longest.length <= 765, "{longest:?}");
         }
         wait::until("delv to accept every answer", || {
@@ -122,9 +120,9 @@ fn all_validators_accept_every_answer_with_names_to_be_listed_and_hidden() {
             if refused.is_empty() { Ok(()) } else { Err(refused) }
         });
         // Start fresh resolvers in each round, because their caches would still hold the previous zone.
-        let folder = tempfile::tempdir().unwrap();
-        let (_kresd, knot) = knot_resolver(folder.path(), &anchor, node);
-        all_validate(knot, &folder.path().join("kresd.log"));
-        validates(&anchor, node);
+        let dir = tempfile::tempdir().unwrap();
+        let (_kresd, knot) = knot_resolver(dir.path(), &anchor, node);
+        all_validate(knot, &dir.path().join("kresd.log"));
+        assert_validates(&anchor, node);
     }
 }

@@ -1,7 +1,7 @@
 //! Generates the OpenAPI document from the code: the routes, the signatures of their handlers, and the types of
 //! `gslb-api` with their serde attributes.
 
-use crate::docs::reference::{hold, routes, source_of, table_of_changes};
+use crate::docs::reference::{check_or_write, routes, source_of, table_of_changes};
 use gslb_tests::tree;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +24,7 @@ const SOURCES: [&str; 9] = [
 ];
 
 /// The types that are serialized as JSON strings.
-const TEXTS: [&str; 16] = [
+const STRING_TYPES: [&str; 16] = [
     "String",
     "str",
     "char",
@@ -44,11 +44,11 @@ const TEXTS: [&str; 16] = [
 ];
 
 #[derive(Default)]
-struct Told(BTreeMap<String, Option<String>>);
+struct SerdeAttributes(BTreeMap<String, Option<String>>);
 
-impl Told {
-    fn of(attributes: &[Attribute]) -> Self {
-        let mut told = BTreeMap::new();
+impl SerdeAttributes {
+    fn parse(attributes: &[Attribute]) -> Self {
+        let mut options = BTreeMap::new();
         for attribute in attributes.iter().filter(|a| a.path().is_ident("serde")) {
             attribute
                 .parse_nested_meta(|meta| {
@@ -57,12 +57,12 @@ impl Told {
                         true => Some(meta.value()?.parse::<LitStr>()?.value()),
                         false => None,
                     };
-                    told.insert(name, value);
+                    options.insert(name, value);
                     Ok(())
                 })
                 .unwrap();
         }
-        Self(told)
+        Self(options)
     }
 
     fn has(&self, name: &str) -> bool {
@@ -81,8 +81,8 @@ impl Told {
             Some(other) => panic!("this generator does not support rename_all = {other:?}"),
         };
         let mut text = String::new();
-        for (at, letter) in name.char_indices() {
-            if letter.is_uppercase() && at > 0 {
+        for (index, letter) in name.char_indices() {
+            if letter.is_uppercase() && index > 0 {
                 text.push_str(separator);
             }
             text.extend(letter.to_lowercase());
@@ -92,10 +92,10 @@ impl Told {
 }
 
 /// Returns the first paragraph of an item's doc comment.
-pub(crate) fn words(attributes: &[Attribute]) -> Option<String> {
+pub(crate) fn doc_summary(attributes: &[Attribute]) -> Option<String> {
     let line = |attribute: &Attribute| match &attribute.meta {
-        Meta::NameValue(of) if of.path.is_ident("doc") => match &of.value {
-            Expr::Lit(of) => match &of.lit {
+        Meta::NameValue(pair) if pair.path.is_ident("doc") => match &pair.value {
+            Expr::Lit(literal) => match &literal.lit {
                 Lit::Str(text) => Some(text.value().trim().to_owned()),
                 _ => None,
             },
@@ -109,15 +109,15 @@ pub(crate) fn words(attributes: &[Attribute]) -> Option<String> {
 }
 
 fn described(mut schema: Value, attributes: &[Attribute]) -> Value {
-    if let Some(text) = words(attributes) {
+    if let Some(text) = doc_summary(attributes) {
         schema["description"] = text.into();
     }
     schema
 }
 
 /// Returns the last path segment of a type, and its generic arguments.
-fn parts(of: &Type) -> (String, Vec<&Type>) {
-    match of {
+fn split_type(ty: &Type) -> (String, Vec<&Type>) {
+    match ty {
         Type::Path(path) => {
             let last = path.path.segments.last().unwrap();
             let inner = match &last.arguments {
@@ -125,13 +125,13 @@ fn parts(of: &Type) -> (String, Vec<&Type>) {
                 _ => Vec::new(),
             };
             let types = inner.into_iter().filter_map(|argument| match argument {
-                GenericArgument::Type(of) => Some(of),
+                GenericArgument::Type(ty) => Some(ty),
                 _ => None,
             });
             (last.ident.to_string(), types.collect())
         }
         Type::Tuple(tuple) => (String::new(), tuple.elems.iter().collect()),
-        Type::Reference(of) => parts(&of.elem),
+        Type::Reference(reference) => split_type(&reference.elem),
         _ => (String::new(), Vec::new()),
     }
 }
@@ -156,8 +156,8 @@ impl Types {
             let source = syn::parse_file(&std::fs::read_to_string(file).unwrap()).unwrap();
             for item in source.items {
                 let name = match &item {
-                    Item::Struct(of) => of.ident.to_string(),
-                    Item::Enum(of) => of.ident.to_string(),
+                    Item::Struct(item) => item.ident.to_string(),
+                    Item::Enum(item) => item.ident.to_string(),
                     Item::Macro(call) if call.mac.path.is_ident("string_enum") => {
                         let definition: syn::ItemEnum = call.mac.parse_body().unwrap();
                         string_enums.insert(definition.ident.to_string());
@@ -173,10 +173,10 @@ impl Types {
         Self { items, string_enums, needed: BTreeSet::new() }
     }
 
-    fn schema(&mut self, of: &Type) -> Value {
-        let (name, inner) = parts(of);
+    fn schema(&mut self, ty: &Type) -> Value {
+        let (name, inner) = split_type(ty);
         match name.as_str() {
-            text if TEXTS.contains(&text) || self.string_enums.contains(text) => {
+            text if STRING_TYPES.contains(&text) || self.string_enums.contains(text) => {
                 json!({"type": "string"})
             }
             "bool" => json!({"type": "boolean"}),
@@ -203,7 +203,10 @@ impl Types {
             "Box" | "Arc" => self.schema(inner[0]),
             "Point" => json!({"type": "object"}),
             name => {
-                assert!(self.items.contains_key(name), "this generator does not know the type {name:?}");
+                assert!(
+                    self.items.contains_key(name),
+                    "this generator does not know the type {name:?}"
+                );
                 self.needed.insert(name.to_owned());
                 json!({"$ref": format!("#/components/schemas/{name}")})
             }
@@ -214,24 +217,25 @@ impl Types {
     fn object(&mut self, fields: &Fields, is_closed: bool) -> Value {
         let (mut properties, mut required) = (Map::new(), Vec::new());
         for field in fields {
-            let told = Told::of(&field.attrs);
+            let serde_attributes = SerdeAttributes::parse(&field.attrs);
             let name = field.ident.as_ref().unwrap().to_string();
-            let name = told.0.get("rename").cloned().flatten().unwrap_or(name);
-            if told.has("flatten") {
-                let Some(Item::Struct(of)) = self.items.get(&parts(&field.ty).0).cloned() else {
+            let name = serde_attributes.0.get("rename").cloned().flatten().unwrap_or(name);
+            if serde_attributes.has("flatten") {
+                let Some(Item::Struct(item)) = self.items.get(&split_type(&field.ty).0).cloned()
+                else {
                     panic!("{name}: only structs are flattened");
                 };
-                let inner = self.object(&of.fields, false);
+                let inner = self.object(&item.fields, false);
                 properties.extend(inner["properties"].as_object().unwrap().clone());
                 required.extend(inner["required"].as_array().into_iter().flatten().cloned());
                 continue;
             }
             // Fields with a custom serializer are strings.
-            let schema = match told.has("with") {
+            let schema = match serde_attributes.has("with") {
                 true => json!({"type": "string"}),
                 false => self.schema(&field.ty),
             };
-            if !told.has("default") && parts(&field.ty).0 != "Option" {
+            if !serde_attributes.has("default") && split_type(&field.ty).0 != "Option" {
                 required.push(name.clone().into());
             }
             properties.insert(name, described(schema, &field.attrs));
@@ -248,21 +252,24 @@ impl Types {
 
     fn definition(&mut self, name: &str) -> Value {
         match self.items[name].clone() {
-            Item::Struct(of) => {
-                let is_closed = Told::of(&of.attrs).has("deny_unknown_fields");
-                described(self.object(&of.fields, is_closed), &of.attrs)
+            Item::Struct(item) => {
+                let is_closed = SerdeAttributes::parse(&item.attrs).has("deny_unknown_fields");
+                described(self.object(&item.fields, is_closed), &item.attrs)
             }
-            Item::Enum(of) => {
-                let told = Told::of(&of.attrs);
+            Item::Enum(item) => {
+                let serde_attributes = SerdeAttributes::parse(&item.attrs);
                 let named = |variant: &syn::Variant| {
-                    told.variant(&Told::of(&variant.attrs), &variant.ident.to_string())
+                    serde_attributes.variant(
+                        &SerdeAttributes::parse(&variant.attrs),
+                        &variant.ident.to_string(),
+                    )
                 };
-                if of.variants.iter().all(|variant| variant.fields.is_empty()) {
-                    let all: Vec<String> = of.variants.iter().map(named).collect();
-                    return described(json!({"type": "string", "enum": all}), &of.attrs);
+                if item.variants.iter().all(|variant| variant.fields.is_empty()) {
+                    let all: Vec<String> = item.variants.iter().map(named).collect();
+                    return described(json!({"type": "string", "enum": all}), &item.attrs);
                 }
                 let mut all = Vec::new();
-                for variant in &of.variants {
+                for variant in &item.variants {
                     let name = named(variant);
                     let inner = match &variant.fields {
                         Fields::Unnamed(fields) => self.schema(&fields.unnamed[0].ty),
@@ -274,7 +281,7 @@ impl Types {
                     });
                     all.push(described(one, &variant.attrs));
                 }
-                described(json!({"oneOf": all}), &of.attrs)
+                described(json!({"oneOf": all}), &item.attrs)
             }
             _ => unreachable!("only structs and enums are kept"),
         }
@@ -282,8 +289,8 @@ impl Types {
 
     /// Builds the operation for one path and method from the signature of its handler.
     fn operation(&mut self, path: &str, handler: &ItemFn) -> Value {
-        let text = words(&handler.attrs).unwrap();
-        let what = text.split_once("`: ").map_or(&*text, |(_, what)| what);
+        let text = doc_summary(&handler.attrs).unwrap();
+        let summary = text.split_once("`: ").map_or(&*text, |(_, summary)| summary);
         let mut parameters = Vec::new();
         for name in path.split('{').skip(1).filter_map(|part| part.split('}').next()) {
             parameters.push(json!({
@@ -293,11 +300,13 @@ impl Types {
         let mut body = None;
         for argument in &handler.sig.inputs {
             let FnArg::Typed(argument) = argument else { continue };
-            let (name, inner) = parts(&argument.ty);
+            let (name, inner) = split_type(&argument.ty);
             match name.as_str() {
                 "Params" => {
                     let all = self.parameters(inner[0]);
-                    parameters.extend(all.into_iter().filter(|of| !is_in_path(path, &of["name"])));
+                    parameters.extend(
+                        all.into_iter().filter(|parameter| !is_in_path(path, &parameter["name"])),
+                    );
                 }
                 "Body" => {
                     let schema = self.body(path, inner[0]);
@@ -309,7 +318,7 @@ impl Types {
             }
         }
         let reply = match &handler.sig.output {
-            ReturnType::Type(_, of) => json_in(of).map(|of| self.schema(of)),
+            ReturnType::Type(_, ty) => json_in(ty).map(|ty| self.schema(ty)),
             ReturnType::Default => None,
         };
         let content = match reply {
@@ -318,7 +327,7 @@ impl Types {
         };
         let error = json!({"$ref": "#/components/schemas/ErrorBody"});
         let mut operation = json!({
-            "summary": what,
+            "summary": summary,
             "responses": {
                 "200": {"description": "Success.", "content": content},
                 "default": {
@@ -337,9 +346,9 @@ impl Types {
     }
 
     /// Returns the schema of a request body, without the fields that are path parameters.
-    fn body(&mut self, path: &str, of: &Type) -> Value {
-        let mut schema = self.schema(of);
-        if let Some(Item::Struct(item)) = self.items.get(&parts(of).0).cloned() {
+    fn body(&mut self, path: &str, ty: &Type) -> Value {
+        let mut schema = self.schema(ty);
+        if let Some(Item::Struct(item)) = self.items.get(&split_type(ty).0).cloned() {
             let mut object = self.object(&item.fields, true);
             let properties = object["properties"].as_object_mut().unwrap();
             let all = properties.len();
@@ -354,9 +363,9 @@ impl Types {
     }
 
     /// Returns the fields of a struct as query parameters.
-    fn parameters(&mut self, of: &Type) -> Vec<Value> {
-        let Item::Struct(of) = self.items[&parts(of).0].clone() else { panic!("a struct") };
-        let object = self.object(&of.fields, false);
+    fn parameters(&mut self, ty: &Type) -> Vec<Value> {
+        let Item::Struct(item) = self.items[&split_type(ty).0].clone() else { panic!("a struct") };
+        let object = self.object(&item.fields, false);
         let required = object["required"].as_array().cloned().unwrap_or_default();
         let all = object["properties"].as_object().unwrap();
         let parameter = |(name, schema): (&String, &Value)| {
@@ -376,8 +385,8 @@ fn is_in_path(path: &str, name: &Value) -> bool {
 }
 
 /// Returns the type of the JSON body in a handler's return type, if there is one.
-fn json_in(of: &Type) -> Option<&Type> {
-    let (name, inner) = parts(of);
+fn json_in(ty: &Type) -> Option<&Type> {
+    let (name, inner) = split_type(ty);
     match name.as_str() {
         "Json" => inner.first().copied(),
         "Result" => json_in(inner.first()?),
@@ -387,7 +396,7 @@ fn json_in(of: &Type) -> Option<&Type> {
 }
 
 #[test]
-fn the_openapi_document_is_what_a_node_routes_and_answers() {
+fn openapi_document_matches_code() {
     let mut types = Types::read();
     let error: Type = syn::parse_str("ErrorBody").unwrap();
     types.schema(&error);
@@ -398,7 +407,7 @@ fn the_openapi_document_is_what_a_node_routes_and_answers() {
         let (source, function) = source_of(&handler);
         let items = syn::parse_file(&source).unwrap().items;
         let found = items.into_iter().find_map(|item| match item {
-            Item::Fn(of) if of.sig.ident == *function => Some(of),
+            Item::Fn(item) if item.sig.ident == *function => Some(item),
             _ => None,
         });
         let operation = types.operation(&path, &found.unwrap());
@@ -432,5 +441,5 @@ fn the_openapi_document_is_what_a_node_routes_and_answers() {
         },
     });
     let text = serde_json::to_string_pretty(&document).unwrap() + "\n";
-    hold("gslb-node/api/src/openapi.json", &text);
+    check_or_write("gslb-node/api/src/openapi.json", &text);
 }

@@ -1,6 +1,6 @@
 //! Checks the commands and links in the README and the manual.
 
-use gslb_tests::operator::Said;
+use gslb_tests::operator::CommandOutput;
 use gslb_tests::{programs, tree};
 use std::path::PathBuf;
 use std::process::Command;
@@ -30,15 +30,17 @@ fn commands(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_command_of_the_manual_is_understood() {
-    let folder = programs::gslb_node().parent().unwrap().to_owned();
+fn manual_commands_parse() {
+    let dir = programs::gslb_node().parent().unwrap().to_owned();
     let mut count = 0;
     for (page, text) in pages() {
         for command in commands(&text) {
             // With --help appended, the arguments are parsed but the command does not run.
-            let line = format!("{}/{command} --help", folder.display());
-            let said = Said::of(&Command::new("sh").args(["-c", &line]).output().unwrap());
-            assert_eq!(said.code, 0, "{}: {command}\n{said:?}", tree::shown(&page));
+            let line = format!("{}/{command} --help", dir.display());
+            let output = CommandOutput::from_output(
+                &Command::new("sh").args(["-c", &line]).output().unwrap(),
+            );
+            assert_eq!(output.code, 0, "{}: {command}\n{output:?}", tree::relative_path(&page));
             count += 1;
         }
     }
@@ -46,14 +48,14 @@ fn every_command_of_the_manual_is_understood() {
 }
 
 #[test]
-fn every_file_that_the_manual_links_to_is_there() {
+fn manual_links_resolve() {
     let mut count = 0;
     for (page, text) in pages() {
         let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
         for link in links.filter(|link| !link.contains("://")) {
             let file = link.split('#').next().unwrap_or_default();
             let target = page.parent().unwrap().join(file);
-            assert!(target.exists(), "{}: {link}", tree::shown(&page));
+            assert!(target.exists(), "{}: {link}", tree::relative_path(&page));
             count += 1;
         }
     }
@@ -61,10 +63,10 @@ fn every_file_that_the_manual_links_to_is_there() {
 }
 
 #[test]
-fn every_page_of_the_manual_is_in_the_readme() {
+fn readme_links_every_manual_page() {
     let readme = std::fs::read_to_string(tree::root().join("README.md")).unwrap();
     for page in tree::files("docs", ".md") {
-        let shown = tree::shown(&page);
+        let shown = tree::relative_path(&page);
         assert!(readme.contains(&format!("({shown})")), "{shown}");
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! `cargo fixup` regenerates the committed files.
 
-use crate::docs::openapi::words;
+use crate::docs::openapi::doc_summary;
 use gslb_model::document;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::{programs, tree, wait};
@@ -21,39 +21,39 @@ const DAEMON: &str = "gslb-node/src";
 const WRITE: &str = "GSLB_WRITE_REFERENCE";
 
 /// Asserts that a committed file has the generated text, or overwrites the file if `WRITE` is set.
-pub(crate) fn hold(file: &str, text: &str) {
+pub(crate) fn check_or_write(file: &str, text: &str) {
     let path = tree::root().join(file);
     if std::env::var_os(WRITE).is_some() {
         std::fs::write(&path, text).unwrap();
         return;
     }
-    let stands = std::fs::read_to_string(&path).unwrap_or_default();
-    let differs = stands.lines().zip(text.lines()).position(|(one, other)| one != other);
-    assert!(stands == text, "{file} is outdated from line {differs:?}: cargo fixup");
+    let committed = std::fs::read_to_string(&path).unwrap_or_default();
+    let differs = committed.lines().zip(text.lines()).position(|(one, other)| one != other);
+    assert!(committed == text, "{file} is outdated from line {differs:?}: cargo fixup");
 }
 
 /// Appends the `-h` output of a command to `text` as a section, then recurses into its subcommands.
-fn help(program: &Path, words: &[&str], text: &mut String) {
+fn help(program: &Path, args: &[&str], text: &mut String) {
     let mut command = Command::new(program);
     // Fix the page width, and ignore the context of the user who runs the test.
-    let said = command.args(words).arg("-h").env("COLUMNS", "100").env_remove("GSLBCTL_CONTEXT");
-    let said = String::from_utf8(said.output().unwrap().stdout).unwrap();
-    assert!(said.contains("Usage:"), "{words:?}: {said}");
+    let output = command.args(args).arg("-h").env("COLUMNS", "100").env_remove("GSLBCTL_CONTEXT");
+    let output = String::from_utf8(output.output().unwrap().stdout).unwrap();
+    assert!(output.contains("Usage:"), "{args:?}: {output}");
     let name = program.file_name().unwrap().to_string_lossy();
-    let heading = [&[&*name], words].concat().join(" ");
-    let _ = write!(text, "\n## {heading}\n\n```\n{}\n```\n", said.trim_end());
-    let commands = said.lines().skip_while(|line| *line != "Commands:").skip(1);
+    let heading = [&[&*name], args].concat().join(" ");
+    let _ = write!(text, "\n## {heading}\n\n```\n{}\n```\n", output.trim_end());
+    let commands = output.lines().skip_while(|line| *line != "Commands:").skip(1);
     let named = commands.take_while(|line| !line.is_empty()).filter_map(|line| {
         // Continuation lines of a description are indented further.
         line.strip_prefix("  ").filter(|rest| !rest.starts_with(' '))?.split(' ').next()
     });
-    for word in named.filter(|word| !["help", "ctl"].contains(word)) {
-        help(program, &[words, &[word]].concat(), text);
+    for subcommand in named.filter(|subcommand| !["help", "ctl"].contains(subcommand)) {
+        help(program, &[args, &[subcommand]].concat(), text);
     }
 }
 
 #[test]
-fn the_page_of_commands_is_what_the_programs_say() {
+fn command_reference_matches_help() {
     let node = programs::gslb_node();
     for (program, page) in
         [(node.with_file_name("gslbctl"), "gslbctl.md"), (node.to_owned(), "gslb-node.md")]
@@ -62,36 +62,36 @@ fn the_page_of_commands_is_what_the_programs_say() {
         let mut text =
             format!("# {name}\n\nGenerated from the binary: every command with its options.\n");
         help(&program, &[], &mut text);
-        hold(&format!("docs/reference/{page}"), &text);
+        check_or_write(&format!("docs/reference/{page}"), &text);
     }
 }
 
 #[test]
-fn the_page_of_metrics_is_what_a_node_tells() {
+fn metrics_reference_matches_node() {
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     // The DNS listeners open last, and their metrics appear only then.
     let metrics = || cluster.nodes[0].get("/metrics").1;
-    let metrics = wait::until_fits("the node to answer DNS", metrics, |metrics| {
+    let metrics = wait::until_matches("the node to answer DNS", metrics, |metrics| {
         metrics.contains("gslb_dns_tcp_connections")
     });
     let mut rows: Vec<String> = Vec::new();
     for line in metrics.lines().filter_map(|line| line.strip_prefix("# HELP ")) {
-        let (name, what) = line.split_once(' ').unwrap();
+        let (name, description) = line.split_once(' ').unwrap();
         let kind = metrics.lines().find_map(|l| l.strip_prefix(&format!("# TYPE {name} ")));
-        rows.push(format!("| `{name}` | {} | {what} |", kind.unwrap()));
+        rows.push(format!("| `{name}` | {} | {description} |", kind.unwrap()));
     }
     rows.sort();
     assert!(rows.len() > 20, "{metrics}");
     let head = "# Metrics\n\nGenerated from a node's `/metrics` output, without the samples. Counters have `_total` appended to \
                 their names.\n\n| name | kind | what it counts |\n|---|---|---|\n";
-    hold("docs/reference/metrics.md", &format!("{head}{}\n", rows.join("\n")));
+    check_or_write("docs/reference/metrics.md", &format!("{head}{}\n", rows.join("\n")));
 }
 
 /// Returns the first paragraph of a function's doc comment as one line.
 fn documentation(source: &str, function: &str) -> Option<String> {
     let lines: Vec<&str> = source.lines().collect();
-    let at = lines.iter().position(|line| line.contains(&format!(" fn {function}(")))?;
-    let mut above: Vec<&str> = lines[..at]
+    let index = lines.iter().position(|line| line.contains(&format!(" fn {function}(")))?;
+    let mut above: Vec<&str> = lines[..index]
         .iter()
         .rev()
         .map_while(|line| line.strip_prefix("///"))
@@ -115,9 +115,11 @@ pub(crate) fn routes() -> Vec<(String, String, String)> {
         };
         let rest = rest.split("\n        .").next().unwrap_or_default();
         for method in ["get", "post", "put", "delete"] {
-            for (at, _) in rest.match_indices(&format!("{method}(")) {
-                let starts = rest[..at].chars().next_back().is_none_or(|c| !c.is_alphanumeric());
-                let handler = rest[at + method.len() + 1..].split(')').next().unwrap_or_default();
+            for (offset, _) in rest.match_indices(&format!("{method}(")) {
+                let starts =
+                    rest[..offset].chars().next_back().is_none_or(|c| !c.is_alphanumeric());
+                let handler =
+                    rest[offset + method.len() + 1..].split(')').next().unwrap_or_default();
                 if starts {
                     found.push((path.to_owned(), method.to_uppercase(), handler.trim().to_owned()));
                 }
@@ -135,14 +137,14 @@ struct Change {
     method: String,
     path: String,
     has_own_reply: bool,
-    words: String,
+    summary: String,
 }
 
 pub(crate) fn table_of_changes() -> ItemEnum {
     let file = tree::root().join("gslb-node/api/src/changes/mod.rs");
     let items = syn::parse_file(&std::fs::read_to_string(file).unwrap()).unwrap().items;
     let table = items.into_iter().find_map(|item| match item {
-        Item::Macro(of) if of.mac.path.is_ident("changes") => Some(of.mac.tokens),
+        Item::Macro(call) if call.mac.path.is_ident("changes") => Some(call.mac.tokens),
         _ => None,
     });
     syn::parse2(table.unwrap()).unwrap()
@@ -150,7 +152,9 @@ pub(crate) fn table_of_changes() -> ItemEnum {
 
 fn changes() -> Vec<Change> {
     let row = |variant: Variant| {
-        let is_route = |of: &&Attribute| ["at", "own"].iter().any(|name| of.path().is_ident(name));
+        let is_route = |attribute: &&Attribute| {
+            ["at", "own"].iter().any(|name| attribute.path().is_ident(name))
+        };
         let route = variant.attrs.iter().find(is_route).unwrap();
         let parse = |input: ParseStream<'_>| {
             let method: Ident = input.parse()?;
@@ -160,7 +164,7 @@ fn changes() -> Vec<Change> {
         let (method, path) = route.parse_args_with(parse).unwrap();
         let Fields::Unnamed(request) = &variant.fields else { panic!("{}", variant.ident) };
         let Type::Path(request) = &request.unnamed[0].ty else { panic!("{}", variant.ident) };
-        let words = words(&variant.attrs).unwrap();
+        let summary = doc_summary(&variant.attrs).unwrap();
         Change {
             variant: variant.ident.to_string(),
             request: request.path.require_ident().unwrap().to_string(),
@@ -168,24 +172,24 @@ fn changes() -> Vec<Change> {
             path,
             has_own_reply: route.path().is_ident("own"),
             // Start in lower case, like the summaries of the other handlers.
-            words: words[..1].to_lowercase() + &words[1..],
+            summary: summary[..1].to_lowercase() + &summary[1..],
         }
     };
     table_of_changes().variants.into_iter().map(row).collect()
 }
 
 fn change_routes() -> impl Iterator<Item = (String, String, String)> {
-    let common = changes().into_iter().filter(|of| !of.has_own_reply);
-    common.map(|of| (of.path, of.method, format!("{CHANGE}{}", of.variant)))
+    let common = changes().into_iter().filter(|change| !change.has_own_reply);
+    common.map(|change| (change.path, change.method, format!("{CHANGE_PREFIX}{}", change.variant)))
 }
 
 /// The pseudo module name that marks a handler as a variant of the table of changes.
-const CHANGE: &str = "change::";
+const CHANGE_PREFIX: &str = "change::";
 
 /// Returns the source of a synthetic handler for a row of the table of changes.
 fn change_source(variant: &str) -> String {
-    let Change { request, method, path, words, .. } =
-        changes().into_iter().find(|of| of.variant == variant).unwrap();
+    let Change { request, method, path, summary: words, .. } =
+        changes().into_iter().find(|change| change.variant == variant).unwrap();
     let from = if method == "DELETE" { "Params" } else { "Body" };
     format!(
         "/// `{method} {path}`: {words}\nasync fn {variant}(ask: {from}<{request}>) -> Result<Json<Applied>, ApiError> {{}}\n"
@@ -194,7 +198,7 @@ fn change_source(variant: &str) -> String {
 
 /// Returns the source text that contains a handler, and the handler's function name.
 pub(crate) fn source_of(handler: &str) -> (String, String) {
-    if let Some(variant) = handler.strip_prefix(CHANGE) {
+    if let Some(variant) = handler.strip_prefix(CHANGE_PREFIX) {
         return (change_source(variant), variant.to_owned());
     }
     let (module, function) = handler.rsplit_once("::").unwrap();
@@ -208,7 +212,7 @@ pub(crate) fn source_of(handler: &str) -> (String, String) {
 }
 
 #[test]
-fn the_page_of_the_api_is_what_a_node_routes() {
+fn api_reference_matches_routes() {
     let mut text = "# API\n\nGenerated from the code: every path that operators and programs can call. Requests and responses are JSON, as \
                     `gslbctl --json`\nprints them; `gslbctl api` prints every field with its meaning, as an OpenAPI\n3.1 document; nodes serve it at `/v1/openapi.json`.\n\n\
                     | path | method | what it does |\n|---|---|---|\n"
@@ -218,14 +222,16 @@ fn the_page_of_the_api_is_what_a_node_routes() {
     assert!(all.len() > 50, "{all:?}");
     for (path, method, handler) in all {
         let (source, function) = source_of(&handler);
-        let what = documentation(&source, &function);
+        let summary = documentation(&source, &function);
         // The doc comment starts with the method and the path.
-        let what = what.as_deref().and_then(|what| what.split_once("`: ")).map(|(_, what)| what);
-        let what =
-            what.unwrap_or_else(|| panic!("{handler} needs a doc comment that describes the route")).trim_end_matches('.');
-        let _ = writeln!(text, "| `{path}` | {method} | {} |", what.replace('|', "\\|"));
+        let summary =
+            summary.as_deref().and_then(|text| text.split_once("`: ")).map(|(_, rest)| rest);
+        let summary = summary
+            .unwrap_or_else(|| panic!("{handler} needs a doc comment that describes the route"))
+            .trim_end_matches('.');
+        let _ = writeln!(text, "| `{path}` | {method} | {} |", summary.replace('|', "\\|"));
     }
-    hold("docs/reference/api.md", &text);
+    check_or_write("docs/reference/api.md", &text);
 }
 
 /// Returns the fields that the reference page lists under each heading, taken from the `field` column of its tables.
@@ -247,30 +253,30 @@ fn fields_by_heading(page: &str) -> BTreeMap<String, BTreeSet<String>> {
 }
 
 /// Extracts the allowed fields from the error messages about an unknown field.
-fn allowed(faults: &str) -> BTreeSet<String> {
-    let lists = faults.lines().filter_map(|line| line.split_once("; allowed here: "));
+fn allowed(errors: &str) -> BTreeSet<String> {
+    let lists = errors.lines().filter_map(|line| line.split_once("; allowed here: "));
     lists.flat_map(|(_, list)| list.split(", ").map(|word| word.trim().to_owned())).collect()
 }
 
 /// Returns the fields that a table of the traffic file allows. `text` must contain that table with an unknown field.
-fn read_in_traffic(text: &str) -> BTreeSet<String> {
-    let faults = document::read(text, None, &|_| Err("no files".to_owned())).unwrap_err();
-    let fields = allowed(&faults.to_string());
-    assert!(!fields.is_empty(), "{text}{faults}");
+fn allowed_traffic_fields(text: &str) -> BTreeSet<String> {
+    let errors = document::read(text, None, &|_| Err("no files".to_owned())).unwrap_err();
+    let fields = allowed(&errors.to_string());
+    assert!(!fields.is_empty(), "{text}{errors}");
     fields
 }
 
 #[test]
-fn the_page_of_fields_has_those_that_are_read_in_a_traffic_file() {
+fn field_reference_matches_traffic_file_parser() {
     let page = std::fs::read_to_string(tree::root().join("docs/reference/fields.md")).unwrap();
-    let told = fields_by_heading(&page);
+    let documented = fields_by_heading(&page);
     for table in ["zones", "regions", "pools", "policies", "names", "places"] {
         let prefix = if table == "places" { "prefix = \"10.0.0.0/8\"\n" } else { "" };
-        let fields = read_in_traffic(&format!("[[{table}]]\n{prefix}no_field = 1\n"));
-        assert_eq!(told[table], fields, "{table}");
+        let fields = allowed_traffic_fields(&format!("[[{table}]]\n{prefix}no_field = 1\n"));
+        assert_eq!(documented[table], fields, "{table}");
     }
     let endpoint = "[[pools]]\nid = \"p\"\nendpoints = [{ no_field = 1 }]\n";
-    assert_eq!(told["pools: endpoints"], read_in_traffic(endpoint));
+    assert_eq!(documented["pools: endpoints"], allowed_traffic_fields(endpoint));
     let mut filters = BTreeSet::new();
     for kind in [
         "geo",
@@ -285,13 +291,13 @@ fn the_page_of_fields_has_those_that_are_read_in_a_traffic_file() {
         "all",
     ] {
         let filter = format!("filters = [{{ kind = \"{kind}\", no_field = 1 }}]");
-        filters.extend(read_in_traffic(&format!("[[policies]]\nid = \"p\"\n{filter}\n")));
+        filters.extend(allowed_traffic_fields(&format!("[[policies]]\nid = \"p\"\n{filter}\n")));
     }
     filters.remove("kind");
-    assert_eq!(told["policies: filters"], filters);
+    assert_eq!(documented["policies: filters"], filters);
     let own = |kinds: &[&str]| -> BTreeSet<String> {
-        let parts = kinds.iter().map(|kind| &told[&format!("monitors: {kind}")]);
-        told["monitors"].iter().chain(parts.flatten()).cloned().collect()
+        let parts = kinds.iter().map(|kind| &documented[&format!("monitors: {kind}")]);
+        documented["monitors"].iter().chain(parts.flatten()).cloned().collect()
     };
     for (kind, parts) in [
         ("http", &["http"][..]),
@@ -310,28 +316,28 @@ fn the_page_of_fields_has_those_that_are_read_in_a_traffic_file() {
         ("calculated", &["calculated"]),
     ] {
         let text = format!("[[monitors]]\nid = \"m\"\nkind = \"{kind}\"\nno_field = 1\n");
-        assert_eq!(own(parts), read_in_traffic(&text), "{kind}");
+        assert_eq!(own(parts), allowed_traffic_fields(&text), "{kind}");
     }
 }
 
 #[test]
-fn the_page_of_fields_has_those_that_are_read_in_the_file_of_a_node() {
+fn field_reference_matches_node_config_parser() {
     let page = std::fs::read_to_string(tree::root().join("docs/reference/fields.md")).unwrap();
-    let told = fields_by_heading(page.split("## node.toml").nth(1).unwrap());
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("node.toml");
-    for (section, fields) in &told {
+    let documented = fields_by_heading(page.split("## node.toml").nth(1).unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("node.toml");
+    for (section, fields) in &documented {
         let head = if section == "(top)" { String::new() } else { format!("[{section}]\n") };
         std::fs::write(&file, format!("{head}no_field = 1\n")).unwrap();
         let mut command = Command::new(programs::gslb_node());
         let out = command.arg("check").arg("--config").arg(&file).output().unwrap();
-        let said = String::from_utf8_lossy(&out.stderr).into_owned();
-        assert_eq!(fields, &allowed(&said), "{section}: {said}");
+        let output = String::from_utf8_lossy(&out.stderr).into_owned();
+        assert_eq!(fields, &allowed(&output), "{section}: {output}");
     }
-    let sections = told.keys().filter(|section| *section != "(top)");
+    let sections = documented.keys().filter(|section| *section != "(top)");
     assert!(sections.clone().count() > 7);
     assert!(sections.clone().all(|section| {
         let (above, own) = section.split_once('.').unwrap_or(("(top)", section));
-        told[above].contains(own)
+        documented[above].contains(own)
     }));
 }

@@ -25,54 +25,54 @@ impl Load {
         let is_right =
             |_, answer: &Response| answer.rcode == "NOERROR" && answer.answers.len() == 1;
         // Retry once, as every resolver does, because a packet may be lost.
-        Self::asking(servers, 2, |_| Query::new("www.shop.example.", "A"), is_right)
+        Self::with_queries(servers, 2, |_| Query::new("www.shop.example.", "A"), is_right)
     }
 
     /// Starts sending the queries that `query` builds from a sequence number, with at most `attempts` attempts each.
-    pub(crate) fn asking(
+    pub(crate) fn with_queries(
         servers: &[SocketAddr],
-        times: u32,
+        attempts: u32,
         query: fn(u64) -> Query,
         is_right: fn(u64, &Response) -> bool,
     ) -> Self {
         let end = Arc::new(AtomicBool::new(false));
-        let ask = |server: &SocketAddr| {
+        let spawn_client = |server: &SocketAddr| {
             let (server, end) = (*server, Arc::clone(&end));
             std::thread::spawn(move || {
-                let (mut asked, mut wrong) = (0, Vec::new());
+                let (mut sent, mut wrong) = (0, Vec::new());
                 while !end.load(Ordering::Relaxed) {
-                    asked += 1;
-                    let query = query(asked);
-                    let mut answers = (0..times).map(|_| query.send(server));
-                    match answers.find(|of| of.is_ok()) {
-                        Some(Ok(answer)) if is_right(asked, &answer) => {}
+                    sent += 1;
+                    let query = query(sent);
+                    let mut answers = (0..attempts).map(|_| query.send(server));
+                    match answers.find(|result| result.is_ok()) {
+                        Some(Ok(answer)) if is_right(sent, &answer) => {}
                         other => wrong.push(format!("{server}: {query:?}: {other:?}")),
                     }
                     // Pause between queries, because the test machine may have only two CPUs.
                     std::thread::park_timeout(Duration::from_millis(3));
                 }
-                (asked, wrong)
+                (sent, wrong)
             })
         };
-        let threads = servers.iter().map(ask).collect();
+        let threads = servers.iter().map(spawn_client).collect();
         Self { end, threads }
     }
 
     /// Stops the load. Returns the number of queries sent, and a description of each failure.
     pub(crate) fn finish(self) -> (u64, Vec<String>) {
         self.end.store(true, Ordering::Relaxed);
-        let of_each = self.threads.into_iter().map(|thread| thread.join().unwrap());
-        of_each.fold((0, Vec::new()), |(all, wrong), (asked, more)| {
-            (all + asked, [wrong, more].concat())
+        let results = self.threads.into_iter().map(|thread| thread.join().unwrap());
+        results.fold((0, Vec::new()), |(all, wrong), (sent, more)| {
+            (all + sent, [wrong, more].concat())
         })
     }
 
     /// Stops the load, and asserts that more than `minimum` queries were sent and that none failed.
     #[track_caller]
-    pub(crate) fn all_answered(self, least: u64) {
-        let (asked, wrong) = self.finish();
-        assert!(wrong.is_empty(), "{} of {asked} queries: {:?}", wrong.len(), wrong.first());
-        assert!(asked > least, "only {asked} queries were sent");
+    pub(crate) fn assert_all_answered(self, minimum: u64) {
+        let (sent, wrong) = self.finish();
+        assert!(wrong.is_empty(), "{} of {sent} queries: {:?}", wrong.len(), wrong.first());
+        assert!(sent > minimum, "only {sent} queries were sent");
     }
 }
 
@@ -88,7 +88,7 @@ fn weight(cluster: &Cluster) -> u64 {
 }
 
 #[test]
-fn the_leader_is_killed_under_load_and_nothing_is_lost() {
+fn killing_leader_under_load_loses_nothing() {
     let mut cluster = traffic::cluster(3);
     for weight in 1..=5 {
         set_weight(&cluster, weight);
@@ -103,8 +103,8 @@ fn the_leader_is_killed_under_load_and_nothing_is_lost() {
     assert_eq!(weight(&cluster), 10);
     cluster.nodes[leader].start();
     wait_for_sync(&cluster);
-    load.all_answered(100);
-    every_node_dies_and_the_state_is_still_there(&mut cluster);
+    load.assert_all_answered(100);
+    state_survives_killing_all_nodes(&mut cluster);
 }
 
 /// Waits until all nodes are reachable and serve the same revision.
@@ -117,7 +117,7 @@ pub(crate) fn wait_for_sync(cluster: &Cluster) {
     });
 }
 
-fn every_node_dies_and_the_state_is_still_there(cluster: &mut Cluster) {
+fn state_survives_killing_all_nodes(cluster: &mut Cluster) {
     set_weight(cluster, 11);
     let before = cluster.operator.run("export --consistency linearizable", &[]).out;
     cluster.nodes.iter_mut().for_each(Node::kill);
@@ -127,10 +127,10 @@ fn every_node_dies_and_the_state_is_still_there(cluster: &mut Cluster) {
     assert_eq!(cluster.operator.run("export", &[]).out, before);
     let www = Query::new("www.shop.example.", "A");
     cluster.wait_for_answer(&[0, 1, 2], &www, |answer| answer.answers.len() == 1);
-    a_node_alone_answers_and_takes_no_change(cluster);
+    lone_node_answers_but_refuses_changes(cluster);
 }
 
-fn a_node_alone_answers_and_takes_no_change(cluster: &mut Cluster) {
+fn lone_node_answers_but_refuses_changes(cluster: &mut Cluster) {
     cluster.nodes[0].kill();
     cluster.nodes[1].kill();
     let www = Query::new("www.shop.example.", "A");
@@ -143,8 +143,8 @@ fn a_node_alone_answers_and_takes_no_change(cluster: &mut Cluster) {
         assert_eq!(answer.answers.len(), 1, "{answer:?}");
         if answer.extended_error == Some(3) { Ok(()) } else { Err(format!("{answer:?}")) }
     });
-    let said = cluster.operator.attempt("set-weight iad 99", &[]);
-    assert_eq!(said.code, 1, "{said:?}");
-    assert!(!said.err.is_empty(), "{said:?}");
+    let output = cluster.operator.attempt("set-weight iad 99", &[]);
+    assert_eq!(output.code, 1, "{output:?}");
+    assert!(!output.err.is_empty(), "{output:?}");
     assert_eq!(cluster.nodes[2].stop(), Some(0), "{}", cluster.nodes[2].log());
 }

@@ -14,7 +14,7 @@ use std::process::Command;
 const DISK_MIB: u32 = 32;
 
 /// Returns the reason why this test cannot mount a file system, or `None` if it can.
-fn not_allowed() -> Option<String> {
+fn mount_error() -> Option<String> {
     let probe = ["--mount", "mount", "-t", "tmpfs", "gslb", "/mnt"];
     match Command::new("unshare").args(probe).output() {
         Ok(output) if output.status.success() => None,
@@ -53,14 +53,14 @@ fn wait_for_node(cluster: &Cluster, name: &str, fits: impl Fn(&Value, &[&str]) -
     });
 }
 
-fn warned(warnings: &[&str], name: &str, what: &str) -> bool {
-    warnings.iter().any(|w| w.contains(&format!("node {name}: {what}")) && w.contains("Free up "))
+fn warned(warnings: &[&str], name: &str, text: &str) -> bool {
+    warnings.iter().any(|w| w.contains(&format!("node {name}: {text}")) && w.contains("Free up "))
 }
 
 #[test]
-fn a_disk_that_runs_full_costs_configurations_then_the_lead_then_raft_and_never_dns() {
-    if let Some(why) = not_allowed() {
-        return programs::skip(&programs::test(), &why);
+fn full_disk_degrades_in_steps_but_dns_continues() {
+    if let Some(reason) = mount_error() {
+        return programs::skip(&programs::current_test_name(), &reason);
     }
     let mut cluster = Cluster::form(&Setup {
         disk_mib: Some(DISK_MIB),
@@ -77,7 +77,7 @@ fn a_disk_that_runs_full_costs_configurations_then_the_lead_then_raft_and_never_
     wait_for_node(&cluster, &name, |node, warnings| {
         node["report"]["space"]["level"] == "low" && warned(warnings, &name, "disk space is low")
     });
-    let file = cluster.folder().join("traffic.toml").display().to_string();
+    let file = cluster.directory().join("traffic.toml").display().to_string();
     let refused = cluster.operator.attempt("apply --json -f", &[&file]);
     assert_eq!(refused.code, 1, "{refused:?}");
     assert!(refused.err.contains("\"no_space\""), "{refused:?}");
@@ -101,5 +101,5 @@ fn a_disk_that_runs_full_costs_configurations_then_the_lead_then_raft_and_never_
         node["report"]["role"] == "follower" && !warnings.iter().any(|w| w.contains("the disk"))
     });
     crate::failures::crashes::wait_for_sync(&cluster);
-    load.all_answered(100);
+    load.assert_all_answered(100);
 }

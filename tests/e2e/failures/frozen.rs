@@ -37,7 +37,7 @@ fn memory_mib(process: u32) -> f64 {
 }
 
 #[test]
-fn a_frozen_voter_costs_the_leader_bounded_memory_and_catches_up() {
+fn frozen_voter_costs_bounded_memory_and_catches_up() {
     let mut cluster = Cluster::form(&Setup::default());
     let leader = cluster.leader();
     let frozen = (leader + 1) % 3;

@@ -1,6 +1,6 @@
 //! Tests failover during large changes, and the fallback after a change has crashed a node.
 
-use crate::traffic::{self, REGIONS, gives, www};
+use crate::traffic::{self, REGIONS, steers_to, www};
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
@@ -37,7 +37,7 @@ fn signed_addresses(node: &Node, names: usize) -> BTreeSet<String> {
 }
 
 #[test]
-fn signed_endpoint_leaves_members_and_observers_at_once() {
+fn drained_endpoint_leaves_signed_answers_at_once() {
     const NAMES: usize = 40;
     let setup = Setup { nodes: 1, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
@@ -54,7 +54,7 @@ fn signed_endpoint_leaves_members_and_observers_at_once() {
         assert!(signed_addresses(&cluster.nodes[0], NAMES).is_subset(&healthy));
     }
     for node in [&cluster.nodes[0], &observer] {
-        wait::until_fits(
+        wait::until_matches(
             "all healthy endpoints",
             || signed_addresses(node, NAMES),
             |all| *all == healthy,
@@ -63,7 +63,7 @@ fn signed_endpoint_leaves_members_and_observers_at_once() {
 }
 
 #[test]
-fn observer_fetches_more_signatures_than_its_empty_store_holds() {
+fn observer_signature_store_grows_for_large_zone() {
     let setup = Setup { nodes: 1, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
     let observer = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
@@ -80,7 +80,7 @@ fn observer_fetches_more_signatures_than_its_empty_store_holds() {
 }
 
 #[test]
-fn drain_overtakes_a_build_and_two_deaths_end_it() {
+fn drain_overtakes_build_and_two_crashes_abandon_it() {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     // Signing this configuration takes 500,000 signatures, far longer than the test lets the build run.
     cluster.apply(&with_large_pool(4_000, 125));
@@ -88,7 +88,7 @@ fn drain_overtakes_a_build_and_two_deaths_end_it() {
     let is_unsigned =
         |node: &Node| Query::new("shop.example.", "DNSKEY").ask(node.dns()).answers.is_empty();
     cluster.nodes[0].restart_with(|config| format!("{config}\n[budget]\ncpu = \"100ms\"\n"));
-    www().until(cluster.nodes[0].dns(), gives(0));
+    www().until(cluster.nodes[0].dns(), steers_to(0));
     cluster.operator.retry("dnssec enable shop.example --override-safety --reason", &["CHG-1"]);
     wait::until_true("the build", || builds(&cluster.nodes[0]) == 1);
 
@@ -102,7 +102,7 @@ fn drain_overtakes_a_build_and_two_deaths_end_it() {
     wait::until_true("the second build", || builds(node) == 2);
     node.kill();
     node.start();
-    www().until(node.dns(), gives(1));
+    www().until(node.dns(), steers_to(1));
     assert!(is_unsigned(node));
     cluster.operator.wait_for("status", "died twice while it built the DNSSEC signatures");
     cluster.operator.retry("clear fra --wait", &[]);
@@ -129,14 +129,14 @@ fn limit_data(node: &mut Node, kib: u64) {
 }
 
 #[test]
-fn an_observer_too_small_to_receive_a_zone_follows_drains_and_recovers_after_undo() {
+fn small_observer_skips_large_zone_and_recovers() {
     let Some(()) = programs::need(&["prlimit"]) else { return };
     let setup = Setup { nodes: 1, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
     cluster.apply(&traffic::file(&[]));
     let mut observer = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
-    www().until(observer.dns(), gives(0));
-    wait::until_true("the stored state", || observer.folder.join("data/serving").exists());
+    www().until(observer.dns(), steers_to(0));
+    wait::until_true("the stored state", || observer.directory.join("data/serving").exists());
     let limit_kib = data_kib(&mut observer) + (24 << 10);
     limit_data(&mut observer, limit_kib);
 
@@ -146,7 +146,7 @@ fn an_observer_too_small_to_receive_a_zone_follows_drains_and_recovers_after_und
     let operator = &cluster.operator;
     operator.run("apply -f", &[&large]);
     wait::until_true("the fallback", || {
-        if observer.process().ended().is_some() {
+        if observer.process().exit_status().is_some() {
             observer.kill();
             observer.start();
             limit_data(&mut observer, limit_kib);
@@ -154,10 +154,10 @@ fn an_observer_too_small_to_receive_a_zone_follows_drains_and_recovers_after_und
         operator.attempt("status", &[]).out.contains("node o1 died twice")
     });
     assert!(observer.log().contains("skipping its large objects"), "{}", observer.log());
-    www().until(observer.dns(), gives(0));
+    www().until(observer.dns(), steers_to(0));
     assert_eq!(Query::new("h7.shop.example.", "TXT").ask(observer.dns()).rcode, "NXDOMAIN");
     operator.run("drain fra --for 1h --reason test", &[]);
-    www().until(observer.dns(), gives(1));
+    www().until(observer.dns(), steers_to(1));
 
     operator.run("undo --confirm-removal 70000", &[]);
     operator.run("record set later.shop.example TXT recovered", &[]);
@@ -167,12 +167,12 @@ fn an_observer_too_small_to_receive_a_zone_follows_drains_and_recovers_after_und
 }
 
 #[test]
-fn in_a_fallback_explain_uses_the_served_state_and_undo_passes_max_removal() {
+fn explain_and_undo_work_during_fallback() {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     cluster.apply(&traffic::file(&[]));
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
     cluster.nodes[0].restart_with(|config| format!("{config}\n[budget]\ncpu = \"100ms\"\n"));
-    www().until(cluster.nodes[0].dns(), gives(0));
+    www().until(cluster.nodes[0].dns(), steers_to(0));
     let builds = |node: &Node| node.log().matches("large change parts=[Configuration]").count();
     let before = builds(&cluster.nodes[0]);
     // Signing this configuration takes 500,000 signatures, far longer than the test lets the build run.

@@ -2,7 +2,7 @@
 
 use crate::traffic;
 use gslb_tests::cluster::Cluster;
-use gslb_tests::history::{self, Ask, Operation};
+use gslb_tests::history::{self, Operation, RegisterOp};
 use gslb_tests::registers::{Client, Register, Registers, first};
 use gslb_tests::wait;
 
@@ -11,13 +11,13 @@ const CLIENTS: usize = 3;
 /// Total number of operations of all clients. A client of a frozen node performs fewer of them.
 const STEPS: usize = 210;
 /// Number of operations, over all clients, between two disturbances.
-const APART: usize = 25;
+const STEPS_BETWEEN_DISTURBANCES: usize = 25;
 
 #[test]
 fn weights_are_linearizable_while_leaders_die_and_freeze() {
     let mut cluster = traffic::cluster(3);
     let mut turn = 0;
-    judge(&mut cluster, |cluster, pass| {
+    check_with_disturbance(&mut cluster, |cluster, pass| {
         let leader = cluster.leader();
         let node = &mut cluster.nodes[leader];
         turn += 1;
@@ -38,7 +38,10 @@ fn weights_are_linearizable_while_leaders_die_and_freeze() {
 ///
 /// `disturb` injects a failure and repairs it. In between, it calls its second argument, which waits until the clients
 /// have made progress.
-pub(crate) fn judge(cluster: &mut Cluster, mut disturb: impl FnMut(&mut Cluster, &dyn Fn())) {
+pub(crate) fn check_with_disturbance(
+    cluster: &mut Cluster,
+    mut disturb: impl FnMut(&mut Cluster, &dyn Fn()),
+) {
     let registers = Registers::new(&REGISTERS);
     let operators: Vec<_> = (0..CLIENTS).map(|number| first(cluster, number)).collect();
     std::thread::scope(|scope| {
@@ -55,24 +58,29 @@ pub(crate) fn judge(cluster: &mut Cluster, mut disturb: impl FnMut(&mut Cluster,
             let until = (registers.done() + steps).min(STEPS);
             wait::until_true("the clients to make progress", || registers.done() >= until);
         };
-        while registers.done() + 2 * APART <= STEPS {
-            pass(APART);
-            disturb(cluster, &|| pass(APART));
+        while registers.done() + 2 * STEPS_BETWEEN_DISTURBANCES <= STEPS {
+            pass(STEPS_BETWEEN_DISTURBANCES);
+            disturb(cluster, &|| pass(STEPS_BETWEEN_DISTURBANCES));
         }
     });
     for (number, register) in REGISTERS.iter().enumerate() {
         let mut history = registers.history(number);
-        let took = history.iter().filter(|o| matches!(o.ask, Ask::Swap { took: Some(true), .. }));
+        let took = history
+            .iter()
+            .filter(|o| matches!(o.action, RegisterOp::Swap { succeeded: Some(true), .. }));
         assert!(took.count() > 0, "no swap of {register:?} succeeded");
-        if let Err(why) = history::check(&history) {
-            panic!("{register:?}: {why}\n{}", cluster.logs());
+        if let Err(reason) = history::check(&history) {
+            panic!("{register:?}: {reason}\n{}", cluster.logs());
         }
         // Verify the checker: the same history with one stale read must fail.
-        let reads = |o: &&mut Operation| matches!(o.ask, Ask::Read(Some(_)));
-        let old = history.iter_mut().filter(reads).min_by_key(|o| o.from).unwrap().ask;
+        let reads = |o: &&mut Operation| matches!(o.action, RegisterOp::Read(Some(_)));
+        let old = history.iter_mut().filter(reads).min_by_key(|o| o.from).unwrap().action;
         let late = history.iter_mut().filter(reads).max_by_key(|o| o.from).unwrap();
-        assert_ne!(late.ask, old, "too few operations on {register:?}");
-        late.ask = old;
-        assert!(history::check(&history).is_err(), "the checker missed a stale read of {register:?}");
+        assert_ne!(late.action, old, "too few operations on {register:?}");
+        late.action = old;
+        assert!(
+            history::check(&history).is_err(),
+            "the checker missed a stale read of {register:?}"
+        );
     }
 }

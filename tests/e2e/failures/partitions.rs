@@ -4,7 +4,7 @@ use crate::failures::linearizability;
 use crate::traffic::{self, REGIONS};
 use gslb_tests::client::{Query, Response};
 use gslb_tests::cluster::{Cluster, Setup};
-use gslb_tests::history::{self, Ask, Operation};
+use gslb_tests::history::{self, Operation, RegisterOp};
 use gslb_tests::hosts::Hosts;
 use gslb_tests::node::Node;
 use gslb_tests::registers::{first, only};
@@ -12,23 +12,23 @@ use gslb_tests::wait;
 use std::sync::Arc;
 
 #[test]
-fn a_node_that_is_cut_off_is_never_taken_for_one_that_knows() {
+fn isolated_node_never_passes_for_current() {
     let Some(()) = Hosts::enter(&[]) else { return };
     let hosts = Arc::new(Hosts::new(3));
     let mut cluster = Cluster::form(&Setup { hosts: Some(Arc::clone(&hosts)), ..Setup::default() });
     cluster.apply(&traffic::file(&[]));
-    it_answers_says_so_and_is_caught_where_it_is_stale(&cluster, &hosts);
+    isolated_node_answers_and_reports_staleness(&cluster, &hosts);
     cluster.operator.run("set-weight fra --clear --wait --timeout 30s", &[]);
     // Weights are linearizable while leaders are cut off.
-    linearizability::judge(&mut cluster, |cluster, pass| {
+    linearizability::check_with_disturbance(&mut cluster, |cluster, pass| {
         let leader = cluster.leader();
         hosts.cut(leader);
         pass();
-        hosts.mend();
+        hosts.repair();
     });
 }
 
-fn it_answers_says_so_and_is_caught_where_it_is_stale(cluster: &Cluster, hosts: &Hosts) {
+fn isolated_node_answers_and_reports_staleness(cluster: &Cluster, hosts: &Hosts) {
     let cut = cluster.leader();
     let (alone, other) = (first(cluster, cut), first(cluster, (cut + 1) % 3));
     alone.run("set-weight fra 1", &[]);
@@ -42,10 +42,10 @@ fn it_answers_says_so_and_is_caught_where_it_is_stale(cluster: &Cluster, hosts: 
     // Use a context with only this node, because `gslbctl` would otherwise try the other nodes next.
     let only = only(cluster, cut);
     for line in ["weights --consistency linearizable --json", "set-weight fra 3 --json"] {
-        let said = only.attempt(line, &[]);
-        assert_eq!(said.code, 1, "{said:?}");
+        let output = only.attempt(line, &[]);
+        assert_eq!(output.code, 1, "{output:?}");
         let refused = ["no_quorum", "no_leader"].map(|code| format!("\"{code}\""));
-        assert!(refused.iter().any(|code| said.err.contains(code)), "{said:?}");
+        assert!(refused.iter().any(|code| output.err.contains(code)), "{output:?}");
     }
     // The node keeps answering from the last committed state.
     let answer = Query::new("www.shop.example.", "A").send(cluster.nodes[cut].dns()).unwrap();
@@ -54,22 +54,22 @@ fn it_answers_says_so_and_is_caught_where_it_is_stale(cluster: &Cluster, hosts: 
     let weights = only.run("weights --json", &[]).json();
     assert_eq!(weights["weights"][0]["weight"], 1, "{weights}");
     assert!(weights["age_ms"].as_u64().unwrap() > 0, "{weights}");
-    let done = |from, ask| Operation { client: 0, from, to: Some(from + 1), ask };
+    let done = |from, ask| Operation { client: 0, from, to: Some(from + 1), action: ask };
     let mut history = vec![
-        done(1, Ask::Write(Some(1))),
-        done(3, Ask::Write(Some(2))),
-        done(5, Ask::Read(weights["weights"][0]["weight"].as_u64())),
+        done(1, RegisterOp::Write(Some(1))),
+        done(3, RegisterOp::Write(Some(2))),
+        done(5, RegisterOp::Read(weights["weights"][0]["weight"].as_u64())),
     ];
     assert!(history::check(&history).is_err(), "the checker missed a stale read");
-    hosts.mend();
+    hosts.repair();
     let weights = only.retry("weights --consistency linearizable --json", &[]).json();
-    history[2].ask = Ask::Read(weights["weights"][0]["weight"].as_u64());
+    history[2].action = RegisterOp::Read(weights["weights"][0]["weight"].as_u64());
     assert_eq!(history::check(&history), Ok(()));
 }
 
 /// Restarts a node with `when_stale = "failover"`, as in a newly generated configuration, and with a staleness limit
 /// that outlasts the test.
-fn fail_over(node: &mut Node) {
+fn enable_local_failover(node: &mut Node) {
     node.restart_with(|text| {
         let text = text.replace("stale_after = \"3s\"", "stale_after = \"1d\"");
         text.replace("[dns]\n", "[dns]\nwhen_stale = \"failover\"\n")
@@ -77,18 +77,18 @@ fn fail_over(node: &mut Node) {
 }
 
 #[test]
-fn failover_goes_on_without_a_quorum_and_ends_without_a_flap() {
+fn failover_without_quorum_ends_without_flap() {
     let servers = traffic::servers();
     let setup = Setup::default();
     let mut cluster = Cluster::form(&setup);
     cluster.apply(&traffic::file(&servers));
-    fail_over(&mut cluster.nodes[2]);
+    enable_local_failover(&mut cluster.nodes[2]);
     cluster.wait_for_voters();
     let members = [cluster.nodes[2].raft()];
-    let mut edge = cluster.add_observer("edge", &setup, &members, &setup.places);
+    let mut edge = cluster.add_observer("edge", &setup, &members, &setup.geoip_files);
     let www = Query::new("www.shop.example.", "A");
     www.until(edge.dns(), |answer| !answer.answers.is_empty());
-    fail_over(&mut edge);
+    enable_local_failover(&mut edge);
     let both = [cluster.nodes[2].dns(), edge.dns()];
     let gives = |answer: &Response, region: usize| {
         answer.data() == [REGIONS[region].v4()] && answer.extended_error.is_none()
@@ -115,8 +115,8 @@ fn failover_goes_on_without_a_quorum_and_ends_without_a_flap() {
             assert!(gives(&answer, 1), "{answer:?}");
         }
         let (_, metrics) = cluster.nodes[2].get("/metrics");
-        let said = metrics.lines().find(|line| line.starts_with("gslb_endpoints_subtracted"));
-        let agreed = said.is_some_and(|line| line.ends_with(" 0.0"));
-        if agreed { Ok(()) } else { Err(format!("{said:?}")) }
+        let sample = metrics.lines().find(|line| line.starts_with("gslb_endpoints_subtracted"));
+        let is_committed = sample.is_some_and(|line| line.ends_with(" 0.0"));
+        if is_committed { Ok(()) } else { Err(format!("{sample:?}")) }
     });
 }

@@ -18,37 +18,38 @@ fn sample(name: &str) -> String {
 }
 
 /// Starts HAProxy with the sample configuration, in front of `servers`.
-fn haproxy(folder: &Path, at: IpAddr, servers: &[Endpoint]) -> Process {
+fn haproxy(dir: &Path, address: IpAddr, servers: &[Endpoint]) -> Process {
     let mut config = sample("haproxy.cfg")
         // Bind the statistics page to the address too, because two instances would share a wildcard port
         // (SO_REUSEPORT).
-        .replace("bind :", &format!("bind {at}:"))
+        .replace("bind :", &format!("bind {address}:"))
         .replace("src 192.0.2.53", "src 127.0.0.0/8")
         .replace("inter 1s", "inter 200ms");
     for (server, number) in servers.iter().zip(80..) {
         config = config.replace(&format!("192.0.2.{number}:80"), &server.address().to_string());
     }
-    let file = folder.join(format!("{at}.cfg"));
+    let file = dir.join(format!("{address}.cfg"));
     fs::write(&file, config).unwrap();
     let mut command = Command::new(programs::find("haproxy").unwrap());
-    Process::start("haproxy", command.arg("-f").arg(&file), &folder.join(format!("{at}.log")))
+    Process::start("haproxy", command.arg("-f").arg(&file), &dir.join(format!("{address}.log")))
 }
 
-fn nginx(folder: &Path, at: IpAddr) -> Process {
-    let shown = folder.display();
+fn nginx(dir: &Path, address: IpAddr) -> Process {
+    let shown = dir.display();
     let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
         .map(|kind| format!("{kind}_temp_path {shown}/{kind};\n"));
     let config = sample("nginx.conf")
-        .replace("listen 80", &format!("listen {at}:80"))
+        .replace("listen 80", &format!("listen {address}:80"))
         .replace("http {", &format!("http {{\naccess_log off;\n{}", temporary.concat()))
         .replace("allow 192.0.2.53", "allow 127.0.0.0/8");
-    let file = folder.join(format!("{at}.conf"));
-    let global =
-        format!("daemon off;\nmaster_process off;\npid {shown}/{at}.pid;\nerror_log stderr;\n");
+    let file = dir.join(format!("{address}.conf"));
+    let global = format!(
+        "daemon off;\nmaster_process off;\npid {shown}/{address}.pid;\nerror_log stderr;\n"
+    );
     fs::write(&file, global + &config).unwrap();
     let mut command = Command::new(programs::find("nginx").unwrap());
     command.args(["-e", "stderr", "-c"]).arg(&file);
-    Process::start("nginx", &mut command, &folder.join(format!("{at}.log")))
+    Process::start("nginx", &mut command, &dir.join(format!("{address}.log")))
 }
 
 fn traffic([fra, iad, own]: [IpAddr; 3]) -> String {
@@ -68,7 +69,7 @@ fn traffic([fra, iad, own]: [IpAddr; 3]) -> String {
 }
 
 #[test]
-fn clients_follow_the_servers_that_load_balancers_have_up() {
+fn clients_follow_balancer_server_counts() {
     let Some(()) = programs::need(&["haproxy", "nginx"]) else { return };
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let addresses = [(); 3].map(|()| loopback::fresh());
@@ -76,19 +77,19 @@ fn clients_follow_the_servers_that_load_balancers_have_up() {
     let servers = || [(); 3].map(|()| Endpoint::start(loopback::fresh()));
     let (in_fra, in_iad) = (servers(), servers());
     let _running = [
-        haproxy(cluster.folder(), fra, &in_fra),
-        haproxy(cluster.folder(), iad, &in_iad),
-        nginx(cluster.folder(), own),
+        haproxy(cluster.directory(), fra, &in_fra),
+        haproxy(cluster.directory(), iad, &in_iad),
+        nginx(cluster.directory(), own),
     ];
     cluster.apply(&traffic(addresses));
     // Counts how many of 250 client networks are routed to fra.
     let to_fra = || {
-        let asked = (0..250).map(|network| {
+        let results = (0..250).map(|network| {
             let query =
                 Query::new("www.shop.example.", "A").subnet(&format!("10.9.{network}.0/24"));
             query.ask(cluster.nodes[0].dns()).data() == [fra.to_string()]
         });
-        asked.filter(|is_fra| *is_fra).count()
+        results.filter(|is_fra| *is_fra).count()
     };
     let health = || cluster.operator.json("health").to_string();
     wait::until_true("NGINX to report its connections", || health().contains(" connections"));
@@ -108,11 +109,11 @@ fn clients_follow_the_servers_that_load_balancers_have_up() {
 }
 
 #[test]
-fn a_region_whose_balancer_exceeds_its_limits_gives_traffic_away() {
+fn region_over_balancer_limits_sheds_traffic() {
     let Some(()) = programs::need(&["nginx"]) else { return };
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let [fra, iad] = [(); 2].map(|()| loopback::fresh());
-    let _running = [fra, iad].map(|at| nginx(cluster.folder(), at));
+    let _running = [fra, iad].map(|address| nginx(cluster.directory(), address));
     let mut file = TrafficFile::extending(ZONE);
     file.region("fra").value("limits", "{ connections = 10 }");
     file.region("iad").value("limits", "{ connections = 1000 }");
@@ -131,8 +132,8 @@ fn a_region_whose_balancer_exceeds_its_limits_gives_traffic_away() {
         (0..19).map(|_| TcpStream::connect((fra, 80)).unwrap()).collect();
     wait::until_true("traffic to move", || region("fra")["kept_per_mille"] == 800);
     assert!(region("iad")["kept_per_mille"].is_null());
-    let told = cluster.operator.run("status", &[]).out;
-    assert!(told.contains("CONNECTIONS") && told.contains("200 %"), "{told}");
+    let output = cluster.operator.run("status", &[]).out;
+    assert!(output.contains("CONNECTIONS") && output.contains("200 %"), "{output}");
     let audit = cluster.operator.run("audit", &[]).out;
     assert!(audit.contains("fra has 20 connections"), "{audit}");
 }

@@ -25,9 +25,9 @@ impl Traffic {
     }
 
     /// Adds an endpoint `name` with its own monitor, whose settings are in `monitor`.
-    fn add(&mut self, name: &str, at: SocketAddr, monitor: &str) {
-        self.monitor(name, &format!("port = {}\n{monitor}", at.port()));
-        self.endpoint(name, at.ip());
+    fn add(&mut self, name: &str, address: SocketAddr, monitor: &str) {
+        self.monitor(name, &format!("port = {}\n{monitor}", address.port()));
+        self.endpoint(name, address.ip());
     }
 
     fn monitor(&mut self, name: &str, monitor: &str) {
@@ -38,51 +38,56 @@ impl Traffic {
         );
     }
 
-    fn endpoint(&mut self, name: &str, at: IpAddr) {
+    fn endpoint(&mut self, name: &str, address: IpAddr) {
         let _ = write!(
             self.0,
             "[[pools]]\nid = \"{name}\"\nmonitor = \"{name}\"\nendpoints = [{{ id = \"{name}\", \
-             region = \"fra\", address = \"{at}\" }}]\n"
+             region = \"fra\", address = \"{address}\" }}]\n"
         );
     }
 }
 
 /// A TCP server that sends a greeting to each client. It can be switched to an error response or to silence.
 struct Greeter {
-    at: SocketAddr,
-    is_well: Arc<AtomicBool>,
+    address: SocketAddr,
+    is_healthy: Arc<AtomicBool>,
 }
 
 impl Greeter {
-    fn start(well: &'static str, ill: Option<&'static str>) -> Self {
+    fn start(healthy_reply: &'static str, unhealthy_reply: Option<&'static str>) -> Self {
         let listener = TcpListener::bind((loopback::fresh(), 0)).unwrap();
-        let (at, is_well) = (listener.local_addr().unwrap(), Arc::new(AtomicBool::new(true)));
-        let switch = Arc::clone(&is_well);
+        let (address, is_healthy) =
+            (listener.local_addr().unwrap(), Arc::new(AtomicBool::new(true)));
+        let switch = Arc::clone(&is_healthy);
         std::thread::spawn(move || {
             // Connections that get no reply stay open, so that they hang until the client times out.
             let mut hung: Vec<TcpStream> = Vec::new();
             for mut stream in listener.incoming().flatten() {
-                let word = if switch.load(Ordering::Relaxed) { Some(well) } else { ill };
-                match word {
-                    Some(word) => {
+                let reply = if switch.load(Ordering::Relaxed) {
+                    Some(healthy_reply)
+                } else {
+                    unhealthy_reply
+                };
+                match reply {
+                    Some(reply) => {
                         let _ = stream.set_read_timeout(Some(scaled(Duration::from_millis(200))));
                         let _ = stream.read(&mut [0; 512]);
-                        let _ = stream.write_all(word.as_bytes());
+                        let _ = stream.write_all(reply.as_bytes());
                     }
                     None => hung.push(stream),
                 }
             }
         });
-        Self { at, is_well }
+        Self { address, is_healthy }
     }
 
-    fn be(&self, is_well: bool) {
-        self.is_well.store(is_well, Ordering::Relaxed);
+    fn set_healthy(&self, is_healthy: bool) {
+        self.is_healthy.store(is_healthy, Ordering::Relaxed);
     }
 }
 
 /// Returns the single probing node's verdict on an endpoint, and the result of its last probe.
-fn seen(cluster: &Cluster, endpoint: &str) -> Option<(bool, String)> {
+fn verdict(cluster: &Cluster, endpoint: &str) -> Option<(bool, String)> {
     let health = cluster.operator.json("health");
     let up = list(&find(&health["endpoints"], "id", endpoint)["votes"]).first()?["up"] == true;
     // Use the last probe's result, because a verdict keeps the reason of the probe that changed it, which may have been
@@ -93,15 +98,16 @@ fn seen(cluster: &Cluster, endpoint: &str) -> Option<(bool, String)> {
 
 #[track_caller]
 fn wait_for(cluster: &Cluster, endpoint: &str, up: bool, reason: &str) {
-    let what = format!("{endpoint} to be {up} with {reason:?}");
-    let is_it = |seen: &Option<(bool, String)>| {
-        seen.as_ref().is_some_and(|(is, why)| *is == up && why.contains(reason))
+    let label = format!("{endpoint} to be {up} with {reason:?}");
+    let is_expected = |seen: &Option<(bool, String)>| {
+        seen.as_ref()
+            .is_some_and(|(is_up, actual_reason)| *is_up == up && actual_reason.contains(reason))
     };
-    wait::until_fits(&what, || seen(cluster, endpoint), is_it);
+    wait::until_matches(&label, || verdict(cluster, endpoint), is_expected);
 }
 
 #[test]
-fn each_check_tells_a_server_that_is_well_from_one_that_is_not() {
+fn each_check_detects_healthy_and_failing_servers() {
     let web = Endpoint::start(loopback::fresh());
     let body = Greeter::start(
         "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\nready",
@@ -113,9 +119,13 @@ fn each_check_tells_a_server_that_is_well_from_one_that_is_not() {
     let node = &cluster.nodes[0];
     let mut traffic = Traffic::new();
     traffic.add("web", web.address(), "kind = \"http\"\npath = \"/health\"");
-    traffic.add("body", body.at, "kind = \"http\"\nbody_regex = \"^rea.y$\"");
-    traffic.add("hung", hung.at, "kind = \"http\"");
-    traffic.add("mail", mail.at, "kind = \"tcp\"\nsend = \"EHLO probe\\r\\n\"\nexpect = \"220 \"");
+    traffic.add("body", body.address, "kind = \"http\"\nbody_regex = \"^rea.y$\"");
+    traffic.add("hung", hung.address, "kind = \"http\"");
+    traffic.add(
+        "mail",
+        mail.address,
+        "kind = \"tcp\"\nsend = \"EHLO probe\\r\\n\"\nexpect = \"220 \"",
+    );
     let dns = "kind = \"dns\"\nquery = \"ns1.shop.example\"\nexpect = \"192.0.2.53\"";
     traffic.add("dns", node.dns(), dns);
     traffic.add("nodata", node.dns(), &dns.replace("ns1", "nobody"));
@@ -137,21 +147,21 @@ fn each_check_tells_a_server_that_is_well_from_one_that_is_not() {
     }
     wait_for(&cluster, "nodata", false, "NXDOMAIN");
     web.answer_with(500);
-    body.be(false);
-    hung.be(false);
-    mail.be(false);
+    body.set_healthy(false);
+    hung.set_healthy(false);
+    mail.set_healthy(false);
     wait_for(&cluster, "web", false, "500");
     wait_for(&cluster, "body", false, "body");
     wait_for(&cluster, "hung", false, "no answer within 500ms");
     wait_for(&cluster, "mail", false, "connection was closed before");
     web.answer_with(200);
-    hung.be(true);
+    hung.set_healthy(true);
     wait_for(&cluster, "web", true, "HTTP 200");
     wait_for(&cluster, "hung", true, "HTTP 204");
     let table = || cluster.operator.run("health --probes", &[]).out;
-    wait::until_fits("the probe table to show all results", table, |said| {
+    wait::until_matches("the probe table to show all results", table, |output| {
         let words = ["ENDPOINT", "P99", "NOERROR", "before the expected text"];
-        words.iter().all(|word| said.contains(word))
+        words.iter().all(|word| output.contains(word))
     });
     let plain = node.get("/metrics").1;
     for metric in ["gslb_probe_response_seconds{", "gslb_probe_error_ratio{", "gslb_health_frozen{"]
@@ -169,24 +179,24 @@ impl Drop for TlsServer {
     }
 }
 
-fn openssl(folder: &Path, at: Option<&str>, line: &str) {
-    let mut command = match at {
-        Some(at) => {
+fn openssl(dir: &Path, fake_time: Option<&str>, line: &str) {
+    let mut command = match fake_time {
+        Some(fake_time) => {
             let mut command = Command::new("faketime");
-            command.args([at, "openssl"]);
+            command.args([fake_time, "openssl"]);
             command
         }
         None => Command::new("openssl"),
     };
-    let made = command.current_dir(folder).args(line.split(' ')).output().unwrap();
-    assert!(made.status.success(), "{line}: {}", String::from_utf8_lossy(&made.stderr));
+    let output = command.current_dir(dir).args(line.split(' ')).output().unwrap();
+    assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
 /// Creates a certificate for the shop, signed by the CA in `dir`. It is issued at `fake_time`, or now.
-fn certificate(folder: &Path, name: &str, at: Option<&str>, days: u32) {
+fn certificate(dir: &Path, name: &str, fake_time: Option<&str>, days: u32) {
     openssl(
-        folder,
-        at,
+        dir,
+        fake_time,
         &format!(
             "req -x509 -CA ca.pem -CAkey ca.key -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 \
              -nodes -keyout {name}.key -out {name}.pem -subj /CN={name} -days {days} -addext \
@@ -195,44 +205,44 @@ fn certificate(folder: &Path, name: &str, at: Option<&str>, days: u32) {
     );
 }
 
-fn serve(folder: &Path, name: &str) -> TlsServer {
+fn serve(dir: &Path, name: &str) -> TlsServer {
     let free = TcpListener::bind((loopback::fresh(), 0)).unwrap();
-    let at = free.local_addr().unwrap();
+    let address = free.local_addr().unwrap();
     drop(free);
     let mut server = Command::new("openssl");
-    server.current_dir(folder).args(["s_server", "-quiet", "-www", "-accept", &at.to_string()]);
+    server.current_dir(dir).args(["s_server", "-quiet", "-www", "-accept", &address.to_string()]);
     server.args(["-cert", &format!("{name}.pem"), "-key", &format!("{name}.key")]);
     let server = server.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    let server = TlsServer(server.spawn().unwrap(), at);
-    wait::until("the TLS server", || TcpStream::connect(at));
+    let server = TlsServer(server.spawn().unwrap(), address);
+    wait::until("the TLS server", || TcpStream::connect(address));
     server
 }
 
 #[test]
-fn a_certificate_that_has_ended_ends_soon_or_is_of_others_is_told() {
+fn expired_expiring_and_untrusted_certificates_are_reported() {
     let Some(()) = programs::need(&["openssl", "faketime"]) else { return };
-    let folder = tempfile::tempdir().unwrap();
-    let of = |name: &str| -> PathBuf { folder.path().join(name) };
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| -> PathBuf { dir.path().join(name) };
     let authority = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout ca.key \
                      -out ca.pem -subj /CN=lab -days 3650";
-    openssl(folder.path(), Some("2020-01-01"), authority);
-    certificate(folder.path(), "good", None, 365);
-    certificate(folder.path(), "soon", None, 3);
-    certificate(folder.path(), "ended", Some("2020-02-01"), 30);
-    let ca = std::fs::read_to_string(of("ca.pem")).unwrap();
-    std::fs::create_dir(of("other")).unwrap();
-    openssl(&of("other"), None, authority);
-    certificate(&of("other"), "good", None, 365);
+    openssl(dir.path(), Some("2020-01-01"), authority);
+    certificate(dir.path(), "good", None, 365);
+    certificate(dir.path(), "soon", None, 3);
+    certificate(dir.path(), "ended", Some("2020-02-01"), 30);
+    let ca = std::fs::read_to_string(path("ca.pem")).unwrap();
+    std::fs::create_dir(path("other")).unwrap();
+    openssl(&path("other"), None, authority);
+    certificate(&path("other"), "good", None, 365);
     let servers = [
-        ("good", serve(folder.path(), "good")),
-        ("soon", serve(folder.path(), "soon")),
-        ("ended", serve(folder.path(), "ended")),
-        ("other", serve(&of("other"), "good")),
+        ("good", serve(dir.path(), "good")),
+        ("soon", serve(dir.path(), "soon")),
+        ("ended", serve(dir.path(), "ended")),
+        ("other", serve(&path("other"), "good")),
     ];
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     // At first, the system trust store has the wrong CA.
-    let (bundle, node) = (of("bundle.pem"), &mut cluster.nodes[0]);
-    std::fs::copy(of("other/ca.pem"), &bundle).unwrap();
+    let (bundle, node) = (path("bundle.pem"), &mut cluster.nodes[0]);
+    std::fs::copy(path("other/ca.pem"), &bundle).unwrap();
     node.environment.push(("SSL_CERT_FILE".to_owned(), bundle.display().to_string()));
     assert_eq!(node.stop(), Some(0));
     node.start();
@@ -263,7 +273,7 @@ fn a_certificate_that_has_ended_ends_soon_or_is_of_others_is_told() {
 }
 
 #[test]
-fn an_endpoint_that_reports_in_to_any_node_is_up_on_all_until_it_falls_silent() {
+fn heartbeats_to_any_node_keep_endpoint_up() {
     let Some(()) = programs::need(&["curl"]) else { return };
     let cluster = Cluster::form(&Setup::default());
     let mut traffic = Traffic::new();
@@ -271,24 +281,24 @@ fn an_endpoint_that_reports_in_to_any_node_is_up_on_all_until_it_falls_silent() 
     traffic.0 = traffic.0.replace("interval = \"300ms\"", "interval = \"2s\"");
     traffic.endpoint("push", "192.0.2.1".parse().unwrap());
     cluster.apply(&traffic.0);
-    let out = cluster.folder().join("push").display().to_string();
+    let out = cluster.directory().join("push").display().to_string();
     cluster.operator.run("token add push --role operator --region fra --out", &[&out]);
-    let secret = std::fs::read_to_string(cluster.folder().join("push/token")).unwrap();
+    let secret = std::fs::read_to_string(cluster.directory().join("push/token")).unwrap();
     let header = format!("authorization: Bearer {}", secret.trim());
     let beat = |node: usize, endpoint: &str| {
         let url = format!("https://{}/v1/pulses/{endpoint}", cluster.nodes[node].api());
         let mut curl = Command::new("curl");
         curl.args(["-sS", "-X", "POST", "-H", &header, "--cacert"]);
-        let said = curl.arg(cluster.folder().join("push/ca.pem")).arg(&url).output().unwrap();
-        String::from_utf8(said.stdout).unwrap()
+        let output = curl.arg(cluster.directory().join("push/ca.pem")).arg(&url).output().unwrap();
+        String::from_utf8(output.stdout).unwrap()
     };
     let votes = |up: bool| {
         let votes = cluster.operator.json("health")["endpoints"][0]["votes"].clone();
         let fit = list(&votes).iter().filter(|vote| vote["up"] == up).count();
         if fit == 3 { Ok(votes) } else { Err(votes) }
     };
-    let heard_by_all = |said: &String| said.contains("[1,2,3]");
-    wait::until_fits("all nodes to record a heartbeat", || beat(0, "push"), heard_by_all);
+    let heard_by_all = |response: &String| response.contains("[1,2,3]");
+    wait::until_matches("all nodes to record a heartbeat", || beat(0, "push"), heard_by_all);
     wait::until("all nodes to vote up", || {
         beat(1, "push");
         votes(true)
@@ -305,7 +315,7 @@ fn an_endpoint_that_reports_in_to_any_node_is_up_on_all_until_it_falls_silent() 
 }
 
 #[test]
-fn a_flapping_endpoint_is_held_down_and_its_flaps_are_counted() {
+fn flapping_endpoint_is_held_down_longer() {
     let web = Endpoint::start(loopback::fresh());
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let mut traffic = Traffic::new();
@@ -315,20 +325,21 @@ fn a_flapping_endpoint_is_held_down_and_its_flaps_are_counted() {
     traffic.0 = traffic.0.replace("timeout = \"500ms\"", "timeout = \"5s\"");
     cluster.apply(&traffic.0);
     wait_for(&cluster, "web", true, "HTTP 200");
-    let of_probe = |key: &str| cluster.operator.json("health")["probes"][0][key].clone();
+    let probe_field = |key: &str| cluster.operator.json("health")["probes"][0][key].clone();
     // Each flap doubles the cooldown: 2, 4 and 8 s.
     for flaps in 1..=3 {
         web.answer_with(503);
         wait_for(&cluster, "web", false, "503");
-        assert_eq!(of_probe("flaps"), flaps);
+        assert_eq!(probe_field("flaps"), flaps);
         web.answer_with(200);
-        let what = "the recovered endpoint to be held down";
-        wait::until_fits(what, || of_probe("phase"), |phase| phase == "held");
+        let label = "the recovered endpoint to be held down";
+        wait::until_matches(label, || probe_field("phase"), |phase| phase == "held");
         wait_for(&cluster, "web", true, "HTTP 200");
     }
     let history = cluster.operator.json("health --history");
     let transitions = list(&history["turns"]).iter().rev();
-    let times: Vec<u64> = transitions.map(|of| of["at_ms"].as_u64().unwrap()).collect();
+    let times: Vec<u64> =
+        transitions.map(|transition| transition["at_ms"].as_u64().unwrap()).collect();
     // The transitions are up, then three times down and up.
     let [_, d1, u1, d2, u2, d3, u3] = times[..] else { panic!("{history}") };
     let held = [u1 - d1, u2 - d2, u3 - d3];

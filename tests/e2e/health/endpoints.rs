@@ -1,6 +1,6 @@
 //! Tests failover and failback when endpoints fail and recover.
 
-use crate::traffic::{self, gives, www};
+use crate::traffic::{self, steers_to, www};
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::{Operator, list};
@@ -22,8 +22,8 @@ fn is_settled(health: &Value, region: &str, count: usize, state: &str) -> bool {
 /// Waits until both endpoints of a region have votes from all nodes and are in the given state.
 #[track_caller]
 pub(crate) fn wait_for_all(cluster: &Cluster, region: &str, state: &str) {
-    let what = format!("all nodes to find {region} {state}");
-    cluster.operator.until(&what, "health", |health| is_settled(health, region, 2, state));
+    let label = format!("all nodes to find {region} {state}");
+    cluster.operator.until(&label, "health", |health| is_settled(health, region, 2, state));
 }
 
 /// Waits until the mass-failure brake holds all six endpoints.
@@ -34,14 +34,14 @@ pub(crate) fn wait_for_brake(cluster: &Cluster) {
 }
 
 #[test]
-fn answers_leave_a_region_whose_endpoints_die_and_come_back_with_them() {
+fn answers_follow_endpoint_failure_and_recovery() {
     let servers = traffic::servers();
     let cluster = Cluster::form(&Setup::default());
     // With this timeout, verdicts up to two minutes apart count as one mass failure.
     let file = traffic::file(&servers);
     cluster.apply(&file.replace("timeout = \"2s\"", "timeout = \"60s\""));
     let www = www();
-    cluster.wait_for_answer(&ALL, &www, gives(0));
+    cluster.wait_for_answer(&ALL, &www, steers_to(0));
     wait_for_all(&cluster, "fra", "up");
 
     // While a region's probes are paused, its health does not change.
@@ -49,23 +49,23 @@ fn answers_leave_a_region_whose_endpoints_die_and_come_back_with_them() {
     servers[0].answer_with(500);
     let so_far = servers[1].requests();
     let more = || servers[1].requests() - so_far;
-    wait::until_fits("the other region to be probed a few times", more, |more| *more > 12);
+    wait::until_matches("the other region to be probed a few times", more, |more| *more > 12);
     assert!(is_settled(&cluster.operator.json("health"), "fra", 2, "up"));
-    let told = cluster.operator.json("status")["warnings"].to_string();
-    assert!(told.contains("checks of region fra are paused for another"), "{told}");
+    let warnings = cluster.operator.json("status")["warnings"].to_string();
+    assert!(warnings.contains("checks of region fra are paused for another"), "{warnings}");
     cluster.operator.run("pause-probes fra --clear", &[]);
-    cluster.wait_for_answer(&ALL, &www, gives(1));
+    cluster.wait_for_answer(&ALL, &www, steers_to(1));
     wait_for_all(&cluster, "fra", "down");
     servers[1].answer_with(0);
-    cluster.wait_for_answer(&ALL, &www, gives(2));
+    cluster.wait_for_answer(&ALL, &www, steers_to(2));
 
     // The last region fails within that window, so the brake engages and serves all endpoints as before.
     servers[2].answer_with(404);
-    cluster.wait_for_answer(&ALL, &www, gives(0));
+    cluster.wait_for_answer(&ALL, &www, steers_to(0));
     wait_for_brake(&cluster);
     let status = cluster.operator.json("status");
-    let told = status["warnings"].to_string();
-    assert!(told.contains("the health of pool web is frozen"), "{told}");
+    let warnings = status["warnings"].to_string();
+    assert!(warnings.contains("the health of pool web is frozen"), "{warnings}");
     assert!(is_settled(&cluster.operator.json("health"), "fra", 2, "failing"));
     assert_eq!(status["clients"]["healthy"], 0.0, "{status}");
 
@@ -80,13 +80,13 @@ fn answers_leave_a_region_whose_endpoints_die_and_come_back_with_them() {
 
     // An override takes precedence over the probes.
     cluster.operator.run("force iad up --for 5m --wait --timeout 30s --reason test", &[]);
-    cluster.wait_for_answer(&ALL, &www, gives(1));
+    cluster.wait_for_answer(&ALL, &www, steers_to(1));
     cluster.operator.run("clear iad --wait --timeout 30s", &[]);
 
     servers[2].answer_with(200);
-    cluster.wait_for_answer(&ALL, &www, gives(2));
+    cluster.wait_for_answer(&ALL, &www, steers_to(2));
     servers[0].answer_with(204);
-    cluster.wait_for_answer(&ALL, &www, gives(0));
+    cluster.wait_for_answer(&ALL, &www, steers_to(0));
     wait_for_all(&cluster, "fra", "up");
     assert!(servers.iter().all(|s| s.requests() > 6), "every node probes every endpoint");
 
@@ -95,8 +95,10 @@ fn answers_leave_a_region_whose_endpoints_die_and_come_back_with_them() {
     let of_fra: Vec<(bool, &str)> = transitions
         .iter()
         .rev()
-        .filter(|of| of["endpoint"] == "web-fra-4")
-        .map(|of| (of["up"] == true, of["reason"].as_str().unwrap_or_default()))
+        .filter(|transition| transition["endpoint"] == "web-fra-4")
+        .map(|transition| {
+            (transition["up"] == true, transition["reason"].as_str().unwrap_or_default())
+        })
         .collect();
     let [first, down, brake, accepted, back] = of_fra[..] else { panic!("{of_fra:?}") };
     assert!(first.0 && back.0 && brake.0 && !down.0 && !accepted.0, "{of_fra:?}");
@@ -110,7 +112,7 @@ fn answers_leave_a_region_whose_endpoints_die_and_come_back_with_them() {
 }
 
 #[test]
-fn a_region_with_most_of_the_endpoints_that_dies_is_followed_and_the_brake_stays_off() {
+fn failure_of_largest_region_does_not_engage_brake() {
     let servers = traffic::servers();
     let cluster = Cluster::form(&Setup::default());
     let mut file = TrafficFile::extending(traffic::file(&servers));
@@ -122,18 +124,18 @@ fn a_region_with_most_of_the_endpoints_that_dies_is_followed_and_the_brake_stays
     cluster.apply(&file.finish());
     let www = www();
     let fra_is = |state: &str| {
-        let what = format!("all nodes to find fra {state}");
-        cluster.operator.until(&what, "health", |health| is_settled(health, "fra", 14, state))
+        let label = format!("all nodes to find fra {state}");
+        cluster.operator.until(&label, "health", |health| is_settled(health, "fra", 14, state))
     };
     fra_is("up");
     // 14 of 18 endpoints fail, all of them in one region.
     servers[0].answer_with(500);
     let health = fra_is("down");
     assert_eq!(health["frozen"], Value::Array(Vec::new()), "{health}");
-    cluster.wait_for_answer(&ALL, &www, gives(1));
+    cluster.wait_for_answer(&ALL, &www, steers_to(1));
     // The brake also stays off when all regions but one have failed.
     servers[1].answer_with(500);
-    cluster.wait_for_answer(&ALL, &www, gives(2));
+    cluster.wait_for_answer(&ALL, &www, steers_to(2));
     let transitions = cluster.operator.json("health --history")["turns"].to_string();
     assert!(!transitions.contains("the brake"), "{transitions}");
 }
@@ -148,7 +150,7 @@ fn probing_nodes(operator: &Operator) -> Vec<Vec<u64>> {
 }
 
 #[test]
-fn as_many_nodes_probe_as_asked_of_every_site_and_another_takes_the_place_of_a_lost_one() {
+fn vantages_span_sites_and_replace_lost_node() {
     let servers = traffic::servers();
     let mut cluster = Cluster::form(&Setup::default());
     for (node, site) in cluster.nodes.iter_mut().zip(["ams", "ams", "waw"]) {
@@ -160,20 +162,20 @@ fn as_many_nodes_probe_as_asked_of_every_site_and_another_takes_the_place_of_a_l
     cluster.apply(&two);
     let two_with = |node: u64| {
         move |seen: &Vec<Vec<u64>>| {
-            seen.len() == 6 && seen.iter().all(|of| of.len() == 2 && of.contains(&node))
+            seen.len() == 6 && seen.iter().all(|nodes| nodes.len() == 2 && nodes.contains(&node))
         }
     };
-    let what = "two votes on each endpoint, one of them of the other site";
-    let seen = wait::until_fits(what, || probing_nodes(&cluster.operator), two_with(3));
-    let of_first = seen.iter().filter(|of| of.contains(&1)).count();
+    let label = "two votes on each endpoint, one of them of the other site";
+    let seen = wait::until_matches(label, || probing_nodes(&cluster.operator), two_with(3));
+    let of_first = seen.iter().filter(|nodes| nodes.contains(&1)).count();
     // A hash decides which of a site's two nodes probes an endpoint.
     let lost = if of_first > 0 { 0 } else { 1 };
     let left = if lost == 0 { 2 } else { 1 };
     cluster.nodes[lost].kill();
     let others = gslb_tests::registers::only(&cluster, 2);
     // The leader needs several seconds to notice that a node is silent.
-    let patience = Duration::from_secs(120);
-    wait::until_within(patience, "the site's other node to take over the probes", || {
+    let timeout = Duration::from_secs(120);
+    wait::until_within(timeout, "the site's other node to take over the probes", || {
         let seen = probing_nodes(&others);
         if two_with(left)(&seen) { Ok(()) } else { Err(seen) }
     });

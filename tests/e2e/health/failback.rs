@@ -9,14 +9,14 @@ use gslb_tests::wait;
 const ALL: [usize; 3] = [0, 1, 2];
 
 /// Returns the region that an answer points to, and the answer's TTL.
-fn given(answer: &Response) -> (usize, u32) {
+fn region_and_ttl(answer: &Response) -> (usize, u32) {
     let region = (0..3).find(|region| answer.data() == [REGIONS[*region].v4()]);
     let ttl = answer.answers[0].split_whitespace().nth(1).and_then(|ttl| ttl.parse().ok());
     (region.unwrap_or_else(|| panic!("{answer:?}")), ttl.unwrap())
 }
 
 #[test]
-fn a_region_that_comes_back_gets_its_answers_step_by_step_and_for_a_shorter_time() {
+fn recovered_region_starts_slowly_with_short_ttl() {
     let servers = traffic::servers();
     let cluster = Cluster::form(&Setup::default());
     let file = traffic::file(&servers);
@@ -26,13 +26,13 @@ fn a_region_that_comes_back_gets_its_answers_step_by_step_and_for_a_shorter_time
     file.filter("failover").strings("order", ["fra", "iad", "sin"]);
     file.name("order.shop.example.", "web").policy("order").value("ttl_min", 5);
     cluster.apply(&file.finish());
-    let asked = Query::new("order.shop.example.", "A");
+    let query = Query::new("order.shop.example.", "A");
     // Use many clients, because each one keeps its region for a while.
     let clients: Vec<Query> =
-        (0..40).map(|n| asked.clone().subnet(&format!("10.9.{n}.0/24"))).collect();
-    cluster.wait_for_answer(&ALL, &asked, |r| given(r) == (0, 30));
+        (0..40).map(|n| query.clone().subnet(&format!("10.9.{n}.0/24"))).collect();
+    cluster.wait_for_answer(&ALL, &query, |r| region_and_ttl(r) == (0, 30));
     servers[0].answer_with(500);
-    cluster.wait_for_answer(&ALL, &asked, |r| given(r) == (1, 30));
+    cluster.wait_for_answer(&ALL, &query, |r| region_and_ttl(r) == (1, 30));
     // The IPv6 endpoint is probed separately, and the region is down only when both endpoints are.
     let other = Query::new("order.shop.example.", "AAAA");
     cluster.wait_for_answer(&ALL, &other, |r| r.data() == [REGIONS[1].v6()]);
@@ -41,17 +41,22 @@ fn a_region_that_comes_back_gets_its_answers_step_by_step_and_for_a_shorter_time
     for node in &cluster.nodes {
         // The traffic that has not returned yet still goes to the failover region.
         wait::until("the region to have a part of its answers", || {
-            let got: Vec<_> = clients.iter().map(|client| given(&client.ask(node.dns()))).collect();
+            let got: Vec<_> =
+                clients.iter().map(|client| region_and_ttl(&client.ask(node.dns()))).collect();
             if [(0, 5), (1, 5)].iter().all(|part| got.contains(part)) { Ok(()) } else { Err(got) }
         });
     }
-    let why = cluster.operator.run("explain order.shop.example --client 192.0.2.1", &[]).out;
-    assert!(why.contains("TTL 5 s (reduced: fra gets more or fewer answers"), "{why}");
+    let explanation =
+        cluster.operator.run("explain order.shop.example --client 192.0.2.1", &[]).out;
+    assert!(
+        explanation.contains("TTL 5 s (reduced: fra gets more or fewer answers"),
+        "{explanation}"
+    );
     cluster.operator.wait_for("status", "web 2 of 2 at ");
 
     wait::until("the region to have all its answers", || {
         let got = cluster.nodes.iter().flat_map(|node| clients.iter().map(|c| c.ask(node.dns())));
-        let other = got.map(|answer| given(&answer)).find(|got| *got != (0, 30));
+        let other = got.map(|answer| region_and_ttl(&answer)).find(|got| *got != (0, 30));
         other.map_or(Ok(()), Err)
     });
     let status = cluster.operator.run("status", &[]).out;

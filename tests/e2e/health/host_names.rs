@@ -11,7 +11,7 @@ use std::net::{IpAddr, SocketAddr};
 
 /// Returns the cloud provider's zone, with the given records for its load balancer.
 fn provider(serial: u32, records: &[String]) -> String {
-    let records: String = records.iter().map(|of| format!("lb.fra 1 {of}\n")).collect();
+    let records: String = records.iter().map(|record| format!("lb.fra 1 {record}\n")).collect();
     let mut file = TrafficFile::default();
     file.zone("cloud.example").records(format!(
         "@ 300 SOA ns host {serial} 7200 900 86400 1\n@ 300 NS ns\nns 300 A 192.0.2.53\n{records}"
@@ -49,7 +49,7 @@ fn gives(address: IpAddr) -> impl Fn(&Response) -> bool {
 }
 
 #[test]
-fn a_load_balancer_is_followed_by_its_name() {
+fn alias_endpoint_follows_its_host_name() {
     let elsewhere = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let (old, new) = (loopback::fresh(), loopback::fresh());
     elsewhere.apply(&provider(1, &[format!("A {old}")]));
@@ -63,14 +63,18 @@ fn a_load_balancer_is_followed_by_its_name() {
     let balancer = Endpoint::start(old);
     let iad = Endpoint::start(loopback::fresh());
     cluster.apply(&shop(balancer.address().port(), iad.address()));
-    let ask = |name: &str, rtype: &str| Query::new(name, rtype);
-    let apex = ask("shop.example.", "A");
+    let query = |name: &str, rtype: &str| Query::new(name, rtype);
+    let apex = query("shop.example.", "A");
     cluster.wait_for_answer(&[0, 1, 2], &apex, gives(old));
-    let without = ask("shop.example.", "AAAA").ask(cluster.nodes[0].dns());
+    let without = query("shop.example.", "AAAA").ask(cluster.nodes[0].dns());
     assert_eq!((without.rcode.as_str(), without.data().len()), ("NOERROR", 0), "{without:?}");
-    let alias = ask("www.shop.example.", "A").ask(cluster.nodes[1].dns());
-    assert_eq!(alias.data(), ["lb.fra.cloud.example."], "below the apex, the answer must be a CNAME");
-    let app = ask("app.shop.example.", "A");
+    let alias = query("www.shop.example.", "A").ask(cluster.nodes[1].dns());
+    assert_eq!(
+        alias.data(),
+        ["lb.fra.cloud.example."],
+        "below the apex, the answer must be a CNAME"
+    );
+    let app = query("app.shop.example.", "A");
     cluster.wait_for_answer(&[0, 1, 2], &app, gives(old));
 
     // Probes resolve the host name, and clients go to the other region while the balancer is down.
@@ -87,7 +91,7 @@ fn a_load_balancer_is_followed_by_its_name() {
         assert!(!answer.data().is_empty(), "a query went unanswered");
         answer.data().contains(&new.to_string())
     });
-    let v6 = ask("shop.example.", "AAAA");
+    let v6 = query("shop.example.", "AAAA");
     cluster.wait_for_answer(&[0, 1, 2], &v6, gives("2001:db8::7".parse().unwrap()));
 
     // Once the host name no longer exists, its old addresses are dropped, because they may have been reassigned.
@@ -95,8 +99,8 @@ fn a_load_balancer_is_followed_by_its_name() {
     elsewhere.operator.run("apply --override-safety --reason test --wait -f", &[&without]);
     cluster.wait_for_answer(&[0, 1, 2], &app, gives("198.51.100.2".parse().unwrap()));
     cluster.wait_for_answer(&[0, 1, 2], &apex, |answer| answer.rcode == "SERVFAIL");
-    let why = cluster.operator.run("explain shop.example --client 10.2.0.1", &[]).out;
-    assert!(why.contains("no address of lb.fra.cloud.example. is known"), "{why}");
+    let explanation = cluster.operator.run("explain shop.example --client 10.2.0.1", &[]).out;
+    assert!(explanation.contains("no address of lb.fra.cloud.example. is known"), "{explanation}");
     let status = cluster.operator.run("status", &[]).out;
     assert!(status.contains("(it does not exist): no client is sent to lb-fra, p-fra"), "{status}");
     wait::until_true("the probes to report NXDOMAIN", || {

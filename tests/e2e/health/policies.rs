@@ -51,15 +51,15 @@ fn all_kinds(servers: &[Endpoint; 3], sorry: &Endpoint) -> String {
             ("servfail", "all_down = \"servfail\""),
         ],
     );
-    let at = sorry.address();
+    let address = sorry.address();
     let mut file = TrafficFile::extending(file);
     file.pool("sorry").monitor("http");
-    file.endpoint("s4", "sin").address("192.0.2.99").probe(at);
-    file.endpoint("s6", "sin").address("2001:db8::99").probe(at);
+    file.endpoint("s4", "sin").address("192.0.2.99").probe(address);
+    file.endpoint("s6", "sin").address("2001:db8::99").probe(address);
     file.finish()
 }
 
-fn asked(name: &str) -> Query {
+fn query_for(name: &str) -> Query {
     Query::new(&format!("{name}.shop.example."), "A")
 }
 
@@ -79,44 +79,44 @@ fn expected() -> [(&'static str, &'static str, Vec<String>, u16, &'static str); 
 
 /// Asserts that every node's metrics contain `line`.
 #[track_caller]
-fn assert_measured(cluster: &Cluster, line: &str) {
+fn assert_metric(cluster: &Cluster, line: &str) {
     for node in &cluster.nodes {
         let (_, metrics) = node.get("/metrics");
-        assert!(metrics.lines().any(|told| told == line), "{line} in\n{metrics}");
+        assert!(metrics.lines().any(|sample| sample == line), "{line} in\n{metrics}");
     }
 }
 
 /// Asserts that `status`, `explain` and the metrics report that all regions are down.
-fn assert_told(cluster: &Cluster) {
+fn assert_all_down_reported(cluster: &Cluster) {
     let status = cluster.operator.json("status");
     let warnings = status["warnings"].to_string();
-    for told in [
+    for expected in [
         "no region of pool web is up; for last.shop.example clients get the endpoints that were up last",
         "for servfail.shop.example queries get SERVFAIL (policy servfail",
     ] {
-        assert!(warnings.contains(told), "{warnings}");
+        assert!(warnings.contains(expected), "{warnings}");
     }
-    let why = cluster.operator.run("explain last.shop.example --client 192.0.2.1", &[]).out;
-    assert!(why.contains("gets the endpoints of iad that were up last"), "{why}");
-    let why = cluster.operator.run("explain pool.shop.example --client 192.0.2.1", &[]).out;
-    assert!(why.contains("gets the fallback pool sorry, regions sin"), "{why}");
+    let explanation = cluster.operator.run("explain last.shop.example --client 192.0.2.1", &[]).out;
+    assert!(explanation.contains("gets the endpoints of iad that were up last"), "{explanation}");
+    let explanation = cluster.operator.run("explain pool.shop.example --client 192.0.2.1", &[]).out;
+    assert!(explanation.contains("gets the fallback pool sorry, regions sin"), "{explanation}");
     // The count includes three names of the base file that use the same pool.
-    assert_measured(cluster, "gslb_all_down_names{pool=\"web\",all_down=\"all\"} 4.0");
-    assert_measured(cluster, "gslb_all_down_names{pool=\"web\",all_down=\"fallback\"} 2.0");
+    assert_metric(cluster, "gslb_all_down_names{pool=\"web\",all_down=\"all\"} 4.0");
+    assert_metric(cluster, "gslb_all_down_names{pool=\"web\",all_down=\"fallback\"} 2.0");
 }
 
 #[test]
-fn when_every_endpoint_dies_each_policy_answers_as_it_says_on_every_node() {
+fn all_down_action_applies_on_every_node() {
     let servers = traffic::servers();
     let sorry = Endpoint::start(loopback::fresh());
     let mut cluster = Cluster::form(&Setup::default());
     cluster.apply(&all_kinds(&servers, &sorry));
     for name in ["all", "last"] {
-        cluster.wait_for_answer(&ALL, &asked(name), |r| r.data() == addresses(0));
+        cluster.wait_for_answer(&ALL, &query_for(name), |r| r.data() == addresses(0));
     }
-    let assert_calm = |cluster: &Cluster, region: usize| {
+    let assert_normal_answers = |cluster: &Cluster, region: usize| {
         for (name, ..) in expected() {
-            cluster.wait_for_answer(&ALL, &asked(name), |r| {
+            cluster.wait_for_answer(&ALL, &query_for(name), |r| {
                 r.data() == addresses(region) && r.extended_error.is_none()
             });
         }
@@ -124,43 +124,43 @@ fn when_every_endpoint_dies_each_policy_answers_as_it_says_on_every_node() {
     // Frankfurt and Singapore fail first, so Ashburn is the last region that was up.
     servers[0].answer_with(500);
     servers[2].answer_with(500);
-    assert_calm(&cluster, 1);
+    assert_normal_answers(&cluster, 1);
     ["fra", "sin"].iter().for_each(|region| wait_for_all(&cluster, region, "down"));
     servers[1].answer_with(0);
     for (name, rcode, data, code, text) in &expected() {
-        cluster.wait_for_answer(&ALL, &asked(name), |r: &Response| {
-            let told = (r.extended_error, r.extended_text.as_str());
-            r.rcode == *rcode && r.data() == *data && told == (Some(*code), *text)
+        cluster.wait_for_answer(&ALL, &query_for(name), |r: &Response| {
+            let extended_error = (r.extended_error, r.extended_text.as_str());
+            r.rcode == *rcode && r.data() == *data && extended_error == (Some(*code), *text)
         });
         // A client without EDNS gets the same answer, without the extended error.
         for node in &cluster.nodes {
-            let plain = asked(name).edns(None).ask(node.dns());
+            let plain = query_for(name).edns(None).ask(node.dns());
             assert_eq!((&*plain.rcode, plain.data(), plain.edns), (*rcode, data.clone(), None));
         }
     }
-    let soa = asked("nodata").ask(cluster.nodes[0].dns()).authorities;
+    let soa = query_for("nodata").ask(cluster.nodes[0].dns()).authorities;
     // The zone's negative TTL is 60 s, but the name's TTL applies: 30 s, or 10 s while the answer may change soon.
     let is_short =
         ["30", "10"].iter().any(|ttl| soa[0].starts_with(&format!("shop.example. {ttl} SOA")));
     assert!(soa.len() == 1 && is_short, "{soa:?}");
-    assert_told(&cluster);
+    assert_all_down_reported(&cluster);
 
     // A restart changes nothing, because the last good endpoints are part of the replicated state.
     cluster.nodes[0].kill();
     cluster.nodes[0].start();
-    cluster.wait_for_answer(&[0], &asked("last"), |r| {
+    cluster.wait_for_answer(&[0], &query_for("last"), |r| {
         r.data() == addresses(1) && r.extended_text.contains("the last that were up")
     });
 
     servers[2].answer_with(200);
-    assert_calm(&cluster, 2);
+    assert_normal_answers(&cluster, 2);
     cluster.operator.until("no warning to be left", "status", |status| {
         !status["warnings"].to_string().contains("no region of pool")
     });
 }
 
 #[test]
-fn when_every_region_dies_at_once_clients_get_the_fallback_if_the_nodes_confirm_it() {
+fn confirmed_total_outage_serves_fallback() {
     let servers = traffic::servers();
     let cluster = Cluster::form(&Setup::default());
     let file = traffic::file(&servers);
@@ -170,10 +170,10 @@ fn when_every_region_dies_at_once_clients_get_the_fallback_if_the_nodes_confirm_
     // A 403 may affect only the probes, so the brake engages and clients keep their regions.
     servers.iter().for_each(|server| server.answer_with(403));
     wait_for_brake(&cluster);
-    let given = asked("sorry").ask(cluster.nodes[0].dns());
+    let given = query_for("sorry").ask(cluster.nodes[0].dns());
     assert!((0..3).any(|region| given.data() == addresses(region)), "{given:?}");
     servers.iter().for_each(|server| server.answer_with(503));
-    cluster.wait_for_answer(&ALL, &asked("sorry"), |r| r.data() == ["192.0.2.9"]);
+    cluster.wait_for_answer(&ALL, &query_for("sorry"), |r| r.data() == ["192.0.2.9"]);
 }
 
 /// Returns each region's share of the answers for a name, over many queries to every node.
@@ -184,7 +184,7 @@ fn shares(cluster: &Cluster, name: &str) -> [f64; 3] {
         for n in 0..EACH {
             // Use different clients for each node, because all nodes make the same draw for the same client.
             let client = format!("10.{}.{}.0/24", 2 * number + n / 250, n % 250);
-            let given = asked(name).subnet(&client).ask(node.dns()).data();
+            let given = query_for(name).subnet(&client).ask(node.dns()).data();
             let region = (0..3).find(|region| given == addresses(*region));
             hits[region.unwrap_or_else(|| panic!("{given:?}"))] += 1;
         }
@@ -196,12 +196,12 @@ fn shares(cluster: &Cluster, name: &str) -> [f64; 3] {
 fn assert_shares(cluster: &Cluster, name: &str, expected: [f64; 3]) {
     let got = shares(cluster, name);
     // Six standard deviations of 1500 draws are 7.8 %.
-    let close = got.iter().zip(expected).all(|(got, of)| (got - of).abs() <= 0.078);
+    let close = got.iter().zip(expected).all(|(got, wanted)| (got - wanted).abs() <= 0.078);
     assert!(close, "{name}: {got:?}, expected {expected:?}");
 }
 
 #[test]
-fn a_tier_that_is_up_in_part_hands_over_what_it_lacks_on_every_node() {
+fn partly_healthy_tier_spills_to_next_tier() {
     let servers = traffic::servers();
     let cluster = Cluster::form(&Setup::default());
     let tiers = |spill: &str| {
@@ -224,7 +224,7 @@ fn a_tier_that_is_up_in_part_hands_over_what_it_lacks_on_every_node() {
     ];
     let applied = with_policies(&file, &policies);
     cluster.apply(&applied);
-    cluster.wait_for_answer(&ALL, &asked("trickle"), |r| r.data() == addresses(0));
+    cluster.wait_for_answer(&ALL, &query_for("trickle"), |r| r.data() == addresses(0));
     assert_shares(&cluster, "part", [0.5, 0.5, 0.0]);
     assert_shares(&cluster, "whole", [0.5, 0.5, 0.0]);
     assert_shares(&cluster, "trickle", [0.9, 0.0, 0.1]);
@@ -238,36 +238,39 @@ fn a_tier_that_is_up_in_part_hands_over_what_it_lacks_on_every_node() {
     assert_shares(&cluster, "part", [0.5, 0.0, 0.5]);
     assert_shares(&cluster, "whole", [0.0, 0.0, 1.0]);
     let warnings = cluster.operator.json("status")["warnings"].to_string();
-    let told =
+    let expected =
         "failover tier fra, iad of policy part has 2 endpoints up in pool web and needs 4: 50.0 %";
-    assert!(warnings.contains(told), "{warnings}");
+    assert!(warnings.contains(expected), "{warnings}");
     let kept = "gslb_tier_kept_ratio{policy=\"part\",pool=\"web\",tier=\"fra,iad\"} 0.5";
-    assert_measured(&cluster, kept);
-    let why = cluster.operator.run("explain part.shop.example --client 192.0.2.1", &[]).out;
-    assert!(why.contains("fra and iad: 2 endpoints are up, and the tier needs 4"), "{why}");
+    assert_metric(&cluster, kept);
+    let explanation = cluster.operator.run("explain part.shop.example --client 192.0.2.1", &[]).out;
+    assert!(
+        explanation.contains("fra and iad: 2 endpoints are up, and the tier needs 4"),
+        "{explanation}"
+    );
 
     servers[0].answer_with(500);
     for name in ["part", "whole", "trickle"] {
-        cluster.wait_for_answer(&ALL, &asked(name), |r| r.data() == addresses(2));
+        cluster.wait_for_answer(&ALL, &query_for(name), |r| r.data() == addresses(2));
     }
     servers[0].answer_with(200);
     servers[1].answer_with(200);
     ["fra", "iad", "sin"].iter().for_each(|region| wait_for_all(&cluster, region, "up"));
     let shares = || shares(&cluster, "whole");
-    wait::until_fits("no node to route to the last tier", shares, |shares| shares[2] == 0.0);
+    wait::until_matches("no node to route to the last tier", shares, |shares| shares[2] == 0.0);
     assert_shares(&cluster, "part", [0.5, 0.5, 0.0]);
 }
 
 #[test]
-fn a_region_that_was_left_comes_back_when_it_is_resumed_by_hand() {
+fn manual_failback_waits_for_operator() {
     let servers = traffic::servers();
     let cluster = Cluster::form(&Setup::default());
     let manual = "[[policies.filters]]\nkind = \"failover\"\norder = [\"fra\", \"iad\", \"sin\"]\n\
                   resume = \"manual\"\n";
     let file = traffic::file(&servers);
     cluster.apply(&with_policies(&file, &[("manual", manual)]));
-    let www = asked("www");
-    cluster.wait_for_answer(&ALL, &asked("manual"), |r| r.data() == addresses(0));
+    let www = query_for("www");
+    cluster.wait_for_answer(&ALL, &query_for("manual"), |r| r.data() == addresses(0));
     let refused = cluster.operator.attempt("resume fra --reason test", &[]);
     assert!(
         refused.code == 1 && refused.err.contains("is not waiting for failback"),
@@ -283,32 +286,36 @@ fn a_region_that_was_left_comes_back_when_it_is_resumed_by_hand() {
     servers[0].answer_with(200);
     cluster.wait_for_answer(&ALL, &www, |r| r.data() == addresses(0));
     for node in &cluster.nodes {
-        assert_eq!(asked("manual").ask(node.dns()).data(), addresses(1));
+        assert_eq!(query_for("manual").ask(node.dns()).data(), addresses(1));
     }
     let warnings = cluster.operator.json("status")["warnings"].to_string();
-    let told = "has recovered; to fail back: gslbctl failback fra --pool web";
-    assert!(warnings.contains(told), "{warnings}");
-    assert_measured(&cluster, "gslb_region_left{pool=\"web\",region=\"fra\"} 1.0");
-    let why = cluster.operator.run("explain manual.shop.example --client 192.0.2.1", &[]).out;
-    assert!(why.contains("it failed over and awaits failback (gslbctl failback)"), "{why}");
+    let expected = "has recovered; to fail back: gslbctl failback fra --pool web";
+    assert!(warnings.contains(expected), "{warnings}");
+    assert_metric(&cluster, "gslb_region_left{pool=\"web\",region=\"fra\"} 1.0");
+    let explanation =
+        cluster.operator.run("explain manual.shop.example --client 192.0.2.1", &[]).out;
+    assert!(
+        explanation.contains("it failed over and awaits failback (gslbctl failback)"),
+        "{explanation}"
+    );
 
     // If no other region is available, the waiting region is served anyway.
     let operator = &cluster.operator;
     operator.run("drain iad --for 5m --reason test --wait --timeout 30s", &[]);
     operator.run("drain sin --for 5m --reason test --wait --timeout 30s", &[]);
-    cluster.wait_for_answer(&ALL, &asked("manual"), |r| r.data() == addresses(0));
+    cluster.wait_for_answer(&ALL, &query_for("manual"), |r| r.data() == addresses(0));
     operator.run("clear iad --wait --timeout 30s", &[]);
-    cluster.wait_for_answer(&ALL, &asked("manual"), |r| r.data() == addresses(1));
+    cluster.wait_for_answer(&ALL, &query_for("manual"), |r| r.data() == addresses(1));
 
     operator.run("resume fra --reason test --wait --timeout 30s", &[]);
-    cluster.wait_for_answer(&ALL, &asked("manual"), |r| r.data() == addresses(0));
+    cluster.wait_for_answer(&ALL, &query_for("manual"), |r| r.data() == addresses(0));
     let audit = operator.run("audit", &[]).out;
     assert!(audit.contains("resume fra"), "{audit}");
 }
 
 /// Restarts the node at index 2 with the given `when_stale` action.
-fn tell_when_stale(cluster: &mut Cluster, does: &str) {
-    cluster.nodes[2].restart_with_dns(&format!("when_stale = \"{does}\""));
+fn set_when_stale(cluster: &mut Cluster, action: &str) {
+    cluster.nodes[2].restart_with_dns(&format!("when_stale = \"{action}\""));
     cluster.wait_for_voters();
 }
 
@@ -319,20 +326,20 @@ fn leave_alone(cluster: &mut Cluster) {
     cluster.nodes[1].kill();
 }
 
-fn told(response: &Response) -> (Option<u16>, &str) {
+fn extended_error_of(response: &Response) -> (Option<u16>, &str) {
     (response.extended_error, &response.extended_text)
 }
 
 #[test]
-fn a_node_that_is_cut_off_serves_or_refuses_as_its_file_says() {
+fn isolated_node_follows_when_stale_setting() {
     let mut cluster = traffic::cluster(3);
-    tell_when_stale(&mut cluster, "servfail");
-    let www = asked("www");
+    set_when_stale(&mut cluster, "servfail");
+    let www = query_for("www");
     cluster.wait_for_answer(&ALL, &www, |r| r.data() == addresses(0));
 
     leave_alone(&mut cluster);
     cluster.wait_for_answer(&[2], &www, |r| {
-        r.rcode == "SERVFAIL" && told(r) == (Some(14), "cut off from the cluster")
+        r.rcode == "SERVFAIL" && extended_error_of(r) == (Some(14), "cut off from the cluster")
     });
     cluster.nodes[1].start();
     cluster
@@ -340,43 +347,50 @@ fn a_node_that_is_cut_off_serves_or_refuses_as_its_file_says() {
 
     // With the default setting, an isolated node keeps serving.
     cluster.nodes[2].kill();
-    cluster.wait_for_answer(&[1], &www, |r| r.data() == addresses(0) && told(r) == (Some(3), ""));
+    cluster.wait_for_answer(&[1], &www, |r| {
+        r.data() == addresses(0) && extended_error_of(r) == (Some(3), "")
+    });
 }
 
 #[test]
-fn a_node_that_is_cut_off_leaves_out_what_its_own_probes_call_down_if_it_is_told_to() {
+fn isolated_node_subtracts_failed_endpoints() {
     let servers = traffic::servers();
     let mut cluster = Cluster::form(&Setup::default());
     // A long cooldown keeps the node's own verdict down until the end, so that it can be distinguished from the
     // committed verdict.
     let file = traffic::file(&servers);
     let file = file.replace("cooldown = \"0ms\"", "cooldown = \"5m\"");
-    let at = servers[0].address();
+    let address = servers[0].address();
     let mut file = TrafficFile::extending(file);
     file.pool("lone").monitor("http");
-    file.endpoint("lone", "fra").address("192.0.2.9").probe(at);
+    file.endpoint("lone", "fra").address("192.0.2.9").probe(address);
     file.name("lone.shop.example.", "lone");
     cluster.apply(&file.finish());
-    tell_when_stale(&mut cluster, "subtract");
-    let www = asked("www");
+    set_when_stale(&mut cluster, "subtract");
+    let www = query_for("www");
     cluster.wait_for_answer(&ALL, &www, |r| r.data() == addresses(0));
 
     leave_alone(&mut cluster);
     let gives = |region: usize| {
-        move |r: &Response| (r.data(), told(r)) == (addresses(region), (Some(3), ""))
+        move |r: &Response| (r.data(), extended_error_of(r)) == (addresses(region), (Some(3), ""))
     };
     cluster.wait_for_answer(&[2], &www, gives(0));
     servers[0].answer_with(500);
     cluster.wait_for_answer(&[2], &www, gives(1));
     // The failed endpoint stays in answers if its pool would otherwise be empty.
-    let lone = asked("lone").ask(cluster.nodes[2].dns());
-    assert_eq!((lone.data(), told(&lone)), (vec!["192.0.2.9".to_owned()], (Some(3), "")));
+    let lone = query_for("lone").ask(cluster.nodes[2].dns());
+    assert_eq!(
+        (lone.data(), extended_error_of(&lone)),
+        (vec!["192.0.2.9".to_owned()], (Some(3), ""))
+    );
     let alone = registers::only(&cluster, 2);
     let warnings = || alone.json("status")["warnings"].to_string();
     let left_out = "removed web-fra-4, web-fra-6 from its answers without a quorum";
-    wait::until_fits("both endpoints to be subtracted", warnings, |told| told.contains(left_out));
-    let why = alone.run("explain www.shop.example --client 192.0.2.1", &[]).out;
-    assert!(why.contains("this client is sent to iad"), "{why}");
+    wait::until_matches("both endpoints to be subtracted", warnings, |text| {
+        text.contains(left_out)
+    });
+    let explanation = alone.run("explain www.shop.example --client 192.0.2.1", &[]).out;
+    assert!(explanation.contains("this client is sent to iad"), "{explanation}");
 
     // The committed verdict is up, and the node serves it again once it has a quorum.
     servers[0].answer_with(200);

@@ -1,6 +1,6 @@
 //! Tests failures that only one node observes, and probe results obtained while there is no leader.
 
-use crate::traffic::{self, gives, www};
+use crate::traffic::{self, steers_to, www};
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::hosts::Hosts;
@@ -19,8 +19,8 @@ fn wait_for(operator: &Operator, region: &str, state: &str, downs: usize) {
         let down = votes.iter().filter(|vote| vote["up"] == false).count();
         endpoint["state"] == state && votes.len() == 3 && down == downs
     };
-    let what = format!("{region} to be {state} with {downs} votes for down");
-    operator.until(&what, "health", |health| {
+    let label = format!("{region} to be {state} with {downs} votes for down");
+    operator.until(&label, "health", |health| {
         let endpoints = list(&health["endpoints"]).iter();
         let of_region: Vec<&Value> = endpoints.filter(|e| e["region"] == region).collect();
         of_region.len() == 2 && of_region.iter().all(fits)
@@ -28,7 +28,7 @@ fn wait_for(operator: &Operator, region: &str, state: &str, downs: usize) {
 }
 
 #[test]
-fn an_endpoint_that_one_node_alone_cannot_reach_is_given_on() {
+fn endpoint_unreachable_from_one_node_stays_up() {
     let Some(()) = Hosts::enter(&[]) else { return };
     let hosts = Arc::new(Hosts::new(3));
     let servers = [0, 1, 2].map(|_| Endpoint::start(hosts.own_address()));
@@ -36,35 +36,34 @@ fn an_endpoint_that_one_node_alone_cannot_reach_is_given_on() {
     cluster.apply(&traffic::file(&servers));
     wait_for(&cluster.operator, "fra", "up", 0);
     // One node loses its route to the endpoint. Only that node's vote changes.
-    hosts.set_blind(1, servers[0].address(), true);
+    hosts.set_blocked(1, servers[0].address(), true);
     wait_for(&cluster.operator, "fra", "up", 1);
     for node in &cluster.nodes {
-        assert!(gives(0)(&www().ask(node.dns())));
+        assert!(steers_to(0)(&www().ask(node.dns())));
     }
     // A second node loses its route, so a majority votes down.
-    hosts.set_blind(2, servers[0].address(), true);
+    hosts.set_blocked(2, servers[0].address(), true);
     wait_for(&cluster.operator, "fra", "down", 2);
-    cluster.wait_for_answer(&ALL, &www(), gives(1));
-    hosts.set_blind(1, servers[0].address(), false);
+    cluster.wait_for_answer(&ALL, &www(), steers_to(1));
+    hosts.set_blocked(1, servers[0].address(), false);
     wait_for(&cluster.operator, "fra", "up", 1);
-    cluster.wait_for_answer(&ALL, &www(), gives(0));
+    cluster.wait_for_answer(&ALL, &www(), steers_to(0));
     assert_eq!(transitions_of_fra(&cluster), 3, "up, down, up");
-    hosts.set_blind(2, servers[0].address(), false);
-    nodes_whose_own_network_fails_abstain_until_it_is_well(&mut cluster, &hosts, &servers[0]);
+    hosts.set_blocked(2, servers[0].address(), false);
+    nodes_with_broken_network_abstain(&mut cluster, &hosts, &servers[0]);
 }
 
 fn transitions_of_fra(cluster: &Cluster) -> usize {
     let history = cluster.operator.json("health --history");
-    list(&history["turns"]).iter().filter(|of| of["endpoint"] == "web-fra-4").count()
+    list(&history["turns"])
+        .iter()
+        .filter(|transition| transition["endpoint"] == "web-fra-4")
+        .count()
 }
 
 /// Checks that nodes that cannot reach their reference servers abstain, and vote again once their network has
 /// recovered.
-fn nodes_whose_own_network_fails_abstain_until_it_is_well(
-    cluster: &mut Cluster,
-    hosts: &Hosts,
-    server: &Endpoint,
-) {
+fn nodes_with_broken_network_abstain(cluster: &mut Cluster, hosts: &Hosts, server: &Endpoint) {
     let reference = Endpoint::start(hosts.own_address());
     for node in [1, 2] {
         let node = &mut cluster.nodes[node];
@@ -74,8 +73,8 @@ fn nodes_whose_own_network_fails_abstain_until_it_is_well(
     wait_for(&cluster.operator, "fra", "up", 0);
     // Two of three nodes reach neither Frankfurt nor their reference server, so the remaining node decides.
     for node in [1, 2] {
-        hosts.set_blind(node, reference.address(), true);
-        hosts.set_blind(node, server.address(), true);
+        hosts.set_blocked(node, reference.address(), true);
+        hosts.set_blocked(node, server.address(), true);
     }
     cluster.operator.until("two nodes to abstain", "health", |health| {
         list(&health["vantages"])
@@ -85,26 +84,27 @@ fn nodes_whose_own_network_fails_abstain_until_it_is_well(
             == 2
     });
     for node in &cluster.nodes {
-        assert!(gives(0)(&www().ask(node.dns())));
+        assert!(steers_to(0)(&www().ask(node.dns())));
     }
     let history = cluster.operator.json("health --history");
-    let down = list(&history["turns"]).iter().filter(|of| of["up"] == false).count();
+    let down =
+        list(&history["turns"]).iter().filter(|transition| transition["up"] == false).count();
     assert_eq!(down, 2, "expected only the earlier failure of each address family: {history}");
     // Their network recovers but Frankfurt stays unreachable, so their votes count again.
-    [1, 2].into_iter().for_each(|node| hosts.set_blind(node, reference.address(), false));
+    [1, 2].into_iter().for_each(|node| hosts.set_blocked(node, reference.address(), false));
     wait_for(&cluster.operator, "fra", "down", 2);
-    cluster.wait_for_answer(&ALL, &www(), gives(1));
+    cluster.wait_for_answer(&ALL, &www(), steers_to(1));
 }
 
 #[test]
-fn probes_go_on_without_a_leader_and_what_they_saw_counts_once_there_is_one() {
+fn probes_continue_without_leader_and_count_later() {
     let (mut cluster, servers) = traffic::probed(3);
     wait_for(&cluster.operator, "fra", "up", 0);
     cluster.nodes[0].kill();
     cluster.nodes[1].kill();
     let left = only(&cluster, 2);
     let change = || left.attempt("set-weight iad 7", &[]);
-    wait::until_fits("changes to be refused", change, |said| said.code == 1);
+    wait::until_matches("changes to be refused", change, |output| output.code == 1);
     // From now on, all probes come from the surviving node.
     let before = servers[0].requests();
     wait::until_true("probes to continue", || servers[0].requests() > before + 10);
@@ -114,9 +114,9 @@ fn probes_go_on_without_a_leader_and_what_they_saw_counts_once_there_is_one() {
         probe["phase"] == "down" && probe["node"] == 3
     });
     // Answers still follow the last committed state.
-    assert!(gives(0)(&www().ask(cluster.nodes[2].dns())));
+    assert!(steers_to(0)(&www().ask(cluster.nodes[2].dns())));
     cluster.nodes[0].start();
     cluster.nodes[1].start();
     wait_for(&cluster.operator, "fra", "down", 3);
-    cluster.wait_for_answer(&ALL, &www(), gives(1));
+    cluster.wait_for_answer(&ALL, &www(), steers_to(1));
 }

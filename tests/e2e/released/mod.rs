@@ -88,12 +88,11 @@ const SECOND: Release = Release {
 
 /// Unpacks a release's stored cluster into a temporary directory.
 fn unpack(release: &Release) -> TempDir {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let packed = tree::data(&format!("released/{}/data.tar.xz", release.commit));
-    let unpacked =
-        Command::new("tar").arg("-xJf").arg(packed).arg("-C").arg(folder.path()).status();
+    let unpacked = Command::new("tar").arg("-xJf").arg(packed).arg("-C").arg(dir.path()).status();
     assert!(unpacked.unwrap().success());
-    folder
+    dir
 }
 
 /// Returns the regions' shares of the answers for a few names and clients.
@@ -102,16 +101,16 @@ fn shares(operator: &Operator) -> Vec<Value> {
     let explained = NAMES.iter().flat_map(|name| {
         clients.map(|client| operator.json(&format!("explain {name} --client {client}")))
     });
-    let shares = |told: Value| {
-        let regions = told["decision"]["regions"].as_array().unwrap().clone();
+    let shares = |explanation: Value| {
+        let regions = explanation["decision"]["regions"].as_array().unwrap().clone();
         regions.iter().map(|r| Value::from(vec![r["id"].clone(), r["share"].clone()])).collect()
     };
     explained.map(shares).collect()
 }
 
 /// Returns the sorted values of one field across the entries of a JSON list.
-fn column(told: &Value, list: &str, field: &str) -> Vec<String> {
-    let lines = if list.is_empty() { told } else { &told[list] };
+fn column(reply: &Value, list: &str, field: &str) -> Vec<String> {
+    let lines = if list.is_empty() { reply } else { &reply[list] };
     let mut column: Vec<String> =
         lines.as_array().unwrap().iter().map(|l| l[field].as_str().unwrap().to_owned()).collect();
     column.sort();
@@ -119,8 +118,8 @@ fn column(told: &Value, list: &str, field: &str) -> Vec<String> {
 }
 
 /// Asserts that the configuration equals the one that the released version exported.
-fn the_configuration_is_whole(operator: &Operator, folder: &Path, release: &Release) {
-    let exported = folder.join("export.toml");
+fn assert_config_matches_export(operator: &Operator, dir: &Path, release: &Release) {
+    let exported = dir.join("export.toml");
     let packed = tree::data(&format!("released/{}/export.toml.xz", release.commit));
     let file = std::fs::File::create(&exported).unwrap();
     let unpacked = Command::new("xz").arg("-dc").arg(packed).stdout(Stdio::from(file)).status();
@@ -130,8 +129,8 @@ fn the_configuration_is_whole(operator: &Operator, folder: &Path, release: &Rele
 }
 
 /// Asserts that the stored state re-encodes to the same bytes, as nodes of both versions require. Returns the state.
-fn the_state_keeps_its_bytes(folder: &Path, release: &Release) -> State {
-    let file = std::fs::read(folder.join("n1/data/snapshots").join(release.snapshot)).unwrap();
+fn assert_state_round_trips(dir: &Path, release: &Release) -> State {
+    let file = std::fs::read(dir.join("n1/data/snapshots").join(release.snapshot)).unwrap();
     // The file has "GSLBSNP1", the length-prefixed membership, the length-prefixed state and a checksum.
     let (head, rest) = file.split_at(12);
     let membership = u32::from_le_bytes(head[8..].try_into().unwrap()) as usize;
@@ -142,45 +141,46 @@ fn the_state_keeps_its_bytes(folder: &Path, release: &Release) -> State {
 }
 
 #[test]
-fn clusters_of_released_versions_go_on_with_all_that_they_had() {
+fn released_clusters_reopen_with_all_data() {
     let test = "released_clusters_reopen_with_all_data";
-    if let Some(why) = programs::missing(&["xz"]) {
-        return programs::skip(test, &why);
+    if let Some(reason) = programs::missing(&["xz"]) {
+        return programs::skip(test, &reason);
     }
     // Test the releases sequentially, because they use the same addresses.
-    RELEASES.iter().for_each(goes_on);
+    RELEASES.iter().for_each(check_release);
 }
 
-fn goes_on(release: &Release) {
-    let folder = unpack(release);
-    let snapshot = the_state_keeps_its_bytes(folder.path(), release);
-    let file = std::fs::read_to_string(folder.path().join("n1/node.toml")).unwrap();
+fn check_release(release: &Release) {
+    let dir = unpack(release);
+    let snapshot = assert_state_round_trips(dir.path(), release);
+    let file = std::fs::read_to_string(dir.path().join("n1/node.toml")).unwrap();
     // Nodes listen on their anycast addresses at port 53, which needs privileges.
     if file.contains(":53\"")
-        && let Err(why) = UdpSocket::bind("127.0.0.11:53")
+        && let Err(reason) = UdpSocket::bind("127.0.0.11:53")
     {
-        return programs::skip(release.commit, &format!("port 53 cannot be used: {why}"));
+        return programs::skip(release.commit, &format!("port 53 cannot be used: {reason}"));
     }
     let start = |(name, address): (&str, [u8; 4])| {
-        let mut node = Node::new(name, folder.path().join(name), address.into(), DNS_PORT);
+        let mut node = Node::new(name, dir.path().join(name), address.into(), DNS_PORT);
         node.start();
         node
     };
     let nodes = NODES.map(start);
-    let operator = Operator::new(&folder.path().join("cluster/ctl.toml"));
+    let operator = Operator::new(&dir.path().join("cluster/ctl.toml"));
     wait::until("the cluster to have a leader", || {
-        let said = operator.attempt("status --json", &[]);
-        if said.code == 0 && !said.json()["leader"].is_null() { Ok(()) } else { Err(said) }
+        let output = operator.attempt("status --json", &[]);
+        if output.code == 0 && !output.json()["leader"].is_null() { Ok(()) } else { Err(output) }
     });
 
     let weights = operator.json("weights");
     let weights = weights["weights"].as_array().unwrap();
-    let of = |line: &Value| (line["region"].clone(), line["pool"].clone(), line["weight"].clone());
+    let weight_fields =
+        |line: &Value| (line["region"].clone(), line["pool"].clone(), line["weight"].clone());
     let wanted = release.weights.iter();
     let wanted = wanted.map(|(region, pool, weight)| {
         (Value::from(*region), Value::from(*pool), Value::from(*weight))
     });
-    assert!(weights.iter().map(of).eq(wanted), "{weights:?}");
+    assert!(weights.iter().map(weight_fields).eq(wanted), "{weights:?}");
     for (line, list, field, wanted) in [
         ("user list", "users", "name", &["ann", "bo", "cy", "gone", "moved", "vi"][..]),
         ("rule list", "rules", "name", release.rules),
@@ -192,7 +192,7 @@ fn goes_on(release: &Release) {
     for lasting in release.overrides {
         assert!(overrides.iter().any(|target| target == lasting), "{lasting}: {overrides:?}");
     }
-    the_configuration_is_whole(&operator, folder.path(), release);
+    assert_config_matches_export(&operator, dir.path(), release);
 
     // The old weights keep their meaning after the generation has risen.
     let before = shares(&operator);
@@ -207,10 +207,10 @@ fn goes_on(release: &Release) {
     assert_eq!(shares(&operator), before);
     let retention = operator.run("audit retention", &[]).out;
     assert!(retention.contains("keep all records"), "{retention}");
-    let told = operator.json("status")["warnings"].to_string();
-    assert!(told.contains(release.old_weight), "{told}");
+    let warnings = operator.json("status")["warnings"].to_string();
+    assert!(warnings.contains(release.old_weight), "{warnings}");
     if let Some(check) = release.check_new_content {
-        let directory = folder.path();
+        let directory = dir.path();
         check(&Reopened { directory, operator: &operator, nodes: &nodes, snapshot: &snapshot });
     }
     for mut node in nodes {

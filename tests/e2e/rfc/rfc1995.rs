@@ -1,24 +1,24 @@
 //! Transfers of differences (IXFR). How they are read is tested in `gslb-node/src/zones/secondary/received.rs`.
 
-use crate::dns::secondary_zones::{declared, wait_for_serial, with_key, zone};
+use crate::dns::secondary_zones::{secondary_zone_toml, wait_for_serial, with_key, zone};
 use crate::traffic;
 use gslb_tests::client::Query;
 use gslb_tests::load::random::Random;
-use gslb_tests::name_server::{Maker, NameServer, dig, records};
+use gslb_tests::name_server::{NameServer, Vendor, dig, records};
 use gslb_tests::{programs, wait};
 use std::collections::BTreeMap;
 
 const APEX: &str = "shop.example";
 
 #[test]
-fn section_2_a_client_gets_the_soa_record_alone_the_differences_or_the_whole_zone() {
+fn section_2_response_is_soa_diff_or_full_zone() {
     let Some(()) = programs::need(&["dig"]) else { return };
     let cluster = with_key(1);
     cluster.apply(&traffic::base(traffic::ZONE));
     cluster.operator.run("secondary add ns2 --key xfr", &[]);
     // Abbreviates each SOA record to its serial, and every other record to its first label.
-    let transfer = |words: &str| {
-        let printed = dig(cluster.nodes[0].dns(), &format!("+key shop.example {words}"));
+    let transfer = |args: &str| {
+        let printed = dig(cluster.nodes[0].dns(), &format!("+key shop.example {args}"));
         let short = |record: &String| {
             let fields: Vec<&str> = record.split(' ').collect();
             if fields[3] == "SOA" { fields[6] } else { fields[0].split('.').next().unwrap() }
@@ -55,7 +55,7 @@ const SETS: [&str; 12] = [
 ];
 
 /// Randomly changes a few names of a zone, and returns its records in zone file syntax.
-fn changed(zone: &mut BTreeMap<&str, String>, random: &mut Random) -> String {
+fn mutate_zone(zone: &mut BTreeMap<&str, String>, random: &mut Random) -> String {
     for _ in 0..4 {
         let owner = OWNERS[random.below(OWNERS.len())];
         // Never delegate a wildcard, and never point a CNAME at another CNAME.
@@ -76,15 +76,15 @@ fn changed(zone: &mut BTreeMap<&str, String>, random: &mut Random) -> String {
 
 /// Transfers random changes from a Knot primary through the node to a Knot secondary, and compares zones and answers.
 #[test]
-fn section_4_generated_changes_lead_to_the_zone_and_the_answers_that_knot_has() {
+fn section_4_random_changes_match_knot() {
     let Some(()) = programs::need(&["knotd", "dig"]) else { return };
     let cluster = with_key(1);
     let node = cluster.nodes[0].dns();
-    let [mut primary, mut secondary] = [(); 2].map(|()| NameServer::new(Maker::Knot, &[APEX]));
+    let [mut primary, mut secondary] = [(); 2].map(|()| NameServer::new(Vendor::Knot, &[APEX]));
     (primary.notify, secondary.primaries) = (vec![node], vec![node]);
     primary.write_zone(APEX, &zone(1, ""));
     primary.start();
-    cluster.apply(&declared(APEX, &primary));
+    cluster.apply(&secondary_zone_toml(APEX, &primary));
     wait_for_serial(&cluster, APEX, 1);
     cluster
         .operator
@@ -99,17 +99,17 @@ fn section_4_generated_changes_lead_to_the_zone_and_the_answers_that_knot_has() 
     };
     let (mut random, mut names) = (Random::new(1995), BTreeMap::new());
     for serial in 2..10 {
-        primary.write_zone(APEX, &zone(serial, &changed(&mut names, &mut random)));
+        primary.write_zone(APEX, &zone(serial, &mutate_zone(&mut names, &mut random)));
         wait_for_serial(&cluster, APEX, serial);
         let theirs = dump(primary.address);
-        wait::until_fits("the same zone", || dump(secondary.address), |copy| *copy == theirs);
+        wait::until_matches("the same zone", || dump(secondary.address), |copy| *copy == theirs);
         for owner in OWNERS.iter().chain(&["x.a", "x.b.a", "f", "x.f", "x.e.d", "none"]) {
             for rtype in ["A", "MX", "TXT", "SRV"] {
                 let query = Query::new(&format!("{owner}.shop.example."), rtype);
                 let [own, knot] = [node, primary.address].map(|server| {
                     let answer = query.ask(server);
                     let mut records: Vec<_> =
-                        answer.answers.iter().map(|of| of.to_lowercase()).collect();
+                        answer.answers.iter().map(|record| record.to_lowercase()).collect();
                     records.sort();
                     (answer.rcode, answer.authoritative, records, answer.authorities)
                 });

@@ -10,7 +10,7 @@ use hickory_proto::rr::RecordType;
 use std::net::UdpSocket;
 
 #[test]
-fn section_3_6_it_is_sent_again_until_it_is_answered_and_3_10_only_a_primary_is_heard() {
+fn sections_3_6_and_3_10_retries_and_source_check() {
     let Some(()) = programs::need(&["dig"]) else { return };
     let cluster = with_key(1);
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
@@ -19,16 +19,16 @@ fn section_3_6_it_is_sent_again_until_it_is_answered_and_3_10_only_a_primary_is_
         format!("[[zones]]\nname = \"other.example\"\nprimaries = \"{primary}\"\nkey = \"xfr\"\n");
     cluster.apply(&(traffic::base(traffic::ZONE) + &other));
     let secondary = UdpSocket::bind((loopback::fresh(), 0)).unwrap();
-    secondary.set_read_timeout(Some(scaled(wait::PATIENCE))).unwrap();
+    secondary.set_read_timeout(Some(scaled(wait::DEFAULT_TIMEOUT))).unwrap();
     let address = secondary.local_addr().unwrap();
     operator.run(&format!("secondary add ns2 --from {} --notify {address}", address.ip()), &[]);
     let receive = || {
         let mut bytes = [0; 512];
         let (length, from) = secondary.recv_from(&mut bytes).unwrap();
         let message = Message::from_vec(&bytes[..length]).unwrap();
-        let asked = (message.queries[0].name().to_string(), message.queries[0].query_type());
+        let question = (message.queries[0].name().to_string(), message.queries[0].query_type());
         assert_eq!(
-            (message.metadata.op_code, asked),
+            (message.metadata.op_code, question),
             (OpCode::Notify, ("shop.example.".into(), RecordType::SOA))
         );
         assert!(message.metadata.authoritative && from.ip() == node.ip());
@@ -51,7 +51,7 @@ fn section_3_6_it_is_sent_again_until_it_is_answered_and_3_10_only_a_primary_is_
         !operator.run("status", &[]).out.contains("does not answer NOTIFY")
     });
 
-    for (words, code) in [
+    for (args, code) in [
         (format!("-b {primary} other.example SOA"), "NOERROR"),
         (format!("-b {primary} +tcp other.example SOA"), "NOERROR"),
         ("+key other.example SOA".to_owned(), "NOERROR"),
@@ -59,8 +59,8 @@ fn section_3_6_it_is_sent_again_until_it_is_answered_and_3_10_only_a_primary_is_
         (format!("-b {primary} shop.example SOA"), "NOTAUTH"),
         (format!("-b {primary} other.example A"), "NOTIMP"),
     ] {
-        let printed = dig(node, &format!("+opcode=notify {words}"));
+        let printed = dig(node, &format!("+opcode=notify {args}"));
         let is_right = printed.contains(&format!("opcode: NOTIFY, status: {code}"));
-        assert!(is_right && !printed.contains("rror verifying"), "{words}: {printed}");
+        assert!(is_right && !printed.contains("rror verifying"), "{args}: {printed}");
     }
 }

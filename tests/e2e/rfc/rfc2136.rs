@@ -14,13 +14,13 @@ const SHOP: &str = "shop.example";
 fn served(node: SocketAddr, name: &str, rtype: &str) -> Vec<String> {
     let answers = Query::new(&format!("{name}.{SHOP}."), rtype).ask(node).answers;
     let mut served: Vec<_> =
-        answers.iter().map(|of| of.split_once(' ').unwrap().1.into()).collect();
+        answers.iter().map(|record| record.split_once(' ').unwrap().1.into()).collect();
     served.sort();
     served
 }
 
 #[test]
-fn section_2_4_prerequisites_of_all_five_forms_go_by_what_is_served() {
+fn section_2_4_prerequisites_check_served_data() {
     let cluster = shared();
     let (key, node) = (Key::add(&cluster, "s2-4", "--zone shop.example"), cluster.nodes[0].dns());
     let records = ["a.pre 60 IN TXT one", "a.pre 60 IN TXT two", "*.pre 60 IN A 192.0.2.1"];
@@ -47,7 +47,7 @@ fn section_2_4_prerequisites_of_all_five_forms_go_by_what_is_served() {
 }
 
 #[test]
-fn section_2_5_updates_of_all_four_forms_are_served_when_they_are_answered() {
+fn section_2_5_updates_are_served_once_acknowledged() {
     let cluster = shared();
     let (key, node) = (Key::add(&cluster, "s2-5", "--zone shop.example"), cluster.nodes[0].dns());
     let (one, two) = ("forms 60 IN A 192.0.2.1", "forms 60 IN A 192.0.2.2");
@@ -66,34 +66,35 @@ fn section_2_5_updates_of_all_four_forms_are_served_when_they_are_answered() {
 }
 
 #[test]
-fn section_3_1_the_zone_is_one_of_this_server() {
+fn section_3_1_zone_must_be_served() {
     let cluster = shared();
     let (key, node) = (Key::add(&cluster, "s3-1", "--zone shop.example"), cluster.nodes[0].dns());
     for zone in ["other.example", "www.shop.example", "example"] {
         assert_eq!(key.update(node, zone, &[]), "NOTAUTH", "{zone}");
     }
     // Corrupt the zone section: no entry, type A instead of SOA, and class CH.
-    for (length, at, byte, code) in
+    for (length, offset, byte, code) in
         [(12, 5, 0, "FORMERR"), (30, 27, 1, "FORMERR"), (30, 29, 3, "NOTAUTH")]
     {
         let mut message = Message::update(SHOP, &[], &[]);
         message.bytes.truncate(length);
-        message.bytes[at] = byte;
-        assert_eq!(message.sign(&key).over_udp(node).valid().code, code, "byte {at}");
+        message.bytes[offset] = byte;
+        assert_eq!(message.sign(&key).over_udp(node).valid().code, code, "byte {offset}");
     }
 }
 
 #[test]
-fn section_3_2_and_3_4_1_what_is_malformed_or_outside_of_the_zone_changes_nothing() {
+fn sections_3_2_and_3_4_1_invalid_updates_change_nothing() {
     let cluster = shared();
     let (key, node) = (Key::add(&cluster, "s3-2", "--zone shop.example"), cluster.nodes[0].dns());
     let good = "odd 60 IN A 192.0.2.1";
     let send = |message: Message| message.sign(&key).over_udp(node).valid().code;
-    for odd in ["x 1 ANY A", "x 0 NONE A 192.0.2.1", "x 1 IN A 192.0.2.1", "x 0 CH A", "x 0 IN ANY"]
+    for malformed in
+        ["x 1 ANY A", "x 0 NONE A 192.0.2.1", "x 1 IN A 192.0.2.1", "x 0 CH A", "x 0 IN ANY"]
     {
-        assert_eq!(send(Message::update(SHOP, &[odd], &[good])), "FORMERR", "{odd}");
+        assert_eq!(send(Message::update(SHOP, &[malformed], &[good])), "FORMERR", "{malformed}");
     }
-    for odd in [
+    for malformed in [
         "x 1 ANY A",
         "x 0 ANY A 192.0.2.1",
         "x 1 NONE A 192.0.2.1",
@@ -105,7 +106,7 @@ fn section_3_2_and_3_4_1_what_is_malformed_or_outside_of_the_zone_changes_nothin
         "x 60 IN TXT raw:long",
         "x 60 CH A 192.0.2.1",
     ] {
-        assert_eq!(send(Message::update(SHOP, &[], &[good, odd])), "FORMERR", "{odd}");
+        assert_eq!(send(Message::update(SHOP, &[], &[good, malformed])), "FORMERR", "{malformed}");
     }
     assert_eq!(send(Message::update(SHOP, &["x.example. 0 NONE A"], &[good])), "NOTZONE");
     assert_eq!(send(Message::update(SHOP, &[], &[good, "x.example. 0 ANY A"])), "NOTZONE");
@@ -113,7 +114,7 @@ fn section_3_2_and_3_4_1_what_is_malformed_or_outside_of_the_zone_changes_nothin
 }
 
 #[test]
-fn section_3_3_a_key_changes_only_its_zones_names_and_types() {
+fn section_3_3_key_is_limited_to_its_scope() {
     let cluster = shared();
     let key = Key::add(&cluster, "s3-3", "--zone shop.example --name *.own --type TXT");
     let node = cluster.nodes[0].dns();
@@ -121,10 +122,10 @@ fn section_3_3_a_key_changes_only_its_zones_names_and_types() {
     for other in ["other 60 IN TXT x", "a.own 60 IN A 192.0.2.1", "a.own 0 ANY ANY"] {
         assert_eq!(key.update(node, SHOP, &["b.own 60 IN TXT x", other]), "REFUSED", "{other}");
     }
-    let asking = Message::update("quiet.example", &["@ 0 ANY SOA"], &[]).with_edns(0);
-    let answer = asking.sign(&key).over_udp(node).valid();
+    let prerequisite_only = Message::update("quiet.example", &["@ 0 ANY SOA"], &[]).with_edns(0);
+    let answer = prerequisite_only.sign(&key).over_udp(node).valid();
     assert!(
-        answer.code == "REFUSED" && answer.says("it is for TXT records of *.own"),
+        answer.code == "REFUSED" && answer.contains_text("it is for TXT records of *.own"),
         "{answer:?}"
     );
     let plain = Message::update(SHOP, &[], &["b.own 60 IN TXT x"]);
@@ -135,7 +136,7 @@ fn section_3_3_a_key_changes_only_its_zones_names_and_types() {
 }
 
 #[test]
-fn section_3_4_2_an_alias_stands_alone() {
+fn section_3_4_2_cname_excludes_other_records() {
     let cluster = shared();
     let (key, node) = (Key::add(&cluster, "s3-4", "--zone shop.example"), cluster.nodes[0].dns());
     let edits = [
@@ -151,7 +152,7 @@ fn section_3_4_2_an_alias_stands_alone() {
 }
 
 #[test]
-fn section_3_6_the_serial_rises_with_each_change_and_soa_and_ns_stay() {
+fn section_3_6_serial_rises_and_soa_and_ns_stay() {
     let cluster = shared();
     let (key, zone) = (Key::add(&cluster, "s3-6", "--zone quiet.example"), "quiet.example");
     let node = cluster.nodes[0].dns();
@@ -179,10 +180,10 @@ fn section_3_6_the_serial_rises_with_each_change_and_soa_and_ns_stay() {
 }
 
 #[test]
-fn section_3_7_an_update_that_touches_the_traffic_file_is_refused_as_a_whole_with_the_reason() {
+fn section_3_7_conflict_with_traffic_file_is_refused() {
     let cluster = shared();
     let (key, node) = (Key::add(&cluster, "s3-7", "--zone shop.example"), cluster.nodes[0].dns());
-    for (edit, why) in [
+    for (edit, reason) in [
         ("www-static 0 ANY A", "are in the traffic file"),
         ("www-static 5 IN A 192.0.2.80", "are in the traffic file"),
         ("www 60 IN A 192.0.2.1", "is a steered name"),
@@ -193,13 +194,13 @@ fn section_3_7_an_update_that_touches_the_traffic_file_is_refused_as_a_whole_wit
     ] {
         let update = Message::update(SHOP, &[], &["whole 60 IN TXT x", edit]).with_edns(0);
         let answer = update.sign(&key).over_udp(node).valid();
-        assert!(answer.code == "REFUSED" && answer.says(why), "{edit}: {answer:?}");
+        assert!(answer.code == "REFUSED" && answer.contains_text(reason), "{edit}: {answer:?}");
     }
     assert_eq!(served(node, "whole", "TXT"), [""; 0]);
 }
 
 #[test]
-fn section_3_8_edns_is_answered_and_a_datagram_that_is_too_long_is_sent_to_tcp() {
+fn section_3_8_edns_and_oversized_datagrams() {
     let cluster = shared();
     let (key, node) = (Key::add(&cluster, "s3-8", "--zone shop.example"), cluster.nodes[0].dns());
     for (version, code) in [(0, 0), (1, 16)] {
@@ -214,14 +215,14 @@ fn section_3_8_edns_is_answered_and_a_datagram_that_is_too_long_is_sent_to_tcp()
 }
 
 #[test]
-fn sections_5_and_6_any_node_takes_an_update_and_it_counts_once() {
+fn sections_5_and_6_any_node_applies_update_once() {
     let mut cluster = traffic::cluster(3);
     let (setup, member) = (Setup::default(), [cluster.nodes[1].raft()]);
     let near = cluster.add_observer("near", &setup, &member, &[]);
     let far = cluster.add_observer("far", &setup, &[near.raft()], &[]);
     let key = Key::add(&cluster, "anywhere", "--zone shop.example");
     cluster.operator.run("record set ready TXT x --wait", &[]);
-    let nodes: Vec<_> = cluster.nodes.iter().chain([&near, &far]).map(|of| of.dns()).collect();
+    let nodes: Vec<_> = cluster.nodes.iter().chain([&near, &far]).map(|node| node.dns()).collect();
     let mut sent = Vec::new();
     for (number, node) in nodes.iter().enumerate() {
         Query::new("ready.shop.example.", "TXT").until(*node, |answer| answer.data() == ["x"]);
@@ -238,7 +239,8 @@ fn sections_5_and_6_any_node_takes_an_update_and_it_counts_once() {
     }
     Query::new("any.shop.example.", "TXT").until(nodes[0], |answer| answer.data() == ["4"]);
     cluster.operator.until("five updates in the audit trail", "audit", |audit| {
-        list(&audit["entries"]).iter().filter(|of| of["actor"] == "key anywhere.").count() == 5
+        list(&audit["entries"]).iter().filter(|entry| entry["actor"] == "key anywhere.").count()
+            == 5
     });
     // An update is not acknowledged without a quorum (section 3.5).
     cluster.nodes[0].kill();

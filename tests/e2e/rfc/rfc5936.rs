@@ -1,10 +1,10 @@
 //! Full zone transfers (AXFR, RFC 5936).
 
-use crate::dns::secondary_zones::{declared, wait_for_serial, with_key, zone};
+use crate::dns::secondary_zones::{secondary_zone_toml, wait_for_serial, with_key, zone};
 use crate::traffic::{self, REGIONS};
 use gslb_tests::client::Query;
-use gslb_tests::name_server::{MAKERS, Maker, NameServer, PROGRAMS, dig, records};
-use gslb_tests::operator::{Said, list};
+use gslb_tests::name_server::{NameServer, PROGRAMS, VENDORS, Vendor, dig, records};
+use gslb_tests::operator::{CommandOutput, list};
 use gslb_tests::{loopback, programs, wait};
 use std::io::{self, Read as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -17,14 +17,14 @@ use std::time::Duration;
 const APEX: &str = "shop.example";
 
 #[test]
-fn section_3_bind_knot_nsd_and_powerdns_take_a_signed_zone_with_its_steered_names() {
+fn section_3_third_party_secondaries_transfer_signed_zone() {
     let Some(()) = programs::need(&[&PROGRAMS[..], &["ldns-verify-zone"]].concat()) else { return };
     let cluster = with_key(3);
     let more = "sub 60 NS ns.sub\nns.sub 60 A 192.0.2.9\n*.a.b 60 TXT wild\nwww-static";
     cluster.apply(&traffic::with_zone(&traffic::ZONE.replace("www-static", more), &[]));
     let operator = &cluster.operator;
     operator.run("dnssec enable shop.example --wait --reason CHG-1", &[]);
-    let mut servers = MAKERS.map(|maker| NameServer::new(maker, &[APEX]));
+    let mut servers = VENDORS.map(|maker| NameServer::new(maker, &[APEX]));
     let notify = servers.each_ref().map(|server| server.address.to_string());
     operator
         .run("secondary add all --key xfr --place Singapore --notify", &[&notify[..3].join(",")]);
@@ -54,11 +54,12 @@ fn section_3_bind_knot_nsd_and_powerdns_take_a_signed_zone_with_its_steered_name
             wait::until("a correctly signed zone", || {
                 let zone = records(&dig(server.address, "+key shop.example AXFR")).join("\n");
                 let mut ldns = Command::new(programs::find("ldns-verify-zone").unwrap());
-                let said = Said::of(
+                let output = CommandOutput::from_output(
                     &ldns.args(["-k", &anchor, &cluster.write("copy", &zone)]).output().unwrap(),
                 );
-                let is_right = said.out.contains("verified and complete") && zone.contains(denial);
-                if is_right { Ok(()) } else { Err(said) }
+                let is_right =
+                    output.out.contains("verified and complete") && zone.contains(denial);
+                if is_right { Ok(()) } else { Err(output) }
             });
         }
     };
@@ -82,14 +83,14 @@ fn section_3_bind_knot_nsd_and_powerdns_take_a_signed_zone_with_its_steered_name
 }
 
 #[test]
-fn section_5_only_those_who_may_get_a_zone_and_health_plays_no_part_in_it() {
+fn section_5_transfers_need_authorization_and_ignore_health() {
     let Some(()) = programs::need(&["dig"]) else { return };
     let cluster = with_key(1);
     let servers = traffic::servers();
     cluster.apply(&traffic::file(&servers));
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
-    let status = |words: &str| {
-        let printed = dig(node, &format!("+comments {words}"));
+    let status = |args: &str| {
+        let printed = dig(node, &format!("+comments {args}"));
         let status = printed.split_once("status: ").and_then(|(_, rest)| rest.split(',').next());
         status.unwrap_or(&printed).to_owned()
     };
@@ -97,7 +98,7 @@ fn section_5_only_those_who_may_get_a_zone_and_health_plays_no_part_in_it() {
     operator.run("secondary add both --key xfr --from 127.0.0.2", &[]);
     operator.run("secondary add plain --from 127.0.1.0/24 --without-steered", &[]);
     operator.run("secondary add private --from 127.0.0.3 --tls-only", &[]);
-    for (words, code) in [
+    for (args, code) in [
         ("-b 127.0.0.2 +key shop.example", "NOERROR"),
         ("-b 127.0.0.2 +key other.example", "NOTAUTH"),
         ("-b 127.0.0.2 +key www.shop.example", "NOTAUTH"),
@@ -105,7 +106,7 @@ fn section_5_only_those_who_may_get_a_zone_and_health_plays_no_part_in_it() {
         ("-b 127.0.0.1 +key shop.example", "REFUSED"),
         ("-b 127.0.0.3 shop.example", "REFUSED"),
     ] {
-        assert_eq!(status(&format!("{words} AXFR")), code, "{words}");
+        assert_eq!(status(&format!("{args} AXFR")), code, "{args}");
     }
     // Section 4.2: AXFR over UDP is refused.
     assert_eq!(
@@ -116,7 +117,7 @@ fn section_5_only_those_who_may_get_a_zone_and_health_plays_no_part_in_it() {
     assert_eq!((plain.len(), plain.first()), (5, plain.last()), "{plain:?}");
 
     servers[0].answer_with(503);
-    cluster.wait_for_answer(&[0], &traffic::www(), traffic::gives(1));
+    cluster.wait_for_answer(&[0], &traffic::www(), traffic::steers_to(1));
     // Make a change, because the transferred copy of a zone is built only once per revision.
     operator.run("record set new TXT text --wait", &[]);
     let steered = records(&dig(node, "-b 127.0.0.2 +key shop.example AXFR"));
@@ -127,7 +128,7 @@ fn section_5_only_those_who_may_get_a_zone_and_health_plays_no_part_in_it() {
 
 /// Starts a TCP proxy to `server` that cuts the first connection on which the server has sent 1 MiB. Returns its
 /// address, and a flag that is set by the cut.
-fn breaking_once(server: SocketAddr) -> (SocketAddr, Arc<AtomicBool>) {
+fn proxy_that_breaks_once(server: SocketAddr) -> (SocketAddr, Arc<AtomicBool>) {
     let listener = TcpListener::bind((loopback::fresh(), 5300)).unwrap();
     let (address, is_broken) = (listener.local_addr().unwrap(), Arc::new(AtomicBool::new(false)));
     let pass = {
@@ -155,18 +156,19 @@ fn breaking_once(server: SocketAddr) -> (SocketAddr, Arc<AtomicBool>) {
 }
 
 #[test]
-fn section_6_100_000_records_count_whole_or_not_at_all_though_connections_break() {
+fn section_6_interrupted_large_transfer_is_atomic() {
     let Some(()) = programs::need(&["knotd", "dig"]) else { return };
     let cluster = with_key(1);
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
     let hosts: String =
         (0..100_000).map(|n| format!("h{} A 10.0.{}.1\n", n / 10, n % 10)).collect();
-    let mut primary = NameServer::new(Maker::Knot, &[APEX]);
+    let mut primary = NameServer::new(Vendor::Knot, &[APEX]);
     primary.write_zone(APEX, &zone(1, &hosts));
     primary.start();
-    let (way_in, in_broke) = breaking_once(primary.address);
+    let (inbound_proxy, in_broke) = proxy_that_breaks_once(primary.address);
     cluster.apply(
-        &declared(APEX, &primary).replace(&primary.address.to_string(), &way_in.to_string()),
+        &secondary_zone_toml(APEX, &primary)
+            .replace(&primary.address.to_string(), &inbound_proxy.to_string()),
     );
     let last = Query::new("h9999.shop.example.", "A");
     wait::until_within(Duration::from_secs(300), "the zone", || {
@@ -179,13 +181,13 @@ fn section_6_100_000_records_count_whole_or_not_at_all_though_connections_break(
     assert!(in_broke.load(Ordering::Relaxed) && log.contains("the connection broke"), "{log}");
 
     operator.run("secondary add ns2 --key xfr", &[]);
-    let (way_out, _) = breaking_once(node);
-    let cut = records(&dig(way_out, "+key shop.example AXFR"));
+    let (outbound_proxy, _) = proxy_that_breaks_once(node);
+    let cut = records(&dig(outbound_proxy, "+key shop.example AXFR"));
     assert!((1_000..100_000).contains(&cut.len()), "{}", cut.len());
-    let whole = dig(way_out, "+key shop.example AXFR");
+    let whole = dig(outbound_proxy, "+key shop.example AXFR");
     assert!(!whole.contains("rror") && !whole.contains("WARNING"), "a TSIG signature is invalid");
     let [mut whole, mut theirs] =
-        [whole, dig(primary.address, "+key shop.example AXFR")].map(|of| records(&of));
+        [whole, dig(primary.address, "+key shop.example AXFR")].map(|output| records(&output));
     whole.sort();
     theirs.sort();
     assert!(whole.len() == 100_005 && whole == theirs, "{}", whole.len());

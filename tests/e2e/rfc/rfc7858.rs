@@ -3,18 +3,18 @@
 use crate::traffic;
 use gslb_slowdown::scaled_count;
 use gslb_tests::cluster::{Cluster, Setup};
-use gslb_tests::operator::Said;
+use gslb_tests::operator::CommandOutput;
 use gslb_tests::{programs, wait};
 use std::process::Command;
 
 /// Returns a self-signed certificate for `ns1.shop.example`, and its key.
 fn certificate() -> [String; 2] {
-    let made = rcgen::generate_simple_self_signed(["ns1.shop.example".to_owned()]).unwrap();
-    [made.cert.pem(), made.signing_key.serialize_pem()]
+    let generated = rcgen::generate_simple_self_signed(["ns1.shop.example".to_owned()]).unwrap();
+    [generated.cert.pem(), generated.signing_key.serialize_pem()]
 }
 
 #[test]
-fn section_4_a_client_authenticates_the_node_by_a_certificate_that_is_replaced_while_it_runs() {
+fn section_4_certificate_authenticates_node_and_reloads() {
     let Some(()) = programs::need(&["dig"]) else { return };
     let mut cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
     let ([first, first_key], [second, second_key]) = (certificate(), certificate());
@@ -26,15 +26,15 @@ fn section_4_a_client_authenticates_the_node_by_a_certificate_that_is_replaced_w
         format!("[dns.tls]\nlisten = \"{address}:8853\"\ncertificate = {file:?}\nkey = {key:?}\n");
     cluster.nodes[0].edit_config(|text| format!("{text}\n{tls}"));
     let mut check = Command::new(programs::gslb_node());
-    let said = Said::of(
+    let output = CommandOutput::from_output(
         &check.args(["check", "--config"]).arg(cluster.nodes[0].config()).output().unwrap(),
     );
-    assert!(said.code != 0 && said.err.contains("dns.key: is not the key of"), "{said:?}");
+    assert!(output.code != 0 && output.err.contains("dns.key: is not the key of"), "{output:?}");
     cluster.write("dns.key", first_key);
     cluster.start();
     cluster.apply(&traffic::file(&[]));
 
-    let dig = |trusted: &str, words: &str| {
+    let dig = |trusted: &str, args: &str| {
         let mut dig = Command::new("dig");
         dig.arg(format!("@{address}")).args([
             "-p",
@@ -43,7 +43,7 @@ fn section_4_a_client_authenticates_the_node_by_a_certificate_that_is_replaced_w
             &format!("+time={}", scaled_count(20)),
         ]);
         dig.args([&format!("+tls-ca={trusted}"), "+tls-hostname=ns1.shop.example"]);
-        Said::of(&dig.args(words.split(' ')).output().unwrap()).out
+        CommandOutput::from_output(&dig.args(args.split(' ')).output().unwrap()).out
     };
     let answer = dig(&first_trusted, "+keepalive +padding=128 www.shop.example A");
     for part in ["198.51.100.1", "(TLS)", "TCP KEEPALIVE: 10.0 secs", "rcvd: 468"] {
@@ -58,12 +58,16 @@ fn section_4_a_client_authenticates_the_node_by_a_certificate_that_is_replaced_w
     cluster.nodes[0].process().signal("HUP");
     cluster.operator.wait_for("status", "rejected its new files for DNS over TLS");
     let answers = |trusted: &str| dig(trusted, "www.shop.example A").contains("198.51.100.1");
-    assert!(answers(&first_trusted) && !answers(&second_trusted), "the old certificate must stay in use");
+    assert!(
+        answers(&first_trusted) && !answers(&second_trusted),
+        "the old certificate must stay in use"
+    );
     cluster.write("dns.key", second_key);
     wait::until_true("the new certificate", || answers(&second_trusted));
     let metrics = || cluster.nodes[0].get("/metrics").1;
-    let metrics =
-        wait::until_fits("the metrics to show the reload", metrics, |text| text.contains("certificate_stuck{} 0"));
+    let metrics = wait::until_matches("the metrics to show the reload", metrics, |text| {
+        text.contains("certificate_stuck{} 0")
+    });
     for part in ["left_seconds{of=\"dns\"}", "{type=\"A\",transport=\"tls\"} 3"] {
         assert!(metrics.contains(part), "{part}: {metrics}");
     }

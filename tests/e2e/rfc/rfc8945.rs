@@ -35,11 +35,11 @@ fn assert_error(answers: &[Answer], error: u16) {
 }
 
 #[test]
-fn section_5_2_the_record_is_the_last_of_the_additional_section_and_the_only_one() {
+fn section_5_2_tsig_must_be_last_and_unique() {
     let cluster = shared();
     let key = Key::add(&cluster, "t5-2", "--zone shop.example --transfer");
-    type Spoil = fn(&mut Vec<u8>, usize);
-    let faults: [Spoil; 5] = [
+    type Corruption = fn(&mut Vec<u8>, usize);
+    let corruptions: [Corruption; 5] = [
         |bytes, _| {
             bytes.extend([0, 0, 41, 4, 208, 0, 0, 0, 0, 0, 0]);
             bytes[11] += 1;
@@ -53,10 +53,10 @@ fn section_5_2_the_record_is_the_last_of_the_additional_section_and_the_only_one
         |bytes, start| bytes[start + 9] = 1,
         |bytes, start| bytes[start + 13] = 1,
     ];
-    for (number, spoil) in faults.into_iter().enumerate() {
+    for (number, corrupt) in corruptions.into_iter().enumerate() {
         let answers = refusals(cluster.nodes[0].dns(), |message| {
             let mut signed = message.sign(&key);
-            spoil(&mut signed.bytes, message.bytes.len());
+            corrupt(&mut signed.bytes, message.bytes.len());
             signed
         });
         assert_eq!(answers.map(|answer| answer.code), ["FORMERR"; 3], "corruption {number}");
@@ -64,7 +64,7 @@ fn section_5_2_the_record_is_the_last_of_the_additional_section_and_the_only_one
 }
 
 #[test]
-fn section_5_2_1_another_name_or_algorithm_is_badkey() {
+fn section_5_2_1_unknown_name_or_algorithm_is_badkey() {
     let cluster = shared();
     let key = Key::add(&cluster, "t5-2-1", "--zone shop.example --transfer");
     for other in [
@@ -77,12 +77,12 @@ fn section_5_2_1_another_name_or_algorithm_is_badkey() {
 }
 
 #[test]
-fn section_5_2_2_another_secret_or_message_is_badsig_whatever_the_time() {
+fn section_5_2_2_wrong_mac_is_badsig() {
     let cluster = shared();
     let key = Key::add(&cluster, "t5-2-2", "--zone shop.example --transfer");
     let (node, other) = (cluster.nodes[0].dns(), Key { secret: "A".repeat(44), ..key.clone() });
     let old = Signing { time_s: 1, length: None };
-    assert_error(&refusals(node, |message| message.sign_so(&other, old)), BADSIG);
+    assert_error(&refusals(node, |message| message.sign_with(&other, old)), BADSIG);
     let changed = |message: Message| {
         let mut signed = message.sign(&key);
         signed.bytes[13] = b'S';
@@ -92,12 +92,12 @@ fn section_5_2_2_another_secret_or_message_is_badsig_whatever_the_time() {
 }
 
 #[test]
-fn section_5_2_3_a_wrong_time_is_badtime_with_that_of_the_server() {
+fn section_5_2_3_wrong_time_is_badtime() {
     let cluster = shared();
     let (key, node) = (Key::add(&cluster, "t5-2-3", "--zone shop.example"), cluster.nodes[0].dns());
     // The time is checked before the length of the MAC.
     for (time_s, length) in [(now_s() - 400, None), (now_s() + 900, None), (1, Some(16))] {
-        let answers = refusals(node, |message| message.sign_so(&key, Signing { time_s, length }));
+        let answers = refusals(node, |message| message.sign_with(&key, Signing { time_s, length }));
         assert_error(&answers, BADTIME);
         for signature in answers.into_iter().filter_map(|answer| answer.signature) {
             assert_eq!((signature.time_s, signature.other.len()), (time_s, 6));
@@ -106,17 +106,17 @@ fn section_5_2_3_a_wrong_time_is_badtime_with_that_of_the_server() {
     }
     for time_s in [now_s() - 200, now_s() + 200] {
         let query = Message::query("shop.example", "SOA");
-        query.sign_so(&key, Signing { time_s, length: None }).over_udp(node).valid();
+        query.sign_with(&key, Signing { time_s, length: None }).over_udp(node).valid();
     }
 }
 
 #[test]
-fn section_5_2_4_a_signature_that_is_cut_is_badtrunc_or_malformed() {
+fn section_5_2_4_truncated_mac_is_badtrunc_or_formerr() {
     let cluster = shared();
     let (key, node) = (Key::add(&cluster, "t5-2-4", "--zone shop.example"), cluster.nodes[0].dns());
     let cut = |length| {
         let how = Signing { time_s: now_s(), length: Some(length) };
-        refusals(node, |message| message.sign_so(&key, how))
+        refusals(node, |message| message.sign_with(&key, how))
     };
     for length in [16, 31] {
         assert_error(&cut(length), BADTRUNC);
@@ -128,7 +128,7 @@ fn section_5_2_4_a_signature_that_is_cut_is_badtrunc_or_malformed() {
 }
 
 #[test]
-fn section_5_3_answers_are_signed_each_message_of_a_transfer_too() {
+fn section_5_3_every_response_message_is_signed() {
     let cluster = shared();
     let key = Key::add(&cluster, "t5-3", "--zone shop.example --transfer");
     let node = cluster.nodes[0].dns();
@@ -145,7 +145,7 @@ fn section_5_3_answers_are_signed_each_message_of_a_transfer_too() {
 }
 
 #[test]
-fn section_6_sha_256_384_and_512_are_known_in_any_letter_case() {
+fn section_6_sha2_algorithms_are_case_insensitive() {
     let cluster = shared();
     for bits in [256, 384, 512] {
         let options = format!("--zone shop.example --algorithm hmac-sha{bits}");

@@ -2,7 +2,7 @@
 
 use crate::dns::secondary_zones::{wait_for_serial, with_key, zone};
 use gslb_tests::client::Query;
-use gslb_tests::name_server::{Maker, NameServer, dig};
+use gslb_tests::name_server::{NameServer, Vendor, dig};
 use gslb_tests::{loopback, programs};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use std::net::SocketAddr;
@@ -11,11 +11,11 @@ const APEX: &str = "shop.example";
 
 /// Returns a CA certificate with the given name, a certificate for `ns1.shop.example` that this CA signed, and that
 /// certificate's key.
-fn certificates(authority: &str) -> [String; 3] {
+fn certificates(ca_name: &str) -> [String; 3] {
     let [signer, key] = [(); 2].map(|()| KeyPair::generate().unwrap());
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    params.distinguished_name.push(DnType::CommonName, authority);
+    params.distinguished_name.push(DnType::CommonName, ca_name);
     let ca = params.self_signed(&signer).unwrap();
     let server = CertificateParams::new(["ns1.shop.example".to_owned()]).unwrap();
     let server = server.signed_by(&key, &Issuer::new(params, signer)).unwrap();
@@ -24,7 +24,7 @@ fn certificates(authority: &str) -> [String; 3] {
 
 /// Transfers a zone over TLS from a BIND primary through the node to a BIND secondary.
 #[test]
-fn section_7_a_zone_comes_from_a_primary_that_is_authenticated_and_goes_on_over_tls_only() {
+fn section_7_transfers_in_and_out_over_tls() {
     let Some(()) = programs::need(&["named", "dig"]) else { return };
     let mut cluster = with_key(1);
     let ([ca, pem, key], [other, ..]) = (certificates("own"), certificates("other"));
@@ -35,9 +35,9 @@ fn section_7_a_zone_comes_from_a_primary_that_is_authenticated_and_goes_on_over_
         format!("[dns.tls]\nlisten = \"{over_tls}\"\ncertificate = {file:?}\nkey = {key:?}\n");
     cluster.nodes[0].restart_with(|text| format!("{text}\n{tls}"));
 
-    let [mut primary, mut secondary] = [(); 2].map(|()| NameServer::new(Maker::Bind, &[APEX]));
+    let [mut primary, mut secondary] = [(); 2].map(|()| NameServer::new(Vendor::Bind, &[APEX]));
     let port = loopback::fresh_port();
-    primary.top = format!("tls own {{ cert-file {file:?}; key-file {key:?}; }};\n");
+    primary.extra_config = format!("tls own {{ cert-file {file:?}; key-file {key:?}; }};\n");
     primary.options = format!("listen-on port {port} tls own {{ 127.0.0.1; }};");
     primary.notify = vec![node];
     primary.write_zone(APEX, &zone(1, ""));
@@ -60,7 +60,7 @@ fn section_7_a_zone_comes_from_a_primary_that_is_authenticated_and_goes_on_over_
     let add = format!("secondary add ns2 --key xfr --tls-only --notify {}", secondary.address);
     cluster.operator.run(&add, &[]);
     assert!(dig(node, "+key shop.example AXFR").contains("Transfer failed"));
-    (secondary.primaries, secondary.of_zones) = (vec![over_tls], "tls ephemeral".to_owned());
+    (secondary.primaries, secondary.zone_options) = (vec![over_tls], "tls ephemeral".to_owned());
     secondary.start();
     let serial = Query::new("serial.shop.example.", "TXT");
     serial.until(secondary.address, |answer| answer.data() == ["1"]);

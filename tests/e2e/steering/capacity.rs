@@ -27,15 +27,15 @@ fn demand(cluster: &Cluster) -> (f64, u64) {
 
 /// Returns each region's share of the answers, over many queries.
 fn shares(cluster: &Cluster) -> [f64; 3] {
-    const MANY: u16 = 200;
+    const QUERIES: u16 = 200;
     let mut counts = [0.0; 3];
-    for n in 0..MANY {
+    for n in 0..QUERIES {
         let query = Query::new("www.shop.example.", "A").subnet(&format!("10.9.{}.0/24", n % 256));
         let answer = query.ask(cluster.nodes[usize::from(n) % cluster.nodes.len()].dns());
         let region = REGIONS.iter().position(|r| answer.data() == [r.v4()]).unwrap();
         counts[region] += 1.0;
     }
-    counts.map(|count| count / f64::from(MANY))
+    counts.map(|count| count / f64::from(QUERIES))
 }
 
 fn shed_load(cluster: &Cluster, region: &str) -> Option<u64> {
@@ -43,7 +43,7 @@ fn shed_load(cluster: &Cluster, region: &str) -> Option<u64> {
 }
 
 /// Checks that a file that gives Frankfurt weight 0 is refused like a drain, unless safety is overridden.
-fn a_file_that_overloads_is_refused_unless_it_is_meant(cluster: &Cluster, file: &str) {
+fn overloading_file_needs_override(cluster: &Cluster, file: &str) {
     let operator = &cluster.operator;
     let path = cluster.write("without-fra.toml", file.replace("weight = 60", "weight = 0"));
     let planned = operator.attempt("apply --plan -f", &[&path]);
@@ -61,11 +61,11 @@ fn a_file_that_overloads_is_refused_unless_it_is_meant(cluster: &Cluster, file: 
 mod run_alone {
     #[test]
     fn overload_is_refused_or_shed() {
-        super::what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies();
+        super::check_overload_is_refused_or_shed();
     }
 }
 
-fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
+fn check_overload_is_refused_or_shed() {
     let servers = traffic::servers();
     let cluster = Cluster::form(&Setup::default());
     let file = traffic::file(&servers);
@@ -75,18 +75,18 @@ fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
     // The demand stabilizes once the first seconds have left the measurement window.
     let mut last = 0.0;
     // On a slow machine 2,000 queries alone take half a minute.
-    let asked = wait::until_within(3 * wait::PATIENCE, "the demand to stabilize", || {
+    let rate = wait::until_within(3 * wait::DEFAULT_TIMEOUT, "the demand to stabilize", || {
         let (now, seen) = demand(&cluster);
         let before = std::mem::replace(&mut last, now);
-        let is_still = seen > 2_000 && (now - before).abs() < now / 50.0;
-        if is_still { Ok(now) } else { Err(now) }
+        let is_stable = seen > 2_000 && (now - before).abs() < now / 50.0;
+        if is_stable { Ok(now) } else { Err(now) }
     });
     // All queries are for the name that prefers Frankfurt, and the drill's projection uses this measured demand.
     let drill = operator
         .attempt("drill start fra --for 10m --reason test", &["--abort-if", "share(iad)>90%"]);
     assert!(drill.err.contains("share(iad)>90%: it is 100.0%"), "{drill:?}");
     // Ashburn can handle 40 % of the demand, and the other regions all of it.
-    let (part, all) = ((asked * 0.4) as u64, (asked * 20.0) as u64);
+    let (part, all) = ((rate * 0.4) as u64, (rate * 20.0) as u64);
     let file = with_capacities(&file, &[("fra", all), ("iad", part), ("sin", all)]);
     cluster.apply(&file);
 
@@ -94,9 +94,9 @@ fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
     assert!(plan.code == 1 && plan.out.contains("OF CAPACITY"), "{plan:?}");
     let drill =
         operator.attempt("drill start fra --for 10m --reason test --plan --json", &[]).json();
-    let (after, most) =
+    let (after, capacity) =
         (&drill["forecast"]["regions"]["iad"]["after"], &drill["capacities"]["iad"]);
-    assert!(after.as_f64() > most.as_f64(), "{drill}");
+    assert!(after.as_f64() > capacity.as_f64(), "{drill}");
     for change in [
         "drain fra --for 10m --reason test",
         "force fra down --for 10m --reason test",
@@ -104,39 +104,46 @@ fn what_overloads_a_region_is_refused_by_hand_and_spread_when_one_dies() {
     ] {
         let refused = operator.attempt(change, &[]);
         assert_eq!(refused.code, 1, "{change}: {refused:?}");
-        let told = &refused.err;
-        assert!(told.contains("iad would get") && told.contains("of its capacity"), "{told}");
+        let error = &refused.err;
+        assert!(error.contains("iad would get") && error.contains("of its capacity"), "{error}");
     }
     assert_eq!(
         operator.json("overrides"),
         Value::Array(Vec::new()),
         "refused changes must have no effect"
     );
-    a_file_that_overloads_is_refused_unless_it_is_meant(&cluster, &file);
+    overloading_file_needs_override(&cluster, &file);
 
     // When Frankfurt fails, traffic fails over, and Singapore takes the excess over Ashburn's capacity.
     servers[0].answer_with(500);
     wait::until("Ashburn to shed load", || shed_load(&cluster, "iad").ok_or("none"));
     let is_spread = |now: &[f64; 3]| now[0] == 0.0 && now[1] > 0.03 && now[1] < 0.55;
-    let what = "the excess to move to Singapore";
-    let spread = wait::until_fits(what, || shares(&cluster), is_spread);
-    assert!((spread.iter().sum::<f64>() - 1.0).abs() < 1e-9, "every query must be answered: {spread:?}");
-    let told = operator.json("status")["warnings"].to_string();
-    assert!(told.contains("region iad sheds load and keeps"), "{told}");
+    let label = "the excess to move to Singapore";
+    let spread = wait::until_matches(label, || shares(&cluster), is_spread);
+    assert!(
+        (spread.iter().sum::<f64>() - 1.0).abs() < 1e-9,
+        "every query must be answered: {spread:?}"
+    );
+    let warnings = operator.json("status")["warnings"].to_string();
+    assert!(warnings.contains("region iad sheds load and keeps"), "{warnings}");
     let trail = operator.run("audit", &[]).out;
     assert!(trail.contains("load shedding: iad sheds"), "{trail}");
-    let why = operator.run("explain www.shop.example --client 192.0.2.1", &[]).out;
-    assert!(why.contains("but     fra is down (by probes)"), "{why}");
-    assert!(why.contains("% of its traffic: its capacity"), "{why}");
+    let explanation = operator.run("explain www.shop.example --client 192.0.2.1", &[]).out;
+    assert!(explanation.contains("but     fra is down (by probes)"), "{explanation}");
+    assert!(explanation.contains("% of its traffic: its capacity"), "{explanation}");
 
     // An admin can override the check. Only Singapore then remains, and it sheds no load.
     operator.run("drain iad --for 10m --reason test --override-safety --wait --timeout 30s", &[]);
-    wait::until_fits("all to be answered by Singapore", || shares(&cluster), |now| now[2] == 1.0);
-    load.all_answered(100);
+    wait::until_matches(
+        "all to be answered by Singapore",
+        || shares(&cluster),
+        |now| now[2] == 1.0,
+    );
+    load.assert_all_answered(100);
 }
 
 #[test]
-fn what_only_observers_are_asked_for_counts_in_plans_and_against_capacities() {
+fn observer_queries_count_against_capacities() {
     let setup = Setup::default();
     let mut cluster = Cluster::form(&setup);
     let file = traffic::file(&[]);
@@ -150,7 +157,7 @@ fn what_only_observers_are_asked_for_counts_in_plans_and_against_capacities() {
     let load = Load::start(&servers);
     let operator = &cluster.operator;
     let plan = || operator.attempt("drain fra --for 10m --reason test --plan --json", &[]).json();
-    let plan = wait::until_fits("both observers to report their queries", plan, |plan| {
+    let plan = wait::until_matches("both observers to report their queries", plan, |plan| {
         plan["observers"] == 2 && plan["forecast"]["queries"].as_f64() > Some(10.0)
     });
     let regions = &plan["forecast"]["regions"];
@@ -158,21 +165,21 @@ fn what_only_observers_are_asked_for_counts_in_plans_and_against_capacities() {
     assert_eq!(regions["iad"]["after"], plan["forecast"]["queries"], "{plan}");
     // Retry, because the nodes cache the collected demand for a few seconds.
     let refused = wait::until("a refusal", || {
-        let said = operator.attempt("drain fra --for 10m --reason test", &[]);
-        if said.code == 1 {
-            return Ok(said);
+        let output = operator.attempt("drain fra --for 10m --reason test", &[]);
+        if output.code == 1 {
+            return Ok(output);
         }
         operator.run("clear fra", &[]);
-        Err(said)
+        Err(output)
     });
     assert!(refused.err.contains("iad would get"), "{refused:?}");
     operator.until("status to count the observers' answers", "status", |status| {
         find(&status["regions"], "id", "fra")["answers_last_minute"].as_u64() > Some(100)
     });
-    load.all_answered(100);
+    load.assert_all_answered(100);
 
     // An unreachable observer may only be partitioned and still answering, so its last report still counts.
     far.kill();
-    let told = operator.attempt("drain fra --for 10m --reason test --plan", &[]).out;
-    assert!(told.contains("n1, n2, n3 and 2 observers"), "{told}");
+    let preview = operator.attempt("drain fra --for 10m --reason test --plan", &[]).out;
+    assert!(preview.contains("n1, n2, n3 and 2 observers"), "{preview}");
 }

@@ -11,23 +11,23 @@ use std::net::SocketAddr;
 /// Returns each region's percentage of the answers to one client, according to `explain`.
 fn shares(cluster: &Cluster, name: &str) -> Vec<(String, f64)> {
     // The test GeoIP database locates this client in Frankfurt.
-    let told = cluster.operator.json(&format!("explain {name} --client 10.1.7.9"));
+    let explanation = cluster.operator.json(&format!("explain {name} --client 10.1.7.9"));
     let share = |region: &Value| {
         let id = region["id"].as_str().unwrap().to_owned();
         (id, (region["share"].as_f64().unwrap() * 1e4).round() / 1e2)
     };
-    list(&told["decision"]["regions"]).iter().map(share).collect()
+    list(&explanation["decision"]["regions"]).iter().map(share).collect()
 }
 
 /// Returns how many of `clients` German clients are routed to Frankfurt.
-fn from_frankfurt(cluster: &Cluster, node: usize, name: &str, of: u32) -> u32 {
+fn count_routed_to_fra(cluster: &Cluster, node: usize, name: &str, clients: u32) -> u32 {
     let server = cluster.nodes[node].dns();
     let fra = REGIONS[0].v4();
-    let asks = |client: u32| {
+    let answer_for = |client: u32| {
         let subnet = format!("10.1.{}.{}/32", client / 256, client % 256);
         Query::new(name, "A").subnet(&subnet).ask(server).data()
     };
-    (0..of).map(|client| u32::from(asks(client) == [fra.clone()])).sum()
+    (0..clients).map(|client| u32::from(answer_for(client) == [fra.clone()])).sum()
 }
 
 const CLIENTS: u32 = 1_500;
@@ -75,23 +75,23 @@ fn shares_follow_the_weights_for_a_single_resolver(cluster: &Cluster) {
 }
 
 #[test]
-fn a_region_is_turned_down_under_every_policy_and_the_reply_tells_what_moves() {
+fn set_weight_moves_traffic_under_every_policy() {
     let cluster = traffic::cluster(3);
     let operator = &cluster.operator;
     for name in ["near.shop.example.", "www.shop.example."] {
-        assert_eq!(from_frankfurt(&cluster, 0, name, 50), 50);
+        assert_eq!(count_routed_to_fra(&cluster, 0, name, 50), 50);
     }
     // A weight of 12 is a fifth of the declared 60.
-    let said = operator.run("set-weight fra 12 --wait --timeout 30s", &[]).out;
-    let told = ["fra keeps ", " % of its traffic; ", " of all traffic moves, "];
-    assert!(told.iter().all(|part| said.contains(part)), "{said}");
+    let output = operator.run("set-weight fra 12 --wait --timeout 30s", &[]).out;
+    let expected = ["fra keeps ", " % of its traffic; ", " of all traffic moves, "];
+    assert!(expected.iter().all(|part| output.contains(part)), "{output}");
     for (name, next) in [("near.shop.example.", "iad"), ("www.shop.example.", "iad")] {
         let shares = shares(&cluster, name);
         assert!(shares.contains(&("fra".to_owned(), 20.0)), "{name}: {shares:?}");
         assert!(shares.contains(&(next.to_owned(), 80.0)), "{name}: {shares:?}");
         for node in 0..cluster.nodes.len() {
             // Allow six standard deviations around the expected 200 of 1,000.
-            let got = from_frankfurt(&cluster, node, name, 1_000);
+            let got = count_routed_to_fra(&cluster, node, name, 1_000);
             assert!((124..=276).contains(&got), "{name}: {got} of 1000 at node {node}");
         }
     }
@@ -102,7 +102,7 @@ fn a_region_is_turned_down_under_every_policy_and_the_reply_tells_what_moves() {
     let back = operator.run("clear fra --wait --timeout 30s", &[]).out;
     assert!(back.contains("fra gets ") && back.contains(" of all traffic"), "{back}");
     operator.run("set-weight fra --clear --wait --timeout 30s", &[]);
-    assert_eq!(from_frankfurt(&cluster, 0, "near.shop.example.", 50), 50);
+    assert_eq!(count_routed_to_fra(&cluster, 0, "near.shop.example.", 50), 50);
     shares_follow_the_weights_for_a_single_resolver(&cluster);
     shares_follow_the_weights_over_many_clients(&cluster);
 }

@@ -13,7 +13,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 const NAMES: [&str; 3] = ["www.shop.example.", "shares.shop.example.", "near.shop.example."];
 
 /// Returns every address that a node serves for `NAMES`, across clients from all locations.
-fn given(cluster: &Cluster, node: usize) -> Vec<String> {
+fn served_addresses(cluster: &Cluster, node: usize) -> Vec<String> {
     let clients = (0..36).map(|n| format!("10.{}.7.0/24", 1 + n));
     let ask = |(client, name): (String, &str)| {
         let query = Query::new(name, "A").subnet(&client);
@@ -23,12 +23,12 @@ fn given(cluster: &Cluster, node: usize) -> Vec<String> {
 }
 
 fn gives(cluster: &Cluster, node: usize, region: usize) -> bool {
-    given(cluster, node).contains(&REGIONS[region].v4())
+    served_addresses(cluster, node).contains(&REGIONS[region].v4())
 }
 
-fn drill(cluster: &Cluster, id: u64, what: &str, fits: impl Fn(&Value) -> bool) -> Value {
-    let (what, line) = (format!("drill {id} to be {what}"), format!("drill report {id}"));
-    cluster.operator.until(&what, &line, fits)
+fn wait_for_drill(cluster: &Cluster, id: u64, state: &str, fits: impl Fn(&Value) -> bool) -> Value {
+    let (label, line) = (format!("drill {id} to be {state}"), format!("drill report {id}"));
+    cluster.operator.until(&label, &line, fits)
 }
 
 fn is_over(drill: &Value) -> bool {
@@ -38,7 +38,7 @@ fn is_over(drill: &Value) -> bool {
 /// Waits until a node serves the drilled region again.
 fn wait_until_back(cluster: &Cluster, node: usize) {
     let is_back = |given: &Vec<String>| given.contains(&REGIONS[0].v4());
-    wait::until_fits("the region to be back", || given(cluster, node), is_back);
+    wait::until_matches("the region to be back", || served_addresses(cluster, node), is_back);
 }
 
 fn start(cluster: &Cluster, line: &str) -> u64 {
@@ -46,7 +46,7 @@ fn start(cluster: &Cluster, line: &str) -> u64 {
     started["id"].as_u64().unwrap()
 }
 
-fn how(drill: &Value) -> &str {
+fn outcome(drill: &Value) -> &str {
     drill["ended"]["how"].as_str().unwrap_or("runs")
 }
 
@@ -58,12 +58,12 @@ fn assert_on_time(drill: &Value, for_ms: u64, late_ms: u64) {
 }
 
 #[test]
-fn a_drill_empties_its_region_and_reverts_whoever_leads() {
+fn drill_empties_region_and_survives_leader_change() {
     let mut cluster = traffic::cluster(3);
     assert!(gives(&cluster, 0, 0));
     let id = start(&cluster, "fra --for 30s --ramp 4s");
     // Also wait until the last step's shares are recorded, because the next leader records only new steps.
-    let held = drill(&cluster, id, "holding", |d| {
+    let held = wait_for_drill(&cluster, id, "holding", |d| {
         let last = d["steps"].as_array().and_then(|steps| steps.last());
         d["phase"] == "holding" && last.is_some_and(|step| step["shares"]["fra"] == 0)
     });
@@ -78,20 +78,20 @@ fn a_drill_empties_its_region_and_reverts_whoever_leads() {
     for node in 0..3 {
         assert!(!gives(&cluster, node, 0), "node {node}");
     }
-    the_drill_stands_in_the_way(&cluster, id);
+    drill_blocks_conflicting_changes(&cluster, id);
     let leader = cluster.leader();
     cluster.nodes[leader].kill();
     let survivors = [(leader + 1) % 3, (leader + 2) % 3];
     for node in survivors {
         assert!(!gives(&cluster, node, 0), "node {node} while there is no leader");
     }
-    let ended = drill(&cluster, id, "over", is_over);
-    assert_eq!(how(&ended), "completed", "{ended}");
+    let ended = wait_for_drill(&cluster, id, "over", is_over);
+    assert_eq!(outcome(&ended), "completed", "{ended}");
     // An election may delay the end. The steps add no delay, because they follow cluster time.
     assert_on_time(&ended, 30_000, 15_000);
     survivors.iter().for_each(|node| wait_until_back(&cluster, *node));
     cluster.nodes[leader].start();
-    the_report_tells_it_all(&cluster, id);
+    drill_report_is_complete(&cluster, id);
 }
 
 fn revision(text: &str) -> (u64, u64) {
@@ -99,7 +99,7 @@ fn revision(text: &str) -> (u64, u64) {
     (history.parse().unwrap(), index.parse().unwrap())
 }
 
-fn the_drill_stands_in_the_way(cluster: &Cluster, id: u64) {
+fn drill_blocks_conflicting_changes(cluster: &Cluster, id: u64) {
     let operator = &cluster.operator;
     for line in [
         "set-weight fra 5",
@@ -107,9 +107,9 @@ fn the_drill_stands_in_the_way(cluster: &Cluster, id: u64) {
         "force fra up --pool web --for 1h --reason x",
         "drill start iad --for 10s --reason x",
     ] {
-        let said = operator.attempt(line, &["--json"]);
-        assert!(said.code == 1 && said.err.contains("\"drill\""), "{line}: {said:?}");
-        assert!(said.err.contains(&format!("drill {id}")), "{line}: {said:?}");
+        let output = operator.attempt(line, &["--json"]);
+        assert!(output.code == 1 && output.err.contains("\"drill\""), "{line}: {output:?}");
+        assert!(output.err.contains(&format!("drill {id}")), "{line}: {output:?}");
     }
     let status = operator.json("status");
     let fra = &status["regions"].as_array().unwrap()[0];
@@ -125,18 +125,19 @@ fn the_drill_stands_in_the_way(cluster: &Cluster, id: u64) {
     assert!(metrics.contains(kept), "{metrics}");
 }
 
-fn the_report_tells_it_all(cluster: &Cluster, id: u64) {
+fn drill_report_is_complete(cluster: &Cluster, id: u64) {
     // Wait, because the restarted node reports outdated state until it has caught up.
-    let report = drill(cluster, id, "over and recorded", |d| {
-        let noted = |steps: &Vec<Value>| {
+    let report = wait_for_drill(cluster, id, "over and recorded", |d| {
+        let is_recorded = |steps: &Vec<Value>| {
             steps.iter().filter(|step| step["shares"]["fra"] == 0).count() == 1
         };
-        d["steps"].as_array().is_some_and(noted) && d["record"].as_u64().is_some_and(|of| of > 0)
+        d["steps"].as_array().is_some_and(is_recorded)
+            && d["record"].as_u64().is_some_and(|record| record > 0)
     });
     assert_eq!(report["refused"].as_array().map(Vec::len), Some(4), "{report}");
     let steps = report["steps"].as_array().unwrap();
     // A node that was busy during a step is missing from that step.
-    let by_all = |step: &Value| step["served_ms"].as_object().is_some_and(|of| of.len() == 3);
+    let by_all = |step: &Value| step["served_ms"].as_object().is_some_and(|nodes| nodes.len() == 3);
     assert!(steps.iter().any(by_all), "{report}");
     // Wait again, because the command may reach any node.
     let shown = cluster.operator.wait_for(&format!("drill report {id}"), "completed");
@@ -147,23 +148,23 @@ fn the_report_tells_it_all(cluster: &Cluster, id: u64) {
 }
 
 #[test]
-fn a_drill_whose_nodes_all_restart_is_over_on_time() {
+fn drill_ends_on_time_after_full_restart() {
     let mut cluster = traffic::cluster(3);
     let id = start(&cluster, "fra --for 20s --wait --timeout 30s");
     assert!((0..3).all(|node| !gives(&cluster, node, 0)));
     cluster.nodes.iter_mut().for_each(Node::kill);
     cluster.nodes.iter_mut().for_each(Node::start);
-    let ended = drill(&cluster, id, "over", is_over);
-    assert_eq!(how(&ended), "completed", "{ended}");
+    let ended = wait_for_drill(&cluster, id, "over", is_over);
+    assert_eq!(outcome(&ended), "completed", "{ended}");
     assert_on_time(&ended, 20_000, 30_000);
     (0..3).for_each(|node| wait_until_back(&cluster, node));
 }
 
 #[test]
-fn a_drill_is_given_up_when_something_is_wrong_elsewhere() {
+fn drill_aborts_on_problems_elsewhere() {
     let (cluster, servers) = traffic::probed(3);
     cluster.operator.until("all nodes to find the endpoints up", "health", |health| {
-        list(&health["endpoints"]).iter().all(|of| list(&of["votes"]).len() == 3)
+        list(&health["endpoints"]).iter().all(|endpoint| list(&endpoint["votes"]).len() == 3)
     });
     // A drill whose abort condition the drill itself would trigger is refused before it starts.
     let line = "drill start fra --for 10m --reason test --abort-if";
@@ -173,8 +174,8 @@ fn a_drill_is_given_up_when_something_is_wrong_elsewhere() {
     let started = cluster.operator.run(line, &["share(sin)>95%", "--json"]).json();
     let id = started["id"].as_u64().unwrap();
     cluster.operator.run("set-weight iad 0 --wait --timeout 30s", &[]);
-    let ended = drill(&cluster, id, "aborted", is_over);
-    assert_eq!(how(&ended), "aborted", "{ended}");
+    let ended = wait_for_drill(&cluster, id, "aborted", is_over);
+    assert_eq!(outcome(&ended), "aborted", "{ended}");
     assert!(
         ended["ended"]["why"].as_str().unwrap().starts_with("share(sin)>95%: it is"),
         "{ended}"
@@ -184,8 +185,8 @@ fn a_drill_is_given_up_when_something_is_wrong_elsewhere() {
     let id = start(&cluster, "fra --for 10m --wait --timeout 30s");
     assert!((0..3).all(|node| !gives(&cluster, node, 0)));
     servers[1].answer_with(500);
-    let ended = drill(&cluster, id, "aborted", is_over);
-    assert_eq!(how(&ended), "aborted", "{ended}");
+    let ended = wait_for_drill(&cluster, id, "aborted", is_over);
+    assert_eq!(outcome(&ended), "aborted", "{ended}");
     assert_eq!(ended["ended"]["why"], "region iad is down in pool web");
     (0..3).for_each(|node| wait_until_back(&cluster, node));
     // While iad is down, a drill starts only with an admin's override. A drill can also be stopped by its region.
@@ -193,12 +194,12 @@ fn a_drill_is_given_up_when_something_is_wrong_elsewhere() {
     assert!(refused.err.contains("region iad is down in pool web"), "{refused:?}");
     let id = start(&cluster, "fra --for 10m --override-safety");
     cluster.operator.run("drill stop fra --reason enough --wait --timeout 30s", &[]);
-    let ended = drill(&cluster, id, "stopped", is_over);
-    assert_eq!(how(&ended), "stopped", "{ended}");
+    let ended = wait_for_drill(&cluster, id, "stopped", is_over);
+    assert_eq!(outcome(&ended), "stopped", "{ended}");
 }
 
 #[test]
-fn a_safety_rule_bars_what_is_sent_to_any_node() {
+fn safety_rule_applies_on_every_node() {
     let cluster = traffic::cluster(3);
     let operator = &cluster.operator;
     operator.run("rule add two --reason capacity", &["at-least 2 of fra,iad,sin"]);
@@ -210,8 +211,11 @@ fn a_safety_rule_bars_what_is_sent_to_any_node() {
             "set-weight iad 0",
             "drill start fra --for 10s --reason test",
         ] {
-            let said = by_one.attempt(line, &["--json"]);
-            assert!(said.code == 1 && said.err.contains("\"safety_rule\""), "{line}: {said:?}");
+            let output = by_one.attempt(line, &["--json"]);
+            assert!(
+                output.code == 1 && output.err.contains("\"safety_rule\""),
+                "{line}: {output:?}"
+            );
         }
     }
     assert_eq!(operator.retry("overrides --json", &[]).json().as_array().map(Vec::len), Some(1));
@@ -238,19 +242,24 @@ fn in_seconds(seconds: u64) -> String {
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() + seconds;
     // 1970 began on a Thursday.
     let day = ["thu", "fri", "sat", "sun", "mon", "tue", "wed"][(now_s / 86_400 % 7) as usize];
-    let of_day = now_s % 86_400;
-    format!("{day} {:02}:{:02}:{:02}", of_day / 3_600, of_day / 60 % 60, of_day % 60)
+    let second_of_day = now_s % 86_400;
+    format!(
+        "{day} {:02}:{:02}:{:02}",
+        second_of_day / 3_600,
+        second_of_day / 60 % 60,
+        second_of_day % 60
+    )
 }
 
 #[test]
-fn a_weekly_drill_begins_when_it_is_due_and_is_skipped_if_something_stands_against_it() {
+fn weekly_drill_starts_when_due_or_is_skipped() {
     let cluster = traffic::cluster(3);
     let operator = &cluster.operator;
     let add = |name: &str, region: &str, at: &str| {
         let line = format!("drill schedule add {name} {region} --for 3s --reason weekly --at");
         operator.run(&line, &[at]);
     };
-    let came = |name: &str, fits: &dyn Fn(&Value) -> bool| {
+    let wait_for_schedule = |name: &str, fits: &dyn Fn(&Value) -> bool| {
         let line = "drill schedule list";
         let listed = operator.until("the weekly drill to be started or skipped", line, |listed| {
             fits(find(&listed["schedules"], "name", name))
@@ -258,17 +267,21 @@ fn a_weekly_drill_begins_when_it_is_due_and_is_skipped_if_something_stands_again
         find(&listed["schedules"], "name", name).clone()
     };
     add("w", "fra", &in_seconds(15));
-    let line = came("w", &|line| !line["last_drill"].is_null());
-    let ended = drill(&cluster, line["last_drill"].as_u64().unwrap(), "over", is_over);
-    assert_eq!((how(&ended), &ended["schedule"]), ("completed", &"w".into()), "{ended}");
-    assert_eq!(operator.json("drill report").as_array().map(Vec::len), Some(1), "the drill must run only once");
+    let line = wait_for_schedule("w", &|line| !line["last_drill"].is_null());
+    let ended = wait_for_drill(&cluster, line["last_drill"].as_u64().unwrap(), "over", is_over);
+    assert_eq!((outcome(&ended), &ended["schedule"]), ("completed", &"w".into()), "{ended}");
+    assert_eq!(
+        operator.json("drill report").as_array().map(Vec::len),
+        Some(1),
+        "the drill must run only once"
+    );
     operator.run("drain iad --for 1h --reason CHG-9", &[]);
     add("w", "iad", &in_seconds(15));
-    let line = came("w", &|line| !line["skipped"].is_null());
+    let line = wait_for_schedule("w", &|line| !line["skipped"].is_null());
     assert!(line["skipped"].as_str().unwrap().contains("region iad has a drain"), "{line}");
     let status = operator.json("status");
-    let told = "the last drill of schedule w was skipped";
-    assert!(status["warnings"].to_string().contains(told), "{status}");
+    let expected = "the last drill of schedule w was skipped";
+    assert!(status["warnings"].to_string().contains(expected), "{status}");
     operator.run("drill schedule remove w --reason over", &[]);
     operator.wait_for("drill schedule list", "no weekly drills");
 }

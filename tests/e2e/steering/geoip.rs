@@ -1,6 +1,6 @@
 //! Tests GeoIP steering against the source data of the test database.
 
-use crate::traffic::{self, REGIONS, Region, gives};
+use crate::traffic::{self, REGIONS, Region, steers_to};
 use gslb_test_geoip::{Database, LONDON, corrupt_files};
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
@@ -12,7 +12,7 @@ use std::path::Path;
 struct Row {
     city: String,
     country: String,
-    at: Option<(f64, f64)>,
+    coordinates: Option<(f64, f64)>,
     radius_km: f64,
     /// The second byte of the location's prefixes, 10.N.0.0/16 and 127.N.0.0/16.
     number: u8,
@@ -21,15 +21,21 @@ struct Row {
 fn rows() -> Vec<Row> {
     let mut reader = csv::Reader::from_path(tree::data("place/lab/lab-locations.csv")).unwrap();
     let headers = reader.headers().unwrap().clone();
-    let at = |name: &str| headers.iter().position(|h| h == name).unwrap();
-    let columns = ["city", "country", "lat", "lon", "accuracy_radius_km", "n"].map(at);
+    let column_index = |name: &str| headers.iter().position(|h| h == name).unwrap();
+    let columns = ["city", "country", "lat", "lon", "accuracy_radius_km", "n"].map(column_index);
     let mut rows = Vec::new();
     for record in reader.records() {
         let record = record.unwrap();
         let [city, country, lat, lon, radius, number] = columns.map(|c| record[c].to_owned());
         let point = lat.parse().ok().zip(lon.parse().ok());
         let radius_km = radius.parse().unwrap_or(0.0);
-        rows.push(Row { city, country, at: point, radius_km, number: number.parse().unwrap() });
+        rows.push(Row {
+            city,
+            country,
+            coordinates: point,
+            radius_km,
+            number: number.parse().unwrap(),
+        });
     }
     assert!(rows.len() > 36);
     rows
@@ -45,12 +51,12 @@ fn distance_km((lat_a, lon_a): (f64, f64), (lat_b, lon_b): (f64, f64)) -> f64 {
 /// the accuracy radius.
 fn nearest(row: &Row) -> Vec<&'static Region> {
     // With an accuracy radius above 500 km, the location is too vague, and all regions tie.
-    let Some(at) = row.at.filter(|_| row.radius_km <= 500.0) else {
+    let Some(coordinates) = row.coordinates.filter(|_| row.radius_km <= 500.0) else {
         return REGIONS.iter().collect();
     };
-    let far = |region: &Region| distance_km(at, region.at);
-    let least = REGIONS.iter().map(far).fold(f64::INFINITY, f64::min);
-    REGIONS.iter().filter(|r| far(r) - least < row.radius_km + 2.0).collect()
+    let distance = |region: &Region| distance_km(coordinates, region.at);
+    let least = REGIONS.iter().map(distance).fold(f64::INFINITY, f64::min);
+    REGIONS.iter().filter(|r| distance(r) - least < row.radius_km + 2.0).collect()
 }
 
 /// Returns the second bytes of the test prefixes that have a single nearest region, so that their answers involve no
@@ -60,20 +66,20 @@ pub(crate) fn numbers_with_one_region() -> Vec<u8> {
 }
 
 #[test]
-fn clients_are_sent_by_the_place_data_that_the_node_has_at_the_moment() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("places.mmdb");
+fn clients_are_steered_by_current_geoip_data() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("places.mmdb");
     std::fs::copy(tree::data("place/lab/lab-city.mmdb"), &file).unwrap();
     let cluster =
-        Cluster::form(&Setup { nodes: 1, places: vec![file.clone()], ..Setup::default() });
+        Cluster::form(&Setup { nodes: 1, geoip_files: vec![file.clone()], ..Setup::default() });
     cluster.apply(&traffic::file(&[]));
-    clients_are_sent_to_the_nearest_region_by_subnet_and_by_source(&cluster);
-    explanations_tell_the_place_of_the_data(&cluster);
-    a_scope_holds_for_every_client_within_it(&cluster);
-    place_data_is_replaced_while_the_node_answers_and_a_corrupt_file_is_refused(&cluster, &file);
+    nearest_region_is_chosen_by_ecs_and_source(&cluster);
+    explain_shows_geoip_location(&cluster);
+    ecs_scope_covers_only_clients_with_same_answer(&cluster);
+    geoip_file_reloads_and_corrupt_file_is_refused(&cluster, &file);
 }
 
-fn clients_are_sent_to_the_nearest_region_by_subnet_and_by_source(cluster: &Cluster) {
+fn nearest_region_is_chosen_by_ecs_and_source(cluster: &Cluster) {
     let server = cluster.nodes[0].dns();
     for row in rows() {
         let allowed: Vec<String> = nearest(&row).iter().map(|r| r.v4()).collect();
@@ -87,47 +93,52 @@ fn clients_are_sent_to_the_nearest_region_by_subnet_and_by_source(cluster: &Clus
     }
 }
 
-fn explanations_tell_the_place_of_the_data(cluster: &Cluster) {
+fn explain_shows_geoip_location(cluster: &Cluster) {
     for row in rows().iter().filter(|r| !r.city.is_empty()).step_by(5) {
         let line = format!("explain near.shop.example. --client 10.{}.0.1", row.number);
-        let told = cluster.operator.json(&line).to_string();
-        assert!(told.contains(&row.city), "{} in {told}", row.city);
-        assert!(told.contains(&format!("\"{}\"", row.country)), "{} in {told}", row.country);
+        let explanation = cluster.operator.json(&line).to_string();
+        assert!(explanation.contains(&row.city), "{} in {explanation}", row.city);
+        assert!(
+            explanation.contains(&format!("\"{}\"", row.country)),
+            "{} in {explanation}",
+            row.country
+        );
     }
 }
 
-fn a_scope_holds_for_every_client_within_it(cluster: &Cluster) {
+fn ecs_scope_covers_only_clients_with_same_answer(cluster: &Cluster) {
     let server = cluster.nodes[0].dns();
     let ask = |address: &str| {
         Query::new("near.shop.example.", "A").subnet(&format!("{address}/24")).ask(server)
     };
     for row in rows().iter().filter(|r| nearest(r).len() == 1).step_by(3) {
         let answer = ask(&format!("10.{}.128.0", row.number));
-        let told = answer.subnet.clone().unwrap();
-        let scope: u32 = told.rsplit('/').next().unwrap().parse().unwrap();
-        assert!((1..=24).contains(&scope), "{told}");
+        let ecs = answer.subnet.clone().unwrap();
+        let scope: u32 = ecs.rsplit('/').next().unwrap().parse().unwrap();
+        assert!((1..=24).contains(&scope), "{ecs}");
         let first = u32::from_be_bytes([10, row.number, 128, 0]) & (u32::MAX << (32 - scope));
         let size = 1_u32 << (32 - scope);
         for step in 0..8 {
             let other = (first + step * (size / 8)) & 0xFFFF_FF00;
             let other = ask(&std::net::Ipv4Addr::from_bits(other).to_string());
-            assert_eq!(other.data(), answer.data(), "{told} includes a client with another answer: {other:?}");
-            assert_eq!(other.subnet.unwrap().rsplit('/').next(), told.rsplit('/').next());
+            assert_eq!(
+                other.data(),
+                answer.data(),
+                "{ecs} includes a client with another answer: {other:?}"
+            );
+            assert_eq!(other.subnet.unwrap().rsplit('/').next(), ecs.rsplit('/').next());
         }
     }
 }
 
 /// Atomically replaces `file` with a copy of `by`.
 fn replace(file: &Path, by: &Path) {
-    let beside = file.with_extension("new");
-    std::fs::copy(by, &beside).unwrap();
-    std::fs::rename(beside, file).unwrap();
+    let temporary = file.with_extension("new");
+    std::fs::copy(by, &temporary).unwrap();
+    std::fs::rename(temporary, file).unwrap();
 }
 
-fn place_data_is_replaced_while_the_node_answers_and_a_corrupt_file_is_refused(
-    cluster: &Cluster,
-    file: &Path,
-) {
+fn geoip_file_reloads_and_corrupt_file_is_refused(cluster: &Cluster, file: &Path) {
     let jakarta = Query::new("near.shop.example.", "A").subnet("10.28.7.0/24");
     let server = cluster.nodes[0].dns();
     assert_eq!(jakarta.ask(server).data(), [REGIONS[2].v4()]);
@@ -148,36 +159,36 @@ fn place_data_is_replaced_while_the_node_answers_and_a_corrupt_file_is_refused(
 
     // Switch to a database that has no record for the test networks. Their clients have no location, and all regions
     // tie.
-    replace(file, &Database::City.write_to(cluster.folder()));
+    replace(file, &Database::City.write_to(cluster.directory()));
     wait::until_true("the node to use the new data", || edition() != first);
     // The whole subnet is in London, so no other region ties.
     let london = Query::new("near.shop.example.", "A").subnet(LONDON);
-    cluster.wait_for_answer(&[0], &london, gives(0));
+    cluster.wait_for_answer(&[0], &london, steers_to(0));
     replace(file, &tree::data("place/lab/lab-city.mmdb"));
     wait::until_true("the node to use the old data again", || edition() == first);
-    cluster.wait_for_answer(&[0], &jakarta, gives(2));
+    cluster.wait_for_answer(&[0], &jakarta, steers_to(2));
 }
 
 #[test]
-fn new_place_data_counts_on_all_nodes_at_once_and_is_rolled_back_by_one_command() {
+fn rollout_activates_everywhere_and_rolls_back() {
     // Each node starts with the built-in table, which has no location for the test networks.
-    let mut cluster = Cluster::form(&Setup { places: Vec::new(), ..Setup::default() });
+    let mut cluster = Cluster::form(&Setup { geoip_files: Vec::new(), ..Setup::default() });
     cluster.apply(&traffic::file(&[]));
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let file = |name: &str, from: &str| {
-        let file = folder.path().join(name);
+        let file = dir.path().join(name);
         std::fs::copy(tree::data(from), &file).unwrap();
         file.display().to_string()
     };
     let lab = file("lab (1).mmdb", "place/lab/lab-city.mmdb");
-    let other = Database::City.write_to(folder.path()).display().to_string();
-    let none = file("places.csv", "place/lab/lab-locations.csv");
-    let refused = cluster.operator.attempt("geo rollout", &[&none]);
+    let other = Database::City.write_to(dir.path()).display().to_string();
+    let not_a_database = file("places.csv", "place/lab/lab-locations.csv");
+    let refused = cluster.operator.attempt("geo rollout", &[&not_a_database]);
     assert!(refused.err.contains("is not a valid MaxMind DB file"), "{refused:?}");
 
     cluster.operator.run("geo rollout --wait", &[&lab]);
     let jakarta = Query::new("near.shop.example.", "A").subnet("10.28.7.0/24");
-    cluster.wait_for_answer(&[0, 1, 2], &jakarta, gives(2));
+    cluster.wait_for_answer(&[0, 1, 2], &jakarta, steers_to(2));
     let status = cluster.operator.run("geo status", &[]).out;
     assert!(status.contains("all nodes use lab__1_.mmdb, by"), "{status}");
 
@@ -188,12 +199,12 @@ fn new_place_data_counts_on_all_nodes_at_once_and_is_rolled_back_by_one_command(
     let warning = format!("unreachable, may use other data: {}", cluster.nodes[2].name);
     assert!(status.contains(&warning) && !status.contains("all nodes use"), "{status}");
     let editions = |cluster: &Cluster| -> Vec<String> {
-        let told = cluster.operator.json("geo status");
-        let ids = told["nodes"].as_array().unwrap().iter().map(|node| node["id"].to_string());
+        let status = cluster.operator.json("geo status");
+        let ids = status["nodes"].as_array().unwrap().iter().map(|node| node["id"].to_string());
         ids.collect()
     };
     let london = Query::new("near.shop.example.", "A").subnet(LONDON);
-    cluster.wait_for_answer(&[0, 1], &london, gives(0));
+    cluster.wait_for_answer(&[0, 1], &london, steers_to(0));
     cluster.nodes[2].start();
     let first = london.until(cluster.nodes[2].dns(), |_| true);
     assert_eq!(first.data(), [REGIONS[0].v4()]);
@@ -204,7 +215,7 @@ fn new_place_data_counts_on_all_nodes_at_once_and_is_rolled_back_by_one_command(
 
     let with_both = editions(&cluster)[0].clone();
     cluster.operator.run("geo rollback --reason test --wait", &[]);
-    cluster.wait_for_answer(&[0, 1, 2], &jakarta, gives(2));
+    cluster.wait_for_answer(&[0, 1, 2], &jakarta, steers_to(2));
     assert_ne!(editions(&cluster)[0], with_both);
     let again = cluster.operator.attempt("geo rollback --reason test", &[]);
     assert!(again.err.contains("there is no rollout to roll back"), "{again:?}");

@@ -5,7 +5,7 @@ use crate::traffic;
 use gslb_test_geoip::Database;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
-use gslb_tests::operator::{Operator, Said, list};
+use gslb_tests::operator::{CommandOutput, Operator, list};
 use gslb_tests::{programs, tree};
 use serde_json::json;
 use std::os::unix::fs::PermissionsExt;
@@ -16,17 +16,17 @@ const LAB: &str = "place/lab/lab-city.mmdb";
 
 /// Writes a stand-in for geoipupdate, which is not in Debian's main archive. The script copies the databases from the
 /// directory `from`.
-pub(crate) fn write_geoipupdate(program: &Path, from: &Path) {
+pub(crate) fn write_geoipupdate(script: &Path, from: &Path) {
     let copy = format!("test \"$1\" = --database-directory && cp {}/*.mmdb \"$2\"", from.display());
     // Write the script from another process, because a file that the test holds open for writing cannot be executed by
     // its children.
-    let write = format!("printf '#!/bin/sh\\n%s\\n' \"$1\" > {}", program.display());
+    let write = format!("printf '#!/bin/sh\\n%s\\n' \"$1\" > {}", script.display());
     assert!(Command::new("sh").args(["-c", &write, "sh", &copy]).status().unwrap().success());
-    std::fs::set_permissions(program, std::fs::Permissions::from_mode(0o755)).unwrap();
+    std::fs::set_permissions(script, std::fs::Permissions::from_mode(0o755)).unwrap();
 }
 
 #[test]
-fn new_files_are_judged_by_the_clients_of_all_nodes_and_handed_over_once() {
+fn new_geoip_files_are_previewed_and_rolled_out_once() {
     let cluster = Cluster::form(&Setup { nodes: 2, ..Setup::default() });
     let more = r#"
         [[places]]
@@ -41,34 +41,34 @@ fn new_files_are_judged_by_the_clients_of_all_nodes_and_handed_over_once() {
         policy = "by-country""#;
     cluster.apply(&(traffic::file(&[]) + more));
     // This database has no record for the test networks.
-    let other = Database::City.write_to(cluster.folder());
-    addresses_are_looked_up_at_a_node_or_in_a_file(&cluster.operator, &other);
-    the_diff_says_who_would_move_from_where_to_where(&cluster, &other);
-    the_service_rolls_out_what_is_new_and_moves_few(&cluster, &other);
+    let other = Database::City.write_to(cluster.directory());
+    lookup_works_on_node_and_in_file(&cluster.operator, &other);
+    diff_shows_moves_between_regions(&cluster, &other);
+    service_rolls_out_new_files_within_limit(&cluster, &other);
 }
 
-fn addresses_are_looked_up_at_a_node_or_in_a_file(operator: &Operator, other: &Path) {
+fn lookup_works_on_node_and_in_file(operator: &Operator, other: &Path) {
     let found = &operator.json("geo lookup 10.11.3.4 10.1.7.9/24 203.0.113.7")["addresses"];
     assert_eq!([&found[0]["place"]["city"], &found[0]["prefix"]], ["Ashburn", "10.11.0.0/16"]);
     assert_eq!(
         [&found[1]["declared"], &found[2]["place"]["country"]],
         [&json!("10.1.7.0/24"), &json!(null)]
     );
-    let nobody = Operator::new(Path::new("none.toml"));
-    let said = nobody.run("geo lookup 198.51.100.7 --places", &[other.to_str().unwrap()]).out;
-    assert!(said.contains("EU GB ENG London"), "{said}");
+    let offline = Operator::new(Path::new("none.toml"));
+    let output = offline.run("geo lookup 198.51.100.7 --places", &[other.to_str().unwrap()]).out;
+    assert!(output.contains("EU GB ENG London"), "{output}");
 }
 
-fn the_diff_says_who_would_move_from_where_to_where(cluster: &Cluster, other: &Path) {
+fn diff_shows_moves_between_regions(cluster: &Cluster, other: &Path) {
     // The first node gets queries from Frankfurt, and the second from a network that the traffic file locates itself.
-    let ask = || {
+    let send_queries = || {
         for (node, subnet) in cluster.nodes.iter().zip(["10.1.1.0/24", "10.1.7.0/24"]) {
             Query::new("geo.shop.example.", "A").subnet(subnet).ask(node.dns());
         }
     };
     let line = format!("geo diff {}", other.display());
     let diff = cluster.operator.until("both nodes to have sampled", &line, |diff| {
-        ask();
+        send_queries();
         let regions = &diff["forecast"]["regions"];
         ["fra", "iad"].iter().all(|region| regions[region]["after"].as_f64() > Some(0.0))
     });
@@ -81,20 +81,21 @@ fn the_diff_says_who_would_move_from_where_to_where(cluster: &Cluster, other: &P
     let own = cluster.operator.run(&format!("{line} --node {}", cluster.nodes[1].name), &[]).out;
     assert!(own.contains("no client would move"), "{own}");
 
-    let folder = cluster.folder().join("wall");
-    cluster.operator.run("token add wall --role viewer --out", &[folder.to_str().unwrap()]);
-    let viewer = Operator::new(&folder.join("ctl.toml"));
+    let dir = cluster.directory().join("wall");
+    cluster.operator.run("token add wall --role viewer --out", &[dir.to_str().unwrap()]);
+    let viewer = Operator::new(&dir.join("ctl.toml"));
     let refused = viewer.attempt(&line, &[]);
     assert!(refused.code == 1 && refused.err.contains("operator"), "{refused:?}");
 }
 
 /// Runs the unit's commands in a shell. The package test runs them with systemd.
-fn the_service_rolls_out_what_is_new_and_moves_few(cluster: &Cluster, other: &Path) {
+fn service_rolls_out_new_files_within_limit(cluster: &Cluster, other: &Path) {
     let units = ["gslb-geoip.service", "gslb-geoip.timer"];
     let [service, timer] = units.map(|unit| tree::root().join("deploy/systemd").join(unit));
     verify_by_systemd(&timer);
     let unit = std::fs::read_to_string(service).unwrap().replace("\\\n", " ").replace("$$", "$");
-    let commands: Vec<&str> = unit.lines().filter_map(|of| of.strip_prefix("ExecStart=")).collect();
+    let commands: Vec<&str> =
+        unit.lines().filter_map(|line| line.strip_prefix("ExecStart=")).collect();
     let (published, state) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     write_geoipupdate(&published.path().join("geoipupdate"), published.path());
     let programs = programs::gslbctl().with_file_name("");
@@ -107,21 +108,21 @@ fn the_service_rolls_out_what_is_new_and_moves_few(cluster: &Cluster, other: &Pa
             format!("{}:{}:/usr/bin:/bin", published.path().display(), programs.display()),
         );
         shell.env("GSLBCTL_CONTEXT", cluster.operator.context()).env("MAX_MOVED", max_moved);
-        let said = Said::of(&shell.output().unwrap());
-        (said, list(&cluster.operator.json("geo status")["active"]["files"]).len())
+        let output = CommandOutput::from_output(&shell.output().unwrap());
+        (output, list(&cluster.operator.json("geo status")["active"]["files"]).len())
     };
-    let (said, files) = run(other, "5%");
+    let (output, files) = run(other, "5%");
     assert!(
-        files == 0 && said.code == 1 && said.err.contains("more than --max-moved 5%"),
-        "{said:?}"
+        files == 0 && output.code == 1 && output.err.contains("more than --max-moved 5%"),
+        "{output:?}"
     );
-    let (said, files) = run(&tree::data(LAB), "5%");
-    assert!(files == 1 && said.code == 0, "{said:?}");
+    let (output, files) = run(&tree::data(LAB), "5%");
+    assert!(files == 1 && output.code == 0, "{output:?}");
 
     std::fs::remove_file(state.path().join("handed-over")).unwrap();
-    let (said, _) = run(&tree::data(LAB), "5%");
-    assert!(said.code == 0 && said.out.contains("already use this GeoIP data"), "{said:?}");
+    let (output, _) = run(&tree::data(LAB), "5%");
+    assert!(output.code == 0 && output.out.contains("already use this GeoIP data"), "{output:?}");
     cluster.operator.run("geo rollback --reason test --wait", &[]);
-    let (said, files) = run(&tree::data(LAB), "5%");
-    assert!(files == 0 && said.code == 0, "{said:?}");
+    let (output, files) = run(&tree::data(LAB), "5%");
+    assert!(files == 0 && output.code == 0, "{output:?}");
 }

@@ -1,9 +1,9 @@
 //! Tests that load balancers report the RTTs of their clients, and that clients are steered by these RTTs.
 
-use crate::traffic::{self, gives};
+use crate::traffic::{self, steers_to};
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
-use gslb_tests::operator::{Operator, Said};
+use gslb_tests::operator::{CommandOutput, Operator};
 use gslb_tests::process::Process;
 use gslb_tests::{loopback, programs, tree, wait};
 use std::fs::{self, File};
@@ -22,78 +22,81 @@ policy = "fast"
 "#;
 
 #[test]
-fn clients_are_led_by_the_round_trips_that_load_balancers_measure() {
+fn clients_are_steered_by_measured_rtts() {
     let Some(()) = programs::need(&["haproxy", "nginx", "curl"]) else { return };
     let cluster = Cluster::form(&Setup::default());
     cluster.apply(&(traffic::file(&[]) + FAST));
     let london = Query::new("fast.shop.example.", "A").subnet("10.2.7.0/24");
-    cluster.wait_for_answer(&[0, 1, 2], &london, gives(0));
+    cluster.wait_for_answer(&[0, 1, 2], &london, steers_to(0));
 
-    let lb = a_reporter_may_report_of_its_region_and_nothing_else(&cluster);
+    let lb = reporter_is_limited_to_reports_for_its_region(&cluster);
     // London is near fra, but its path to fra is congested.
     report(&cluster.operator, "fra", &"10.2.7.1 200000\n".repeat(40));
     report(&lb, "iad", &"10.2.7.1 80000\n".repeat(40));
     let _lb = real_load_balancers_report(&cluster);
-    cluster.operator.until("a table", "latency status", |told| told["at_ms"].is_u64());
+    cluster.operator.until("a table", "latency status", |status| status["at_ms"].is_u64());
     // The first table may be based on only some of the reports. Rollback and resume produce the next table now instead
     // of in ten minutes.
     cluster.operator.run("latency rollback --reason test", &[]);
     let held = cluster.operator.run("latency status", &[]).out;
     assert!(held.contains("rolled back by") && held.contains("test"), "{held}");
-    cluster.wait_for_answer(&[0, 1, 2], &london, gives(0));
+    cluster.wait_for_answer(&[0, 1, 2], &london, steers_to(0));
     cluster.operator.run("latency resume", &[]);
-    cluster.wait_for_answer(&[0, 1, 2], &london, gives(1));
-    let why = cluster.operator.run("explain fast.shop.example --client 10.2.7.1", &[]).out;
-    assert!(why.contains("about 80 ms (40 connections of GB since yesterday)"), "{why}");
+    cluster.wait_for_answer(&[0, 1, 2], &london, steers_to(1));
+    let explanation = cluster.operator.run("explain fast.shop.example --client 10.2.7.1", &[]).out;
+    assert!(
+        explanation.contains("about 80 ms (40 connections of GB since yesterday)"),
+        "{explanation}"
+    );
     let status = cluster.operator.run("latency status", &[]).out;
     assert!(status.contains("reporting now: fra, iad") && status.contains("GB"), "{status}");
     assert!(cluster.operator.run("status", &[]).out.contains("another region than the nearest"));
 }
 
-fn a_reporter_may_report_of_its_region_and_nothing_else(cluster: &Cluster) -> Operator {
-    let folder = cluster.folder().join("lb");
-    let out = folder.display().to_string();
+fn reporter_is_limited_to_reports_for_its_region(cluster: &Cluster) -> Operator {
+    let dir = cluster.directory().join("lb");
+    let out = dir.display().to_string();
     cluster.operator.run("token add lb --role reporter --region iad --out", &[&out]);
-    let lb = Operator::new(&folder.join("ctl.toml"));
+    let lb = Operator::new(&dir.join("ctl.toml"));
     let refused = lb.attempt("status", &[]);
     assert!(refused.err.contains("it may only report round trips"), "{refused:?}");
-    let refused = sent(&lb, "fra", "10.2.7.1 900\n");
+    let refused = try_report(&lb, "fra", "10.2.7.1 900\n");
     assert!(refused.err.contains("this needs the role reporter for fra"), "{refused:?}");
     lb
 }
 
-fn report(as_who: &Operator, region: &str, log: &str) {
-    let said = sent(as_who, region, log);
-    assert_eq!(said.code, 0, "{said:?}");
+fn report(caller: &Operator, region: &str, log: &str) {
+    let output = try_report(caller, region, log);
+    assert_eq!(output.code, 0, "{output:?}");
 }
 
 /// Runs `latency report` with `log` as its standard input, and returns the output.
-fn sent(as_who: &Operator, region: &str, log: &str) -> Said {
-    let file = as_who.context().with_file_name("rtt.log");
+fn try_report(caller: &Operator, region: &str, log: &str) -> CommandOutput {
+    let file = caller.context().with_file_name("rtt.log");
     fs::write(&file, log).unwrap();
     let mut command = Command::new(programs::gslbctl());
-    command.arg("--context").arg(as_who.context());
+    command.arg("--context").arg(caller.context());
     command.args(["latency", "report", "--region", region]).stdin(File::open(&file).unwrap());
-    Said::of(&command.stderr(Stdio::piped()).output().unwrap())
+    CommandOutput::from_output(&command.stderr(Stdio::piped()).output().unwrap())
 }
 
 /// Starts HAProxy and NGINX with the sample configurations, and sends them clients from Frankfurt. NGINX's log is
 /// reported by the command from the sample systemd unit.
 fn real_load_balancers_report(cluster: &Cluster) -> [Process; 3] {
-    let folder = cluster.folder().join("balancers");
-    fs::create_dir(&folder).unwrap();
+    let dir = cluster.directory().join("balancers");
+    fs::create_dir(&dir).unwrap();
     let sample =
         |name: &str| fs::read_to_string(tree::root().join("deploy/latency").join(name)).unwrap();
     let [one, other] = [loopback::fresh(), loopback::fresh()];
-    let file = folder.join("haproxy.cfg");
+    let file = dir.join("haproxy.cfg");
     let config = sample("haproxy.cfg").replace("bind :80", &format!("bind {one}:8080"));
     // The backend port is closed, but HAProxy still logs the connections.
     fs::write(&file, config.replace("192.0.2.80:80", &format!("{one}:9"))).unwrap();
     let mut command = Command::new(programs::find("haproxy").unwrap());
-    let haproxy_log = folder.join("haproxy.log");
+    let haproxy_log = dir.join("haproxy.log");
     let haproxy = Process::start("haproxy", command.arg("-f").arg(&file), &haproxy_log);
 
-    let shown = folder.display();
+    let shown = dir.display();
     let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
         .map(|kind| format!("{kind}_temp_path {shown}/{kind};\n"));
     let config = sample("nginx.conf")
@@ -101,13 +104,13 @@ fn real_load_balancers_report(cluster: &Cluster) -> [Process; 3] {
         .replace("/var/log/nginx", &shown.to_string())
         .replace("http {", &format!("http {{\n{}", temporary.concat()))
         .replace("proxy_pass http://192.0.2.80", "return 204");
-    let file = folder.join("nginx.conf");
+    let file = dir.join("nginx.conf");
     let global = format!("daemon off;\nmaster_process off;\npid {shown}/pid;\nerror_log stderr;\n");
     fs::write(&file, global + &config).unwrap();
     let mut command = Command::new(programs::find("nginx").unwrap());
     command.args(["-e", "stderr", "-c"]).arg(&file);
-    let nginx = Process::start("nginx", &mut command, &folder.join("nginx.log"));
-    let nginx_log = folder.join("rtt.log");
+    let nginx = Process::start("nginx", &mut command, &dir.join("nginx.log"));
+    let nginx_log = dir.join("rtt.log");
     wait::until_true("nginx to write its log", || nginx_log.exists());
 
     let unit = sample("gslb-latency.service");
@@ -117,7 +120,7 @@ fn real_load_balancers_report(cluster: &Cluster) -> [Process; 3] {
         .replace("/var/log/nginx/rtt.log", &nginx_log.display().to_string());
     let mut command = Command::new(programs::gslbctl());
     command.args(line.split(' ').skip(1)).args(["--every", "1s"]);
-    let reporter = Process::start("gslbctl", &mut command, &folder.join("report.log"));
+    let reporter = Process::start("gslbctl", &mut command, &dir.join("report.log"));
 
     let visit = |server, number: u8| {
         let (source, url) = (format!("127.1.{number}.9"), format!("http://{server}:8080/"));

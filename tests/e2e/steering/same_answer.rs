@@ -18,7 +18,7 @@ use std::cell::Cell;
 use std::process::Command;
 use std::time::Duration;
 
-struct World {
+struct Fixture {
     cluster: Cluster,
     servers: [Endpoint; 3],
     works: [Cell<bool>; 3],
@@ -26,7 +26,7 @@ struct World {
     terminal: Terminal,
 }
 
-impl World {
+impl Fixture {
     fn set(&self, server: usize, works: bool) {
         self.works[server].set(works);
         self.servers[server].answer_with(if works { 200 } else { 503 });
@@ -45,24 +45,24 @@ impl World {
         }
     }
 
-    fn measured(&self) -> &'static str {
+    fn state_from_metrics(&self) -> &'static str {
         let (_, text) = self.cluster.nodes[0].get("/metrics");
         let value = |name: &str| {
             let line = text.lines().find(|line| line.starts_with(name));
             line.and_then(|line| line.rsplit(' ').next())
                 .map_or(0.0, |value| value.parse().unwrap())
         };
-        let of = |get: &str| value(&format!("gslb_clients_ratio{{get=\"{get}\"}}"));
+        let ratio = |get: &str| value(&format!("gslb_clients_ratio{{get=\"{get}\"}}"));
         match () {
-            () if of("failing") + of("fallback") + of("nothing") > 0.0 => "failing",
+            () if ratio("failing") + ratio("fallback") + ratio("nothing") > 0.0 => "failing",
             () if value("gslb_clients_away_ratio") > 0.0 => "moved",
-            () if of("healthy") > 0.0 => "well",
+            () if ratio("healthy") > 0.0 => "well",
             () => "not known",
         }
     }
 
     /// Waits until the DNS answer has the `wanted` state and all views report that state.
-    fn all_tell(&self, moment: &str, wanted: &str) {
+    fn wait_for_all_views(&self, moment: &str, wanted: &str) {
         wait::until_within(Duration::from_secs(60), &format!("{moment}: {wanted}"), || {
             let status = self.cluster.operator.json("status");
             let summary = status["summary"].as_str().unwrap_or_default();
@@ -70,23 +70,23 @@ impl World {
             let start = summary.split([':', ';']).next().unwrap_or_default();
             let start = start.split(" for ").next().unwrap_or_default();
             let (page, screen) = (self.browser.text("#state"), self.terminal.screen());
-            let told = [
+            let states = [
                 self.clients_get(),
-                self.measured(),
+                self.state_from_metrics(),
                 status["clients"]["state"].as_str().unwrap_or("not told"),
             ];
-            match told.iter().all(|told| *told == wanted)
+            match states.iter().all(|state| *state == wanted)
                 && page.contains(start)
                 && screen.contains(start)
             {
                 true => Ok(()),
-                false => Err(format!("{told:?}\nstatus: {summary}\npage: {page}\ntop: {screen}")),
+                false => Err(format!("{states:?}\nstatus: {summary}\npage: {page}\ntop: {screen}")),
             }
         });
     }
 
     /// Checks that the console and `top` mark their data as unknown while all nodes are frozen.
-    fn none_is_calm(&mut self) {
+    fn assert_stale_views_are_marked(&mut self) {
         self.cluster.nodes.iter_mut().for_each(|node| node.process().signal("STOP"));
         self.browser.wait_for("#state", "Unknown since");
         self.terminal.wait_for("Unknown since");
@@ -95,36 +95,36 @@ impl World {
 }
 
 #[test]
-fn status_metrics_console_and_top_tell_what_clients_get() {
+fn all_views_agree_with_dns_answers() {
     let Some(()) = programs::need(&["chromium", "chromedriver"]) else { return };
     let (cluster, servers) = traffic::probed(3);
-    let visitor = Visitor::start(cluster.operator.context(), cluster.folder());
-    let browser = Browser::start(cluster.folder());
+    let visitor = Visitor::start(cluster.operator.context(), cluster.directory());
+    let browser = Browser::start(cluster.directory());
     browser.open(&visitor.address);
     let mut top = Command::new(&cluster.operator.program);
     top.arg("--context").arg(cluster.operator.context()).arg("top");
     let terminal = Terminal::start(&mut top);
     let works = [true; 3].map(Cell::new);
-    let mut world = World { cluster, servers, works, browser, terminal };
-    world.all_tell("all regions are up", "well");
-    world.set(0, false);
-    world.all_tell("fra has failed", "moved");
-    world.cluster.operator.run("force fra up --for 1h --reason INC-1", &[]);
-    world.all_tell("fra has failed and is forced up", "failing");
-    world.cluster.operator.run("clear fra", &[]);
-    world.all_tell("fra has failed, and health checks decide again", "moved");
-    world.none_is_calm();
-    world.set(1, false);
-    world.set(2, false);
-    world.all_tell("all have failed", "failing");
-    (0..3).for_each(|server| world.set(server, true));
-    world.all_tell("all regions are up again", "well");
+    let mut fixture = Fixture { cluster, servers, works, browser, terminal };
+    fixture.wait_for_all_views("all regions are up", "well");
+    fixture.set(0, false);
+    fixture.wait_for_all_views("fra has failed", "moved");
+    fixture.cluster.operator.run("force fra up --for 1h --reason INC-1", &[]);
+    fixture.wait_for_all_views("fra has failed and is forced up", "failing");
+    fixture.cluster.operator.run("clear fra", &[]);
+    fixture.wait_for_all_views("fra has failed, and health checks decide again", "moved");
+    fixture.assert_stale_views_are_marked();
+    fixture.set(1, false);
+    fixture.set(2, false);
+    fixture.wait_for_all_views("all have failed", "failing");
+    (0..3).for_each(|server| fixture.set(server, true));
+    fixture.wait_for_all_views("all regions are up again", "well");
 
-    world.cluster.nodes[1].kill();
-    world.cluster.nodes[2].kill();
-    world.browser.wait_for("#state", "No quorum");
-    world.set(0, false);
+    fixture.cluster.nodes[1].kill();
+    fixture.cluster.nodes[2].kill();
+    fixture.browser.wait_for("#state", "No quorum");
+    fixture.set(0, false);
     // With a newly generated configuration, the node would use its own health checks. This node serves the committed
     // state.
-    world.all_tell("fra fails without a quorum", "failing");
+    fixture.wait_for_all_views("fra fails without a quorum", "failing");
 }

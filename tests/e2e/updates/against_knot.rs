@@ -91,27 +91,28 @@ impl Generator {
     fn update(&mut self) -> [Vec<String>; 2] {
         let edits: Vec<_> = (0..=self.random.below(4)).map(|_| self.edit()).collect();
         // Give invalid updates no prerequisites, because a server may report either of two errors first.
-        let is_odd = edits.iter().any(|of| of.starts_with("outside") || of.contains("60 NONE"));
-        let count = if is_odd { 0 } else { self.random.below(5).saturating_sub(2) };
+        let is_invalid =
+            edits.iter().any(|edit| edit.starts_with("outside") || edit.contains("60 NONE"));
+        let count = if is_invalid { 0 } else { self.random.below(5).saturating_sub(2) };
         [(0..count).map(|_| self.prerequisite()).collect(), edits]
     }
 }
 
 fn start_knot(cluster: &Cluster, key: &Key, zones: &[String]) -> (Process, SocketAddr) {
-    let (address, folder) = (SocketAddr::new(loopback::fresh(), 5300), cluster.folder().display());
+    let (address, dir) = (SocketAddr::new(loopback::fresh(), 5300), cluster.directory().display());
     let (ip, Key { name, algorithm, secret }) = (address.ip(), key);
     let mut config = format!(
-        "server:\n  listen: {ip}@5300\n  rundir: \"{folder}\"\n  udp-workers: 1\n  tcp-workers: 1\n\
-         database:\n  storage: \"{folder}\"\n\
+        "server:\n  listen: {ip}@5300\n  rundir: \"{dir}\"\n  udp-workers: 1\n  tcp-workers: 1\n\
+         database:\n  storage: \"{dir}\"\n\
          key:\n  - id: {name}\n    algorithm: {algorithm}\n    secret: {secret}\n\
          acl:\n  - id: all\n    key: {name}\n    action: [update, transfer]\n\
-         template:\n  - id: default\n    storage: \"{folder}\"\n    acl: all\n    zonefile-sync: -1\n\
+         template:\n  - id: default\n    storage: \"{dir}\"\n    acl: all\n    zonefile-sync: -1\n\
          \x20   journal-content: none\nzone:\n"
     );
     zones.iter().for_each(|zone| writeln!(config, "  - domain: {zone}").unwrap());
     let mut knotd = Command::new(programs::find("knotd").unwrap());
     knotd.args(["-c", &cluster.write("knot.conf", config)]);
-    let process = Process::start("knotd", &mut knotd, &cluster.folder().join("knot.log"));
+    let process = Process::start("knotd", &mut knotd, &cluster.directory().join("knot.log"));
     for zone in zones {
         Query::new(zone, "SOA").tcp().until(address, |answer| answer.answers.len() == 1);
     }
@@ -131,13 +132,13 @@ fn compare_answers(zone: &str, servers: [SocketAddr; 2]) {
                 (answer.rcode, answer.authoritative, answer.answers, answer.authorities)
             });
             let (_, _, records, _) = &knots;
-            let leads_on = |record: &String| {
+            let target_is_listed = |record: &String| {
                 let target = record.split_once(" cname ").map(|(_, target)| format!("{target} "));
-                target.is_some_and(|target| records.iter().any(|of| of.starts_with(&target)))
+                target.is_some_and(|target| records.iter().any(|other| other.starts_with(&target)))
             };
-            if !records.is_empty() && records.iter().all(leads_on) {
+            if !records.is_empty() && records.iter().all(target_is_listed) {
                 assert!(
-                    ours.0 == knots.0 && ours.2.iter().all(|of| records.contains(of)),
+                    ours.0 == knots.0 && ours.2.iter().all(|record| records.contains(record)),
                     "{ours:?}"
                 );
             } else {
@@ -148,12 +149,13 @@ fn compare_answers(zone: &str, servers: [SocketAddr; 2]) {
 }
 
 #[test]
-fn generated_updates_come_to_the_same_as_in_knot() {
+fn random_updates_match_knot() {
     let Some(()) = programs::need(&["knotd"]) else { return };
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let mut generators =
         SEEDS.map(|seed| Generator { random: Random::new(seed), zone: format!("z{seed}.example") });
-    let (mut file, zones) = (String::new(), generators.each_ref().map(|of| of.zone.clone()));
+    let (mut file, zones) =
+        (String::new(), generators.each_ref().map(|generator| generator.zone.clone()));
     for (generator, zone) in generators.iter_mut().zip(&zones) {
         cluster.write(&format!("{zone}.zone"), generator.zone_file());
         writeln!(file, "[[zones]]\nname = \"{zone}\"\nfile = \"{zone}.zone\"").unwrap();
@@ -167,17 +169,17 @@ fn generated_updates_come_to_the_same_as_in_knot() {
             let update = generator.update();
             let [prerequisites, edits] =
                 update.each_ref().map(|all| all.iter().map(String::as_str).collect::<Vec<_>>());
-            let what = format!("update {number} of {zone}: {update:#?}");
+            let context = format!("update {number} of {zone}: {update:#?}");
             let signed = Message::update(zone, &prerequisites, &edits).sign(&key);
             let code = signed.over_tcp(node).valid().code;
             *codes.entry(code).or_default() += 1;
             if code == "REFUSED" {
                 let is_declared = |edit: &&str| DECLARED.contains(&edit.split(' ').next().unwrap());
-                assert!(edits.iter().any(is_declared), "{what}");
+                assert!(edits.iter().any(is_declared), "{context}");
             } else {
-                assert_eq!(code, signed.over_tcp(knot).code, "{what}");
+                assert_eq!(code, signed.over_tcp(knot).code, "{context}");
             }
-            assert_eq!(key.transfer(node, zone), key.transfer(knot, zone), "{what}");
+            assert_eq!(key.transfer(node, zone), key.transfer(knot, zone), "{context}");
             if number % 20 == 0 {
                 compare_answers(zone, [node, knot]);
             }

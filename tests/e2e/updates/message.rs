@@ -3,10 +3,10 @@
 use aws_lc_rs::hmac;
 use data_encoding::BASE64;
 use gslb_model::DnsName;
-use gslb_model::zone::{data_of, type_number};
+use gslb_model::zone::{parse_rdata, type_number};
 use gslb_slowdown::scaled;
 use gslb_tests::cluster::Cluster;
-use gslb_tests::wait::PATIENCE;
+use gslb_tests::wait::DEFAULT_TIMEOUT;
 use hickory_proto::rr::Record;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
@@ -83,7 +83,7 @@ fn with_length(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u16).to_be_bytes()[..], bytes].concat()
 }
 
-fn number(rtype: &str) -> u16 {
+fn type_code(rtype: &str) -> u16 {
     match rtype {
         "AXFR" => 252,
         "ANY" => 255,
@@ -99,11 +99,15 @@ impl Key {
 
     /// Parses the BIND key statement that `gslbctl key add` prints.
     pub(crate) fn parse(name: &str, text: &str) -> Self {
-        let behind = |word: &str| {
-            let rest = text.split_once(word).unwrap().1;
+        let value_after = |keyword: &str| {
+            let rest = text.split_once(keyword).unwrap().1;
             rest.split_once(';').unwrap().0.trim_matches('"').to_owned()
         };
-        Self { name: name.to_owned(), algorithm: behind("algorithm "), secret: behind("secret ") }
+        Self {
+            name: name.to_owned(),
+            algorithm: value_after("algorithm "),
+            secret: value_after("secret "),
+        }
     }
 
     fn mac(&self, parts: &[&[u8]]) -> Vec<u8> {
@@ -149,7 +153,7 @@ impl Message {
     fn new(flags: u8, name: &str, rtype: &str) -> Self {
         static ID: AtomicU16 = AtomicU16::new(1);
         let id = ID.fetch_add(1, Ordering::Relaxed).to_be_bytes();
-        let (counts, rtype) = ([0, 1, 0, 0, 0, 0, 0, 0], number(rtype).to_be_bytes());
+        let (counts, rtype) = ([0, 1, 0, 0, 0, 0, 0, 0], type_code(rtype).to_be_bytes());
         let bytes = [&id[..], &[flags, 0], &counts, &wire(name), &rtype, &[0, 1]].concat();
         Self { bytes, origin: name.to_owned() }
     }
@@ -186,22 +190,22 @@ impl Message {
         let (_, class) = classes.into_iter().find(|(word, _)| word == class).unwrap();
         let data = data.first().map_or_else(Vec::new, |data| match data.strip_prefix("raw:") {
             Some(octets) => octets.as_bytes().to_vec(),
-            None => data_of(number(rtype), data).unwrap(),
+            None => parse_rdata(type_code(rtype), data).unwrap(),
         });
-        self.bytes.extend([number(rtype), class].map(u16::to_be_bytes).concat());
+        self.bytes.extend([type_code(rtype), class].map(u16::to_be_bytes).concat());
         self.bytes.extend(ttl.parse::<u32>().unwrap().to_be_bytes());
         self.bytes.extend(with_length(&data));
         self.bytes[count] += 1;
     }
 
     pub(crate) fn sign(&self, key: &Key) -> Signed {
-        self.sign_so(key, Signing { time_s: now_s(), length: None })
+        self.sign_with(key, Signing { time_s: now_s(), length: None })
     }
 
-    pub(crate) fn sign_so(&self, key: &Key, how: Signing) -> Signed {
-        let times = [&how.time_s.to_be_bytes()[2..], &300_u16.to_be_bytes()].concat();
+    pub(crate) fn sign_with(&self, key: &Key, signing: Signing) -> Signed {
+        let times = [&signing.time_s.to_be_bytes()[2..], &300_u16.to_be_bytes()].concat();
         let mut mac = key.mac(&[&self.bytes, &key.variables(), &times, &[0; 4]]);
-        mac.resize(how.length.unwrap_or(mac.len()), 0);
+        mac.resize(signing.length.unwrap_or(mac.len()), 0);
         let id = &self.bytes[..2];
         let data = [&wire(&key.algorithm), &times, &with_length(&mac), id, &[0; 4]].concat();
         let mut bytes = [&self.bytes, &wire(&key.name), &TSIG[..], &with_length(&data)].concat();
@@ -221,7 +225,7 @@ fn read_frame(stream: &mut TcpStream) -> Vec<u8> {
 impl Signed {
     fn connect(&self, server: SocketAddr) -> TcpStream {
         let mut stream = TcpStream::connect(server).unwrap();
-        stream.set_read_timeout(Some(scaled(PATIENCE))).unwrap();
+        stream.set_read_timeout(Some(scaled(DEFAULT_TIMEOUT))).unwrap();
         stream.write_all(&with_length(&self.bytes)).unwrap();
         stream
     }
@@ -232,7 +236,7 @@ impl Signed {
 
     pub(crate) fn over_udp(&self, server: SocketAddr) -> Answer {
         let (socket, mut bytes) = (UdpSocket::bind("127.0.0.1:0").unwrap(), vec![0; 4_096]);
-        socket.set_read_timeout(Some(scaled(PATIENCE))).unwrap();
+        socket.set_read_timeout(Some(scaled(DEFAULT_TIMEOUT))).unwrap();
         socket.send_to(&self.bytes, server).unwrap();
         let length = socket.recv(&mut bytes).unwrap();
         self.read(bytes[..length].to_vec(), None)
@@ -275,7 +279,12 @@ impl Answer {
     /// Asserts that the response has a valid signature and reports no TSIG error.
     #[track_caller]
     pub(crate) fn valid(self) -> Self {
-        assert!(self.signature.as_ref().is_some_and(|of| of.is_valid && of.error == 0), "{self:?}");
+        assert!(
+            self.signature
+                .as_ref()
+                .is_some_and(|signature| signature.is_valid && signature.error == 0),
+            "{self:?}"
+        );
         self
     }
 
@@ -283,7 +292,7 @@ impl Answer {
         hickory_proto::op::Message::from_vec(&self.bytes).unwrap()
     }
 
-    pub(crate) fn says(&self, text: &str) -> bool {
+    pub(crate) fn contains_text(&self, text: &str) -> bool {
         String::from_utf8_lossy(&self.bytes).contains(text)
     }
 }

@@ -74,37 +74,38 @@ fn type_into(program: &mut Command, server: SocketAddr, lines: &str) -> (bool, S
 }
 
 #[test]
-fn an_acme_client_proves_a_steered_name_and_changes_nothing_else() {
+fn acme_key_changes_only_challenge_records() {
     let Some(()) = programs::need(&["nsupdate"]) else { return };
     let cluster = traffic::cluster(3);
-    let folder = tempfile::tempdir().unwrap();
-    let key = folder.path().join("acme.key");
+    let dir = tempfile::tempdir().unwrap();
+    let key = dir.path().join("acme.key");
     let add = "key add acme --zone shop.example --type TXT --name _acme-challenge.*";
     std::fs::write(&key, cluster.operator.run(add, &[]).out).unwrap();
 
     let name = "_acme-challenge.www.shop.example.";
-    let (done, told) = update(&cluster, 1, &key, &format!("update add {name} 60 TXT \"proof 1\""));
-    assert!(done, "{told}");
+    let (done, output) =
+        update(&cluster, 1, &key, &format!("update add {name} 60 TXT \"proof 1\""));
+    assert!(done, "{output}");
     let proof = Query::new(name, "TXT");
     cluster.wait_for_answer(&ALL, &proof, |answer| answer.data() == ["proof 1"]);
-    cluster.wait_for_answer(&ALL, &traffic::www(), traffic::gives(0));
+    cluster.wait_for_answer(&ALL, &traffic::www(), traffic::steers_to(0));
 
-    for (lines, why) in [
+    for (lines, reason) in [
         ("update add x.shop.example. 60 TXT y", "REFUSED"),
         (&*format!("update add {name} 60 CNAME x.example."), "REFUSED"),
         (&*format!("prereq nxrrset {name} TXT\nupdate add {name} 60 TXT two"), "YXRRSET"),
     ] {
-        let (done, told) = update(&cluster, 2, &key, lines);
-        assert!(!done && told.contains(why), "{lines}: {told}");
+        let (done, output) = update(&cluster, 2, &key, lines);
+        assert!(!done && output.contains(reason), "{lines}: {output}");
     }
-    let forged = folder.path().join("forged.key");
+    let forged = dir.path().join("forged.key");
     let text = std::fs::read_to_string(&key).unwrap().replace("secret \"", "secret \"AAAA");
     std::fs::write(&forged, &text).unwrap();
-    let (done, told) = update(&cluster, 0, &forged, &format!("update delete {name} TXT"));
-    assert!(!done && told.contains("BADSIG"), "{told}");
+    let (done, output) = update(&cluster, 0, &forged, &format!("update delete {name} TXT"));
+    assert!(!done && output.contains("BADSIG"), "{output}");
     std::fs::write(&forged, text.replace("acme", "other")).unwrap();
-    let (done, told) = update(&cluster, 0, &forged, &format!("update delete {name} TXT"));
-    assert!(!done && told.contains("BADKEY"), "{told}");
+    let (done, output) = update(&cluster, 0, &forged, &format!("update delete {name} TXT"));
+    assert!(!done && output.contains("BADKEY"), "{output}");
 
     // Applying a traffic file does not affect the dynamic record.
     cluster.apply(&traffic::file(&[]).replace("ttl = 10", "ttl = 11"));
@@ -115,16 +116,16 @@ fn an_acme_client_proves_a_steered_name_and_changes_nothing_else() {
     );
     let audit = cluster.operator.run("audit", &[]).out;
     assert!(audit.contains("key acme."), "{audit}");
-    let (done, told) = update(&cluster, 0, &key, &format!("update delete {name} TXT"));
-    assert!(done, "{told}");
+    let (done, output) = update(&cluster, 0, &key, &format!("update delete {name} TXT"));
+    assert!(done, "{output}");
     cluster.wait_for_answer(&ALL, &proof, |answer| answer.rcode == "NXDOMAIN");
     cluster.operator.run("key remove acme", &[]);
-    let (done, told) = update(&cluster, 0, &key, &format!("update delete {name} TXT"));
-    assert!(!done && told.contains("BADKEY"), "{told}");
+    let (done, output) = update(&cluster, 0, &key, &format!("update delete {name} TXT"));
+    assert!(!done && output.contains("BADKEY"), "{output}");
 }
 
 #[test]
-fn knsupdate_changes_records_with_a_key_of_knot() {
+fn knsupdate_works_with_imported_knot_key() {
     let Some(()) = programs::need(&["knsupdate", "keymgr"]) else { return };
     let cluster = shared();
     let mut keymgr = Command::new(programs::find("keymgr").unwrap());
@@ -141,18 +142,18 @@ fn knsupdate_changes_records_with_a_key_of_knot() {
         type_into(&mut program, node, &format!("origin shop.example.\n{lines}"))
     };
     let first = "prereq nxdomain knot\nadd knot 60 MX 10 a.knot\nadd knot 60 MX 20 b.knot";
-    let (done, told) = send(&[], first);
-    assert!(done, "{told}");
+    let (done, output) = send(&[], first);
+    assert!(done, "{output}");
     assert_eq!(mail.ask(node).data(), ["10 a.knot.shop.example.", "20 b.knot.shop.example."]);
-    let (done, told) = send(&[], first);
-    assert!(!done && told.contains("YXDOMAIN"), "{told}");
-    let (done, told) = send(&["-v"], "prereq yxrrset knot MX\ndel knot MX 10 a.knot");
-    assert!(done, "{told}");
+    let (done, output) = send(&[], first);
+    assert!(!done && output.contains("YXDOMAIN"), "{output}");
+    let (done, output) = send(&["-v"], "prereq yxrrset knot MX\ndel knot MX 10 a.knot");
+    assert!(done, "{output}");
     assert_eq!(mail.ask(node).data(), ["20 b.knot.shop.example."]);
 }
 
 #[test]
-fn updates_and_keys_are_undone_like_any_change() {
+fn updates_and_keys_can_be_undone() {
     let cluster = traffic::cluster(1);
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
     let undo = |change: &str| {
@@ -177,13 +178,13 @@ fn updates_and_keys_are_undone_like_any_change() {
     operator.run("key remove vendor", &[]);
     operator.run("cluster rotate-key --reason INC-9", &[]);
     let new = operator.context().with_file_name("cluster.key");
-    std::fs::copy(new, cluster.nodes[0].folder.join("cluster.key")).unwrap();
+    std::fs::copy(new, cluster.nodes[0].directory.join("cluster.key")).unwrap();
     let refused = undo("remove key vendor.");
     assert!(refused.code == 1 && refused.err.contains("earlier cluster.key"), "{refused:?}");
 }
 
 #[test]
-fn single_records_are_set_undone_and_never_in_the_way_of_the_file() {
+fn dynamic_records_are_set_undone_and_yield_to_file() {
     let cluster = traffic::cluster(1);
     let text = Query::new("shop.example.", "TXT");
     cluster.operator.run("record set @ TXT --wait", &["v=spf1 -all"]);
@@ -202,7 +203,7 @@ fn single_records_are_set_undone_and_never_in_the_way_of_the_file() {
     cluster.wait_for_answer(&[0], &text, |answer| answer.data() == ["v=spf1 -all"]);
     let more = traffic::ZONE.replace("www-static", "@ 60 TXT file\nwww-static");
     let file = traffic::with_zone(&more, &[]);
-    let path = cluster.folder().join("more.toml");
+    let path = cluster.directory().join("more.toml");
     std::fs::write(&path, file).unwrap();
     let applied = cluster.operator.run("apply --yes -f", &[path.to_str().unwrap()]);
     assert!(
@@ -220,15 +221,15 @@ fn single_records_are_set_undone_and_never_in_the_way_of_the_file() {
 }
 
 #[test]
-fn a_program_reads_a_large_zone_with_its_key_and_signed_queries_are_answered() {
+fn tsig_key_transfers_large_zone_and_signs_queries() {
     let Some(()) = programs::need(&["dig"]) else { return };
     let cluster = traffic::cluster(1);
     let many =
         traffic::ZONE.replace("www-static", "$GENERATE 1-5000 host$ 60 A 192.0.2.9\nwww-static");
     cluster.apply(&traffic::with_zone(&many, &[]));
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let key = |name: &str, more: &str| {
-        let path = folder.path().join(name);
+        let path = dir.path().join(name);
         let text = cluster.operator.run(&format!("key add {name} --zone shop.example {more}"), &[]);
         std::fs::write(&path, text.out).unwrap();
         path
@@ -236,10 +237,10 @@ fn a_program_reads_a_large_zone_with_its_key_and_signed_queries_are_answered() {
     let (reads, changes) = (key("reads", "--transfer --algorithm hmac-sha512"), key("changes", ""));
     cluster.operator.run("record set @ TXT --wait", &["single"]);
     let server = cluster.nodes[0].dns();
-    let dig = |key: &Path, of: &str| {
+    let dig = |key: &Path, args: &str| {
         let mut dig = Command::new("dig");
         dig.arg(format!("@{}", server.ip())).arg("-p").arg(server.port().to_string());
-        let output = dig.arg("-k").arg(key).args(of.split(' ')).output().unwrap();
+        let output = dig.arg("-k").arg(key).args(args.split(' ')).output().unwrap();
         String::from_utf8(output.stdout).unwrap()
     };
     let zone = dig(&reads, "shop.example AXFR");
@@ -257,16 +258,16 @@ fn a_program_reads_a_large_zone_with_its_key_and_signed_queries_are_answered() {
 }
 
 #[test]
-fn a_team_applies_its_own_zone_alone() {
+fn team_applies_only_its_own_zone() {
     let cluster = traffic::cluster(1);
     let shop = traffic::file(&[]);
     let other = "\n[[zones]]\nname = \"team.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 1 2 3 4 5\n\
                  @ 60 NS ns1\nns1 60 A 192.0.2.53\n\"\"\"\n";
     cluster.apply(&(shop + other));
-    let folder = cluster.folder().join("team");
-    let out = folder.to_str().unwrap();
+    let dir = cluster.directory().join("team");
+    let out = dir.to_str().unwrap();
     cluster.operator.run("token add team --role operator --zone team.example --out", &[out]);
-    let team = Operator::new(&folder.join("ctl.toml"));
+    let team = Operator::new(&dir.join("ctl.toml"));
     let own = format!(
         "{}\n[[names]]\nname = \"www.team.example\"\npool = \"web\"\n",
         other.replace("\"\"\"\n\n", "")
@@ -274,7 +275,7 @@ fn a_team_applies_its_own_zone_alone() {
     let file = cluster.write("team.toml", &own);
     team.run("apply --yes --wait --zone team.example -f", &[&file]);
     cluster.wait_for_answer(&[0], &Query::new("www.team.example.", "A"), |r| r.data().len() == 1);
-    cluster.wait_for_answer(&[0], &traffic::www(), traffic::gives(0));
+    cluster.wait_for_answer(&[0], &traffic::www(), traffic::steers_to(0));
     let refused = team.attempt("apply --yes --zone shop.example -f", &[&file]);
     assert!(
         refused.code == 2 && refused.err.contains("this file is for the zone shop"),

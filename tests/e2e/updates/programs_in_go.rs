@@ -12,8 +12,9 @@ use std::net::SocketAddr;
 const ZONE: &str = "shop.example.";
 
 /// Returns the rest of the line after `keyword` in a sample, without surrounding punctuation.
-fn setting<'t>(sample: &'t str, word: &str) -> &'t str {
-    let line = sample.split_once(word).unwrap_or_else(|| panic!("no {word}")).1.lines().next();
+fn setting<'t>(sample: &'t str, keyword: &str) -> &'t str {
+    let line =
+        sample.split_once(keyword).unwrap_or_else(|| panic!("no {keyword}")).1.lines().next();
     line.unwrap().trim_start_matches([' ', '=', '"']).trim_end_matches([',', '"'])
 }
 
@@ -30,7 +31,7 @@ fn listed(key: &Key, server: SocketAddr, part: &str) -> Vec<String> {
 /// Follows `provider/rfc2136/rfc2136.go`: a transfer, then one update each for created, changed and deleted records,
 /// over TCP.
 #[test]
-fn external_dns_creates_changes_and_deletes_names_with_their_owner_records() {
+fn external_dns_creates_changes_and_deletes_records() {
     let cluster = shared();
     let key = Key::add(&cluster, "external-dns", "--zone shop.example --name *.k8s --transfer");
     let sample = sample("external-dns.yaml", cluster.nodes[0].dns(), &key);
@@ -77,7 +78,7 @@ fn external_dns_creates_changes_and_deletes_names_with_their_owner_records() {
 /// Follows `providers/axfrddns/axfrddnsProvider.go`: a transfer, then all changes in one update. When a CNAME is
 /// involved, dnscontrol removes the whole name. While it changes the apex NS records, it adds a temporary name server.
 #[test]
-fn dnscontrol_pushes_its_changes_and_finds_none_afterwards() {
+fn dnscontrol_pushes_changes() {
     let cluster = shared();
     let key = Key::add(&cluster, "dnscontrol", "--zone shop.example --transfer");
     let sample = sample("dnscontrol-creds.json", cluster.nodes[0].dns(), &key);
@@ -128,13 +129,17 @@ fn dnscontrol_pushes_its_changes_and_finds_none_afterwards() {
         "@ 0 NONE NS ns1.shop.example.",
         "@ 0 NONE NS dnscontrol.invalid.",
     ];
-    assert_eq!(key.update(server, ZONE, &servers), "REFUSED", "the apex NS records belong to the traffic file");
+    assert_eq!(
+        key.update(server, ZONE, &servers),
+        "REFUSED",
+        "the apex NS records belong to the traffic file"
+    );
 }
 
 /// Follows `internal/provider/provider.go` and its resources: each update is followed immediately by a signed query.
 /// Terraform forgets a resource whose records are missing from the answer.
 #[test]
-fn terraform_finds_its_records_right_after_it_has_set_them() {
+fn terraform_reads_back_its_updates() {
     let cluster = shared();
     let key = Key::add(&cluster, "terraform", "--zone shop.example");
     let sample = sample("terraform.tf", cluster.nodes[0].dns(), &key);
@@ -142,7 +147,7 @@ fn terraform_finds_its_records_right_after_it_has_set_them() {
     let server = format!("{}:{}", field("server"), field("port")).parse().unwrap();
     let key = key_of([field("key_name"), field("key_algorithm"), &key.secret]);
     assert_eq!((field("transport"), field("zone")), ("tcp", ZONE));
-    let ask = |name: &str, rtype: &str| {
+    let lookup = |name: &str, rtype: &str| {
         let query = Message::query(&format!("{name}{ZONE}"), rtype);
         query.sign(&key).over_tcp(server).valid().message()
     };
@@ -161,7 +166,7 @@ fn terraform_finds_its_records_right_after_it_has_set_them() {
         (&["n.tf 3600 IN NS a.example.", "n.tf 3600 IN NS b.example."], "n.tf.", "NS", 2),
     ] {
         assert_eq!(key.update(server, ZONE, edits), "NOERROR", "{edits:?}");
-        let answer = ask(name, rtype);
+        let answer = lookup(name, rtype);
         // The provider reads NS records from the referral.
         let records = if rtype == "NS" { answer.authorities } else { answer.answers };
         let last =
@@ -170,6 +175,6 @@ fn terraform_finds_its_records_right_after_it_has_set_them() {
         assert!(expected == 0 || records.iter().any(|record| text(record) == last), "{records:?}");
     }
     // An import searches for the zone apex label by label.
-    let has_soa = ["t.tf.", "tf.", ""].map(|name| !ask(name, "SOA").answers.is_empty());
+    let has_soa = ["t.tf.", "tf.", ""].map(|name| !lookup(name, "SOA").answers.is_empty());
     assert_eq!(has_soa, [false, false, true]);
 }

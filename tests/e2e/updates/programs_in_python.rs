@@ -4,7 +4,7 @@ use super::message::Key;
 use super::{sample, shared};
 use crate::traffic;
 use gslb_tests::client::Query;
-use gslb_tests::operator::Said;
+use gslb_tests::operator::CommandOutput;
 use gslb_tests::process::Process;
 use gslb_tests::{loopback, programs, wait};
 use serde_json::json;
@@ -19,11 +19,11 @@ fn program(name: &str) -> Command {
 }
 
 #[test]
-fn certbot_gets_a_certificate_for_steered_names_from_an_authority_that_asks_the_node() {
+fn certbot_gets_certificate_for_steered_names() {
     let Some(()) = programs::need(&["certbot", "pebble"]) else { return };
     let cluster = shared();
     let key = Key::add(&cluster, "acme", "--zone shop.example --name _acme-challenge.* --type TXT");
-    let (node, address, folder) = (cluster.nodes[0].dns(), loopback::fresh(), cluster.folder());
+    let (node, address, dir) = (cluster.nodes[0].dns(), loopback::fresh(), cluster.directory());
     let own = rcgen::generate_simple_self_signed([address.to_string()]).unwrap();
     let config = json!({ "pebble": {
         "listenAddress": format!("{address}:14000"),
@@ -35,7 +35,7 @@ fn certbot_gets_a_certificate_for_steered_names_from_an_authority_that_asks_the_
     pebble.args(["-dnsserver", &node.to_string()]);
     // By default, Pebble sleeps and rejects nonces at random to test its clients.
     pebble.env("PEBBLE_VA_NOSLEEP", "1").env("PEBBLE_WFE_NONCEREJECT", "0");
-    let _pebble = Process::start("pebble", &mut pebble, &folder.join("pebble.log"));
+    let _pebble = Process::start("pebble", &mut pebble, &dir.join("pebble.log"));
     wait::until("pebble to listen", || TcpStream::connect((address, 14_000)));
 
     let mut certbot = program("certbot");
@@ -45,16 +45,19 @@ fn certbot_gets_a_certificate_for_steered_names_from_an_authority_that_asks_the_
     let credentials = cluster.write("certbot.ini", sample("certbot.ini", node, &key));
     certbot.args(["--dns-rfc2136-credentials", &credentials]);
     for option in ["--config-dir", "--work-dir", "--logs-dir"] {
-        certbot.arg(option).arg(folder.join("certbot"));
+        certbot.arg(option).arg(dir.join("certbot"));
     }
-    let said = Said::of(&certbot.output().unwrap());
-    if said.err.contains("unrecognized arguments: --dns-rfc2136") {
-        return programs::skip(&programs::test(), "not installed: python3-certbot-dns-rfc2136");
+    let output = CommandOutput::from_output(&certbot.output().unwrap());
+    if output.err.contains("unrecognized arguments: --dns-rfc2136") {
+        return programs::skip(
+            &programs::current_test_name(),
+            "not installed: python3-certbot-dns-rfc2136",
+        );
     }
-    assert_eq!(said.code, 0, "{}{}", said.out, said.err);
-    assert!(folder.join("certbot/live/www.shop.example/cert.pem").exists());
+    assert_eq!(output.code, 0, "{}{}", output.out, output.err);
+    assert!(dir.join("certbot/live/www.shop.example/cert.pem").exists());
     assert!(!cluster.operator.run("record list", &[]).out.contains("_acme-challenge"));
-    assert!(traffic::gives(0)(&Query::new("a.tenants.shop.example.", "A").ask(node)));
+    assert!(traffic::steers_to(0)(&Query::new("a.tenants.shop.example.", "A").ask(node)));
 }
 
 const RECORDS: &str = r#"---
@@ -76,19 +79,21 @@ www: { type: TXT, value: v=spf1 -all }
 "#;
 
 #[test]
-fn octodns_plans_applies_and_finds_no_difference_afterwards() {
+fn octodns_sync_converges() {
     let Some(()) = programs::need(&["octodns-sync"]) else { return };
     let cluster = traffic::cluster(1);
     let (key, node) =
         (Key::add(&cluster, "octodns", "--zone shop.example --transfer"), cluster.nodes[0].dns());
     let config = cluster.write("octodns.yaml", sample("octodns.yaml", node, &key));
-    std::fs::create_dir(cluster.folder().join("zones")).unwrap();
+    std::fs::create_dir(cluster.directory().join("zones")).unwrap();
     let sync = |more: &[&str]| {
         let mut sync = program("octodns-sync");
-        sync.current_dir(cluster.folder()).env("GSLB_SECRET", &key.secret);
-        let said = Said::of(&sync.args(["--config-file", &config]).args(more).output().unwrap());
-        assert_eq!(said.code, 0, "{}{}", said.out, said.err);
-        said.out + &said.err
+        sync.current_dir(cluster.directory()).env("GSLB_SECRET", &key.secret);
+        let output = CommandOutput::from_output(
+            &sync.args(["--config-file", &config]).args(more).output().unwrap(),
+        );
+        assert_eq!(output.code, 0, "{}{}", output.out, output.err);
+        output.out + &output.err
     };
     let addresses = || Query::new("mx.shop.example.", "A").ask(node).data();
     cluster.write("zones/shop.example.yaml", RECORDS);
@@ -104,5 +109,5 @@ fn octodns_plans_applies_and_finds_no_difference_afterwards() {
     assert_eq!(addresses(), ["192.0.2.1", "192.0.2.3"]);
     let plan = sync(&[]);
     assert!(plan.contains("No changes were planned"), "{plan}");
-    assert!(traffic::gives(0)(&traffic::www().ask(node)));
+    assert!(traffic::steers_to(0)(&traffic::www().ask(node)));
 }

@@ -5,7 +5,7 @@
 
 use super::Invariant;
 use crate::lab::{Lab, REGIONS};
-use crate::ledger::Fate;
+use crate::ledger::Outcome;
 use gslb_tests::history;
 use std::collections::BTreeMap;
 
@@ -22,25 +22,27 @@ impl Invariant for Acknowledged {
         if state.audit.count != state.audit.entries.len() as u64 {
             return Err("the run is too long: the audit trail no longer has all records".to_owned());
         }
-        state.audit.verify().map_err(|(number, why)| format!("record {number}: {why}"))?;
+        state.audit.verify().map_err(|(number, reason)| format!("record {number}: {reason}"))?;
         let mut found: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
         for entry in &state.audit.entries {
             found.entry(&entry.actor).or_default().push(entry.index);
         }
-        for (name, fate) in lab.ledger.writes() {
+        for (name, outcome) in lab.ledger.writes() {
             let at = found.get(name.as_str()).cloned().unwrap_or_default();
-            let fits = match fate {
-                Fate::Done(index) => at == [index],
-                Fate::Nothing => at.is_empty(),
-                Fate::Unknown => at.len() <= 1,
+            let is_consistent = match outcome {
+                Outcome::Done(index) => at == [index],
+                Outcome::NotApplied => at.is_empty(),
+                Outcome::Unknown => at.len() <= 1,
             };
-            if !fits {
-                return Err(format!("{name} had the outcome {fate:?}, but took effect at {at:?}"));
+            if !is_consistent {
+                return Err(format!(
+                    "{name} had the outcome {outcome:?}, but took effect at {at:?}"
+                ));
             }
         }
         for (register, history) in lab.ledger.histories() {
             let region = REGIONS[register];
-            history::check(&history).map_err(|why| format!("{region}: {why}"))?;
+            history::check(&history).map_err(|reason| format!("{region}: {reason}"))?;
         }
         Ok(())
     }

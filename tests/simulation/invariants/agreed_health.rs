@@ -19,12 +19,12 @@ impl Invariant for AgreedHealth {
         "agreed health"
     }
 
-    fn published(&mut self, published: &Published) -> Result<(), String> {
+    fn check_published(&mut self, published: &Published) -> Result<(), String> {
         if published.is_observer {
             return Ok(());
         }
         let (node, start, state) = (published.node, published.start, published.state);
-        let at = |what: String| format!("node {node} at {}: {what}", state.revision());
+        let at = |message: String| format!("node {node} at {}: {message}", state.revision());
         follows_the_rule(state).map_err(at)?;
         let before = self.last.insert(node, (start, state.clone()));
         match before {
@@ -43,23 +43,31 @@ fn follows_the_rule(state: &State) -> Result<(), String> {
         let agreed = state.health.agreed.get(&endpoint.id).map(|health| health.up);
         let live = |node: &u64| state.health.probing_nodes.get(node).is_some_and(|v| v.live);
         let votes = state.health.votes.get(&endpoint.id).into_iter().flatten();
-        let of: Vec<bool> = votes.filter(|(node, _)| live(node)).map(|(_, vote)| vote.up).collect();
-        let ups = of.iter().filter(|up| **up).count();
-        let says = match ups.cmp(&(of.len() - ups)) {
+        let live_votes: Vec<bool> =
+            votes.filter(|(node, _)| live(node)).map(|(_, vote)| vote.up).collect();
+        let ups = live_votes.iter().filter(|up| **up).count();
+        let majority = match ups.cmp(&(live_votes.len() - ups)) {
             std::cmp::Ordering::Greater => true,
             std::cmp::Ordering::Less => false,
             std::cmp::Ordering::Equal => continue,
         };
-        let is_held = !says && agreed != Some(false) && state.brakes.since(&pool.id).is_some();
+        let is_held = !majority && agreed != Some(false) && state.brakes.since(&pool.id).is_some();
         let monitor = pool.monitor.as_ref().and_then(|id| state.config.monitors.get(id));
-        let asked = monitor.and_then(|monitor| monitor.vantages).map_or(0, usize::from);
-        if agreed != Some(says) && !is_held && of.len() >= asked {
+        let vantages = monitor.and_then(|monitor| monitor.vantages).map_or(0, usize::from);
+        if agreed != Some(majority) && !is_held && live_votes.len() >= vantages {
             let id = &endpoint.id;
-            return Err(format!("the committed health of {id} is {agreed:?}, but {ups} of {} votes are up", of.len()));
+            return Err(format!(
+                "the committed health of {id} is {agreed:?}, but {ups} of {} votes are up",
+                live_votes.len()
+            ));
         }
-        let last = state.health_transitions.newest().find(|of| of.endpoint == endpoint.id);
+        let last =
+            state.health_transitions.newest().find(|transition| transition.endpoint == endpoint.id);
         if let Some(transition) = last.filter(|transition| Some(transition.up) != agreed) {
-            return Err(format!("the committed health of {} is {agreed:?} after {transition:?}", endpoint.id));
+            return Err(format!(
+                "the committed health of {} is {agreed:?} after {transition:?}",
+                endpoint.id
+            ));
         }
     }
     Ok(())
@@ -69,16 +77,17 @@ fn follows_the_rule(state: &State) -> Result<(), String> {
 /// configuration.
 fn changes_for_a_reason(before: &State, state: &State) -> Result<(), String> {
     let changed = |id| {
-        let of = |state: &State| state.health.agreed.get(id).map(|health| health.up);
-        of(before) != of(state)
+        let health_in = |state: &State| state.health.agreed.get(id).map(|health| health.up);
+        health_in(before) != health_in(state)
     };
     let mut endpoints = state.config.endpoints();
     let Some((pool, endpoint)) = endpoints.find(|(_, endpoint)| changed(&endpoint.id)) else {
         return Ok(());
     };
     let live = |state: &State| {
-        let of = state.health.probing_nodes.iter().filter(|(_, probing_node)| probing_node.live);
-        of.map(|(node, _)| *node).collect::<Vec<u64>>()
+        let live_nodes =
+            state.health.probing_nodes.iter().filter(|(_, probing_node)| probing_node.live);
+        live_nodes.map(|(node, _)| *node).collect::<Vec<u64>>()
     };
     let voted = before.health.votes != state.health.votes || live(before) != live(state);
     let braked = before.brakes.since(&pool.id) != state.brakes.since(&pool.id);
@@ -86,5 +95,8 @@ fn changes_for_a_reason(before: &State, state: &State) -> Result<(), String> {
     if voted || braked || declared {
         return Ok(());
     }
-    Err(format!("{} changed its health without a change of votes, brake or configuration", endpoint.id))
+    Err(format!(
+        "{} changed its health without a change of votes, brake or configuration",
+        endpoint.id
+    ))
 }

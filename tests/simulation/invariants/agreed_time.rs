@@ -27,7 +27,7 @@ impl Invariant for AgreedTime {
         "agreed time"
     }
 
-    fn published(&mut self, published: &Published) -> Result<(), String> {
+    fn check_published(&mut self, published: &Published) -> Result<(), String> {
         let (index, time_ms) = (published.state.index, published.state.time_ms);
         let node = published.node;
         self.at.insert(index, time_ms);
@@ -51,7 +51,9 @@ impl Invariant for AgreedTime {
         let newest = lab.clusters().map(|(_, cluster)| cluster.state().time_ms).max();
         match newest {
             Some(time_ms) if time_ms + BEHIND_MS >= true_ms => Ok(()),
-            other => Err(format!("at the end cluster time is {other:?}, but true time is {true_ms}")),
+            other => {
+                Err(format!("at the end cluster time is {other:?}, but true time is {true_ms}"))
+            }
         }
     }
 }

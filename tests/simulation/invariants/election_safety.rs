@@ -4,7 +4,7 @@
 //! paper allows one. A node that restarts must not resume leadership under its previous vote.
 
 use super::Invariant;
-use crate::checker::Moment;
+use crate::checker::ClusterSample;
 use std::collections::BTreeMap;
 
 type Vote = (u64, u64);
@@ -28,28 +28,28 @@ impl Invariant for ElectionSafety {
         "election safety"
     }
 
-    fn look(&mut self, moment: &Moment) -> Result<(), String> {
-        for (id, seen) in moment.nodes {
-            let Some(sight) = &seen.sight else { continue };
-            let before = self.votes.insert(*id, sight.vote);
+    fn check_sample(&mut self, sample: &ClusterSample) -> Result<(), String> {
+        for (id, node) in sample.nodes {
+            let Some(raft) = &node.raft else { continue };
+            let before = self.votes.insert(*id, raft.vote);
             if let Some(before) = before
-                && before > sight.vote
+                && before > raft.vote
                 && self.liar != Some(*id)
             {
-                return Err(format!("node {id} voted {before:?}, and now {:?}", sight.vote));
+                return Err(format!("node {id} voted {before:?}, and now {:?}", raft.vote));
             }
-            if !sight.leads {
+            if !raft.leads {
                 continue;
             }
-            if sight.vote.1 != *id {
-                return Err(format!("node {id} is leader under the vote {:?}", sight.vote));
+            if raft.vote.1 != *id {
+                return Err(format!("node {id} is leader under the vote {:?}", raft.vote));
             }
-            let led = *self.leaders.entry(sight.vote).or_insert((*id, seen.start));
-            if led != (*id, seen.start) {
-                let now = seen.start;
+            let first_leader = *self.leaders.entry(raft.vote).or_insert((*id, node.start));
+            if first_leader != (*id, node.start) {
+                let now = node.start;
                 return Err(format!(
                     "node {id} leads under {:?} in its start {now}, as node {} did in its start {}",
-                    sight.vote, led.0, led.1
+                    raft.vote, first_leader.0, first_leader.1
                 ));
             }
         }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Number of log entries between two comparisons. Encoding a state costs more than all other checks.
-const EVERY: u64 = 5;
+const COMPARE_EVERY: u64 = 5;
 
 /// Tracks the hash of the state at each log index, and the first node that published it.
 #[derive(Default)]
@@ -19,8 +19,8 @@ pub(super) struct EqualState {
 impl EqualState {
     fn compare(&mut self, node: u64, state: &State) -> Result<(), String> {
         let hash = hash(state);
-        let (wanted, first) = *self.seen.entry(state.index).or_insert((hash, node));
-        if wanted != hash {
+        let (expected, first) = *self.seen.entry(state.index).or_insert((hash, node));
+        if expected != hash {
             return Err(format!("nodes {first} and {node} differ after entry {}", state.index));
         }
         Ok(())
@@ -38,9 +38,9 @@ impl Invariant for EqualState {
         "equal state"
     }
 
-    fn published(&mut self, published: &Published) -> Result<(), String> {
+    fn check_published(&mut self, published: &Published) -> Result<(), String> {
         // The `observers` invariant checks the observer's state.
-        if !published.is_observer && published.state.index.is_multiple_of(EVERY) {
+        if !published.is_observer && published.state.index.is_multiple_of(COMPARE_EVERY) {
             self.compare(published.node, published.state)?;
         }
         Ok(())

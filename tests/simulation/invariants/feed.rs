@@ -16,7 +16,7 @@ impl Invariant for Feed {
         "feed"
     }
 
-    fn published(&mut self, published: &Published) -> Result<(), String> {
+    fn check_published(&mut self, published: &Published) -> Result<(), String> {
         let Published { node, start, state, .. } = published;
         let now = (state.revision(), state.time_ms);
         let before = self.last.insert((*node, *start), now);

@@ -14,7 +14,7 @@ const TRANSITIONS_MAX: usize = 16;
 #[derive(Default)]
 pub(super) struct FlapStorm {
     transitions: BTreeMap<EndpointId, usize>,
-    judged: u64,
+    checked_index: u64,
 }
 
 impl Invariant for FlapStorm {
@@ -22,13 +22,16 @@ impl Invariant for FlapStorm {
         "flap storm"
     }
 
-    fn published(&mut self, published: &Published) -> Result<(), String> {
+    fn check_published(&mut self, published: &Published) -> Result<(), String> {
         let state = published.state;
-        for transition in state.health_transitions.newest().take_while(|of| of.index > self.judged)
+        for transition in state
+            .health_transitions
+            .newest()
+            .take_while(|transition| transition.index > self.checked_index)
         {
             *self.transitions.entry(transition.endpoint.clone()).or_default() += 1;
         }
-        self.judged = self.judged.max(state.index);
+        self.checked_index = self.checked_index.max(state.index);
         match self.transitions.iter().find(|(_, transitions)| **transitions > TRANSITIONS_MAX) {
             Some((endpoint, transitions)) => {
                 Err(format!("{endpoint} has changed {transitions} times"))
@@ -38,7 +41,7 @@ impl Invariant for FlapStorm {
     }
 
     fn finish(&mut self, lab: &Lab) -> Result<(), String> {
-        lab.journal.tell(format_args!("transitions: {:?}", self.transitions));
+        lab.journal.log(format_args!("transitions: {:?}", self.transitions));
         Ok(())
     }
 }

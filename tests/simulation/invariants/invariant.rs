@@ -4,7 +4,7 @@ use super::{
     acknowledged, agreed_health, agreed_time, commit_monotonic, election_safety, equal_state, feed,
     flap_storm, leader_completeness, log_matching, lone_probing_node, observers, safety_rules,
 };
-use crate::checker::{Moment, Published};
+use crate::checker::{ClusterSample, Published};
 use crate::lab::Lab;
 use crate::plan::Plan;
 
@@ -13,11 +13,11 @@ pub(crate) trait Invariant: Send {
     /// Returns the name under which a violation is reported.
     fn name(&self) -> &'static str;
 
-    fn look(&mut self, _moment: &Moment) -> Result<(), String> {
+    fn check_sample(&mut self, _sample: &ClusterSample) -> Result<(), String> {
         Ok(())
     }
 
-    fn published(&mut self, _published: &Published) -> Result<(), String> {
+    fn check_published(&mut self, _published: &Published) -> Result<(), String> {
         Ok(())
     }
 

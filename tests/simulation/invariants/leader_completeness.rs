@@ -4,37 +4,37 @@
 //! committed at an index never changes.
 
 use super::Invariant;
-use crate::checker::{Moment, Seen};
-use gslb_consensus::raft::simulation::Line;
+use crate::checker::{ClusterSample, NodeSample};
+use gslb_consensus::raft::simulation::EntrySummary;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Tracks the committed log as observed so far, and the leaders at the last sample.
 #[derive(Default)]
 pub(super) struct LeaderCompleteness {
-    committed: BTreeMap<u64, Line>,
+    committed: BTreeMap<u64, EntrySummary>,
     /// The highest committed index that was known before the current sample.
-    known: Option<u64>,
+    known_committed: Option<u64>,
     /// The start number and vote of each node that was leader at the last sample.
-    led: BTreeMap<u64, (u64, (u64, u64))>,
+    leaders: BTreeMap<u64, (u64, (u64, u64))>,
     /// The nodes that were running Raft but were not leader at the last sample.
-    idle: BTreeSet<u64>,
+    non_leaders: BTreeSet<u64>,
 }
 
 impl LeaderCompleteness {
     /// Checks that a new leader's log has every entry that was committed at the last sample.
-    fn check_leader(&self, id: u64, seen: &Seen) -> Result<(), String> {
-        let (Some(sight), Some(known)) = (&seen.sight, self.known) else { return Ok(()) };
-        if sight.last.or(sight.purged.map(|line| line.index)) < Some(known) {
+    fn check_leader(&self, id: u64, node: &NodeSample) -> Result<(), String> {
+        let (Some(raft), Some(known)) = (&node.raft, self.known_committed) else { return Ok(()) };
+        if raft.last.or(raft.purged.map(|line| line.index)) < Some(known) {
             return Err(format!(
                 "node {id} is leader under {:?} with a log up to {:?}, but {known} was committed",
-                sight.vote, sight.last
+                raft.vote, raft.last
             ));
         }
-        self.check_lines(id, &sight.log, known)
+        self.check_entries(id, &raft.log, known)
     }
 
     /// Checks that a node's log entries up to index `upto` equal the committed entries.
-    fn check_lines(&self, id: u64, log: &[Line], upto: u64) -> Result<(), String> {
+    fn check_entries(&self, id: u64, log: &[EntrySummary], upto: u64) -> Result<(), String> {
         for line in log.iter().take_while(|line| line.index <= upto) {
             if let Some(wanted) = self.committed.get(&line.index)
                 && wanted != line
@@ -51,30 +51,30 @@ impl Invariant for LeaderCompleteness {
         "leader completeness"
     }
 
-    fn look(&mut self, moment: &Moment) -> Result<(), String> {
-        let mut led = BTreeMap::new();
-        for (id, seen) in moment.nodes {
-            let Some(sight) = &seen.sight else { continue };
-            if sight.leads {
-                led.insert(*id, (seen.start, sight.vote));
-                if self.idle.contains(id) {
-                    self.check_leader(*id, seen)?;
+    fn check_sample(&mut self, sample: &ClusterSample) -> Result<(), String> {
+        let mut leaders = BTreeMap::new();
+        for (id, node) in sample.nodes {
+            let Some(raft) = &node.raft else { continue };
+            if raft.leads {
+                leaders.insert(*id, (node.start, raft.vote));
+                if self.non_leaders.contains(id) {
+                    self.check_leader(*id, node)?;
                 }
             }
-            let Some(committed) = sight.committed else { continue };
-            self.check_lines(*id, &sight.log, committed.index)?;
-            for line in sight.log.iter().take_while(|line| line.index <= committed.index) {
+            let Some(committed) = raft.committed else { continue };
+            self.check_entries(*id, &raft.log, committed.index)?;
+            for line in raft.log.iter().take_while(|line| line.index <= committed.index) {
                 self.committed.entry(line.index).or_insert(*line);
             }
         }
-        self.idle = moment
+        self.non_leaders = sample
             .nodes
             .iter()
-            .filter(|(id, seen)| seen.sight.is_some() && !led.contains_key(id))
+            .filter(|(id, node)| node.raft.is_some() && !leaders.contains_key(id))
             .map(|(id, _)| *id)
             .collect();
-        self.led = led;
-        self.known = self.committed.last_key_value().map(|(index, _)| *index);
+        self.leaders = leaders;
+        self.known_committed = self.committed.last_key_value().map(|(index, _)| *index);
         Ok(())
     }
 }

@@ -4,18 +4,18 @@
 //! content and the same predecessor on every node at all times.
 
 use super::Invariant;
-use crate::checker::Moment;
-use gslb_consensus::raft::simulation::Line;
+use crate::checker::ClusterSample;
+use gslb_consensus::raft::simulation::EntrySummary;
 use std::collections::BTreeMap;
 
 /// The ID of a log entry: the leader that wrote it, and its index.
-type Place = ((u64, u64), u64);
+type EntryId = ((u64, u64), u64);
 
 /// Tracks the content and the predecessor of every entry that was seen in any log.
 #[derive(Default)]
 pub(super) struct LogMatching {
-    content: BTreeMap<Place, (u32, u64)>,
-    before: BTreeMap<Place, ((u64, u64), u64)>,
+    content: BTreeMap<EntryId, (u32, u64)>,
+    predecessors: BTreeMap<EntryId, ((u64, u64), u64)>,
 }
 
 impl Invariant for LogMatching {
@@ -23,24 +23,25 @@ impl Invariant for LogMatching {
         "log matching"
     }
 
-    fn look(&mut self, moment: &Moment) -> Result<(), String> {
-        for (id, seen) in moment.nodes {
-            let Some(sight) = &seen.sight else { continue };
-            let mut before: Option<&Line> = None;
-            for line in &sight.log {
-                let place = (line.leader, line.index);
-                let (content, first) = *self.content.entry(place).or_insert((line.content, *id));
+    fn check_sample(&mut self, sample: &ClusterSample) -> Result<(), String> {
+        for (id, node) in sample.nodes {
+            let Some(raft) = &node.raft else { continue };
+            let mut before: Option<&EntrySummary> = None;
+            for line in &raft.log {
+                let entry_id = (line.leader, line.index);
+                let (content, first) = *self.content.entry(entry_id).or_insert((line.content, *id));
                 if content != line.content {
-                    return Err(format!("entry {place:?} differs on nodes {first} and {id}"));
+                    return Err(format!("entry {entry_id:?} differs on nodes {first} and {id}"));
                 }
                 if let Some(before) = before {
                     if before.index + 1 != line.index {
                         return Err(format!("node {id} has a hole after entry {}", before.index));
                     }
-                    let (leader, first) = *self.before.entry(place).or_insert((before.leader, *id));
+                    let (leader, first) =
+                        *self.predecessors.entry(entry_id).or_insert((before.leader, *id));
                     if leader != before.leader {
                         return Err(format!(
-                            "the predecessor of entry {place:?} differs on nodes {first} and {id}"
+                            "the predecessor of entry {entry_id:?} differs on nodes {first} and {id}"
                         ));
                     }
                 }

@@ -3,17 +3,17 @@
 
 use super::Invariant;
 use crate::checker::Published;
-use crate::endpoints::{Endpoints, Lot};
+use crate::endpoints::{Behavior, Endpoints};
 
 /// Tracks the endpoint that only one node cannot reach, and the last log index that was checked.
 pub(super) struct LoneProbingNode {
     endpoint: String,
-    judged: u64,
+    checked_index: u64,
 }
 
 impl LoneProbingNode {
     pub(super) fn new(endpoints: &Endpoints) -> Self {
-        Self { endpoint: endpoints.with(Lot::Hidden), judged: 0 }
+        Self { endpoint: endpoints.id_of(Behavior::Hidden), checked_index: 0 }
     }
 }
 
@@ -22,18 +22,22 @@ impl Invariant for LoneProbingNode {
         "lone probing node"
     }
 
-    fn published(&mut self, published: &Published) -> Result<(), String> {
+    fn check_published(&mut self, published: &Published) -> Result<(), String> {
         let state = published.state;
-        let new = state.health_transitions.newest().take_while(|of| of.index > self.judged);
-        let mut falls = new.filter(|of| !of.up && of.endpoint.as_str() == self.endpoint);
-        let by_one = falls.find(|of| of.votes.0 + of.votes.1 >= 3);
+        let new = state
+            .health_transitions
+            .newest()
+            .take_while(|transition| transition.index > self.checked_index);
+        let mut falls = new
+            .filter(|transition| !transition.up && transition.endpoint.as_str() == self.endpoint);
+        let by_one = falls.find(|transition| transition.votes.0 + transition.votes.1 >= 3);
         if let Some(transition) = by_one {
             return Err(format!(
                 "node {}: the endpoint went down although only one node cannot reach it: {transition:?}",
                 published.node
             ));
         }
-        self.judged = self.judged.max(state.index);
+        self.checked_index = self.checked_index.max(state.index);
         Ok(())
     }
 }

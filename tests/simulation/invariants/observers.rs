@@ -40,13 +40,13 @@ impl Invariant for Observers {
         "observers"
     }
 
-    fn published(&mut self, published: &Published) -> Result<(), String> {
+    fn check_published(&mut self, published: &Published) -> Result<(), String> {
         let state = published.state;
         if published.is_observer {
             return if state.index > 0 { self.compare(state) } else { Ok(()) };
         }
         let at = state.revision();
-        self.agreed.entry(at).or_insert_with(|| Serving::of(state).state().clone());
+        self.agreed.entry(at).or_insert_with(|| Serving::from_state(state).state().clone());
         self.early.remove(&at).map_or(Ok(()), |early| self.compare(&early))
     }
 
@@ -58,7 +58,9 @@ impl Invariant for Observers {
         self.compare(&state)?;
         match self.agreed.last_key_value().map(|(newest, _)| *newest) {
             Some(newest) if newest == state.revision() => Ok(()),
-            other => Err(format!("the observer ends at {}, the members at {other:?}", state.revision())),
+            other => {
+                Err(format!("the observer ends at {}, the members at {other:?}", state.revision()))
+            }
         }
     }
 }

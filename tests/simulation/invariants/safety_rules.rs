@@ -1,12 +1,12 @@
 //! Checks rules that must hold for every state and every membership, regardless of the commands that clients sent.
 
 use super::Invariant;
-use crate::checker::{Moment, Published};
+use crate::checker::{ClusterSample, Published};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How recently a voter must have been seen running to count as reachable, in ms. The leader removes a voter only if a
 /// majority of the remaining voters is reachable, and a change may be delayed while it waits for that majority.
-const HEARD_MS: u64 = 15_000;
+const REACHABLE_MS: u64 = 15_000;
 
 /// Tracks the voters according to the latest leader, and the time at which each node was last seen running.
 ///
@@ -22,26 +22,26 @@ pub(super) struct SafetyRules {
 }
 
 impl SafetyRules {
-    fn change(&mut self, voters: BTreeSet<u64>, at_ms: u64) -> Result<(), String> {
+    fn check_voter_change(&mut self, voters: BTreeSet<u64>, at_ms: u64) -> Result<(), String> {
         let before = std::mem::replace(&mut self.voters, voters);
         let now = &self.voters;
         if before.is_empty() {
             return Ok(());
         }
-        let gone: Vec<u64> = before.difference(now).copied().collect();
-        let new: Vec<u64> = now.difference(&before).copied().collect();
+        let removed: Vec<u64> = before.difference(now).copied().collect();
+        let added: Vec<u64> = now.difference(&before).copied().collect();
         if now.is_empty() {
             return Err("there is no voter".to_owned());
         }
-        if gone.is_empty() {
+        if removed.is_empty() {
             return Ok(());
         }
-        let heard = |id: &&u64| {
-            self.seen_ms.get(id).is_some_and(|seen| at_ms.saturating_sub(*seen) <= HEARD_MS)
+        let is_reachable = |id: &&u64| {
+            self.seen_ms.get(id).is_some_and(|seen| at_ms.saturating_sub(*seen) <= REACHABLE_MS)
         };
-        if now.iter().filter(heard).count() <= now.len() / 2 {
+        if now.iter().filter(is_reachable).count() <= now.len() / 2 {
             return Err(format!(
-                "voters {gone:?} were removed and {new:?} added, but too few of {now:?} were recently reachable"
+                "voters {removed:?} were removed and {added:?} added, but too few of {now:?} were recently reachable"
             ));
         }
         Ok(())
@@ -53,33 +53,35 @@ impl Invariant for SafetyRules {
         "safety rules"
     }
 
-    fn look(&mut self, moment: &Moment) -> Result<(), String> {
+    fn check_sample(&mut self, sample: &ClusterSample) -> Result<(), String> {
         let mut leader = None;
-        for (id, seen) in moment.nodes {
-            let Some(sight) = &seen.sight else { continue };
-            self.seen_ms.insert(*id, moment.at_ms);
+        for (id, seen) in sample.nodes {
+            let Some(raft) = &seen.raft else { continue };
+            self.seen_ms.insert(*id, sample.at_ms);
             // Use only the latest leader's view, because only the leader changes the membership.
-            if !sight.leads || sight.vote < self.vote {
+            if !raft.leads || raft.vote < self.vote {
                 continue;
             }
-            leader = Some(sight);
-            self.vote = sight.vote;
+            leader = Some(raft);
+            self.vote = raft.vote;
         }
         // In a joint configuration, the last set of voters is the target of the change.
-        if let Some(voters) = leader.and_then(|sight| sight.voters.last())
+        if let Some(voters) = leader.and_then(|raft| raft.voters.last())
             && *voters != self.voters
         {
-            self.change(voters.clone(), moment.at_ms)?;
+            self.check_voter_change(voters.clone(), sample.at_ms)?;
         }
         Ok(())
     }
 
-    fn published(&mut self, published: &Published) -> Result<(), String> {
+    fn check_published(&mut self, published: &Published) -> Result<(), String> {
         let state = published.state;
         let node = published.node;
-        for (target, one) in state.overrides.iter() {
-            if one.expires_ms.is_some_and(|at| at <= state.time_ms) {
-                return Err(format!("on node {node} the override on {target} remains after its expiry"));
+        for (target, entry) in state.overrides.iter() {
+            if entry.expires_ms.is_some_and(|at| at <= state.time_ms) {
+                return Err(format!(
+                    "on node {node} the override on {target} remains after its expiry"
+                ));
             }
         }
         if let Some(at) = state.drills.next_ms().filter(|at| *at <= state.time_ms) {
@@ -98,7 +100,9 @@ impl Invariant for SafetyRules {
             .flat_map(|votes| votes.keys())
             .find(|id| !state.nodes.contains_key(id))
         {
-            return Err(format!("on node {node} the vote of {id} counts, although that node is not a member"));
+            return Err(format!(
+                "on node {node} the vote of {id} counts, although that node is not a member"
+            ));
         }
         Ok(())
     }

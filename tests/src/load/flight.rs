@@ -6,29 +6,29 @@ const SLOTS: usize = 2048;
 
 /// The outstanding queries on one socket, by message ID.
 #[derive(Clone, Debug)]
-pub struct Flight {
+pub struct InFlight {
     slots: Vec<Slot>,
     next: u16,
-    open: usize,
+    outstanding: usize,
 }
 
 /// One outstanding query. The slot is free if `sent_ns` is 0.
 #[derive(Clone, Copy, Debug, Default)]
 struct Slot {
     sent_ns: u64,
-    mark: u64,
+    fingerprint: u64,
     id: u16,
 }
 
-impl Default for Flight {
+impl Default for InFlight {
     fn default() -> Self {
-        Self { slots: vec![Slot::default(); SLOTS], next: 0, open: 0 }
+        Self { slots: vec![Slot::default(); SLOTS], next: 0, outstanding: 0 }
     }
 }
 
-impl Flight {
-    pub fn open(&self) -> usize {
-        self.open
+impl InFlight {
+    pub fn outstanding(&self) -> usize {
+        self.outstanding
     }
 
     pub fn next_id(&self) -> u16 {
@@ -39,13 +39,13 @@ impl Flight {
     /// question.
     ///
     /// Returns the number of queries that now count as lost: 1 if the slot was still in use, otherwise 0.
-    pub fn send(&mut self, now_ns: u64, mark: u64) -> u64 {
+    pub fn send(&mut self, now_ns: u64, fingerprint: u64) -> u64 {
         let id = self.next;
         self.next = id.wrapping_add(1);
         let slot = &mut self.slots[usize::from(id) % SLOTS];
         let lost = slot.sent_ns != 0;
-        *slot = Slot { sent_ns: now_ns, mark, id };
-        self.open += usize::from(!lost);
+        *slot = Slot { sent_ns: now_ns, fingerprint, id };
+        self.outstanding += usize::from(!lost);
         u64::from(lost)
     }
 
@@ -54,20 +54,20 @@ impl Flight {
         for _ in 0..count {
             self.next = self.next.wrapping_sub(1);
             self.slots[usize::from(self.next) % SLOTS] = Slot::default();
-            self.open -= 1;
+            self.outstanding -= 1;
         }
     }
 
     /// Removes the query that matches a response's ID and fingerprint, and returns its send time. Returns `None` if no
     /// query matches.
-    pub fn answer(&mut self, id: u16, mark: u64) -> Option<u64> {
+    pub fn answer(&mut self, id: u16, fingerprint: u64) -> Option<u64> {
         let slot = &mut self.slots[usize::from(id) % SLOTS];
-        if slot.sent_ns == 0 || slot.id != id || slot.mark != mark {
+        if slot.sent_ns == 0 || slot.id != id || slot.fingerprint != fingerprint {
             return None;
         }
         let sent_ns = slot.sent_ns;
         *slot = Slot::default();
-        self.open -= 1;
+        self.outstanding -= 1;
         Some(sent_ns)
     }
 
@@ -78,7 +78,7 @@ impl Flight {
             *slot = Slot::default();
             lost += 1;
         }
-        self.open -= lost;
+        self.outstanding -= lost;
         lost as u64
     }
 }
@@ -88,38 +88,38 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_needs_the_id_and_the_question_of_its_query() {
-        let mut flight = Flight::default();
+    fn answer_must_match_id_and_question() {
+        let mut flight = InFlight::default();
         assert_eq!(flight.next_id(), 0);
         assert_eq!(flight.send(10, 77), 0);
         assert_eq!(flight.send(20, 78), 0);
-        assert_eq!((flight.open(), flight.next_id()), (2, 2));
+        assert_eq!((flight.outstanding(), flight.next_id()), (2, 2));
         assert_eq!(flight.answer(0, 78), None);
         assert_eq!(flight.answer(SLOTS as u16, 77), None, "another id of the same slot");
         assert_eq!(flight.answer(0, 77), Some(10));
         assert_eq!(flight.answer(0, 77), None, "answered twice");
-        assert_eq!(flight.open(), 1);
+        assert_eq!(flight.outstanding(), 1);
     }
 
     #[test]
-    fn what_the_kernel_did_not_take_was_not_sent() {
-        let mut flight = Flight::default();
+    fn taken_back_queries_are_forgotten() {
+        let mut flight = InFlight::default();
         for n in 1..=3 {
             flight.send(n, n);
         }
         flight.take_back(2);
-        assert_eq!((flight.open(), flight.next_id()), (1, 1));
+        assert_eq!((flight.outstanding(), flight.next_id()), (1, 1));
         assert_eq!(flight.answer(1, 2), None);
     }
 
     #[test]
-    fn old_queries_are_given_up_and_a_taken_slot_counts_as_lost() {
-        let mut flight = Flight::default();
+    fn expired_and_overwritten_queries_count_as_lost() {
+        let mut flight = InFlight::default();
         let lost: u64 = (1..=SLOTS as u64 + 5).map(|n| flight.send(n, 0)).sum();
-        assert_eq!((lost, flight.open()), (5, SLOTS));
+        assert_eq!((lost, flight.outstanding()), (5, SLOTS));
         assert_eq!(flight.expire(11), 5);
-        assert_eq!(flight.open(), SLOTS - 5);
+        assert_eq!(flight.outstanding(), SLOTS - 5);
         assert_eq!(flight.expire(u64::MAX), SLOTS as u64 - 5);
-        assert_eq!(flight.open(), 0);
+        assert_eq!(flight.outstanding(), 0);
     }
 }

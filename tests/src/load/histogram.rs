@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_value_lies_in_a_bucket_that_reaches_little_above_it() {
+    fn bucket_upper_bound_is_close_to_value() {
         let mut value = 1_u64;
         while value < u64::MAX / 3 {
             for near in [value - 1, value, value + 1] {
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn buckets_follow_each_other_without_a_gap() {
+    fn buckets_are_contiguous() {
         for number in 0..(BUCKETS as u64 - 1) {
             assert_eq!(bucket(top(number)) as u64, number);
             assert_eq!(bucket(top(number) + 1) as u64, number + 1);
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn quantiles_are_those_of_the_values() {
+    fn quantiles_match_recorded_values() {
         let mut all = Histogram::default();
         assert_eq!(all.quantile(0.5), 0);
         let (mut even, mut odd) = (Histogram::default(), Histogram::default());

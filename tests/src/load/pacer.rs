@@ -18,8 +18,8 @@ impl Pacer {
 
     /// Returns the number of queries that are due at `now_ns` and have not been sent.
     pub fn due(&self, now_ns: u64) -> u64 {
-        let Some(passed) = now_ns.checked_sub(self.start_ns) else { return 0 };
-        let slots = u128::from(passed) * u128::from(self.rate) / 1_000_000_000;
+        let Some(elapsed_ns) = now_ns.checked_sub(self.start_ns) else { return 0 };
+        let slots = u128::from(elapsed_ns) * u128::from(self.rate) / 1_000_000_000;
         (slots as u64 + 1).saturating_sub(self.sent)
     }
 
@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_is_followed_by_no_burst() {
+    fn no_burst_after_a_pause() {
         let mut pacer = Pacer::new(1_000, 0);
         pacer.sent(1);
         pacer.pause(50_000_000);

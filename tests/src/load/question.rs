@@ -18,9 +18,9 @@ pub fn end(message: &[u8]) -> Option<usize> {
 }
 
 /// Returns an FNV-1a hash of a message's question. A response has the same fingerprint as its query.
-pub fn mark(message: &[u8]) -> Option<u64> {
+pub fn fingerprint(message: &[u8]) -> Option<u64> {
     let question = message.get(HEADER..end(message)?)?;
-    let step = |mark: u64, byte: &u8| (mark ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
+    let step = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     Some(question.iter().fold(0xcbf2_9ce4_8422_2325, step))
 }
 
@@ -44,10 +44,10 @@ mod tests {
     }
 
     #[test]
-    fn questions_that_differ_have_marks_that_differ() {
-        let marks = [&b"\x01a\x00\x00\x01\x00\x01"[..], b"\x01b\x00\x00\x01\x00\x01"]
-            .map(|question| mark(&message(question)));
-        assert!(marks[0].is_some() && marks[0] != marks[1]);
-        assert_eq!(mark(&message(b"\x01a\x00\x00\x01\x00\x01more")), marks[0]);
+    fn different_questions_have_different_fingerprints() {
+        let fingerprints = [&b"\x01a\x00\x00\x01\x00\x01"[..], b"\x01b\x00\x00\x01\x00\x01"]
+            .map(|question| fingerprint(&message(question)));
+        assert!(fingerprints[0].is_some() && fingerprints[0] != fingerprints[1]);
+        assert_eq!(fingerprint(&message(b"\x01a\x00\x00\x01\x00\x01more")), fingerprints[0]);
     }
 }

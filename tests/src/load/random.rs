@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_gives_the_same_numbers_and_they_spread() {
+    fn sequence_is_reproducible_and_uniform() {
         let mut first = Random::new(7);
         let mut second = first.clone();
         let mut seen = [0; 10];

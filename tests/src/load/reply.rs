@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_query_is_not_answered() {
+    fn invalid_query_is_not_answered() {
         let mut buffer = [0; 600];
         let length = Template::new("a.example.").write(1, &mut Random::new(1), &mut buffer);
         assert_eq!(reply(&mut buffer, length - 1), None);

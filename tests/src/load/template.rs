@@ -3,9 +3,9 @@
 use crate::load::question::HEADER;
 use crate::load::random::Random;
 
-pub const LONGEST: usize = 512;
+pub const QUERY_BYTES_MAX: usize = 512;
 /// Length of a random label.
-const DRAWN: usize = 12;
+const RANDOM_LABEL_LENGTH: usize = 12;
 /// The EDNS option code of ECS (RFC 7871).
 const SUBNET: u16 = 8;
 
@@ -37,7 +37,7 @@ impl Template {
 
     /// Creates a template that queries a new random label below `parent` each time, so that no cache can help.
     pub fn below(parent: &str) -> Self {
-        let template = Self::new(&format!("{}.{parent}", "x".repeat(DRAWN)));
+        let template = Self::new(&format!("{}.{parent}", "x".repeat(RANDOM_LABEL_LENGTH)));
         Self { label: Some(HEADER + 1), ..template }
     }
 
@@ -54,30 +54,33 @@ impl Template {
 
     /// Sets the DO bit, which requests DNSSEC signatures.
     pub fn dnssec(self) -> Self {
-        let mut with = self.edns();
-        let at = with.options.expect("edns() has set it");
-        with.bytes[at - 2] |= 0x80;
-        with
+        let mut template = self.edns();
+        let at = template.options.expect("edns() has set it");
+        template.bytes[at - 2] |= 0x80;
+        template
     }
 
     pub fn option(self, code: u16, data: &[u8]) -> Self {
-        let mut with = self.edns();
+        let mut template = self.edns();
         let length = u16::try_from(data.len()).expect("a short option");
-        with.bytes.extend(code.to_be_bytes());
-        with.bytes.extend(length.to_be_bytes());
-        with.bytes.extend(data);
-        let at = with.options.expect("edns() has set it");
-        let all = u16::try_from(with.bytes.len() - at - 2).expect("a short query");
-        with.bytes[at..at + 2].copy_from_slice(&all.to_be_bytes());
-        assert!(with.bytes.len() <= LONGEST, "a query of at most {LONGEST} bytes");
-        with
+        template.bytes.extend(code.to_be_bytes());
+        template.bytes.extend(length.to_be_bytes());
+        template.bytes.extend(data);
+        let at = template.options.expect("edns() has set it");
+        let all = u16::try_from(template.bytes.len() - at - 2).expect("a short query");
+        template.bytes[at..at + 2].copy_from_slice(&all.to_be_bytes());
+        assert!(
+            template.bytes.len() <= QUERY_BYTES_MAX,
+            "a query of at most {QUERY_BYTES_MAX} bytes"
+        );
+        template
     }
 
     /// Adds an ECS option with a new random IPv4 /24 in each query.
     pub fn subnet(self) -> Self {
-        let mut with = self.option(SUBNET, &[0, 1, 24, 0, 0, 0, 0]);
-        with.prefix = Some(with.bytes.len() - 3);
-        with
+        let mut template = self.option(SUBNET, &[0, 1, 24, 0, 0, 0, 0]);
+        template.prefix = Some(template.bytes.len() - 3);
+        template
     }
 
     /// Writes the query with the given ID into `out`, and returns its length.
@@ -87,7 +90,7 @@ impl Template {
         out[..2].copy_from_slice(&id.to_be_bytes());
         if let Some(at) = self.label {
             let mut bits = random.draw();
-            for letter in &mut out[at..at + DRAWN] {
+            for letter in &mut out[at..at + RANDOM_LABEL_LENGTH] {
                 *letter = b'a' + (bits % 26) as u8;
                 bits /= 26;
             }
@@ -108,13 +111,13 @@ mod tests {
     use hickory_proto::rr::rdata::opt::{EdnsCode, EdnsOption};
 
     fn written(template: &Template, random: &mut Random) -> Message {
-        let mut out = [0; LONGEST];
+        let mut out = [0; QUERY_BYTES_MAX];
         let length = template.write(4711, random, &mut out);
         Message::from_vec(&out[..length]).unwrap()
     }
 
     #[test]
-    fn a_plain_query_reads_as_it_was_meant() {
+    fn plain_query_is_well_formed() {
         let message = written(&Template::new("s1.load.example."), &mut Random::new(1));
         assert_eq!((message.metadata.id, message.queries.len()), (4711, 1));
         assert_eq!(message.queries[0].to_string(), "s1.load.example. IN A");
@@ -122,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drawn_label_differs_each_time() {
+    fn random_label_differs_each_time() {
         let (template, mut random) = (Template::below("load.example."), Random::new(1));
         let names = [0, 1].map(|_| written(&template, &mut random).queries[0].name().to_string());
         assert_ne!(names[0], names[1]);
@@ -130,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drawn_subnet_differs_each_time_and_is_unicast() {
+    fn random_subnet_varies_and_is_unicast() {
         let (template, mut random) = (Template::new("a.example.").subnet(), Random::new(1));
         let mut seen = std::collections::BTreeSet::new();
         for _ in 0..200 {
@@ -148,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn many_options_stand_in_one_opt_record() {
+    fn options_share_one_opt_record() {
         let mut template = Template::new("a.example.");
         for code in 65_001..65_011 {
             template = template.option(code, &[1, 2, 3]);

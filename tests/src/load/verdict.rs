@@ -16,7 +16,7 @@ pub enum Expected {
 impl Expected {
     /// Returns whether a message is an authoritative, untruncated response of the expected kind. The caller checks the
     /// question separately.
-    pub fn fits(self, message: &[u8]) -> bool {
+    pub fn matches(self, message: &[u8]) -> bool {
         let Some(&[high, low, _, _, an_high, an_low]) = message.get(2..8) else { return false };
         // The QR and AA bits must be set, and the TC bit clear.
         let whole = high & 0b1000_0110 == 0b1000_0100;
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_fits_by_its_flags_and_its_records() {
+    fn matching_checks_flags_and_record_count() {
         let message = |high: u8, low: u8, records: u8| [0, 1, high, low, 0, 1, 0, records];
         for (high, low, records, has_records, no_name) in [
             (0x84, 0, 1, true, false),
@@ -62,27 +62,27 @@ mod tests {
             (0x04, 0, 1, false, false),
         ] {
             let message = message(high, low, records);
-            assert_eq!(Expected::Records.fits(&message), has_records, "{message:?}");
-            assert_eq!(Expected::NoSuchName.fits(&message), no_name, "{message:?}");
+            assert_eq!(Expected::Records.matches(&message), has_records, "{message:?}");
+            assert_eq!(Expected::NoSuchName.matches(&message), no_name, "{message:?}");
         }
-        assert!(!Expected::Records.fits(&[0, 1, 0x84]));
+        assert!(!Expected::Records.matches(&[0, 1, 0x84]));
     }
 
     #[test]
-    fn an_address_fits_if_it_is_one_of_those_expected() {
+    fn one_of_matches_only_listed_addresses() {
         let answer = |kind: u8, address: [u8; 4]| {
             let head = [0, 1, 0x84, 0, 0, 1, 0, 1, 0, 0, 0, 0, 1, b'a', 0, 0, 1, 0, 1];
             let record = [0xc0, 12, 0, kind, 0, 1, 0, 0, 0, 30, 0, 4];
             [&head[..], &record, &address].concat()
         };
         let expected = Expected::OneOf(&[[192, 0, 2, 1], [192, 0, 2, 2]]);
-        assert!(expected.fits(&answer(1, [192, 0, 2, 2])));
-        assert!(!expected.fits(&answer(1, [192, 0, 2, 3])));
-        assert!(!expected.fits(&answer(16, [192, 0, 2, 2])));
+        assert!(expected.matches(&answer(1, [192, 0, 2, 2])));
+        assert!(!expected.matches(&answer(1, [192, 0, 2, 3])));
+        assert!(!expected.matches(&answer(16, [192, 0, 2, 2])));
         let whole = answer(1, [192, 0, 2, 2]);
-        assert!(!expected.fits(&whole[..whole.len() - 1]));
+        assert!(!expected.matches(&whole[..whole.len() - 1]));
         let mut servfail = whole;
         servfail[3] = 2;
-        assert!(!expected.fits(&servfail));
+        assert!(!expected.matches(&servfail));
     }
 }

@@ -10,7 +10,7 @@ pub const RELEASED: [&str; 3] = ["cefa029", "f06c8e3", "b4a7068"];
 pub const ALL_RELEASES: &str = "GSLB_TEST_ALL_RELEASES";
 
 /// Returns the directory in which `cargo verify` caches the binaries of a release.
-pub fn folder(commit: &str) -> PathBuf {
+pub fn directory(commit: &str) -> PathBuf {
     programs::target().0.join("released").join(commit)
 }
 
@@ -23,7 +23,7 @@ pub fn release(commit: &str) -> Result<Programs, String> {
     if RELEASED.last() != Some(&commit) && std::env::var_os(ALL_RELEASES).is_none() {
         return Err("it is not the newest release (cargo verify --released tries all)".to_owned());
     }
-    let programs = Programs::in_folder(folder(commit));
+    let programs = Programs::in_directory(directory(commit));
     if programs.node().is_file() {
         return Ok(programs);
     }

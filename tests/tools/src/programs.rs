@@ -13,8 +13,8 @@ impl Programs {
         Self(built().to_owned())
     }
 
-    pub fn in_folder(folder: PathBuf) -> Self {
-        Self(folder)
+    pub fn in_directory(directory: PathBuf) -> Self {
+        Self(directory)
     }
 
     pub fn node(&self) -> PathBuf {
@@ -41,8 +41,8 @@ pub fn gslbctl() -> PathBuf {
 /// Returns the host's target triple.
 pub fn platform() -> String {
     let rustc = std::env::var_os("RUSTC").unwrap_or("rustc".into());
-    let told = Command::new(rustc).arg("-vV").output().expect("rustc can be started");
-    let text = String::from_utf8_lossy(&told.stdout).into_owned();
+    let output = Command::new(rustc).arg("-vV").output().expect("rustc can be started");
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let target = text.lines().find_map(|line| line.strip_prefix("host: "));
     target.expect("rustc names its target").to_owned()
 }
@@ -65,10 +65,13 @@ pub fn cargo() -> Command {
 pub fn target() -> (PathBuf, String) {
     // This binary is at `TARGET/PROFILE/PROGRAM` or `TARGET/PROFILE/deps/TEST`.
     let this = std::env::current_exe().expect("the path of this binary is known");
-    let is_test = this.parent().is_some_and(|folder| folder.ends_with("deps"));
-    let folder = this.ancestors().nth(1 + usize::from(is_test)).expect("the binary is in a profile directory");
-    let target = folder.parent().expect("the profile directory is in the target directory");
-    let profile = folder.file_name().expect("a profile has a name");
+    let is_test = this.parent().is_some_and(|directory| directory.ends_with("deps"));
+    let directory = this
+        .ancestors()
+        .nth(1 + usize::from(is_test))
+        .expect("the binary is in a profile directory");
+    let target = directory.parent().expect("the profile directory is in the target directory");
+    let profile = directory.file_name().expect("a profile has a name");
     (target.to_owned(), profile.to_string_lossy().into_owned())
 }
 
@@ -76,8 +79,8 @@ pub fn target() -> (PathBuf, String) {
 ///
 /// The binaries belong to another package, so cargo does not pass their paths to the test.
 fn built() -> &'static Path {
-    static FOLDER: OnceLock<PathBuf> = OnceLock::new();
-    FOLDER.get_or_init(|| {
+    static DIRECTORY: OnceLock<PathBuf> = OnceLock::new();
+    DIRECTORY.get_or_init(|| {
         let (target, profile) = target();
         if std::env::var_os(ARE_BUILT).is_some() {
             return target.join(profile);
@@ -113,12 +116,12 @@ pub fn find(name: &str) -> Option<PathBuf> {
     std::env::split_paths(&path)
         .chain(["/usr/sbin", "/usr/local/sbin", "/sbin"].map(PathBuf::from))
         .chain([python_environment().join("bin")])
-        .map(|folder| folder.join(name))
+        .map(|directory| directory.join(name))
         .find(|path| path.is_file())
 }
 
 /// Returns the path of libfaketime, which falsifies a process's clock, or `None` if it is not installed.
-pub fn wrong_clock() -> Option<PathBuf> {
+pub fn libfaketime() -> Option<PathBuf> {
     let arch = std::env::consts::ARCH;
     let path = format!("/usr/lib/{arch}-linux-gnu/faketime/libfaketimeMT.so.1");
     Some(PathBuf::from(path)).filter(|path| path.is_file())
@@ -130,27 +133,27 @@ pub fn missing(names: &[&str]) -> Option<String> {
     (!missing.is_empty()).then(|| format!("not installed: {}", missing.join(", ")))
 }
 
-pub fn test() -> String {
+pub fn current_test_name() -> String {
     std::thread::current().name().expect("a test's thread is named after the test").to_owned()
 }
 
 /// Reports the current test as skipped and returns `None` if any of these programs is not installed.
 pub fn need(names: &[&str]) -> Option<()> {
-    let why = missing(names);
-    why.iter().for_each(|why| skip(&test(), why));
-    why.is_none().then_some(())
+    let reason = missing(names);
+    reason.iter().for_each(|reason| skip(&current_test_name(), reason));
+    reason.is_none().then_some(())
 }
 
 /// Reports the current test as skipped and returns `None` if libfaketime is not installed.
-pub fn need_wrong_clock() -> Option<()> {
-    if wrong_clock().is_none() {
-        skip(&test(), "not installed: faketime");
+pub fn need_libfaketime() -> Option<()> {
+    if libfaketime().is_none() {
+        skip(&current_test_name(), "not installed: faketime");
     }
-    wrong_clock().map(drop)
+    libfaketime().map(drop)
 }
 
 /// Prints that a test was skipped. Writes directly to stderr, to bypass the capture of test output.
-pub fn skip(test: &str, why: &str) {
+pub fn skip(test: &str, reason: &str) {
     use std::io::Write as _;
-    let _ = writeln!(std::io::stderr(), "SKIPPED {test}: {why}");
+    let _ = writeln!(std::io::stderr(), "SKIPPED {test}: {reason}");
 }

@@ -13,15 +13,15 @@ pub fn data(path: &str) -> PathBuf {
 
 /// Returns all files below `directory` (relative to the root) whose name ends in `suffix`, sorted. Build output is
 /// excluded.
-pub fn files(folder: &str, suffix: &str) -> Vec<PathBuf> {
+pub fn files(directory: &str, suffix: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    collect(&root().join(folder), suffix, &mut found);
+    collect(&root().join(directory), suffix, &mut found);
     found.sort();
     found
 }
 
-fn collect(folder: &Path, suffix: &str, found: &mut Vec<PathBuf>) {
-    let Ok(entries) = std::fs::read_dir(folder) else { return };
+fn collect(directory: &Path, suffix: &str, found: &mut Vec<PathBuf>) {
+    let Ok(entries) = std::fs::read_dir(directory) else { return };
     for entry in entries.flatten() {
         let path = entry.path();
         let name = entry.file_name();
@@ -36,6 +36,6 @@ fn collect(folder: &Path, suffix: &str, found: &mut Vec<PathBuf>) {
 }
 
 /// Formats a path relative to the workspace root, for messages.
-pub fn shown(path: &Path) -> String {
+pub fn relative_path(path: &Path) -> String {
     path.strip_prefix(root()).unwrap_or(path).display().to_string()
 }

@@ -10,11 +10,11 @@ use rcgen::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::issued::{AdminFiles, NodeCard, NodeFiles};
+use super::issued::{AdminFiles, NodeFiles, NodeMetadata};
 use super::issuing_key::NodeName;
 use crate::crypto::random;
 use crate::error::crypto;
-use crate::files::{PUBLIC, SECRET, finish_pair, make_folder, read, read_toml, write, write_toml};
+use crate::files::{PUBLIC, SECRET, finish_pair, make_dir, read, read_toml, write, write_toml};
 use crate::tls::peer::{member_host, role_uri};
 use crate::{IdentityError, Peer};
 
@@ -22,14 +22,14 @@ use crate::{IdentityError, Peer};
 pub(super) const BACKDATE: Duration = Duration::from_secs(24 * 3600);
 
 /// Lifetime of a node or operator certificate: five years.
-const LEAF_LIFE: Duration = Duration::from_secs(5 * 365 * 24 * 3600);
+const LEAF_LIFETIME: Duration = Duration::from_secs(5 * 365 * 24 * 3600);
 
-const AUTHORITY_LIFE: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
+const CA_LIFETIME: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
 
 /// Contents of `cluster.toml`, which is stored next to the CA key.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct ClusterCard {
+struct ClusterMetadata {
     cluster: String,
     cluster_uuid: String,
 }
@@ -52,7 +52,7 @@ impl Authority {
         let key = KeyPair::generate().map_err(crypto)?;
         // Path length 1 allows one intermediate CA: the issuing key, which signs node certificates.
         let name = format!("{cluster} gslb authority");
-        let params = signer_params(&name, &cluster_uuid, 1, AUTHORITY_LIFE);
+        let params = signer_params(&name, &cluster_uuid, 1, CA_LIFETIME);
         let cert = params.self_signed(&key).map_err(crypto)?;
         Ok(Self {
             cluster: cluster.to_owned(),
@@ -65,25 +65,27 @@ impl Authority {
     /// Writes `cluster.toml`, `ca.pem` and `ca.key` (mode 0600). Fails if the directory already has a CA key.
     pub fn save(&self, dir: &Path) -> Result<(), IdentityError> {
         if dir.join("ca.key").exists() {
-            let why =
+            let reason =
                 "a certificate authority already exists here; a new one would lock out its nodes";
-            return Err(IdentityError::broken(&dir.join("ca.key"), why));
+            return Err(IdentityError::broken(&dir.join("ca.key"), reason));
         }
-        let card =
-            ClusterCard { cluster: self.cluster.clone(), cluster_uuid: self.cluster_uuid.clone() };
-        make_folder(dir)?;
-        write_toml(dir, "cluster.toml", "", &card)?;
+        let metadata = ClusterMetadata {
+            cluster: self.cluster.clone(),
+            cluster_uuid: self.cluster_uuid.clone(),
+        };
+        make_dir(dir)?;
+        write_toml(dir, "cluster.toml", "", &metadata)?;
         write(dir, "ca.pem", &self.cert_pem, PUBLIC)?;
         write(dir, "ca.key", &self.key_pem, SECRET)
     }
 
     pub fn load(dir: &Path) -> Result<Self, IdentityError> {
-        let card: ClusterCard = read_toml(dir, "cluster.toml")?;
-        check_label(&card.cluster)?;
+        let metadata: ClusterMetadata = read_toml(dir, "cluster.toml")?;
+        check_label(&metadata.cluster)?;
         finish_pair(dir, "ca.pem", "ca.key")?;
         let authority = Self {
-            cluster: card.cluster,
-            cluster_uuid: card.cluster_uuid,
+            cluster: metadata.cluster,
+            cluster_uuid: metadata.cluster_uuid,
             cert_pem: read(dir, "ca.pem")?,
             key_pem: read(dir, "ca.key")?,
         };
@@ -130,7 +132,7 @@ impl Authority {
     ) -> Result<NodeFiles, IdentityError> {
         let params = member_params(&self.cluster, &self.cluster_uuid, peer, &node)?;
         let (cert_pem, key_pem) = self.issue(params, KeyPair::generate().map_err(crypto)?)?;
-        let card = NodeCard {
+        let metadata = NodeMetadata {
             cluster: self.cluster.clone(),
             cluster_uuid: self.cluster_uuid.clone(),
             node_id: node.id,
@@ -138,7 +140,7 @@ impl Authority {
             founder,
             observer: matches!(peer, Peer::Observer(_)),
         };
-        Ok(NodeFiles { card, ca_pem: self.cert_pem.clone(), cert_pem, key_pem })
+        Ok(NodeFiles { metadata, ca_pem: self.cert_pem.clone(), cert_pem, key_pem })
     }
 
     /// Issues an admin's identity. An admin has all permissions unless the replicated state restricts them.
@@ -171,7 +173,7 @@ impl Authority {
         mut params: CertificateParams,
         key: KeyPair,
     ) -> Result<(String, String), IdentityError> {
-        set_validity(&mut params, SystemTime::now(), LEAF_LIFE);
+        set_validity(&mut params, SystemTime::now(), LEAF_LIFETIME);
         let cert = params.signed_by(&key, &self.issuer()?).map_err(crypto)?;
         Ok((cert.pem(), key.serialize_pem()))
     }
@@ -194,15 +196,15 @@ fn operator_key() -> Result<KeyPair, IdentityError> {
 pub(super) fn signer_params(
     name: &str,
     cluster_uuid: &str,
-    below: u8,
-    life: Duration,
+    path_length: u8,
+    lifetime: Duration,
 ) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, name);
     params.distinguished_name.push(DnType::OrganizationName, cluster_uuid);
-    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(below));
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(path_length));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    set_validity(&mut params, SystemTime::now(), life);
+    set_validity(&mut params, SystemTime::now(), lifetime);
     params
 }
 
@@ -249,19 +251,19 @@ fn leaf_params(
     Ok(params)
 }
 
-pub(super) fn set_validity(params: &mut CertificateParams, now: SystemTime, life: Duration) {
+pub(super) fn set_validity(params: &mut CertificateParams, now: SystemTime, lifetime: Duration) {
     let since_epoch = now.duration_since(UNIX_EPOCH).unwrap_or(BACKDATE);
     let now = rcgen::date_time_ymd(1970, 1, 1) + since_epoch;
     params.not_before = now - BACKDATE;
-    params.not_after = now + life;
+    params.not_after = now + lifetime;
 }
 
 fn dns_san(name: &str) -> Result<SanType, IdentityError> {
     let rule = "is neither a host name nor an IP address";
-    let fits = !name.is_empty()
+    let is_valid = !name.is_empty()
         && name.len() <= 253
         && name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-' || b == b'.');
-    if !fits {
+    if !is_valid {
         return Err(IdentityError::Name { given: name.to_owned(), rule });
     }
     Ok(SanType::DnsName(name.try_into().map_err(crypto)?))
@@ -269,12 +271,12 @@ fn dns_san(name: &str) -> Result<SanType, IdentityError> {
 
 /// Checks that a cluster, node or operator name is a DNS label, because these names become part of host names.
 fn check_label(name: &str) -> Result<(), IdentityError> {
-    let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
-    let fits = (1..=63).contains(&name.len())
-        && name.bytes().all(inner)
+    let is_label_byte = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
+    let is_valid = (1..=63).contains(&name.len())
+        && name.bytes().all(is_label_byte)
         && !name.starts_with('-')
         && !name.ends_with('-');
-    if fits {
+    if is_valid {
         return Ok(());
     }
     let rule = "must be 1 to 63 lower-case letters, digits and hyphens, no hyphen at either end";
@@ -295,19 +297,19 @@ pub(crate) mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     /// Creates a second CA for the same cluster, as in a CA rotation.
-    pub(crate) fn successor(of: &Authority) -> Authority {
-        let other = Authority::create_for(&of.cluster, of.cluster_uuid.clone());
+    pub(crate) fn successor(previous: &Authority) -> Authority {
+        let other = Authority::create_for(&previous.cluster, previous.cluster_uuid.clone());
         other.unwrap()
     }
 
     pub(crate) fn authority(dir: &Path) -> Authority {
-        let made = Authority::create("prod").unwrap();
-        made.save(dir).unwrap();
+        let created = Authority::create("prod").unwrap();
+        created.save(dir).unwrap();
         Authority::load(dir).unwrap()
     }
 
     /// Creates a temporary directory with a CA in it.
-    pub(crate) fn lab() -> (tempfile::TempDir, Authority) {
+    pub(crate) fn temp_authority() -> (tempfile::TempDir, Authority) {
         let dir = tempfile::tempdir().unwrap();
         let authority = authority(&dir.path().join("ca"));
         (dir, authority)
@@ -321,8 +323,8 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn an_issued_node_knows_itself_and_its_certificate_says_so() {
-        let (dir, authority) = lab();
+    fn issued_node_identity_matches_its_certificate() {
+        let (dir, authority) = temp_authority();
         let node = dir.path().join("n3");
         let hosts = ["192.0.2.7".to_owned(), "api.example.net".to_owned()];
         authority.issue_node(3, "fra-1", true, &hosts).unwrap().save(&node).unwrap();
@@ -337,12 +339,12 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn an_observer_is_no_node_by_its_certificate_and_is_dialled_by_no_node() {
-        let (dir, authority) = lab();
-        let folder = dir.path().join("edge");
+    fn observer_certificate_has_observer_role() {
+        let (dir, authority) = temp_authority();
+        let node_dir = dir.path().join("edge");
         let hosts = ["192.0.2.7".to_owned()];
-        authority.issue_observer(4, "edge", &hosts).unwrap().save(&folder).unwrap();
-        let identity = Identity::load(&folder).unwrap();
+        authority.issue_observer(4, "edge", &hosts).unwrap().save(&node_dir).unwrap();
+        let identity = Identity::load(&node_dir).unwrap();
         assert!(identity.observer && !identity.founder);
         assert_eq!(identity.peer_of(&identity.tls().credentials.chain).unwrap(), Peer::Observer(4));
         identity.reload(SystemTime::now()).unwrap();
@@ -350,9 +352,9 @@ pub(crate) mod tests {
         let other = dir.path().join("n4");
         node(&authority, &other, 4);
         for name in ["node.pem", "node.key"] {
-            std::fs::copy(other.join(name), folder.join(name)).unwrap();
+            std::fs::copy(other.join(name), node_dir.join(name)).unwrap();
         }
-        let error = Identity::load(&folder).unwrap_err().to_string();
+        let error = Identity::load(&node_dir).unwrap_err().to_string();
         assert!(
             error.contains("it belongs to node 4, but identity.toml declares observer 4"),
             "{error}"
@@ -373,7 +375,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_second_authority_never_replaces_the_first() {
+    fn saving_never_overwrites_an_existing_ca() {
         let dir = tempfile::tempdir().unwrap();
         authority(dir.path());
         let error = Authority::create("prod").unwrap().save(dir.path()).unwrap_err();
@@ -381,7 +383,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn names_that_are_no_labels_are_refused() {
+    fn invalid_cluster_names_are_rejected() {
         for bad in ["", "-a", "a-", "A", "a.b", "a b", &"x".repeat(64)] {
             assert!(Authority::create(bad).is_err(), "{bad}");
         }

@@ -5,14 +5,14 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::IdentityError;
-use crate::files::{PUBLIC, SECRET, make_folder, replace_pair, write, write_toml};
-use crate::permissions::second_name;
+use crate::files::{PUBLIC, SECRET, make_dir, replace_pair, write, write_toml};
+use crate::permissions::link_or_copy;
 use crate::tls::node_tls::{CERTIFICATE, KEY};
 
 /// Contents of a node's `identity.toml`: the node's identity in human-readable form.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct NodeCard {
+pub(crate) struct NodeMetadata {
     pub(crate) cluster: String,
     /// The cluster's unique id, 32 hexadecimal digits.
     pub(crate) cluster_uuid: String,
@@ -28,7 +28,7 @@ pub(crate) struct NodeCard {
 
 /// A newly issued node identity that has not been written to disk yet.
 pub struct NodeFiles {
-    pub(crate) card: NodeCard,
+    pub(crate) metadata: NodeMetadata,
     pub(crate) ca_pem: String,
     pub(crate) cert_pem: String,
     pub(crate) key_pem: String,
@@ -37,18 +37,18 @@ pub struct NodeFiles {
 impl NodeFiles {
     /// Writes `identity.toml`, `ca.pem`, `node.pem` and `node.key` (mode 0600) to a directory.
     pub fn save(&self, dir: &Path) -> Result<(), IdentityError> {
-        make_folder(dir)?;
+        make_dir(dir)?;
         write(dir, "ca.pem", &self.ca_pem, PUBLIC)?;
         write(dir, CERTIFICATE, &self.cert_pem, PUBLIC)?;
         write(dir, KEY, &self.key_pem, SECRET)?;
         // `identity.toml` is written last, because its presence marks the directory as complete.
-        write_toml(dir, "identity.toml", "", &self.card)
+        write_toml(dir, "identity.toml", "", &self.metadata)
     }
 
     /// Writes `ca.pem`, and atomically replaces `node.pem` and `node.key` (mode 0600). A node running with this
     /// directory picks up the new files, and a crash leaves a matching pair.
     pub fn replace(&self, dir: &Path) -> Result<(), IdentityError> {
-        make_folder(dir)?;
+        make_dir(dir)?;
         write(dir, "ca.pem", &self.ca_pem, PUBLIC)?;
         replace_pair(dir, CERTIFICATE, &self.cert_pem, KEY, &self.key_pem)
     }
@@ -70,14 +70,14 @@ impl AdminFiles {
     /// For a user, the files are `user.key` and `user.pem`. The `admin.*` names are then links to them, because
     /// released versions wrote those names and scripts may use them.
     pub fn save(&self, dir: &Path) -> Result<(), IdentityError> {
-        make_folder(dir)?;
+        make_dir(dir)?;
         write(dir, "ca.pem", &self.ca_pem, PUBLIC)?;
         let [key, certificate] = if self.is_admin { ADMIN } else { USER };
         write(dir, key, &self.key_pem, SECRET)?;
         write(dir, certificate, &self.cert_pem, PUBLIC)?;
         if !self.is_admin {
             for (old, new) in ADMIN.into_iter().zip(USER) {
-                second_name(new, &dir.join(old))
+                link_or_copy(new, &dir.join(old))
                     .map_err(|error| IdentityError::broken(dir, error))?;
             }
         }

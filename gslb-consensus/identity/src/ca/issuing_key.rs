@@ -9,12 +9,12 @@ use rustls_pki_types::{CertificateDer, UnixTime};
 use serde::{Deserialize, Serialize};
 
 use super::authority::{member_params, set_validity, signer_params};
-use super::validity::span;
+use super::validity::validity_period;
 use crate::error::{crypto, refused};
 use crate::node::node_key::read_request;
 use crate::{Authority, ClusterKey, Identity, IdentityError, NodeKey, Peer};
 
-const ISSUING_LIFE: Duration = Duration::from_secs(2 * 365 * 24 * 3600);
+const ISSUING_KEY_LIFETIME: Duration = Duration::from_secs(2 * 365 * 24 * 3600);
 
 /// Purpose (associated data) of a sealed issuing key, so that no other secret can be mistaken for it.
 const PURPOSE: &str = "gslb issuing key 1";
@@ -43,7 +43,7 @@ impl Authority {
     pub fn make_issuing_key(&self) -> Result<IssuingKey, IdentityError> {
         let key = KeyPair::generate().map_err(crypto)?;
         let name = format!("{} gslb nodes", self.cluster());
-        let mut params = signer_params(&name, self.cluster_uuid(), 0, ISSUING_LIFE);
+        let mut params = signer_params(&name, self.cluster_uuid(), 0, ISSUING_KEY_LIFETIME);
         params.use_authority_key_identifier_extension = true;
         let cert = params.signed_by(&key, &self.issuer()?).map_err(crypto)?;
         Ok(IssuingKey {
@@ -64,9 +64,9 @@ impl IssuingKey {
         serde_json::from_slice(&key.open(PURPOSE, sealed)?).map_err(crypto)
     }
 
-    pub fn ends_s(&self) -> Result<i64, IdentityError> {
+    pub fn expires_at_s(&self) -> Result<i64, IdentityError> {
         let own = CertificateDer::from_pem_slice(self.cert_pem.as_bytes()).map_err(crypto)?;
-        Ok(span(&own)?.1)
+        Ok(validity_period(&own)?.1)
     }
 
     /// Signs a node's certificate signing request (CSR). Returns the node's certificate and the issuing certificate as
@@ -79,20 +79,20 @@ impl IssuingKey {
         node: &NodeName,
         request_pem: &str,
         now: SystemTime,
-        life: Duration,
+        lifetime: Duration,
     ) -> Result<String, IdentityError> {
         let public_key = read_request(request_pem)?;
         let peer = Peer::Node(node.id);
         let mut params = member_params(&self.cluster, &self.cluster_uuid, &peer, node)?;
         let since_epoch = now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-        let ends_s = u64::try_from(self.ends_s()?).unwrap_or(0);
-        let left = Duration::from_secs(ends_s).saturating_sub(since_epoch);
-        if left.is_zero() {
-            let why =
+        let ends_s = u64::try_from(self.expires_at_s()?).unwrap_or(0);
+        let remaining = Duration::from_secs(ends_s).saturating_sub(since_epoch);
+        if remaining.is_zero() {
+            let reason =
                 "the nodes' signing key has expired: create a new one with gslbctl cluster issuer";
-            return Err(refused(why));
+            return Err(refused(reason));
         }
-        set_validity(&mut params, now, life.min(left));
+        set_validity(&mut params, now, lifetime.min(remaining));
         let key = KeyPair::from_pem(&self.key_pem).map_err(crypto)?;
         let issuer = Issuer::from_ca_cert_pem(&self.cert_pem, key).map_err(crypto)?;
         let cert = params.signed_by(&public_key, &issuer).map_err(crypto)?;
@@ -104,12 +104,12 @@ impl Identity {
     /// Checks that the nodes would accept a certificate signed now with the given issuing key.
     pub fn check_issuing(&self, key: &IssuingKey, now: SystemTime) -> Result<(), IdentityError> {
         let node = NodeName { id: self.node_id, name: self.name.clone(), hosts: Vec::new() };
-        let signed = key.sign(&node, &NodeKey::create()?.request()?, now, ISSUING_LIFE)?;
+        let signed = key.sign(&node, &NodeKey::create()?.request()?, now, ISSUING_KEY_LIFETIME)?;
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(signed.as_bytes()).collect();
         let chain = chain.map_err(crypto)?;
         // Verify at the expiry time, when the whole chain is valid if it ever is. The clock of the machine that created
         // the key may be ahead.
-        let ends_s = u64::try_from(key.ends_s()?).unwrap_or(0);
+        let ends_s = u64::try_from(key.expires_at_s()?).unwrap_or(0);
         let at = UnixTime::since_unix_epoch(Duration::from_secs(ends_s));
         self.tls().credentials.check_chain(&chain, at)?;
         self.peer_of(&chain).map(drop)

@@ -15,16 +15,16 @@ use crate::{Authority, IdentityError};
 
 const OLD_KEY: &str = "ca.key.old";
 
-const END: &str = "-----END CERTIFICATE-----";
+const PEM_END: &str = "-----END CERTIFICATE-----";
 
 impl Authority {
     /// Creates a new CA that replaces the CA in `dir`, and saves it there. `ca.pem` then contains both certificates.
     pub fn succeed(dir: &Path) -> Result<Self, IdentityError> {
         let old = Self::load(dir)?;
         if certificates(&old.cert_pem).len() > 1 {
-            let why = "a change to a new authority is already in progress: finish it first (cluster \
+            let reason = "a change to a new authority is already in progress: finish it first (cluster \
                        successor --retire)";
-            return Err(IdentityError::broken(&dir.join("ca.pem"), why));
+            return Err(IdentityError::broken(&dir.join("ca.pem"), reason));
         }
         let mut new = Self::create_for(&old.cluster, old.cluster_uuid)?;
         new.cert_pem.push_str(&old.cert_pem);
@@ -37,8 +37,8 @@ impl Authority {
         let mut authority = Self::load(dir)?;
         let mut all = certificates(&authority.cert_pem);
         if all.len() < 2 {
-            let why = "it contains only one authority, so there is none to retire";
-            return Err(IdentityError::broken(&dir.join("ca.pem"), why));
+            let reason = "it contains only one authority, so there is none to retire";
+            return Err(IdentityError::broken(&dir.join("ca.pem"), reason));
         }
         authority.cert_pem = all.swap_remove(0);
         write(dir, "ca.pem", &authority.cert_pem, PUBLIC)?;
@@ -47,7 +47,7 @@ impl Authority {
 }
 
 fn certificates(pem: &str) -> Vec<String> {
-    let whole = pem.split_inclusive(END).filter(|part| part.ends_with(END));
+    let whole = pem.split_inclusive(PEM_END).filter(|part| part.ends_with(PEM_END));
     whole.map(|part| format!("{}\n", part.trim_start())).collect()
 }
 
@@ -58,7 +58,7 @@ mod tests {
     use crate::{AdminIdentity, Identity};
 
     #[test]
-    fn one_takes_over_signs_from_then_on_and_the_other_is_trusted_until_it_retires() {
+    fn old_ca_is_trusted_until_retired() {
         let dir = tempfile::tempdir().unwrap();
         let old = authority(dir.path());
         let (first, key) = (old.certificate_pem().to_owned(), read(dir.path(), "ca.key").unwrap());
@@ -66,15 +66,15 @@ mod tests {
         assert_eq!(new.cluster_uuid(), old.cluster_uuid());
         assert!(new.certificate_pem().ends_with(&first) && new.certificate_pem() != first);
         assert_eq!(read(dir.path(), OLD_KEY).unwrap(), key);
-        let folder = dir.path().join("n1");
-        let one = node(&Authority::load(dir.path()).unwrap(), &folder, 1);
+        let node_dir = dir.path().join("n1");
+        let one = node(&Authority::load(dir.path()).unwrap(), &node_dir, 1);
         assert_eq!(one.tls().credentials.authorities.len(), 2);
         assert!(Authority::succeed(dir.path()).is_err(), "only one rotation can run at a time");
         let alone = Authority::retire(dir.path()).unwrap();
         assert_eq!(alone.certificate_pem().to_owned() + &first, new.certificate_pem());
         // Certificates from the new CA stay valid without the old CA.
-        write(&folder, "ca.pem", alone.certificate_pem(), PUBLIC).unwrap();
-        Identity::load(&folder).unwrap().reload(std::time::SystemTime::now()).unwrap();
+        write(&node_dir, "ca.pem", alone.certificate_pem(), PUBLIC).unwrap();
+        Identity::load(&node_dir).unwrap().reload(std::time::SystemTime::now()).unwrap();
         alone.issue_admin("ann").unwrap().save(dir.path()).unwrap();
         assert_eq!(AdminIdentity::load(dir.path()).unwrap().name, "ann");
         assert!(Authority::retire(dir.path()).is_err(), "only one CA is left");

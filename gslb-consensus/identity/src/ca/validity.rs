@@ -22,24 +22,26 @@ impl Validity {
     /// # Errors
     ///
     /// Fails if a certificate cannot be parsed.
-    pub fn of(
+    pub fn from_chain(
         chain: &[CertificateDer<'_>],
         authorities: &[CertificateDer<'_>],
     ) -> Result<Self, IdentityError> {
         let spans = |all: &[CertificateDer<'_>]| {
-            all.iter().map(span).collect::<Result<Vec<_>, IdentityError>>()
+            all.iter().map(validity_period).collect::<Result<Vec<_>, IdentityError>>()
         };
-        let (own, above) = (spans(chain)?, spans(authorities)?);
+        let (chain_periods, ca_periods) = (spans(chain)?, spans(authorities)?);
         Ok(Self {
-            begins_s: own.first().map_or(0, |(begins, _)| *begins),
-            ends_s: own.iter().map(|(_, ends)| *ends).min().unwrap_or(0),
-            authority_ends_s: above.iter().map(|(_, ends)| *ends).max().unwrap_or(0),
+            begins_s: chain_periods.first().map_or(0, |(begins, _)| *begins),
+            ends_s: chain_periods.iter().map(|(_, ends)| *ends).min().unwrap_or(0),
+            authority_ends_s: ca_periods.iter().map(|(_, ends)| *ends).max().unwrap_or(0),
         })
     }
 }
 
 /// Returns the start and end of a certificate's validity, in seconds since the Unix epoch.
-pub(super) fn span(certificate: &CertificateDer<'_>) -> Result<(i64, i64), IdentityError> {
+pub(super) fn validity_period(
+    certificate: &CertificateDer<'_>,
+) -> Result<(i64, i64), IdentityError> {
     let (_, parsed) = X509Certificate::from_der(certificate).map_err(refused)?;
     let validity = parsed.validity();
     Ok((validity.not_before.timestamp(), validity.not_after.timestamp()))

@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_told_to_others_can_be_dialled() {
+    fn dialable_requires_valid_host_and_port() {
         for good in ["a.example.net:1", "10.0.0.1:65535", "[2001:db8::1]:80"] {
             assert!(good.parse::<Dialable>().is_ok(), "{good}");
         }
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_has_no_brackets_and_is_named_once() {
+    fn hosts_are_unbracketed_and_deduplicated() {
         assert_eq!(host_of("[2001:db8::1]:53"), "2001:db8::1");
         assert_eq!(hosts_of("a.example:1", "a.example:2"), ["a.example"]);
     }

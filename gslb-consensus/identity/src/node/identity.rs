@@ -10,7 +10,7 @@ use rustls::{ClientConfig, ServerConfig};
 use rustls_pki_types::{CertificateDer, UnixTime};
 
 use super::known_nodes::{FOUNDERS, MEMBERS, load};
-use crate::ca::issued::NodeCard;
+use crate::ca::issued::NodeMetadata;
 use crate::ca::validity::Validity;
 use crate::files::{PUBLIC, read, read_toml, write};
 use crate::permissions::is_open_to_others;
@@ -19,7 +19,7 @@ use crate::tls::peer::{host_name, member_host, peer_of};
 use crate::{ClusterKey, IdentityError, Peer};
 use gslb_state::KnownNode;
 
-const FOUNDED: &str = "founded";
+const FOUNDED_FILE: &str = "founded";
 
 pub struct Identity {
     pub cluster: String,
@@ -40,31 +40,31 @@ pub struct Identity {
 impl Identity {
     /// Reads the folder written by [`crate::NodeFiles::save`] and checks that its parts fit.
     pub fn load(dir: &Path) -> Result<Self, IdentityError> {
-        let card: NodeCard = read_toml(dir, "identity.toml")?;
+        let metadata: NodeMetadata = read_toml(dir, "identity.toml")?;
         let identity = Self {
-            cluster: card.cluster,
-            cluster_uuid: card.cluster_uuid,
-            node_id: card.node_id,
-            name: card.name,
-            founder: card.founder,
-            founders: if card.founder { load(dir, FOUNDERS)? } else { Vec::new() },
+            cluster: metadata.cluster,
+            cluster_uuid: metadata.cluster_uuid,
+            node_id: metadata.node_id,
+            name: metadata.name,
+            founder: metadata.founder,
+            founders: if metadata.founder { load(dir, FOUNDERS)? } else { Vec::new() },
             members: load(dir, MEMBERS)?,
-            observer: card.observer,
+            observer: metadata.observer,
             dir: dir.to_path_buf(),
             tls: RwLock::new(Arc::new(NodeTls::load(dir)?)),
         };
-        identity.check_own(&identity.tls())?;
+        identity.check_own_certificate(&identity.tls())?;
         Ok(identity)
     }
 
-    fn check_own(&self, tls: &NodeTls) -> Result<(), IdentityError> {
+    fn check_own_certificate(&self, tls: &NodeTls) -> Result<(), IdentityError> {
         let path = self.dir.join(CERTIFICATE);
         match tls.peer(&self.cluster_uuid) {
             Ok(peer) if peer == self.as_peer() => Ok(()),
             Ok(peer) => {
-                let why =
+                let reason =
                     format!("it belongs to {peer}, but identity.toml declares {}", self.as_peer());
-                Err(IdentityError::broken(&path, why))
+                Err(IdentityError::broken(&path, reason))
             }
             Err(error) => Err(IdentityError::broken(&path, error)),
         }
@@ -76,7 +76,7 @@ impl Identity {
     /// Otherwise the previous files stay in use.
     pub fn reload(&self, now: SystemTime) -> Result<(), IdentityError> {
         let tls = NodeTls::load(&self.dir)?;
-        self.check_own(&tls)?;
+        self.check_own_certificate(&tls)?;
         let since = now.duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
         let host = member_host(&self.as_peer(), self.node_id, &self.cluster);
         tls.check_usable(&host, UnixTime::since_unix_epoch(since))
@@ -107,8 +107,8 @@ impl Identity {
     pub fn check_private(&self) -> Vec<IdentityError> {
         let key = self.dir.join(crate::tls::node_tls::KEY);
         let open = is_open_to_others(&key).unwrap_or(false);
-        let why = "other users can read it: chmod 600";
-        open.then(|| IdentityError::broken(&key, why)).into_iter().collect()
+        let reason = "other users can read it: chmod 600";
+        open.then(|| IdentityError::broken(&key, reason)).into_iter().collect()
     }
 
     pub fn authorities_pem(&self) -> Result<String, IdentityError> {
@@ -129,11 +129,11 @@ impl Identity {
     /// The marker is stored outside the data directory, so that a founder that lost its data does not bootstrap a
     /// second cluster.
     pub fn has_founded(&self) -> bool {
-        self.dir.join(FOUNDED).exists()
+        self.dir.join(FOUNDED_FILE).exists()
     }
 
     pub fn set_founded(&self) -> Result<(), IdentityError> {
-        write(&self.dir, FOUNDED, "the cluster was begun with this identity\n", PUBLIC)
+        write(&self.dir, FOUNDED_FILE, "the cluster was begun with this identity\n", PUBLIC)
     }
 
     /// Returns the TLS configuration for a listener that only cluster peers may use (HTTP/2 and HTTP/1.1).
@@ -166,11 +166,11 @@ impl Identity {
     /// Identifies the peer that presented a certificate chain. TLS must already have verified signatures and validity.
     ///
     /// The chain may include a CA certificate, because many clients send the whole chain.
-    pub fn peer_of(&self, shown: &[CertificateDer<'_>]) -> Result<Peer, IdentityError> {
+    pub fn peer_of(&self, chain: &[CertificateDer<'_>]) -> Result<Peer, IdentityError> {
         let authorities = &self.tls().credentials.authorities;
-        let is_other = |certificate: &&CertificateDer<'_>| !authorities.contains(certificate);
-        let shown: Vec<_> = shown.iter().filter(is_other).cloned().collect();
-        peer_of(&self.cluster_uuid, &shown)
+        let is_not_ca = |certificate: &&CertificateDer<'_>| !authorities.contains(certificate);
+        let chain: Vec<_> = chain.iter().filter(is_not_ca).cloned().collect();
+        peer_of(&self.cluster_uuid, &chain)
     }
 }
 

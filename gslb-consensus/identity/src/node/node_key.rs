@@ -8,9 +8,9 @@ use rcgen::{
 };
 
 use crate::IdentityError;
-use crate::ca::issued::NodeCard;
+use crate::ca::issued::NodeMetadata;
 use crate::error::{crypto, refused};
-use crate::files::{PUBLIC, SECRET, make_folder, read, replace_pair, write, write_toml};
+use crate::files::{PUBLIC, SECRET, make_dir, read, replace_pair, write, write_toml};
 use crate::tls::node_tls::{CERTIFICATE, KEY};
 use gslb_model::digest::sha256;
 
@@ -41,7 +41,7 @@ impl NodeKey {
             let key = KeyPair::from_pem(&read(dir, KEY)?);
             return key.map(Self).map_err(|error| IdentityError::broken(&path, error));
         }
-        make_folder(dir)?;
+        make_dir(dir)?;
         let key = Self::create()?;
         write(dir, KEY, &key.0.serialize_pem(), SECRET)?;
         Ok(key)
@@ -73,7 +73,7 @@ impl Admission {
     /// Writes the identity files next to the node's key. `identity.toml` is written last and marks the identity as
     /// complete.
     pub fn save(&self, dir: &Path) -> Result<(), IdentityError> {
-        let card = NodeCard {
+        let metadata = NodeMetadata {
             cluster: self.cluster.clone(),
             cluster_uuid: self.cluster_uuid.clone(),
             node_id: self.node_id,
@@ -83,7 +83,7 @@ impl Admission {
         };
         write(dir, "ca.pem", &self.ca_pem, PUBLIC)?;
         write(dir, CERTIFICATE, &self.cert_pem, PUBLIC)?;
-        write_toml(dir, "identity.toml", "", &card)
+        write_toml(dir, "identity.toml", "", &metadata)
     }
 }
 

@@ -20,7 +20,7 @@ pub struct Starter<'a> {
 pub fn starter_file(Starter { name, raft, api, dns_port, listen }: Starter<'_>) -> String {
     let section = |section: &str, address: &str| {
         let port = address.rsplit_once(':').map_or("", |(_, port)| port);
-        let place = match (listen, host_of(address).parse::<IpAddr>()) {
+        let address_lines = match (listen, host_of(address).parse::<IpAddr>()) {
             (Some(own @ IpAddr::V6(_)), _) => {
                 format!("listen = \"[{own}]:{port}\"\nadvertise = \"{address}\"")
             }
@@ -30,7 +30,7 @@ pub fn starter_file(Starter { name, raft, api, dns_port, listen }: Starter<'_>) 
             // A host name may map to an address that is not this machine's own, as behind NAT.
             (None, Err(_)) => format!("listen = \"0.0.0.0:{port}\"\nadvertise = \"{address}\""),
         };
-        format!("\n[{section}]\n{place}\n")
+        format!("\n[{section}]\n{address_lines}\n")
     };
     // A loopback address indicates a test setup with several nodes on one machine.
     let dns = match listen.map_or_else(|| host_of(api).parse::<IpAddr>(), Ok) {
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_name_is_advertised_and_listened_for_on_every_address() {
+    fn host_name_is_advertised_with_wildcard_listener() {
         let public = text("10.0.0.1:8054", "api.example.net:8053", 53, None);
         for line in [
             "listen = \"0.0.0.0:8053\"\nadvertise = \"api.example.net:8053\"",
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_behind_a_translated_address_listens_on_its_own() {
+    fn node_behind_nat_listens_on_local_address() {
         let own = text("192.0.2.53:8054", "192.0.2.53:8053", 53, Some("10.0.0.5"));
         for line in [
             "listen = [\"10.0.0.5:53\"]\n",

@@ -1,14 +1,14 @@
 //! The token file with which a new node joins the cluster.
 
 use crate::permissions::create_new;
-use gslb_model::document::input::text_of;
+use gslb_model::document::input::decode_text;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
 
-const HEAD: &str = "\
+const HEADER: &str = "\
 # One-time token for a new node. Whoever has this file can join as that node: keep it secret, and delete
 # it when the node runs.
 #   gslb-node --join HOST:PORT --token-file FILE --dir DIR
@@ -30,11 +30,11 @@ pub struct TokenFile {
 impl TokenFile {
     pub fn load(path: &Path) -> Result<Self, String> {
         let shown = path.display();
-        let text = fs::read(path).map(text_of).map_err(|error| format!("{shown}: {error}"))?;
+        let text = fs::read(path).map(decode_text).map_err(|error| format!("{shown}: {error}"))?;
         // Report a parse error without the source line, which may contain the secret.
         let read: Self = toml::from_str(&text).map_err(|error: toml::de::Error| {
-            let what = "from gslbctl node invite";
-            format!("{shown} is not a token file {what}: {}", error.message())
+            let origin = "from gslbctl node invite";
+            format!("{shown} is not a token file {origin}: {}", error.message())
         })?;
         // Check that the token belongs to this node before it is sent anywhere.
         match read.token.strip_prefix("gslb_").and_then(|rest| rest.split_once('_')) {
@@ -47,7 +47,7 @@ impl TokenFile {
     pub fn save(&self, path: &Path) -> io::Result<()> {
         let text = toml::to_string(self).map_err(io::Error::other)?;
         let mut file = create_new(path, 0o600)?;
-        file.write_all(format!("{HEAD}{text}").as_bytes())?;
+        file.write_all(format!("{HEADER}{text}").as_bytes())?;
         file.sync_all()
     }
 }
@@ -67,7 +67,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     #[test]
-    fn a_token_file_is_for_its_owner_is_never_overwritten_and_never_shown() {
+    fn token_file_is_private_and_never_overwritten() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("token");
         let file = TokenFile {
@@ -84,12 +84,12 @@ mod tests {
         assert!(file.save(&path).is_err());
         assert!(!format!("{file:?}").contains("secret"));
         fs::write(&path, "token = \"secret\"\nx = 1\n").unwrap();
-        let why = TokenFile::load(&path).unwrap_err();
-        assert!(!why.contains("secret") && why.contains("gslbctl node invite"), "{why}");
+        let reason = TokenFile::load(&path).unwrap_err();
+        assert!(!reason.contains("secret") && reason.contains("gslbctl node invite"), "{reason}");
         let other = TokenFile { node: "fra-3".into(), ..file };
         fs::remove_file(&path).unwrap();
         other.save(&path).unwrap();
-        let why = TokenFile::load(&path).unwrap_err();
-        assert!(why.contains("not for node fra-3") && !why.contains("secret"), "{why}");
+        let reason = TokenFile::load(&path).unwrap_err();
+        assert!(reason.contains("not for node fra-3") && !reason.contains("secret"), "{reason}");
     }
 }

@@ -9,26 +9,26 @@ use aws_lc_rs::hmac;
 use crate::IdentityError;
 use crate::crypto::random;
 use crate::error::crypto;
-use crate::files::{SECRET, make_folder, read, write};
+use crate::files::{SECRET, make_dir, read, write};
 use crate::permissions::is_open_to_others;
 use gslb_model::digest::{hex, unhex_hash};
 
 /// File names used in a key rotation: for the next key until secrets are encrypted with it, and for the previous key
 /// after that.
-const NEXT: &str = "cluster.key.new";
-const OLD: &str = "cluster.key.old";
+const NEXT_FILE: &str = "cluster.key.new";
+const OLD_FILE: &str = "cluster.key.old";
 
 /// Format tag of a sealed secret. The tag is followed by a 12-byte nonce, the ciphertext and a 16-byte authentication
 /// tag.
 const FORMAT: u8 = 1;
 /// Format tag of a secret sealed with two keys. The tag is followed by the two-byte length of the first sealed copy,
 /// then both copies.
-const UNDER_BOTH: u8 = 2;
+const FORMAT_TWO_KEYS: u8 = 2;
 
 /// Purpose (associated data) used to seal the next cluster key for distribution to the nodes.
-const NEXT_KEY: &str = "gslb cluster key 1";
+const NEXT_KEY_PURPOSE: &str = "gslb cluster key 1";
 
-const HEX: &str = "it does not contain 64 hexadecimal digits";
+const INVALID_HEX: &str = "it does not contain 64 hexadecimal digits";
 
 /// The AES-256-GCM key that encrypts the cluster's secrets in the replicated state.
 ///
@@ -59,15 +59,16 @@ impl ClusterKey {
     pub fn read(path: &Path) -> Result<Self, IdentityError> {
         let file = |source| IdentityError::file(path, source);
         if is_open_to_others(path).map_err(file)? {
-            let why = "other users can read it, and it encrypts the cluster's secrets: chmod 600";
-            return Err(IdentityError::broken(path, why));
+            let reason =
+                "other users can read it, and it encrypts the cluster's secrets: chmod 600";
+            return Err(IdentityError::broken(path, reason));
         }
         let text = std::fs::read_to_string(path).map_err(file)?;
-        Self::from_hex(text.trim()).ok_or_else(|| IdentityError::broken(path, HEX))
+        Self::from_hex(text.trim()).ok_or_else(|| IdentityError::broken(path, INVALID_HEX))
     }
 
     pub fn save(&self, dir: &Path) -> Result<(), IdentityError> {
-        make_folder(dir)?;
+        make_dir(dir)?;
         write(dir, Self::FILE, &(self.to_hex() + "\n"), SECRET)
     }
 
@@ -77,28 +78,28 @@ impl ClusterKey {
     /// An existing next key is reused, because an earlier rotation with an unknown outcome may have encrypted secrets
     /// with it.
     pub fn next(dir: &Path) -> Result<Self, IdentityError> {
-        let path = dir.join(NEXT);
+        let path = dir.join(NEXT_FILE);
         if path.exists() {
-            let key = Self::from_hex(read(dir, NEXT)?.trim());
-            return key.ok_or_else(|| IdentityError::broken(&path, HEX));
+            let key = Self::from_hex(read(dir, NEXT_FILE)?.trim());
+            return key.ok_or_else(|| IdentityError::broken(&path, INVALID_HEX));
         }
         let key = Self::create()?;
-        write(dir, NEXT, &(key.to_hex() + "\n"), SECRET)?;
+        write(dir, NEXT_FILE, &(key.to_hex() + "\n"), SECRET)?;
         Ok(key)
     }
 
     /// Replaces the current key file with the key from [`Self::next`]. The previous key is kept under another name.
-    pub fn take_next(dir: &Path) -> Result<(), IdentityError> {
+    pub fn activate_next(dir: &Path) -> Result<(), IdentityError> {
         // Check that the next key is readable before renaming any file.
-        read(dir, NEXT)?;
-        let moved = |from: &str, to: &str| {
+        read(dir, NEXT_FILE)?;
+        let rename = |from: &str, to: &str| {
             let error = |source| IdentityError::file(&dir.join(from), source);
             std::fs::rename(dir.join(from), dir.join(to)).map_err(error)
         };
         if dir.join(Self::FILE).exists() {
-            moved(Self::FILE, OLD)?;
+            rename(Self::FILE, OLD_FILE)?;
         }
-        moved(NEXT, Self::FILE)
+        rename(NEXT_FILE, Self::FILE)
     }
 
     /// Returns the key in hexadecimal, to be sent to a joining node. It must only be sent over TLS.
@@ -132,19 +133,19 @@ impl ClusterKey {
     ) -> Result<Vec<u8>, IdentityError> {
         let (own, other) = (self.seal(purpose, secret)?, next.seal(purpose, secret)?);
         let length = u16::try_from(own.len()).map_err(|_| crypto("a secret is too long"))?;
-        Ok([&[UNDER_BOTH], &length.to_be_bytes()[..], &own, &other].concat())
+        Ok([&[FORMAT_TWO_KEYS], &length.to_be_bytes()[..], &own, &other].concat())
     }
 
     pub fn is_for_both(sealed: &[u8]) -> bool {
-        sealed.first() == Some(&UNDER_BOTH)
+        sealed.first() == Some(&FORMAT_TWO_KEYS)
     }
 
     pub fn seal_next(&self, next: &Self) -> Result<Vec<u8>, IdentityError> {
-        self.seal(NEXT_KEY, &next.0)
+        self.seal(NEXT_KEY_PURPOSE, &next.0)
     }
 
     pub fn open_next(&self, sealed: &[u8]) -> Result<Self, IdentityError> {
-        let bytes = self.open(NEXT_KEY, sealed)?.try_into();
+        let bytes = self.open(NEXT_KEY_PURPOSE, sealed)?.try_into();
         bytes.map(Self).map_err(|_| crypto("the decrypted data is not a cluster key"))
     }
 
@@ -159,7 +160,7 @@ impl ClusterKey {
         let refused =
             || crypto("cannot decrypt a secret: it was encrypted with another cluster.key");
         let (format, rest) = sealed.split_first().ok_or_else(refused)?;
-        if *format == UNDER_BOTH {
+        if *format == FORMAT_TWO_KEYS {
             let (length, both) = rest.split_first_chunk().ok_or_else(refused)?;
             let parts = both.split_at_checked(u16::from_be_bytes(*length).into());
             let (one, other) = parts.ok_or_else(refused)?;
@@ -172,7 +173,7 @@ impl ClusterKey {
         }
         if *format != FORMAT {
             return Err(crypto(format_args!(
-                "an encrypted secret has format {format}; this version supports up to {UNDER_BOTH}"
+                "an encrypted secret has format {format}; this version supports up to {FORMAT_TWO_KEYS}"
             )));
         }
         let (nonce, text) = rest.split_at_checked(NONCE_LEN).ok_or_else(refused)?;
@@ -195,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_sealed_opens_under_its_key_and_purpose_only() {
+    fn opening_requires_same_key_and_purpose() {
         let key = ClusterKey::create().unwrap();
         let sealed = key.seal("issuing key", b"secret").unwrap();
         assert_eq!(key.open("issuing key", &sealed).unwrap(), b"secret");
@@ -212,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_sealed_for_both_opens_under_each_of_the_two() {
+    fn secret_sealed_for_both_keys_opens_with_either() {
         let [old, next, other] = [(); 3].map(|()| ClusterKey::create().unwrap());
         let sealed = old.seal_for_both(&next, "zone key", b"secret").unwrap();
         assert!(ClusterKey::is_for_both(&sealed));
@@ -225,13 +226,13 @@ mod tests {
             // Truncation damages the second copy, so only the old key can still open the secret.
             assert!(next.open("zone key", &sealed[..at]).is_err(), "cut at {at}");
         }
-        let told = old.seal_next(&next).unwrap();
-        assert_eq!(old.open_next(&told).unwrap(), next);
-        assert!(next.open_next(&told).is_err() && old.open_next(&sealed).is_err());
+        let sealed_next = old.seal_next(&next).unwrap();
+        assert_eq!(old.open_next(&sealed_next).unwrap(), next);
+        assert!(next.open_next(&sealed_next).is_err() && old.open_next(&sealed).is_err());
     }
 
     #[test]
-    fn the_secret_of_cookies_is_one_of_each_day_and_key() {
+    fn cookie_secret_depends_on_day_and_key() {
         let (one, other) = (ClusterKey::create().unwrap(), ClusterKey::create().unwrap());
         assert_eq!(one.cookie_secret(7), one.clone().cookie_secret(7));
         assert!(one.cookie_secret(7) != one.cookie_secret(8));
@@ -239,25 +240,29 @@ mod tests {
     }
 
     #[test]
-    fn the_next_one_takes_the_place_of_the_last_which_is_kept() {
+    fn rotation_keeps_the_previous_key() {
         let dir = tempfile::tempdir().unwrap();
         let first = ClusterKey::create().unwrap();
         first.save(dir.path()).unwrap();
         let next = ClusterKey::next(dir.path()).unwrap();
-        assert_eq!(ClusterKey::next(dir.path()).unwrap(), next, "a second attempt returns the same key");
+        assert_eq!(
+            ClusterKey::next(dir.path()).unwrap(),
+            next,
+            "a second attempt returns the same key"
+        );
         assert_eq!(ClusterKey::load(dir.path()).unwrap(), Some(first.clone()));
-        ClusterKey::take_next(dir.path()).unwrap();
+        ClusterKey::activate_next(dir.path()).unwrap();
         assert_eq!(ClusterKey::load(dir.path()).unwrap(), Some(next));
-        let old = std::fs::read_to_string(dir.path().join(OLD)).unwrap();
+        let old = std::fs::read_to_string(dir.path().join(OLD_FILE)).unwrap();
         assert_eq!(old.trim(), first.to_hex());
-        assert!(ClusterKey::take_next(dir.path()).is_err(), "there is no next key");
+        assert!(ClusterKey::activate_next(dir.path()).is_err(), "there is no next key");
         assert!(ClusterKey::load(dir.path()).unwrap().is_some(), "the current key is kept");
-        std::fs::write(dir.path().join(NEXT), "12").unwrap();
+        std::fs::write(dir.path().join(NEXT_FILE), "12").unwrap();
         assert!(ClusterKey::next(dir.path()).is_err(), "an invalid key file is not overwritten");
     }
 
     #[test]
-    fn it_is_kept_for_its_owner_and_shown_to_nobody() {
+    fn key_file_is_private_and_debug_is_redacted() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(ClusterKey::load(dir.path()).unwrap(), None);
         let key = ClusterKey::create().unwrap();

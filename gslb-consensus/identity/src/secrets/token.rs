@@ -25,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_names_itself_and_no_two_are_equal() {
+    fn tokens_contain_name_and_are_unique() {
         let text = generate("ci").unwrap();
         assert!(text.starts_with("gslb_ci_") && text.len() == "gslb_ci_".len() + 64, "{text}");
         assert_ne!(generate("ci"), Some(text));

@@ -47,14 +47,14 @@ impl Pair {
 
 impl ZoneKey {
     pub fn create(algorithm: SigningAlgorithm) -> Result<Self, IdentityError> {
-        let (random, why) = (SystemRandom::new(), |_| crypto("cannot make a zone key"));
+        let (random, generate_error) = (SystemRandom::new(), |_| crypto("cannot make a zone key"));
         let pkcs8 = match algorithm {
             SigningAlgorithm::EcdsaP256Sha256 => {
                 EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &random)
             }
             SigningAlgorithm::Ed25519 => Ed25519KeyPair::generate_pkcs8(&random),
         };
-        Self::of(algorithm, pkcs8.map_err(why)?.as_ref().to_vec())
+        Self::from_pkcs8(algorithm, pkcs8.map_err(generate_error)?.as_ref().to_vec())
     }
 
     /// Imports a key from another signer. `private` has the format of key files, and `public` that of DNSKEY records.
@@ -63,20 +63,20 @@ impl ZoneKey {
         private: &[u8],
         public: &[u8],
     ) -> Result<Self, IdentityError> {
-        let why = |_| crypto("the private key does not belong to the DNSKEY record");
-        let lost = |_| crypto("a zone key cannot be stored");
+        let mismatch_error = |_| crypto("the private key does not belong to the DNSKEY record");
+        let encode_error = |_| crypto("a zone key cannot be stored");
         let pkcs8 = match algorithm {
             SigningAlgorithm::EcdsaP256Sha256 => {
                 let (kind, point) = (&ECDSA_P256_SHA256_FIXED_SIGNING, [&[4], public].concat());
                 let pair = EcdsaKeyPair::from_private_key_and_public_key(kind, private, &point);
-                pair.map_err(why)?.to_pkcs8v1().map_err(lost)?
+                pair.map_err(mismatch_error)?.to_pkcs8v1().map_err(encode_error)?
             }
             SigningAlgorithm::Ed25519 => {
                 let pair = Ed25519KeyPair::from_seed_and_public_key(private, public);
-                pair.map_err(why)?.to_pkcs8().map_err(lost)?
+                pair.map_err(mismatch_error)?.to_pkcs8().map_err(encode_error)?
             }
         };
-        Self::of(algorithm, pkcs8.as_ref().to_vec())
+        Self::from_pkcs8(algorithm, pkcs8.as_ref().to_vec())
     }
 
     /// Splits a DER private key into the parts that [`import`](Self::import) takes. Returns `None` if the algorithm is
@@ -94,14 +94,15 @@ impl ZoneKey {
         Some(KeyParts { algorithm, private: private.into(), public: pair.public() })
     }
 
-    fn of(algorithm: SigningAlgorithm, pkcs8: Vec<u8>) -> Result<Self, IdentityError> {
-        let why = |_| crypto("a zone key cannot be read");
+    fn from_pkcs8(algorithm: SigningAlgorithm, pkcs8: Vec<u8>) -> Result<Self, IdentityError> {
+        let parse_error = |_| crypto("a zone key cannot be read");
         let pair = match algorithm {
             SigningAlgorithm::EcdsaP256Sha256 => Pair::P256(
-                EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &pkcs8).map_err(why)?,
+                EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &pkcs8)
+                    .map_err(parse_error)?,
             ),
             SigningAlgorithm::Ed25519 => {
-                Pair::Ed25519(Ed25519KeyPair::from_pkcs8(&pkcs8).map_err(why)?)
+                Pair::Ed25519(Ed25519KeyPair::from_pkcs8(&pkcs8).map_err(parse_error)?)
             }
         };
         Ok(Self { pkcs8, pair })
@@ -140,7 +141,7 @@ impl ZoneKey {
         algorithm: SigningAlgorithm,
         sealed: &[u8],
     ) -> Result<Self, IdentityError> {
-        Self::of(algorithm, key.open(PURPOSE, sealed)?)
+        Self::from_pkcs8(algorithm, key.open(PURPOSE, sealed)?)
     }
 }
 
@@ -156,7 +157,7 @@ mod tests {
     use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED, ED25519, UnparsedPublicKey};
 
     #[test]
-    fn a_key_signs_also_after_it_was_sealed() {
+    fn key_signs_after_seal_and_open() {
         let cluster = ClusterKey::create().unwrap();
         for (algorithm, length) in
             [(SigningAlgorithm::EcdsaP256Sha256, 64), (SigningAlgorithm::Ed25519, 32)]

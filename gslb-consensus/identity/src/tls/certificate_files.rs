@@ -23,7 +23,7 @@ impl CertificateFiles {
     ///
     /// Returns a message with the path of the unusable file and the reason.
     pub fn load(&self) -> Result<CertifiedKey, String> {
-        let failed = |path: &PathBuf, why: String| format!("{}: {why}", path.display());
+        let failed = |path: &PathBuf, reason: String| format!("{}: {reason}", path.display());
         let chain = CertificateDer::pem_file_iter(&self.certificate)
             .and_then(Iterator::collect::<Result<Vec<_>, _>>)
             .map_err(|error| failed(&self.certificate, error.to_string()))?;

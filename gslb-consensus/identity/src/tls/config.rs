@@ -51,19 +51,23 @@ impl Credentials {
         chain: &[CertificateDer<'_>],
         at: UnixTime,
     ) -> Result<(), IdentityError> {
-        let (certificate, between) = chain.split_first().ok_or_else(|| refused("there is none"))?;
+        let (certificate, intermediates) =
+            chain.split_first().ok_or_else(|| refused("there is none"))?;
         self.verifier(false)?
-            .verify_client_cert(certificate, between, at)
+            .verify_client_cert(certificate, intermediates, at)
             .map(drop)
-            .map_err(|error| refused(in_words(&error)))
+            .map_err(|error| refused(describe_error(&error)))
     }
 
     /// Builds a TLS server configuration. With `allow_anonymous`, the client certificate is optional.
-    pub(crate) fn server_config(&self, or_none: bool) -> Result<ServerConfig, IdentityError> {
+    pub(crate) fn server_config(
+        &self,
+        allow_anonymous: bool,
+    ) -> Result<ServerConfig, IdentityError> {
         let mut config = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(crypto)?
-            .with_client_cert_verifier(self.verifier(or_none)?)
+            .with_client_cert_verifier(self.verifier(allow_anonymous)?)
             .with_single_cert(self.chain.clone(), self.key.clone_key())
             .map_err(crypto)?;
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
@@ -81,10 +85,13 @@ impl Credentials {
         Ok(config)
     }
 
-    fn verifier(&self, or_none: bool) -> Result<Arc<dyn ClientCertVerifier>, IdentityError> {
+    fn verifier(
+        &self,
+        allow_anonymous: bool,
+    ) -> Result<Arc<dyn ClientCertVerifier>, IdentityError> {
         let roots = Arc::clone(&self.roots);
         let builder = WebPkiClientVerifier::builder_with_provider(roots, provider());
-        let builder = if or_none { builder.allow_unauthenticated() } else { builder };
+        let builder = if allow_anonymous { builder.allow_unauthenticated() } else { builder };
         builder.build().map_err(crypto)
     }
 }
@@ -95,7 +102,7 @@ fn load_certificates(
     name: &str,
 ) -> Result<Vec<CertificateDer<'static>>, IdentityError> {
     let pem = read(dir, name)?;
-    let broken = |why: &dyn std::fmt::Display| IdentityError::broken(&dir.join(name), why);
+    let broken = |reason: &dyn std::fmt::Display| IdentityError::broken(&dir.join(name), reason);
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
     match read {
         Ok(all) if all.is_empty() => Err(broken(&"it contains no certificate")),
@@ -104,7 +111,7 @@ fn load_certificates(
     }
 }
 
-fn in_words(error: &rustls::Error) -> String {
+fn describe_error(error: &rustls::Error) -> String {
     use rustls::CertificateError::{
         BadSignature, Expired, ExpiredContext, NotValidYet, NotValidYetContext, UnknownIssuer,
     };

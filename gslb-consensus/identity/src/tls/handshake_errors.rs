@@ -40,7 +40,7 @@ impl fmt::Display for TlsTrouble {
 }
 
 /// Substrings of rustls errors, each with an explanation for the side that reports the error. The first match wins.
-const KNOWN: [(&str, TlsTrouble); 9] = [
+const EXPLANATIONS: [(&str, TlsTrouble); 9] = [
     ("certificate not valid yet", TlsTrouble::PeerNotValidYet),
     ("certificate expired", TlsTrouble::PeerExpired),
     ("alert: CertificateExpired", TlsTrouble::OwnExpired),
@@ -52,15 +52,15 @@ const KNOWN: [(&str, TlsTrouble); 9] = [
     ("alert: ", TlsTrouble::OwnRejected),
 ];
 
-pub fn tls_trouble(error: &dyn Error) -> Option<TlsTrouble> {
+pub fn explain_tls_error(error: &dyn Error) -> Option<TlsTrouble> {
     // Match on text, because some layers keep only the message of the underlying error.
     let causes = causes(error);
-    KNOWN.iter().find(|(text, _)| causes.contains(text)).map(|(_, meaning)| *meaning)
+    EXPLANATIONS.iter().find(|(text, _)| causes.contains(text)).map(|(_, meaning)| *meaning)
 }
 
 /// Formats an error with its causes, or returns an explanation if it is a known TLS handshake failure.
 pub fn with_causes(error: &dyn Error) -> String {
-    tls_trouble(error).map_or_else(|| causes(error), |trouble| trouble.to_string())
+    explain_tls_error(error).map_or_else(|| causes(error), |trouble| trouble.to_string())
 }
 
 /// Joins the messages of an error and all its sources. An HTTP client's top-level message has no detail.
@@ -82,9 +82,9 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn what_rustls_says_is_told_in_words() {
+    fn rustls_errors_are_explained() {
         let [before, after] = [1, 9].map(|s| UnixTime::since_unix_epoch(Duration::from_secs(s)));
-        for (error, told) in [
+        for (error, expected) in [
             (
                 TlsError::InvalidCertificate(CertificateError::NotValidYetContext {
                     time: before,
@@ -104,9 +104,13 @@ mod tests {
             (TlsError::InvalidCertificate(CertificateError::UnknownIssuer), "another cluster"),
             (TlsError::InvalidMessage(InvalidMessage::InvalidContentType), "does not speak TLS"),
         ] {
-            assert!(tls_trouble(&error).is_some_and(|of| of.to_string().contains(told)), "{error}");
+            assert!(
+                explain_tls_error(&error)
+                    .is_some_and(|explanation| explanation.to_string().contains(expected)),
+                "{error}"
+            );
         }
         let refused = std::io::Error::from_raw_os_error(111);
-        assert_eq!(tls_trouble(&refused), None);
+        assert_eq!(explain_tls_error(&refused), None);
     }
 }

@@ -40,11 +40,11 @@ impl NodeTls {
         finish_pair(dir, CERTIFICATE, KEY)?;
         let credentials = Credentials::load(dir, CERTIFICATE, KEY)?;
         let validity =
-            Validity::of(&credentials.chain, &credentials.authorities).map_err(broken)?;
+            Validity::from_chain(&credentials.chain, &credentials.authorities).map_err(broken)?;
         // Verify at the expiry time, when the whole chain is valid if it ever is.
-        let within = u64::try_from(validity.ends_s.max(0)).unwrap_or(0);
-        let within = UnixTime::since_unix_epoch(Duration::from_secs(within));
-        credentials.check_chain(&credentials.chain, within).map_err(broken)?;
+        let verify_at = u64::try_from(validity.ends_s.max(0)).unwrap_or(0);
+        let verify_at = UnixTime::since_unix_epoch(Duration::from_secs(verify_at));
+        credentials.check_chain(&credentials.chain, verify_at).map_err(broken)?;
         Ok(Self {
             for_nodes: Arc::new(credentials.server_config(false).map_err(broken)?),
             for_callers: Arc::new(credentials.server_config(true).map_err(broken)?),

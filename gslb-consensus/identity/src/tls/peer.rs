@@ -67,13 +67,13 @@ pub(crate) fn role_uri(cluster_uuid: &str, peer: &Peer) -> String {
 /// because the issuing key that the nodes hold may only issue node certificates.
 pub(crate) fn peer_of(
     cluster_uuid: &str,
-    shown: &[CertificateDer<'_>],
+    chain: &[CertificateDer<'_>],
 ) -> Result<Peer, IdentityError> {
-    let (certificate, between) =
-        shown.split_first().ok_or_else(|| refused("no certificate was sent"))?;
+    let (certificate, intermediates) =
+        chain.split_first().ok_or_else(|| refused("no certificate was sent"))?;
     match role_of(cluster_uuid, certificate)? {
         Peer::Node(id) => Ok(Peer::Node(id)),
-        person if between.is_empty() => Ok(person),
+        person if intermediates.is_empty() => Ok(person),
         person => Err(refused(format_args!(
             "the certificate of {person} is signed with the nodes' key, which is only for nodes"
         ))),
@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_name_gives_its_node_back() {
+    fn node_id_is_parsed_from_host_name() {
         assert_eq!(node_of_host(&host_name(17, "prod")), Some(17));
         assert_eq!(node_of_host("www.example.net"), None);
         assert_eq!(node_of_host(&observer_host(17, "prod")), None);

@@ -5,22 +5,22 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use crate::ca::authority::tests::{lab, successor};
+use crate::ca::authority::tests::{successor, temp_authority};
 use crate::files::write;
 use crate::{Authority, Identity};
 
 const DAY: Duration = Duration::from_secs(86_400);
 
 /// Test fixture: a node's identity directory and the CA that issued it.
-struct Lab {
+struct Fixture {
     dir: tempfile::TempDir,
     authority: Authority,
     node: PathBuf,
 }
 
-impl Lab {
+impl Fixture {
     fn new() -> Self {
-        let (dir, authority) = lab();
+        let (dir, authority) = temp_authority();
         let node = dir.path().join("n1");
         authority.issue_node(1, "a", true, &[]).unwrap().save(&node).unwrap();
         Self { dir, authority, node }
@@ -28,12 +28,12 @@ impl Lab {
 
     /// Issues a node identity from `authority` and returns its directory.
     fn files(&self, authority: &Authority, id: u64) -> PathBuf {
-        let folder = self.dir.path().join(format!("files-{id}"));
-        authority.issue_node(id, "a", false, &[]).unwrap().save(&folder).unwrap();
-        folder
+        let node_dir = self.dir.path().join(format!("files-{id}"));
+        authority.issue_node(id, "a", false, &[]).unwrap().save(&node_dir).unwrap();
+        node_dir
     }
 
-    fn put(&self, from: &Path, names: &[&str]) {
+    fn copy_files(&self, from: &Path, names: &[&str]) {
         for name in names {
             fs::copy(from.join(name), self.node.join(name)).unwrap();
         }
@@ -43,97 +43,98 @@ impl Lab {
 /// Asserts that a reload fails and keeps the previous TLS configuration. Returns the error message.
 fn refused(identity: &Identity, now: SystemTime) -> String {
     let before = identity.server_config();
-    let why = identity.reload(now).unwrap_err().to_string();
-    assert!(Arc::ptr_eq(&before, &identity.server_config()), "{why}");
-    why
+    let reason = identity.reload(now).unwrap_err().to_string();
+    assert!(Arc::ptr_eq(&before, &identity.server_config()), "{reason}");
+    reason
 }
 
 #[test]
-fn a_new_pair_is_used_and_one_that_does_not_fit_is_refused() {
-    let lab = Lab::new();
-    let identity = Identity::load(&lab.node).unwrap();
+fn reload_requires_matching_certificate_and_key() {
+    let fixture = Fixture::new();
+    let identity = Identity::load(&fixture.node).unwrap();
     let before = identity.server_config();
-    let new = lab.files(&lab.authority, 1);
-    lab.put(&new, &["node.pem"]);
+    let new = fixture.files(&fixture.authority, 1);
+    fixture.copy_files(&new, &["node.pem"]);
     refused(&identity, SystemTime::now());
-    lab.put(&new, &["node.key"]);
+    fixture.copy_files(&new, &["node.key"]);
     identity.reload(SystemTime::now()).unwrap();
     assert!(!Arc::ptr_eq(&before, &identity.server_config()));
 }
 
 #[test]
-fn what_is_of_another_node_or_signed_by_nobody_known_is_refused() {
-    let lab = Lab::new();
-    let identity = Identity::load(&lab.node).unwrap();
-    lab.put(&lab.files(&lab.authority, 2), &["node.pem", "node.key"]);
-    let why = refused(&identity, SystemTime::now());
-    assert!(why.contains("it belongs to node 2"), "{why}");
+fn reload_rejects_other_node_or_unknown_ca() {
+    let fixture = Fixture::new();
+    let identity = Identity::load(&fixture.node).unwrap();
+    fixture.copy_files(&fixture.files(&fixture.authority, 2), &["node.pem", "node.key"]);
+    let reason = refused(&identity, SystemTime::now());
+    assert!(reason.contains("it belongs to node 2"), "{reason}");
     // This CA has the same cluster name and UUID, but a different key.
-    let theirs = successor(&lab.authority);
-    lab.put(&lab.files(&theirs, 1), &["node.pem", "node.key"]);
-    let why = refused(&identity, SystemTime::now());
-    assert!(why.contains("it is not signed by an authority in ca.pem"), "{why}");
-    fs::write(lab.node.join("node.pem"), "").unwrap();
-    let why = refused(&identity, SystemTime::now());
-    assert!(why.contains("contains no certificate"), "{why}");
+    let theirs = successor(&fixture.authority);
+    fixture.copy_files(&fixture.files(&theirs, 1), &["node.pem", "node.key"]);
+    let reason = refused(&identity, SystemTime::now());
+    assert!(reason.contains("it is not signed by an authority in ca.pem"), "{reason}");
+    fs::write(fixture.node.join("node.pem"), "").unwrap();
+    let reason = refused(&identity, SystemTime::now());
+    assert!(reason.contains("contains no certificate"), "{reason}");
 }
 
 #[test]
-fn what_is_over_or_has_not_begun_is_refused_but_keeps_no_node_from_starting() {
-    let lab = Lab::new();
-    let identity = Identity::load(&lab.node).unwrap();
+fn reload_rejects_certificate_outside_validity_period() {
+    let fixture = Fixture::new();
+    let identity = Identity::load(&fixture.node).unwrap();
     let now = SystemTime::now();
-    let why = refused(&identity, now + DAY * 6 * 365);
-    assert!(why.contains("it has expired"), "{why}");
-    let why = refused(&identity, now - DAY * 2);
-    assert!(why.contains("it is not valid yet"), "{why}");
+    let reason = refused(&identity, now + DAY * 6 * 365);
+    assert!(reason.contains("it has expired"), "{reason}");
+    let reason = refused(&identity, now - DAY * 2);
+    assert!(reason.contains("it is not valid yet"), "{reason}");
     identity.reload(now).unwrap();
-    let left = identity.validity().ends_s - identity.validity().begins_s;
-    assert_eq!(left, 86_400 * (5 * 365 + 1));
+    let lifetime_s = identity.validity().ends_s - identity.validity().begins_s;
+    assert_eq!(lifetime_s, 86_400 * (5 * 365 + 1));
 }
 
 #[test]
-fn with_two_authorities_nodes_of_both_know_each_other() {
-    let lab = Lab::new();
-    let new = successor(&lab.authority);
-    let of_new = Identity::load(&lab.files(&new, 2)).unwrap();
-    let both = lab.authority.certificate_pem().to_owned() + new.certificate_pem();
-    write(&lab.node, "ca.pem", &both, 0o644).unwrap();
-    let identity = Identity::load(&lab.node).unwrap();
+fn both_cas_are_trusted_during_rotation() {
+    let fixture = Fixture::new();
+    let new = successor(&fixture.authority);
+    let node_of_new_ca = Identity::load(&fixture.files(&new, 2)).unwrap();
+    let both = fixture.authority.certificate_pem().to_owned() + new.certificate_pem();
+    write(&fixture.node, "ca.pem", &both, 0o644).unwrap();
+    let identity = Identity::load(&fixture.node).unwrap();
     let trusted = &identity.tls().credentials;
     assert_eq!(trusted.authorities.len(), 2);
     // The node's certificate is from the old CA. A certificate from the new CA is accepted too.
-    lab.put(&lab.files(&new, 1), &["node.pem", "node.key"]);
+    fixture.copy_files(&fixture.files(&new, 1), &["node.pem", "node.key"]);
     identity.reload(SystemTime::now()).unwrap();
-    assert!(identity.validity().authority_ends_s >= of_new.validity().authority_ends_s);
+    assert!(identity.validity().authority_ends_s >= node_of_new_ca.validity().authority_ends_s);
 }
 
 #[test]
-fn a_pair_is_replaced_whole_however_far_it_got() {
+fn interrupted_pair_replacement_is_atomic() {
     // Each case has the staged files left by a crash, and whether the new pair is in use after loading.
-    for (left, is_new) in [
+    for (staged, is_new) in [
         (&["node.key.next"][..], false),
         (&["node.key.next", "node.pem.next"], true),
         (&["node.pem.next"], true),
     ] {
-        let lab = Lab::new();
-        let before = fs::read(lab.node.join("node.pem")).unwrap();
-        let new = lab.files(&lab.authority, 1);
-        if left == ["node.pem.next"] {
-            lab.put(&new, &["node.key"]);
+        let fixture = Fixture::new();
+        let before = fs::read(fixture.node.join("node.pem")).unwrap();
+        let new = fixture.files(&fixture.authority, 1);
+        if staged == ["node.pem.next"] {
+            fixture.copy_files(&new, &["node.key"]);
         }
-        for name in left {
+        for name in staged {
             let from = new.join(name.trim_end_matches(".next"));
-            fs::copy(from, lab.node.join(name)).unwrap();
+            fs::copy(from, fixture.node.join(name)).unwrap();
         }
-        Identity::load(&lab.node).unwrap();
-        let now = fs::read(lab.node.join("node.pem")).unwrap();
-        assert_eq!(now != before, is_new, "{left:?}");
+        Identity::load(&fixture.node).unwrap();
+        let now = fs::read(fixture.node.join("node.pem")).unwrap();
+        assert_eq!(now != before, is_new, "{staged:?}");
     }
-    let lab = Lab::new();
-    let identity = Identity::load(&lab.node).unwrap();
-    lab.authority.issue_node(1, "a", true, &[]).unwrap().replace(&lab.node).unwrap();
+    let fixture = Fixture::new();
+    let identity = Identity::load(&fixture.node).unwrap();
+    fixture.authority.issue_node(1, "a", true, &[]).unwrap().replace(&fixture.node).unwrap();
     identity.reload(SystemTime::now()).unwrap();
-    let left: Vec<_> = fs::read_dir(&lab.node).unwrap().map(|e| e.unwrap().file_name()).collect();
-    assert_eq!(left.len(), 4, "{left:?}");
+    let files: Vec<_> =
+        fs::read_dir(&fixture.node).unwrap().map(|e| e.unwrap().file_name()).collect();
+    assert_eq!(files.len(), 4, "{files:?}");
 }

@@ -5,7 +5,7 @@ use crate::error::Faults;
 use crate::filter::{Fence, Filter};
 
 /// Checks that the regions allowed for fenced clients have endpoints of each address family that the pool has.
-pub(super) fn check(config: &Config, faults: &mut Faults) {
+pub(super) fn check(config: &Config, errors: &mut Faults) {
     for (id, policies) in config.names.index().iter() {
         let Some(pool) = config.pools.get(id) else { continue };
         let policies = policies.iter().filter_map(|policy| config.policies.get(policy));
@@ -18,8 +18,8 @@ pub(super) fn check(config: &Config, faults: &mut Faults) {
             for rule in fences.flatten() {
                 let path = format!("policies[{}]", policy.id);
                 let here = rule.regions.iter().map(|region| pool.families(Some(region)));
-                let has = here.fold((false, false, false), |has, of| {
-                    (has.0 || of.v4, has.1 || of.v6, has.2 || of.alias)
+                let has = here.fold((false, false, false), |has, families| {
+                    (has.0 || families.v4, has.1 || families.v6, has.2 || families.alias)
                 });
                 let missing = [
                     (all.v4 && !has.0, "IPv4"),
@@ -27,11 +27,11 @@ pub(super) fn check(config: &Config, faults: &mut Faults) {
                     (all.alias && !has.2, "alias"),
                 ];
                 for (_, kind) in missing.iter().filter(|(is_missing, _)| *is_missing) {
-                    let what = format!(
+                    let message = format!(
                         "pool {id} has no {kind} endpoint in the regions that clients in {} may get",
                         rule.places
                     );
-                    faults.add(&path, what);
+                    errors.add(&path, message);
                 }
             }
         }
@@ -43,8 +43,8 @@ mod tests {
     use crate::document::read_new;
 
     #[test]
-    fn a_fence_leaves_endpoints_of_each_family() {
-        let told = |region: &str| {
+    fn fence_must_cover_each_address_family() {
+        let errors_for = |region: &str| {
             let text = format!(
                 "[[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\n\
                  ns1 60 A 192.0.2.53\n\"\"\"\n[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[regions]]\n\
@@ -55,13 +55,14 @@ mod tests {
                  \"www.a.example\"\npool = \"web\"\npolicy = \"eu\"\n"
             );
             let read = read_new(&text, None, &|_| Err(String::new()));
-            let doubts = read.unwrap_or_else(|faults| panic!("{faults}")).doubts;
-            doubts.iter().map(|doubt| doubt.message.clone()).collect::<Vec<_>>()
+            let errors = read.unwrap_or_else(|failure| panic!("{failure}")).strict_errors;
+            errors.iter().map(|error| error.message.clone()).collect::<Vec<_>>()
         };
-        assert!(told("fra").is_empty());
+        assert!(errors_for("fra").is_empty());
         assert!(
-            told("iad")[0].contains("no IPv6 endpoint in the regions that clients in continent EU")
+            errors_for("iad")[0]
+                .contains("no IPv6 endpoint in the regions that clients in continent EU")
         );
-        assert_eq!(told("sin").len(), 2);
+        assert_eq!(errors_for("sin").len(), 2);
     }
 }

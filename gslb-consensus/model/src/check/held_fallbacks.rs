@@ -6,17 +6,17 @@ use crate::traffic::share::Share;
 
 /// Returns a warning for each pool with a fallback. The warning lists the failures for which the brake withholds the
 /// fallback.
-pub(super) fn notes(config: &Config) -> Vec<Fault> {
+pub(super) fn warnings(config: &Config) -> Vec<Fault> {
     let can_be_held = config.pools.values().filter(|pool| {
         pool.monitor.is_some()
             && pool.brake < Share::WHOLE
             && pool.regions().len() > 1
             && config.has_fallback(&pool.id)
     });
-    let what = "if every region fails at once, clients get the fallback after refused or reset connections, HTTP 5xx replies, \
+    let message = "if every region fails at once, clients get the fallback after refused or reset connections, HTTP 5xx replies, \
                 and timeouts of nodes that reach their references; after HTTP 403 or 429, bad certificates and other \
                 failures the brake holds until gslbctl unfreeze, unless the pool has brake = \"off\"";
-    can_be_held.map(|pool| Fault::new(format!("pools[{}]", pool.id), what)).collect()
+    can_be_held.map(|pool| Fault::new(format!("pools[{}]", pool.id), message)).collect()
 }
 
 #[cfg(test)]
@@ -24,8 +24,8 @@ mod tests {
     use crate::document;
 
     #[test]
-    fn a_fallback_that_the_brake_may_hold_back_is_told() {
-        let told = |all_down: &str, brake: &str, second: &str| {
+    fn warns_when_brake_can_withhold_fallback() {
+        let warning_count = |all_down: &str, brake: &str, second: &str| {
             let text = format!(
                 "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n\
                  [[monitors]]\nid = \"m\"\nkind = \"icmp\"\n\
@@ -38,13 +38,13 @@ mod tests {
                  [[names]]\nname = \"www.x.example\"\npool = \"web\"\npolicy = \"sorry\"\n"
             );
             let read = document::read_new(&text, None, &|_| Err(String::new()));
-            let notes = read.unwrap_or_else(|faults| panic!("{faults}")).warnings;
+            let notes = read.unwrap_or_else(|errors| panic!("{errors}")).warnings;
             notes.iter().filter(|note| note.message.contains("gslbctl unfreeze")).count()
         };
         let fallback = "\"fallback\"\nfallback = [\"192.0.2.9\"]";
-        assert_eq!(told(fallback, "50%", "iad"), 1);
-        assert_eq!(told(fallback, "off", "iad"), 0);
-        assert_eq!(told(fallback, "50%", "fra"), 0, "one region has no brake");
-        assert_eq!(told("\"last_good\"", "50%", "iad"), 0);
+        assert_eq!(warning_count(fallback, "50%", "iad"), 1);
+        assert_eq!(warning_count(fallback, "off", "iad"), 0);
+        assert_eq!(warning_count(fallback, "50%", "fra"), 0, "one region has no brake");
+        assert_eq!(warning_count("\"last_good\"", "50%", "iad"), 0);
     }
 }

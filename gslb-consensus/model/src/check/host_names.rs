@@ -12,18 +12,19 @@ use std::collections::BTreeSet;
 const SEPARATORS: &[u8] = b" \t\r\n,;:/@\"";
 
 /// Reports aliases that are not host names, point back to their own pool, or have no address.
-pub(super) fn check_aliases(config: &Config, faults: &mut Faults) {
-    let resolved: BTreeSet<_> = config.resolved_names().into_iter().map(|of| &of.pool).collect();
+pub(super) fn check_aliases(config: &Config, errors: &mut Faults) {
+    let resolved: BTreeSet<_> =
+        config.resolved_names().into_iter().map(|name| &name.pool).collect();
     for (pool, endpoint) in config.endpoints() {
         let Target::Alias(alias) = &endpoint.target else { continue };
-        let leads_back = || config.names.get(alias).is_some_and(|name| name.pool == pool.id);
+        let is_self_alias = || config.names.get(alias).is_some_and(|name| name.pool == pool.id);
         let has_no_address =
             || resolved.contains(&pool.id) && config.host_name(alias) == HostName::Own(Vec::new());
-        let what = if alias.depth() == 0 || has_separator(alias) {
+        let message = if alias.depth() == 0 || has_separator(alias) {
             "expected a host name without a scheme, port or path, such as lb.example.net".to_owned()
         } else if alias.labels().last().is_some_and(|label| label.iter().all(u8::is_ascii_digit)) {
             "this is an address: use `address` instead of `alias`".to_owned()
-        } else if leads_back() {
+        } else if is_self_alias() {
             format!("{alias} is answered from this pool: it would be an alias of itself")
         } else if has_no_address() {
             format!(
@@ -32,26 +33,26 @@ pub(super) fn check_aliases(config: &Config, faults: &mut Faults) {
         } else {
             continue;
         };
-        faults.add(format!("pools[{}].endpoints[{}]", pool.id, endpoint.id), what);
+        errors.add(format!("pools[{}].endpoints[{}]", pool.id, endpoint.id), message);
     }
 }
 
 /// Reports IPv4-mapped addresses, which would be returned as AAAA records.
-pub(super) fn check_addresses(config: &Config, faults: &mut Faults) {
+pub(super) fn check_addresses(config: &Config, errors: &mut Faults) {
     for (pool, endpoint) in config.endpoints() {
         let Target::Address(address) = endpoint.target else { continue };
         if address != address.to_canonical() {
-            let what = format!("{address} is an IPv4 address: write {}", address.to_canonical());
-            faults.add(format!("pools[{}].endpoints[{}]", pool.id, endpoint.id), what);
+            let message = format!("{address} is an IPv4 address: write {}", address.to_canonical());
+            errors.add(format!("pools[{}].endpoints[{}]", pool.id, endpoint.id), message);
         }
     }
 }
 
 /// Reports steered names that are not single host names.
-pub(super) fn check_names(config: &Config, faults: &mut Faults) {
+pub(super) fn check_names(config: &Config, errors: &mut Faults) {
     for name in config.names.keys().filter(|name| has_separator(name)) {
-        let what = "expected one host name: write a [[names]] table for each";
-        faults.add(format!("names[{name}]"), what);
+        let message = "expected one host name: write a [[names]] table for each";
+        errors.add(format!("names[{name}]"), message);
     }
 }
 
@@ -63,11 +64,11 @@ fn has_separator(name: &DnsName) -> bool {
 mod tests {
     use crate::document;
 
-    fn told(alias: &str, name: &str) -> String {
-        told_of(&format!("alias = \"{alias}\""), name)
+    fn alias_errors(alias: &str, name: &str) -> String {
+        target_errors(&format!("alias = \"{alias}\""), name)
     }
 
-    fn told_of(target: &str, name: &str) -> String {
+    fn target_errors(target: &str, name: &str) -> String {
         let text = format!(
             "[[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\n\
              ns1 60 A 192.0.2.53\n\"\"\"\n[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\n\
@@ -75,16 +76,16 @@ mod tests {
              [[names]]\nname = \"{name}\"\npool = \"web\"\n"
         );
         let read = document::read_new(&text, None, &|_| Err(String::new())).unwrap();
-        let doubts: Vec<String> = read.doubts.iter().map(ToString::to_string).collect();
-        doubts.join("\n")
+        let messages: Vec<String> = read.strict_errors.iter().map(ToString::to_string).collect();
+        messages.join("\n")
     }
 
     #[test]
-    fn an_alias_is_a_host_name_that_leads_elsewhere() {
+    fn alias_must_be_another_host_name() {
         for alias in ["lb.example.net", "LB-1.example.net.", "_x.example", "münchen.example"] {
-            assert_eq!(told(alias, "www.a.example"), "", "{alias}");
+            assert_eq!(alias_errors(alias, "www.a.example"), "", "{alias}");
         }
-        for (alias, what) in [
+        for (alias, expected) in [
             ("https://lb.example.net", "line 12: pools[web].endpoints[f1]: expected a host name"),
             ("lb.example.net:443", "expected a host name"),
             ("lb.example.net/", "expected a host name"),
@@ -94,26 +95,26 @@ mod tests {
             ("192.0.2.1", "use `address`"),
             ("www.a.example", "an alias of itself"),
         ] {
-            let told = told(alias, "www.a.example");
-            assert!(told.contains(what) && told.lines().count() == 1, "{alias}: {told}");
+            let errors = alias_errors(alias, "www.a.example");
+            assert!(errors.contains(expected) && errors.lines().count() == 1, "{alias}: {errors}");
         }
     }
 
     #[test]
-    fn an_ipv4_address_is_written_as_one() {
-        let told = told_of("address = \"::ffff:192.0.2.1\"", "www.a.example");
-        assert!(told.contains("is an IPv4 address: write 192.0.2.1"), "{told}");
-        assert_eq!(told_of("address = \"2001:db8::1\"", "www.a.example"), "");
+    fn ipv4_mapped_address_is_rejected() {
+        let errors = target_errors("address = \"::ffff:192.0.2.1\"", "www.a.example");
+        assert!(errors.contains("is an IPv4 address: write 192.0.2.1"), "{errors}");
+        assert_eq!(target_errors("address = \"2001:db8::1\"", "www.a.example"), "");
     }
 
     #[test]
-    fn each_steered_name_has_a_table_of_its_own() {
+    fn steered_name_must_be_one_host_name() {
         for name in ["*.a.example", "_dmarc.a.example", "x\\\\.y.a.example"] {
-            assert_eq!(told("lb.example.net", name), "", "{name}");
+            assert_eq!(alias_errors("lb.example.net", name), "", "{name}");
         }
         for name in ["www.a.example, b.a.example", "www.a.example;b.a.example", "w b.a.example"] {
-            let told = told("lb.example.net", name);
-            assert!(told.contains("expected one host name"), "{name}: {told}");
+            let errors = alias_errors("lb.example.net", name);
+            assert!(errors.contains("expected one host name"), "{name}: {errors}");
         }
     }
 }

@@ -15,5 +15,5 @@ mod since;
 mod unheard_limits;
 mod whole;
 
-pub use since::{since, unknown_to};
+pub use since::{required_generation, unsupported_by};
 pub use whole::{check, check_new, check_next, warnings};

@@ -14,7 +14,7 @@ use crate::{PolicyId, PoolId};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-type AnsweredBy<'c> = (&'c PoolId, Option<&'c PolicyId>);
+type PoolAndPolicy<'c> = (&'c PoolId, Option<&'c PolicyId>);
 
 /// Reports errors in steered names.
 ///
@@ -23,71 +23,72 @@ type AnsweredBy<'c> = (&'c PoolId, Option<&'c PolicyId>);
 pub(super) fn check<'c>(
     config: &'c Config,
     names: impl Iterator<Item = &'c Arc<SteeredName>>,
-    faults: &mut Faults,
+    errors: &mut Faults,
 ) {
-    let mut right: HashMap<AnsweredBy<'_>, Families> = HashMap::new();
+    let mut valid_pairs: HashMap<PoolAndPolicy<'_>, Families> = HashMap::new();
     let (mut tiered, mut cuts) = (BTreeSet::new(), CutsAbove::default());
     for name in names {
-        let by = (&name.pool, name.policy.as_ref());
-        let (known, count) = (right.get(&by).copied(), faults.0.len());
+        let pair = (&name.pool, name.policy.as_ref());
+        let (known, count) = (valid_pairs.get(&pair).copied(), errors.0.len());
         if known.is_none() {
-            check_answered_by(config, name, faults);
+            check_pool_and_policy(config, name, errors);
         }
         let Some(zone) = config.zone_of(&name.name) else {
-            faults.add(path_of(name), "this name lies in none of the zones");
+            errors.add(path_of(name), "this name lies in none of the zones");
             continue;
         };
         if zone.is_catalog() {
-            faults.add(path_of(name), "this name lies in a catalog zone, which is not answered");
+            errors.add(path_of(name), "this name lies in a catalog zone, which is not answered");
         }
         let families = match (known, config.pools.get(&name.pool)) {
             (Some(families), _) => families,
             (None, None) => continue,
             (None, Some(pool)) => {
-                if let Some(policy) = by.1.and_then(|id| config.policies.get(id)) {
-                    check_fallback(config, policy, name, pool, faults);
+                if let Some(policy) = pair.1.and_then(|id| config.policies.get(id)) {
+                    check_fallback(config, policy, name, pool, errors);
                     if tiered.insert((&policy.id, &pool.id)) {
-                        check_tiers(policy, pool, faults);
+                        check_tiers(policy, pool, errors);
                     }
                 }
                 let families = config.families_of(&name.name, pool);
                 // Pools with aliases are not cached, because it depends on the name whether aliases are resolved to
                 // addresses.
-                if faults.0.len() == count && !pool.families(None).alias {
-                    right.insert(by, families);
+                if errors.0.len() == count && !pool.families(None).alias {
+                    valid_pairs.insert(pair, families);
                 }
                 families
             }
         };
-        let here: Vec<u16> = zone.records_of(&name.name).map(|r| r.rtype).collect();
+        let static_types: Vec<u16> = zone.records_of(&name.name).map(|r| r.rtype).collect();
         if let Some(pool) = config.pools.get(&name.pool) {
-            region_records::check(name, pool, &here, faults);
+            region_records::check(name, pool, &static_types, errors);
         }
-        if !here.is_empty() {
-            check_place_in_zone(name, families, &here, faults);
+        if !static_types.is_empty() {
+            check_static_conflicts(name, families, &static_types, errors);
         }
-        for cut in cuts.at_or_above(zone, &name.name, here.contains(&rtype::NS)) {
-            let what = format!("this name lies at or below the zone cut at {cut}");
-            faults.add(path_of(name), what);
+        for cut in cuts.at_or_above(zone, &name.name, static_types.contains(&rtype::NS)) {
+            let message = format!("this name lies at or below the zone cut at {cut}");
+            errors.add(path_of(name), message);
         }
     }
 }
 
 /// Reports steered names with a static SVCB or HTTPS record whose address hints would bypass steering.
-pub(super) fn check_hints(config: &Config, faults: &mut Faults) {
+pub(super) fn check_hints(config: &Config, errors: &mut Faults) {
     // Iterate over the records rather than the many steered names, because address hints are rare.
     for zone in config.zones.values() {
         let mut last = None;
         for record in zone.records.iter().filter(|record| record.has_address_hints()) {
             let name = record.owner_name();
-            let is_here = config.zone_of(&name).is_some_and(|of| of.name == zone.name);
+            let is_here =
+                config.zone_of(&name).is_some_and(|owner_zone| owner_zone.name == zone.name);
             if !is_here || !config.names.contains_key(&name) || last.as_ref() == Some(&name) {
                 continue;
             }
-            let what = "the zone has an SVCB or HTTPS record at this name with ipv4hint or ipv6hint (RFC 9460 7.3): \
+            let message = "the zone has an SVCB or HTTPS record at this name with ipv4hint or ipv6hint (RFC 9460 7.3): \
                  clients would use these addresses regardless of steering. Put it under `records` of the steered \
                  name instead, with ipv4hint=auto";
-            faults.add(format!("names[{name}]"), what);
+            errors.add(format!("names[{name}]"), message);
             last = Some(name);
         }
     }
@@ -98,26 +99,26 @@ fn path_of(name: &SteeredName) -> String {
 }
 
 /// Checks that a name's pool and policy exist, and that the regions have locations if the policy needs them.
-fn check_answered_by(config: &Config, name: &SteeredName, faults: &mut Faults) {
+fn check_pool_and_policy(config: &Config, name: &SteeredName, errors: &mut Faults) {
     let pool = config.pools.get(&name.pool);
     if pool.is_none() {
-        faults.add(format!("{}.pool", path_of(name)), format!("there is no pool {}", name.pool));
+        errors.add(format!("{}.pool", path_of(name)), format!("there is no pool {}", name.pool));
     }
     let policy = name.policy.as_ref();
     if let Some(policy) = policy.filter(|p| !config.policies.contains_key(*p)) {
-        let what = format!("there is no policy {policy}");
-        faults.add(format!("{}.policy", path_of(name)), what);
+        let message = format!("there is no policy {policy}");
+        errors.add(format!("{}.policy", path_of(name)), message);
     }
     let filters = policy.and_then(|p| config.policies.get(p)).map_or(&[][..], |p| &p.filters);
     let Some(by_distance) = filters.iter().find(|filter| filter.needs_locations()) else { return };
     for region in pool.iter().flat_map(|p| p.regions()) {
         if config.regions.get(region).is_some_and(|r| r.location.is_none()) {
-            faults.add(
+            errors.add(
                 format!("regions[{region}]"),
                 format!(
                     "{} is steered by {}, so region {region} needs a location",
                     name.name,
-                    by_distance.word()
+                    by_distance.keyword()
                 ),
             );
         }
@@ -125,15 +126,15 @@ fn check_answered_by(config: &Config, name: &SteeredName, faults: &mut Faults) {
 }
 
 /// Checks that the pool has enough endpoints to reach `min_healthy` in each failover tier of the policy.
-fn check_tiers(policy: &Policy, pool: &Pool, faults: &mut Faults) {
+fn check_tiers(policy: &Policy, pool: &Pool, errors: &mut Faults) {
     for (tier, number) in policy.failover().iter().flat_map(|f| &f.tiers).zip(1..) {
         let count = pool.endpoints.iter().filter(|e| tier.regions.contains(&e.region)).count();
         if count > 0 && usize::from(tier.min_healthy) > count {
-            let what = format!(
+            let message = format!(
                 "tier {number} has only {count} endpoints in pool {}: it could never be healthy",
                 pool.id
             );
-            faults.add(format!("policies[{}]", policy.id), what);
+            errors.add(format!("policies[{}]", policy.id), message);
         }
     }
 }
@@ -144,17 +145,17 @@ fn check_fallback(
     policy: &Policy,
     name: &SteeredName,
     pool: &Pool,
-    faults: &mut Faults,
+    errors: &mut Faults,
 ) {
     let path = format!("policies[{}]", policy.id);
-    let (path, families, what) = match &policy.all_down {
+    let (path, families, fallback) = match &policy.all_down {
         AllDown::Fallback(Fallback::Addresses(addresses)) => {
             (format!("{path}.fallback"), families_of(addresses), "the addresses".to_owned())
         }
         AllDown::Fallback(Fallback::Pool(id)) => {
             let path = format!("{path}.fallback_pool");
             if *id == pool.id {
-                faults.add(path, format!("{}: pool {id} cannot stand in for itself", name.name));
+                errors.add(path, format!("{}: pool {id} cannot stand in for itself", name.name));
                 return;
             }
             let Some(other) = config.pools.get(id) else { return };
@@ -164,26 +165,32 @@ fn check_fallback(
     };
     let own = pool.families(None);
     if families != own && !config.resolves_aliases(&name.name, pool) {
-        let what = format!(
-            "{} has {own} by pool {}, but {what} would give it {families}: the types of a name do \
+        let message = format!(
+            "{} has {own} by pool {}, but {fallback} would give it {families}: the types of a name do \
              not vary by place or health",
             name.name, pool.id
         );
-        faults.add(path, what);
+        errors.add(path, message);
     }
 }
 
 /// Checks that a steered name does not conflict with the static record types that the zone has at that name.
-fn check_place_in_zone(name: &SteeredName, families: Families, here: &[u16], faults: &mut Faults) {
-    if here.contains(&rtype::CNAME) {
-        faults.add(path_of(name), "the zone has a CNAME at this name");
+fn check_static_conflicts(
+    name: &SteeredName,
+    families: Families,
+    static_types: &[u16],
+    errors: &mut Faults,
+) {
+    if static_types.contains(&rtype::CNAME) {
+        errors.add(path_of(name), "the zone has a CNAME at this name");
     }
-    for (family, rtype, word) in [(families.v4, rtype::A, "A"), (families.v6, rtype::AAAA, "AAAA")]
+    for (family, rtype, type_name) in
+        [(families.v4, rtype::A, "A"), (families.v6, rtype::AAAA, "AAAA")]
     {
-        if family && here.contains(&rtype) {
-            let what =
-                format!("the zone has a static {word} record at this name: one or the other");
-            faults.add(path_of(name), what);
+        if family && static_types.contains(&rtype) {
+            let message =
+                format!("the zone has a static {type_name} record at this name: one or the other");
+            errors.add(path_of(name), message);
         }
     }
 }
@@ -192,7 +199,7 @@ fn check_place_in_zone(name: &SteeredName, families: Families, here: &[u16], fau
 #[derive(Default)]
 struct CutsAbove {
     /// The cache key: the parent name and the apex of its zone.
-    of: Option<(DnsName, DnsName)>,
+    key: Option<(DnsName, DnsName)>,
     /// The zone cuts below the apex, nearest first.
     cuts: Vec<DnsName>,
 }
@@ -206,11 +213,11 @@ impl CutsAbove {
         let is_known = |(parent, apex): &(DnsName, DnsName)| {
             *apex == zone.name && name.wire().strip_suffix(parent.wire()).is_some_and(is_label)
         };
-        if !self.of.as_ref().is_some_and(is_known) {
+        if !self.key.as_ref().is_some_and(is_known) {
             let above = std::iter::successors(name.parent(), DnsName::parent);
             let above = above.take_while(|above| *above != zone.name);
             self.cuts = above.filter(|name| zone.rrset(name, rtype::NS).next().is_some()).collect();
-            self.of = name.parent().map(|parent| (parent, zone.name.clone()));
+            self.key = name.parent().map(|parent| (parent, zone.name.clone()));
         }
         is_cut.then_some(name).into_iter().chain(&self.cuts).cloned().collect()
     }
@@ -225,7 +232,7 @@ mod tests {
     use crate::document;
 
     #[test]
-    fn each_name_at_or_below_a_zone_cut_is_told_once_for_each_cut() {
+    fn names_at_or_below_zone_cut_are_rejected() {
         let mut text = "[[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 1 2 3 4 5\n\
                         @ 60 NS ns1\nns1 60 A 192.0.2.53\nsub 60 NS ns1\n\"\"\"\n[[regions]]\nid = \"fra\"\n\
                         [[pools]]\nid = \"web\"\n\
@@ -234,12 +241,12 @@ mod tests {
         for name in ["", "b.", "sub.", "x.sub.", "y.sub.", "z.y.sub.", "sub2.", "xsub."] {
             text.push_str(&format!("[[names]]\nname = \"{name}a.example.\"\npool = \"web\"\n"));
         }
-        let faults = document::read(&text, None, &|_| Err(String::new())).unwrap_err();
+        let errors = document::read(&text, None, &|_| Err(String::new())).unwrap_err();
         let cut = "this name lies at or below the zone cut at sub.a.example.";
-        let found: Vec<&str> = faults.0.iter().map(|f| &*f.path).collect();
-        let expected =
-            ["sub", "x.sub", "y.sub", "z.y.sub"].map(|of| format!("names[{of}.a.example.]"));
+        let found: Vec<&str> = errors.0.iter().map(|f| &*f.path).collect();
+        let expected = ["sub", "x.sub", "y.sub", "z.y.sub"]
+            .map(|prefix| format!("names[{prefix}.a.example.]"));
         assert_eq!(found, expected);
-        assert!(faults.0.iter().all(|fault| fault.message == cut), "{faults}");
+        assert!(errors.0.iter().all(|error| error.message == cut), "{errors}");
     }
 }

@@ -4,14 +4,14 @@ use crate::config::Config;
 use crate::error::Faults;
 
 /// Checks that a pool with weights has a weight for each of its regions and for no other region.
-pub(super) fn check(config: &Config, faults: &mut Faults) {
+pub(super) fn check(config: &Config, errors: &mut Faults) {
     for pool in config.pools.values().filter(|pool| !pool.weights.is_empty()) {
         let (path, regions) = (format!("pools[{}].weights", pool.id), pool.regions());
         for region in regions.iter().filter(|region| !pool.weights.contains_key(**region)) {
-            faults.add(&path, format!("region {region} of this pool has no weight here"));
+            errors.add(&path, format!("region {region} of this pool has no weight here"));
         }
         for region in pool.weights.keys().filter(|region| !regions.contains(region)) {
-            faults.add(&path, format!("this pool has no endpoint in region {region}"));
+            errors.add(&path, format!("this pool has no endpoint in region {region}"));
         }
     }
 }
@@ -21,27 +21,27 @@ mod tests {
     use crate::document::{read_new, write};
 
     #[test]
-    fn each_region_of_the_pool_has_a_weight_and_no_other_has_one() {
-        let told = |weights: &str| {
+    fn weights_must_match_pool_regions() {
+        let errors_for = |weights: &str| {
             let text = format!(
                 "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[pools]]\nid = \"web\"\nweights = {weights}\n\
                  endpoints = [{{ id = \"f\", region = \"fra\", address = \"192.0.2.1\" }}, \
                  {{ id = \"i\", region = \"iad\", address = \"192.0.2.2\" }}]\n"
             );
             match read_new(&text, None, &|_| Err(String::new())) {
-                Err(faults) => faults.to_string(),
-                Ok(read) if read.doubts.is_empty() => {
+                Err(errors) => errors.to_string(),
+                Ok(read) if read.strict_errors.is_empty() => {
                     assert!(write(&read.config).contains("\nweights = { fra = 3, iad = 1 }\n"));
                     String::new()
                 }
-                Ok(read) => format!("{:?}", read.doubts),
+                Ok(read) => format!("{:?}", read.strict_errors),
             }
         };
-        assert_eq!(told("{ fra = 3, iad = 1 }"), "");
-        assert_eq!(told("{ FRA = \"3\", iad = 1.0 }"), "");
-        assert!(told("{ fra = 3 }").contains("region iad of this pool has no weight here"));
-        assert!(told("{ fra = 3, iad = 1, sin = 1 }").contains("no endpoint in region sin"));
-        assert!(told("{ fra = 3, iad = 1001 }").contains("1001 is not within 0 to 1000"));
-        assert!(told("3").contains("expected a table"));
+        assert_eq!(errors_for("{ fra = 3, iad = 1 }"), "");
+        assert_eq!(errors_for("{ FRA = \"3\", iad = 1.0 }"), "");
+        assert!(errors_for("{ fra = 3 }").contains("region iad of this pool has no weight here"));
+        assert!(errors_for("{ fra = 3, iad = 1, sin = 1 }").contains("no endpoint in region sin"));
+        assert!(errors_for("{ fra = 3, iad = 1001 }").contains("1001 is not within 0 to 1000"));
+        assert!(errors_for("3").contains("expected a table"));
     }
 }

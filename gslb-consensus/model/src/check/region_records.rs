@@ -8,21 +8,21 @@ use crate::zone::type_number;
 
 /// Reports per-region records that do not match the pool's regions or that conflict with static records. `static_types`
 /// are the zone's record types at the name.
-pub(super) fn check(name: &SteeredName, pool: &Pool, here: &[u16], faults: &mut Faults) {
-    for (word, data) in &name.records {
+pub(super) fn check(name: &SteeredName, pool: &Pool, static_types: &[u16], errors: &mut Faults) {
+    for (type_name, data) in &name.records {
         let path = || format!("names[{}].records", name.name);
-        if type_number(word).is_some_and(|rtype| here.contains(&rtype)) {
-            let what =
-                format!("the zone has a static {word} record at this name: one or the other");
-            faults.add(path(), what);
+        if type_number(type_name).is_some_and(|rtype| static_types.contains(&rtype)) {
+            let message =
+                format!("the zone has a static {type_name} record at this name: one or the other");
+            errors.add(path(), message);
         }
         let RecordData::Own(regions) = data else { continue };
         let served = pool.regions();
         for region in served.iter().filter(|region| !regions.contains_key(**region)) {
-            faults.add(path(), format!("{word} has nothing for region {region}"));
+            errors.add(path(), format!("{type_name} has nothing for region {region}"));
         }
         for region in regions.keys().filter(|region| !served.contains(region)) {
-            faults.add(path(), format!("pool {} has no region {region}", pool.id));
+            errors.add(path(), format!("pool {} has no region {region}", pool.id));
         }
     }
 }

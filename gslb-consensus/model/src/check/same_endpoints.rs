@@ -6,26 +6,26 @@ use std::collections::BTreeMap;
 
 /// Returns a warning for each endpoint with the same region, target and probe address as an earlier endpoint of its
 /// pool.
-pub(super) fn notes(config: &Config) -> Vec<Fault> {
-    let mut notes = Vec::new();
+pub(super) fn warnings(config: &Config) -> Vec<Fault> {
+    let mut duplicates = Vec::new();
     for pool in config.pools.values() {
         let mut seen = BTreeMap::new();
         for endpoint in &pool.endpoints {
             let (target, probe) = (endpoint.target.to_string(), &endpoint.probe);
             let key = (&endpoint.region, target, probe.as_ref().map(ToString::to_string));
             if let Some(first) = seen.get(&key) {
-                let what = format!(
+                let message = format!(
                     "{} has the same address as {first}, which clients get only once: is it a copy?",
                     endpoint.id
                 );
                 let path = format!("pools[{}].endpoints[{}]", pool.id, endpoint.id);
-                notes.push(Fault::new(path, what));
+                duplicates.push(Fault::new(path, message));
                 continue;
             }
             seen.insert(key, &endpoint.id);
         }
     }
-    notes
+    duplicates
 }
 
 #[cfg(test)]
@@ -33,8 +33,8 @@ mod tests {
     use crate::document;
 
     #[test]
-    fn a_copied_endpoint_is_told_unless_it_is_probed_elsewhere() {
-        let told = |more: &str| {
+    fn duplicate_endpoint_warns_unless_probe_differs() {
+        let warnings_for = |more: &str| {
             let text = format!(
                 "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\nendpoints = [\n\
                  {{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }},\n\
@@ -42,12 +42,12 @@ mod tests {
             );
             document::read_new(&text, None, &|_| Err(String::new())).unwrap().warnings
         };
-        let notes = told("");
+        let found = warnings_for("");
         assert!(
-            notes.len() == 1 && notes[0].message.contains("the same address as f1"),
-            "{notes:?}"
+            found.len() == 1 && found[0].message.contains("the same address as f1"),
+            "{found:?}"
         );
-        assert_eq!(notes[0].line, Some(7));
-        assert!(told(", probe = \"192.0.2.1:81\"").is_empty());
+        assert_eq!(found[0].line, Some(7));
+        assert!(warnings_for(", probe = \"192.0.2.1:81\"").is_empty());
     }
 }

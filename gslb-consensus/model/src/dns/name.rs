@@ -67,7 +67,7 @@ impl DnsName {
     }
 
     /// Wraps bytes that are already known to be one uncompressed, lower-case name in wire format.
-    pub(crate) fn from_known(wire: &[u8]) -> Self {
+    pub(crate) fn from_wire_unchecked(wire: &[u8]) -> Self {
         Self(wire.into())
     }
 
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn names_compare_without_case_and_keep_odd_bytes() {
+    fn names_ignore_case_and_preserve_escapes() {
         assert_eq!(name("WWW.Example.ORG"), name("www.example.org."));
         let odd = name(r"a\.b\000.example.");
         assert_eq!(odd.depth(), 2);
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_lies_in_a_zone_by_labels_not_by_bytes() {
+    fn is_in_compares_whole_labels() {
         assert!(name("a.example.").is_in(&name("example.")));
         assert!(name("example.").is_in(&name("example.")));
         assert!(!name("aexample.").is_in(&name("example.")));
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limits_hold_at_their_edges() {
+    fn name_and_label_length_limits() {
         let label = "a".repeat(63);
         let longest = format!("{label}.{label}.{label}.{}", "b".repeat(61));
         assert_eq!(name(&longest).wire().len(), 255);
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn the_order_is_the_canonical_one() {
+    fn names_sort_in_canonical_order() {
         let mut names =
             ["z.example.", "example.", "a.example.", "yljkjljk.a.example.", "*.z.example."]
                 .map(name);

@@ -79,7 +79,7 @@ pub struct RecordRef<'a> {
 
 impl RecordRef<'_> {
     pub fn owner_name(&self) -> DnsName {
-        DnsName::from_known(self.owner)
+        DnsName::from_wire_unchecked(self.owner)
     }
 
     /// Returns whether the owner is `name` or a subdomain of it.
@@ -122,7 +122,7 @@ impl RecordRef<'_> {
         false
     }
 
-    pub(crate) fn is_beside(&self, other: &RecordRef<'_>) -> bool {
+    pub(crate) fn is_same_rrset(&self, other: &RecordRef<'_>) -> bool {
         self.rtype == other.rtype && self.owner == other.owner
     }
 }

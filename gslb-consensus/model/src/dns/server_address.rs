@@ -28,8 +28,8 @@ impl FromStr for ServerAddress {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim().trim_end_matches(';').to_ascii_lowercase();
-        let apart = ["@", "#", " port "].iter().find_map(|mark| text.split_once(mark));
-        let (ip, port) = match (text.parse::<SocketAddr>(), apart) {
+        let split = ["@", "#", " port "].iter().find_map(|mark| text.split_once(mark));
+        let (ip, port) = match (text.parse::<SocketAddr>(), split) {
             (Ok(whole), _) => (Some(whole.ip()), Some(Ok(whole.port()))),
             (_, Some((ip, port))) => (address(ip), Some(port.trim().parse())),
             (_, None) => (address(&text), None),
@@ -38,7 +38,7 @@ impl FromStr for ServerAddress {
             return Err("expected an IP address, perhaps with a port: 192.0.2.1:53".to_owned());
         };
         if let Some(kind) = Allowed::needed_for(ip) {
-            return Err(format!("the nodes do not send DNS to {} addresses", kind.word()));
+            return Err(format!("the nodes do not send DNS to {} addresses", kind.keyword()));
         }
         if ip.is_unspecified() || ip.is_multicast() {
             return Err("expected the address of one server".to_owned());
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_read_as_name_servers_write_them() {
+    fn parses_name_server_address_notations() {
         let read = |text: &str| text.parse().map(|at: ServerAddress| at.or_port(53).to_string());
         for text in ["192.0.2.1:54", "192.0.2.1@54", "192.0.2.1#54", " 192.0.2.1 PORT 54;"] {
             assert_eq!(read(text).unwrap(), "192.0.2.1:54", "{text}");
@@ -64,14 +64,14 @@ mod tests {
         for text in ["2001:DB8::1", "[2001:db8::1]", "[2001:db8::1]:53", "2001:db8::1@53"] {
             assert_eq!(read(text).unwrap(), "[2001:db8::1]:53", "{text}");
         }
-        for (text, why) in [
+        for (text, reason) in [
             ("ns1.example.net", "expected an IP address"),
             ("192.0.2.1:0", "expected an IP address"),
             ("192.0.2.1@65536", "expected an IP address"),
             ("0.0.0.0", "one server"),
             ("169.254.0.7", "link-local"),
         ] {
-            assert!(read(text).unwrap_err().contains(why), "{text}");
+            assert!(read(text).unwrap_err().contains(reason), "{text}");
         }
     }
 }

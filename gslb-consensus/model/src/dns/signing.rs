@@ -26,14 +26,14 @@ impl SigningAlgorithm {
     }
 
     /// Infers the algorithm from the length of a public key (RFC 6605 4, RFC 8080 3).
-    pub fn of_key(public: &[u8]) -> Self {
+    pub fn from_public_key(public: &[u8]) -> Self {
         if public.len() == 32 { Self::Ed25519 } else { Self::EcdsaP256Sha256 }
     }
 
     /// Builds the DNSKEY RDATA for a public key that serves as both KSK and ZSK.
     pub fn dnskey(public: &[u8]) -> Vec<u8> {
         // The flags are Zone Key and Secure Entry Point, and the protocol is 3 (RFC 4034 2.1).
-        [&[1, 1, 3, Self::of_key(public).number()], public].concat()
+        [&[1, 1, 3, Self::from_public_key(public).number()], public].concat()
     }
 }
 
@@ -50,8 +50,8 @@ impl FromStr for SigningAlgorithm {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let word: String = text.chars().filter(char::is_ascii_alphanumeric).collect();
-        match word.to_ascii_lowercase().as_str() {
+        let name: String = text.chars().filter(char::is_ascii_alphanumeric).collect();
+        match name.to_ascii_lowercase().as_str() {
             "ecdsap256sha256" | "ecdsap256" | "p256" | "13" => Ok(Self::EcdsaP256Sha256),
             "ed25519" | "15" => Ok(Self::Ed25519),
             _ => Err("expected ecdsap256sha256 or ed25519"),
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn algorithms_are_named_as_people_write_them() {
+    fn algorithm_names_and_numbers_parse() {
         for (text, number) in [
             ("ECDSAP256SHA256", 13),
             ("ecdsa-p256-sha256", 13),

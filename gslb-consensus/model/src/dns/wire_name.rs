@@ -23,7 +23,7 @@ fn first(wire: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 /// Returns whether the bytes are exactly one lower-case name, ending with the root label.
-pub(crate) fn is_whole(wire: &[u8]) -> bool {
+pub(crate) fn is_canonical(wire: &[u8]) -> bool {
     let mut rest = wire;
     while let Some((length, tail)) = rest.split_first() {
         if *length == 0 {
@@ -78,16 +78,20 @@ pub fn is_in(name: &[u8], zone: &[u8]) -> bool {
 ///
 /// After an error, `wire` may end with a partial name.
 pub(crate) fn read(text: &str, wire: &mut Vec<u8>) -> Result<(), NameError> {
-    read_below(text.as_bytes(), &[0], wire)
+    read_relative(text.as_bytes(), &[0], wire)
 }
 
 /// Parses a name and appends it to `wire` in lower case. A name without a final dot is relative to `origin`.
-pub(crate) fn read_below(text: &[u8], origin: &[u8], wire: &mut Vec<u8>) -> Result<(), NameError> {
+pub(crate) fn read_relative(
+    text: &[u8],
+    origin: &[u8],
+    wire: &mut Vec<u8>,
+) -> Result<(), NameError> {
     let start = wire.len();
     let is_absolute = if text.is_ascii() {
         read_labels(text, wire)?
     } else {
-        read_labels(in_ascii(text)?.as_bytes(), wire)?
+        read_labels(to_ascii_name(text)?.as_bytes(), wire)?
     };
     // Label lengths are at most 63, below 'A', so lower-casing every byte leaves them as they are.
     wire.get_mut(start..).unwrap_or_default().make_ascii_lowercase();
@@ -156,7 +160,7 @@ pub(crate) fn escaped(text: &[u8]) -> Option<(u8, &[u8])> {
 }
 
 /// Converts labels with non-ASCII letters to their `xn--` form (RFC 5890).
-fn in_ascii(text: &[u8]) -> Result<String, NameError> {
+fn to_ascii_name(text: &[u8]) -> Result<String, NameError> {
     let text = std::str::from_utf8(text).map_err(|_| NameError::NotUtf8)?;
     let mut labels = Vec::new();
     for label in text.split('.') {

@@ -9,22 +9,22 @@ use std::collections::BTreeSet;
 /// The errors that an existing configuration has under the rules for new files. They are tolerated, so that they do not
 /// block unrelated changes.
 #[derive(Debug)]
-pub struct Doubts {
+pub struct ToleratedErrors {
     /// Messages about unassigned country codes. They match regardless of the path.
     codes: BTreeSet<String>,
     /// All other errors, as path and message.
-    faults: BTreeSet<(String, String)>,
+    errors: BTreeSet<(String, String)>,
 }
 
-impl Doubts {
-    pub fn of(config: &Config) -> Self {
-        let faults = check::check_new(config).0.into_iter();
-        let faults = faults.map(|fault| (fault.path, fault.message)).collect();
-        Self { codes: unassigned_codes(config), faults }
+impl ToleratedErrors {
+    pub fn from_config(config: &Config) -> Self {
+        let errors = check::check_new(config).0.into_iter();
+        let errors = errors.map(|error| (error.path, error.message)).collect();
+        Self { codes: unassigned_codes(config), errors }
     }
 
-    pub fn has(&self, doubt: &Fault) -> bool {
-        self.codes.contains(&doubt.message)
-            || self.faults.contains(&(doubt.path.clone(), doubt.message.clone()))
+    pub fn contains(&self, error: &Fault) -> bool {
+        self.codes.contains(&error.message)
+            || self.errors.contains(&(error.path.clone(), error.message.clone()))
     }
 }

@@ -9,11 +9,11 @@ use std::sync::Arc;
 pub const HIDDEN: &str = "(hidden)";
 
 /// Substrings that mark an HTTP header name as secret.
-const SECRET: [&str; 9] =
+const SECRET_MARKERS: [&str; 9] =
     ["auth", "token", "secret", "key", "cookie", "password", "credential", "session", "signature"];
 
 fn is_secret(name: &str) -> bool {
-    SECRET.iter().any(|word| name.contains(word))
+    SECRET_MARKERS.iter().any(|marker| name.contains(marker))
 }
 
 pub fn has_secrets(monitor: &Monitor) -> bool {
@@ -41,41 +41,41 @@ pub fn hide(config: &mut Config) {
 }
 
 /// Replaces each `(hidden)` header value with the secret from the `committed` configuration.
-pub fn reveal(config: &mut Config, agreed: &Config) -> Result<(), Faults> {
-    let mut faults = Faults::default();
+pub fn reveal(config: &mut Config, committed: &Config) -> Result<(), Faults> {
+    let mut errors = Faults::default();
     for (id, monitor) in &mut config.monitors {
         if !headers(monitor).iter().any(|(_, value)| value == HIDDEN) {
             continue;
         }
-        let known = agreed.monitors.get(id).map_or(&[][..], |monitor| headers(monitor));
+        let known = committed.monitors.get(id).map_or(&[][..], |monitor| headers(monitor));
         let Check::Http(http) = &mut Arc::make_mut(monitor).check else { continue };
         for (name, value) in http.headers.iter_mut().filter(|(_, value)| value == HIDDEN) {
             match known.iter().find(|(other, _)| other == name) {
                 Some((_, secret)) => value.clone_from(secret),
                 None => {
-                    let what = format!(
+                    let message = format!(
                         "the value of {name} is hidden in exports and unknown here: write the real value"
                     );
-                    faults.add(format!("monitors[{id}].headers"), what);
+                    errors.add(format!("monitors[{id}].headers"), message);
                 }
             }
         }
     }
-    faults.or(())
+    errors.or(())
 }
 
 /// Removes the headers whose value is hidden. Returns the IDs of the affected monitors.
 pub fn remove_hidden(config: &mut Config) -> Vec<MonitorId> {
-    let mut had = Vec::new();
+    let mut affected = Vec::new();
     for (id, monitor) in &mut config.monitors {
         if headers(monitor).iter().any(|(_, value)| value == HIDDEN)
             && let Check::Http(http) = &mut Arc::make_mut(monitor).check
         {
             http.headers.retain(|(_, value)| value != HIDDEN);
-            had.push(id.clone());
+            affected.push(id.clone());
         }
     }
-    had
+    affected
 }
 
 fn headers(monitor: &Monitor) -> &[(String, String)] {
@@ -98,17 +98,17 @@ mod tests {
     }
 
     #[test]
-    fn what_is_exported_hides_secrets_and_is_applied_with_them() {
-        let agreed = config(r#""authorization: Basic YTpi", "x-api-key: 7", "x-probe: yes""#);
-        let mut shown = agreed.clone();
-        hide(&mut shown);
-        let text = write(&shown);
+    fn secrets_are_hidden_on_export_and_restored() {
+        let committed = config(r#""authorization: Basic YTpi", "x-api-key: 7", "x-probe: yes""#);
+        let mut exported = committed.clone();
+        hide(&mut exported);
+        let text = write(&exported);
         assert!(!text.contains("YTpi") && text.contains("x-api-key: (hidden)"), "{text}");
         assert!(text.contains("x-probe: yes"), "{text}");
         let mut again = read(&text, None, &|_| Err(String::new())).unwrap();
-        reveal(&mut again, &agreed).unwrap();
-        assert_eq!(again, agreed);
-        let faults = reveal(&mut shown, &config(r#""x-api-key: 8""#)).unwrap_err();
-        assert!(faults.0.len() == 1 && faults.to_string().contains("authorization"), "{faults}");
+        reveal(&mut again, &committed).unwrap();
+        assert_eq!(again, committed);
+        let errors = reveal(&mut exported, &config(r#""x-api-key: 8""#)).unwrap_err();
+        assert!(errors.0.len() == 1 && errors.to_string().contains("authorization"), "{errors}");
     }
 }

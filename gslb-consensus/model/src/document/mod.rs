@@ -27,7 +27,7 @@ mod write_monitor;
 mod zone_aliases;
 mod zone_lines;
 
-pub use doubts::Doubts;
+pub use doubts::ToleratedErrors;
 pub use hidden::{HIDDEN, has_secrets, hide, remove_hidden, reveal, without_secrets};
 pub use read::{Document, Sources, read, read_new, read_one_zone, read_parts};
 pub use write::{write, write_portable};

@@ -74,11 +74,11 @@ need = "2"
 "#;
 
 #[test]
-fn monitors_of_every_kind_read_write_and_read_as_the_same() {
-    let first = parse(EVERY_KIND).unwrap_or_else(|faults| panic!("{faults}"));
+fn all_monitor_kinds_round_trip() {
+    let first = parse(EVERY_KIND).unwrap_or_else(|errors| panic!("{errors}"));
     assert_eq!(first.monitors.len(), 9);
     let text = write(&first);
-    let second = parse(&text).unwrap_or_else(|faults| panic!("{faults}\n{text}"));
+    let second = parse(&text).unwrap_or_else(|errors| panic!("{errors}\n{text}"));
     assert_eq!(second, first);
     assert_eq!(write(&second), text);
 }
@@ -86,14 +86,14 @@ fn monitors_of_every_kind_read_write_and_read_as_the_same() {
 #[test]
 fn statuses_are_numbers_texts_or_ranges() {
     let text = "[[monitors]]\nid = \"m\"\nkind = \"http\"\nhost = \"x\"\nstatus = [200, \"301\", \"4xx\"]\n";
-    let config = parse(text).unwrap_or_else(|faults| panic!("{faults}"));
+    let config = parse(text).unwrap_or_else(|errors| panic!("{errors}"));
     let Check::Http(http) = &config.monitors["m"].check else { panic!() };
     let shown: Vec<String> = http.status.iter().map(ToString::to_string).collect();
     assert_eq!(shown, ["200", "301", "400-499"]);
 }
 
 #[test]
-fn what_is_declared_is_what_is_meant() {
+fn monitor_fields_are_parsed() {
     let config = parse(EVERY_KIND).unwrap();
     let monitor = |id: &str| Monitor::clone(&config.monitors[id]);
     let Check::Http(http) = monitor("http").check else { panic!() };
@@ -115,8 +115,8 @@ fn what_is_declared_is_what_is_meant() {
 }
 
 #[test]
-fn every_fault_of_a_monitor_is_named() {
-    for (lines, what) in [
+fn invalid_monitors_report_errors() {
+    for (lines, expected) in [
         ("kind = \"smtp\"\nport = 1\nbody = \"x\"", "expected \"http\""),
         ("kind = \"tcp\"", "needs a port"),
         ("kind = \"http\"\nheaders = [\"a b: c\"]", "\"a b: c\": expected \"name: value\""),
@@ -147,17 +147,17 @@ fn every_fault_of_a_monitor_is_named() {
         ("kind = \"calculated\"\nof = [\"ok\"]\nrise = 1", "not allowed in a calculated monitor"),
     ] {
         let ok = "[[monitors]]\nid = \"ok\"\nkind = \"icmp\"\n";
-        let faults = match parse(&format!("{ok}[[monitors]]\nid = \"x\"\n{lines}\n")) {
+        let errors = match parse(&format!("{ok}[[monitors]]\nid = \"x\"\n{lines}\n")) {
             Ok(_) => panic!("{lines} is accepted"),
-            Err(faults) => faults.to_string(),
+            Err(errors) => errors.to_string(),
         };
-        assert!(faults.contains(what), "{lines}: {faults}");
-        assert!(faults.contains("monitors[x]"), "{lines}: {faults}");
+        assert!(errors.contains(expected), "{lines}: {errors}");
+        assert!(errors.contains("monitors[x]"), "{lines}: {errors}");
     }
 }
 
 #[test]
-fn an_endpoint_that_a_monitor_may_not_or_cannot_probe_is_refused() {
+fn restricted_or_invalid_probe_target_is_rejected() {
     let with = |endpoint: &str, allow: &str| {
         parse(&format!(
             "[[regions]]\nid = \"eu\"\n\
@@ -168,15 +168,15 @@ fn an_endpoint_that_a_monitor_may_not_or_cannot_probe_is_refused() {
         ))
     };
     let metadata = "address = \"192.0.2.1\", probe = \"169.254.169.254\"";
-    let faults = with(metadata, "\"link-local\"").unwrap_err().to_string();
-    let said = "monitor ping would have to `allow` \"metadata\"";
-    assert!(faults.contains(said) && faults.contains("endpoints[a]"), "{faults}");
+    let errors = with(metadata, "\"link-local\"").unwrap_err().to_string();
+    let expected = "monitor ping would have to `allow` \"metadata\"";
+    assert!(errors.contains(expected) && errors.contains("endpoints[a]"), "{errors}");
     assert!(with(metadata, "\"metadata\"").is_ok());
     for named in ["alias = \"x.example.net\"", "address = \"192.0.2.1\", probe = \"x.example:81\""]
     {
         assert!(with(named, "").is_ok(), "its address is looked up: {named}");
     }
-    let faults = with("address = \"192.0.2.1\", probe = \"http://x\"", "").unwrap_err();
-    assert!(faults.to_string().contains("an address or a host name"), "{faults}");
+    let errors = with("address = \"192.0.2.1\", probe = \"http://x\"", "").unwrap_err();
+    assert!(errors.to_string().contains("an address or a host name"), "{errors}");
     assert!(with("alias = \"x.example.net\", probe = \"192.0.2.1\"", "").is_ok());
 }

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 /// Returns the committed configuration with one zone and its steered names replaced by `declared`, and errors for
 /// anything else that the file declares.
-pub(super) fn joined(agreed: &Config, apex: &DnsName, declared: Config) -> (Config, Vec<Fault>) {
-    let mut faults = Vec::new();
-    let mut refuse = |path: String, what: &str| faults.push(Fault::new(path, what));
+pub(super) fn merge(committed: &Config, apex: &DnsName, declared: Config) -> (Config, Vec<Fault>) {
+    let mut errors = Vec::new();
+    let mut refuse = |path: String, message: &str| errors.push(Fault::new(path, message));
     let Config { zones, regions, monitors, pools, policies, names, places } = &declared;
     for (section, is_empty) in [
         ("regions", regions.is_empty()),
@@ -29,34 +29,34 @@ pub(super) fn joined(agreed: &Config, apex: &DnsName, declared: Config) -> (Conf
     if !zones.contains_key(apex) {
         refuse(format!("zones[{apex}]"), "the file does not have this zone");
     }
-    let mut whole = agreed.clone();
-    let is_of = |config: &Config, name: &DnsName| {
+    let mut merged = committed.clone();
+    let is_in_zone = |config: &Config, name: &DnsName| {
         config.zone_of(name).is_some_and(|zone| zone.name == *apex)
     };
-    whole.names.retain(|name, _| !is_of(agreed, name));
-    whole.zones.extend(zones.get(apex).map(|zone| (apex.clone(), Arc::clone(zone))));
-    for (name, of) in names.iter() {
-        if !is_of(&whole, name) {
+    merged.names.retain(|name, _| !is_in_zone(committed, name));
+    merged.zones.extend(zones.get(apex).map(|zone| (apex.clone(), Arc::clone(zone))));
+    for (name, steered) in names.iter() {
+        if !is_in_zone(&merged, name) {
             refuse(format!("names[{name}]"), &format!("this name is not in the zone {apex}"));
         }
-        whole.names.insert(name.clone(), Arc::clone(of));
+        merged.names.insert(name.clone(), Arc::clone(steered));
     }
-    (whole, faults)
+    (merged, errors)
 }
 
 /// Rejects ANAME and ALIAS lines in a single-zone file, because they would create endpoints, which all teams share.
 pub(super) fn refuse_aliases(aliases: &[(DnsName, AliasLine)]) -> Vec<Fault> {
-    let what = "an ANAME or ALIAS line needs a pool of endpoints: declare it in the whole traffic file, and the name here";
-    aliases.iter().map(|(apex, _)| Fault::new(format!("zones[{apex}]"), what)).collect()
+    let message = "an ANAME or ALIAS line needs a pool of endpoints: declare it in the whole traffic file, and the name here";
+    aliases.iter().map(|(apex, _)| Fault::new(format!("zones[{apex}]"), message)).collect()
 }
 
 /// Removes the diagnostics that the committed configuration already has.
-pub(super) fn leave_out_known(agreed: &Config, found: [&mut Vec<Fault>; 2]) {
-    let known = [check::check_new(agreed).0, check::warnings(agreed)].concat();
+pub(super) fn remove_existing(committed: &Config, found: [&mut Vec<Fault>; 2]) {
+    let known = [check::check_new(committed).0, check::warnings(committed)].concat();
     let known: HashSet<(String, String)> =
-        known.into_iter().map(|fault| (fault.path, fault.message)).collect();
-    for faults in found {
-        faults.retain(|fault| !known.contains(&(fault.path.clone(), fault.message.clone())));
+        known.into_iter().map(|error| (error.path, error.message)).collect();
+    for errors in found {
+        errors.retain(|error| !known.contains(&(error.path.clone(), error.message.clone())));
     }
 }
 
@@ -81,27 +81,27 @@ mod tests {
     }
 
     #[test]
-    fn a_team_declares_its_zone_and_nothing_else() {
+    fn zone_file_may_declare_only_its_zone() {
         let shared = "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\n\
                       endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n";
         let both = [zone("a.example", "h"), zone("b.example", "h")].concat();
         let names = [name("old.a.example"), name("www.b.example")].concat();
-        let agreed: Config = read(&[shared, &both, &names].concat(), None, &no_files).unwrap();
+        let committed: Config = read(&[shared, &both, &names].concat(), None, &no_files).unwrap();
         let apex: DnsName = "a.example".parse().unwrap();
-        let read = |text: &str| read_one_zone(text, None, &no_files, &agreed, &apex);
+        let read = |text: &str| read_one_zone(text, None, &no_files, &committed, &apex);
         let next = read(&(zone("a.example", "new") + &name("www.a.example"))).unwrap().config;
         let names: Vec<String> = next.names.keys().map(ToString::to_string).collect();
         assert_eq!(names, ["www.a.example.", "www.b.example."]);
-        assert_eq!((next.zones.len(), &next.pools), (2, &agreed.pools));
+        assert_eq!((next.zones.len(), &next.pools), (2, &committed.pools));
         let own = zone("a.example", "new");
-        for (more, why) in [
+        for (more, reason) in [
             (shared, "has only [[zones]] and [[names]]"),
             (&zone("b.example", "x"), "this file is for the zone a.example."),
             (&name("x.b.example"), "is not in the zone a.example."),
             (&name("x.a.example").replace("web", "wep"), "there is no pool wep"),
         ] {
-            let told = read(&(own.clone() + more)).unwrap_err().to_string();
-            assert!(told.contains(why), "{told}");
+            let error = read(&(own.clone() + more)).unwrap_err().to_string();
+            assert!(error.contains(reason), "{error}");
         }
         let alias = own.replace("new 60 A 192.0.2.9", "@ 60 ALIAS lb.example.net.");
         assert!(

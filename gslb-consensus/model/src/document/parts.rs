@@ -18,10 +18,10 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 /// Number of hash-based parts. Large zones are additional parts.
-const PARTS: u64 = 256;
+const NUMBERED_PARTS: u64 = 256;
 
 /// Minimum number of records for a zone to be a separate part.
-const LARGE: usize = 1_000;
+const LARGE_ZONE_RECORDS: usize = 1_000;
 
 /// A part of a configuration. Its text form is two hexadecimal digits, or a zone name with the final dot.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,17 +34,17 @@ pub enum Part {
 impl Part {
     /// Returns the part for an object's key. This hash must never change, because client and node may run different
     /// versions.
-    fn of(key: &[u8]) -> Self {
+    fn for_key(key: &[u8]) -> Self {
         // 64-bit FNV-1a hash.
         let hash = key.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
             (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
         });
-        Self::Numbered(u8::try_from((hash >> 32) % PARTS).unwrap_or_default())
+        Self::Numbered(u8::try_from((hash >> 32) % NUMBERED_PARTS).unwrap_or_default())
     }
 
-    fn of_zone(zone: &Zone) -> Self {
-        if zone.records.len() < LARGE {
-            Self::of(zone.name.wire())
+    fn for_zone(zone: &Zone) -> Self {
+        if zone.records.len() < LARGE_ZONE_RECORDS {
+            Self::for_key(zone.name.wire())
         } else {
             Self::Zone(zone.name.clone())
         }
@@ -79,24 +79,24 @@ impl FromStr for Part {
 
 /// The checksum of each part of a configuration. Equal checksums mean equal canonical text.
 #[derive(Clone, Debug, Default)]
-pub struct Sums {
+pub struct PartChecksums {
     config: Arc<Config>,
     by_part: BTreeMap<Part, String>,
 }
 
-impl Sums {
+impl PartChecksums {
     /// Returns the checksums of `config`, reusing the checksums in `self` for unchanged parts.
-    pub fn follow(&self, config: &Arc<Config>) -> Self {
+    pub fn updated_for(&self, config: &Arc<Config>) -> Self {
         let changed = changed_parts(&self.config, config);
         let mut by_part = self.by_part.clone();
         by_part.retain(|part, _| !changed.contains(part));
-        for (part, of) in split(config, &changed) {
-            by_part.insert(part, hex(&sha256(write_portable(&of).as_bytes())));
+        for (part, content) in split(config, &changed) {
+            by_part.insert(part, hex(&sha256(write_portable(&content).as_bytes())));
         }
         Self { config: Arc::clone(config), by_part }
     }
 
-    pub fn told(&self) -> BTreeMap<String, String> {
+    pub fn to_text_map(&self) -> BTreeMap<String, String> {
         self.by_part.iter().map(|(part, sum)| (part.to_string(), sum.clone())).collect()
     }
 }
@@ -106,11 +106,13 @@ fn changed_parts(old: &Config, new: &Config) -> BTreeSet<Part> {
     let mut changed = BTreeSet::new();
     for name in differing(&old.zones, &new.zones) {
         let zones = [old, new].into_iter().filter_map(|config| config.zones.get(name));
-        changed.extend(zones.map(|zone| Part::of_zone(zone)));
+        changed.extend(zones.map(|zone| Part::for_zone(zone)));
     }
     let pools = differing(&old.pools, &new.pools).into_iter();
-    changed.extend(pools.map(|id| Part::of(id.as_str().as_bytes())));
-    changed.extend(differing(&old.names, &new.names).into_iter().map(|name| Part::of(name.wire())));
+    changed.extend(pools.map(|id| Part::for_key(id.as_str().as_bytes())));
+    changed.extend(
+        differing(&old.names, &new.names).into_iter().map(|name| Part::for_key(name.wire())),
+    );
     changed
 }
 
@@ -122,18 +124,18 @@ fn split(config: &Config, wanted: &BTreeSet<Part>) -> BTreeMap<Part, Config> {
         }
     };
     for (name, zone) in &config.zones {
-        put(Part::of_zone(zone), &|part| {
+        put(Part::for_zone(zone), &|part| {
             part.zones.insert(name.clone(), Arc::clone(zone));
         });
     }
     for (id, pool) in config.pools.iter() {
-        put(Part::of(id.as_str().as_bytes()), &|part| {
+        put(Part::for_key(id.as_str().as_bytes()), &|part| {
             part.pools.insert(id.clone(), Arc::clone(pool));
         });
     }
-    for (name, of) in config.names.iter() {
-        put(Part::of(name.wire()), &|part| {
-            part.names.insert(name.clone(), Arc::clone(of));
+    for (name, steered) in config.names.iter() {
+        put(Part::for_key(name.wire()), &|part| {
+            part.names.insert(name.clone(), Arc::clone(steered));
         });
     }
     parts
@@ -141,9 +143,9 @@ fn split(config: &Config, wanted: &BTreeSet<Part>) -> BTreeMap<Part, Config> {
 
 /// Keeps only the zones, pools and names whose part satisfies `is_wanted`.
 fn retain(config: &mut Config, is_wanted: impl Fn(&Part) -> bool) {
-    config.zones.retain(|_, zone| is_wanted(&Part::of_zone(zone)));
-    config.pools.retain(|id, _| is_wanted(&Part::of(id.as_str().as_bytes())));
-    config.names.retain(|name, _| is_wanted(&Part::of(name.wire())));
+    config.zones.retain(|_, zone| is_wanted(&Part::for_zone(zone)));
+    config.pools.retain(|id, _| is_wanted(&Part::for_key(id.as_str().as_bytes())));
+    config.names.retain(|name, _| is_wanted(&Part::for_key(name.wire())));
 }
 
 /// Returns the objects in the `sent` parts, plus the objects that are always sent.
@@ -154,13 +156,13 @@ pub fn only(config: &Config, sent: &BTreeSet<Part>) -> Config {
 }
 
 /// Builds the full configuration: `declared` provides the `sent` parts, and `committed` provides all other parts.
-pub(super) fn joined(agreed: &Config, sent: &BTreeSet<Part>, declared: Config) -> Config {
-    let mut whole = agreed.clone();
-    retain(&mut whole, |part| !sent.contains(part));
-    whole.zones.extend(declared.zones);
-    whole.pools.extend(declared.pools.iter().map(|(id, pool)| (id.clone(), Arc::clone(pool))));
-    whole.names.extend(declared.names.iter().map(|(key, name)| (key.clone(), Arc::clone(name))));
-    Config { zones: whole.zones, pools: whole.pools, names: whole.names, ..declared }
+pub(super) fn merge(committed: &Config, sent: &BTreeSet<Part>, declared: Config) -> Config {
+    let mut merged = committed.clone();
+    retain(&mut merged, |part| !sent.contains(part));
+    merged.zones.extend(declared.zones);
+    merged.pools.extend(declared.pools.iter().map(|(id, pool)| (id.clone(), Arc::clone(pool))));
+    merged.names.extend(declared.names.iter().map(|(key, name)| (key.clone(), Arc::clone(name))));
+    Config { zones: merged.zones, pools: merged.pools, names: merged.names, ..declared }
 }
 
 #[cfg(test)]
@@ -196,16 +198,17 @@ mod tests {
 
     /// Returns the parts that a client with `new` would send to a node with `old`.
     fn differing_parts(old: &Config, new: &Config) -> BTreeSet<Part> {
-        let sums = |config: &Config| Sums::default().follow(&Arc::new(config.clone()));
+        let sums =
+            |config: &Config| PartChecksums::default().updated_for(&Arc::new(config.clone()));
         let (old, new) = (sums(old), sums(new));
         // Updating checksums incrementally gives the same result as computing them from scratch.
-        assert_eq!(old.follow(&new.config).by_part, new.by_part);
+        assert_eq!(old.updated_for(&new.config).by_part, new.by_part);
         let [old, new] = [old, new].map(|sums| sums.by_part.into_iter().collect::<BTreeSet<_>>());
         old.symmetric_difference(&new).map(|(part, _)| part.clone()).collect()
     }
 
     #[test]
-    fn the_parts_that_differ_make_the_whole_again() {
+    fn changed_parts_rebuild_the_configuration() {
         let place = "[[places]]\nprefix = \"10.0.0.0/8\"\ncountry = \"DE\"\n";
         let all = [
             Config::default(),
@@ -221,26 +224,27 @@ mod tests {
                 let sent = differing_parts(old, new);
                 let text = write_portable(&only(new, &sent));
                 assert_eq!(read_parts(&text, old, &sent).unwrap().config, *new);
-                let alike = old.names.len().abs_diff(new.names.len()) < 2 && !old.zones.is_empty();
-                assert!(!alike || sent.len() <= 4, "{sent:?}");
+                let is_similar =
+                    old.names.len().abs_diff(new.names.len()) < 2 && !old.zones.is_empty();
+                assert!(!is_similar || sent.len() <= 4, "{sent:?}");
             }
         }
         assert!(write_portable(&only(&all[2], &differing_parts(&all[1], &all[2]))).len() < 2_000);
     }
 
     #[test]
-    fn what_does_not_fit_the_rest_is_a_fault() {
+    fn dangling_reference_in_parts_is_rejected() {
         let (old, new) = (config(0, 0..500, ""), config(0, 0..501, ""));
         let sent = differing_parts(&old, &new);
         let text = write_portable(&only(&new, &sent)).replace("\"p20\"", "\"gone\"");
-        let faults = read_parts(&text, &old, &sent).unwrap_err().to_string();
-        assert!(faults.contains("there is no pool gone"), "{faults}");
+        let errors = read_parts(&text, &old, &sent).unwrap_err().to_string();
+        assert!(errors.contains("there is no pool gone"), "{errors}");
     }
 
     #[test]
-    fn where_an_object_belongs_is_the_same_in_every_version() {
-        let of = |key: &str| Part::of(key.as_bytes()).to_string();
-        assert_eq!([of("web"), of("mail"), of("")], ["19", "a2", "e4"]);
+    fn part_assignment_is_stable() {
+        let part_for = |key: &str| Part::for_key(key.as_bytes()).to_string();
+        assert_eq!([part_for("web"), part_for("mail"), part_for("")], ["19", "a2", "e4"]);
         for text in ["0a", "ff", "a.example.", "."] {
             assert_eq!(text.parse::<Part>().map(|part| part.to_string()).as_deref(), Ok(text));
         }

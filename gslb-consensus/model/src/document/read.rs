@@ -1,8 +1,8 @@
 //! Parses a traffic file into a configuration.
 
-use super::input::{Fields, Reading};
-use super::parts::{Part, joined};
-use super::whole::Whole;
+use super::input::{DocumentParser, Fields};
+use super::parts::{Part, merge};
+use super::whole::ErrorLocator;
 use super::{
     one_zone, read_monitor, read_names, read_place, read_policy, read_pool, zone_aliases,
     zone_lines,
@@ -12,7 +12,7 @@ use crate::check;
 use crate::config::Config;
 use crate::error::{Fault, Faults};
 use crate::limits;
-use crate::traffic::geoip_patch::PlacePatch;
+use crate::traffic::geoip_patch::LocationOverride;
 use crate::traffic::load_limits::LoadLimits;
 use crate::traffic::region::Region;
 use crate::zone::read::{AliasLine, GenerateBudget, ZoneText};
@@ -31,7 +31,7 @@ pub struct Document {
     pub config: Config,
     /// Errors that apply only to new traffic files. The proposing node rejects them unless the committed configuration
     /// already has them ([`super::ToleratedErrors`]).
-    pub doubts: Vec<Fault>,
+    pub strict_errors: Vec<Fault>,
     /// Warnings about records that were dropped from zones, and about likely mistakes.
     pub warnings: Vec<Fault>,
 }
@@ -51,13 +51,17 @@ pub fn read(text: &str, file: Option<&str>, sources: Sources<'_>) -> Result<Conf
 /// Returns the errors in individual fields, sorted by line, followed by the configuration-wide errors that they did not
 /// cause.
 pub fn read_new(text: &str, file: Option<&str>, sources: Sources<'_>) -> Result<Document, Faults> {
-    read_as(text, file, sources, None)
+    read_with_base(text, file, sources, None)
 }
 
 /// Parses and validates a document that contains only the `sent` parts. The other parts come from `committed`.
-pub fn read_parts(text: &str, agreed: &Config, sent: &BTreeSet<Part>) -> Result<Document, Faults> {
+pub fn read_parts(
+    text: &str,
+    committed: &Config,
+    sent: &BTreeSet<Part>,
+) -> Result<Document, Faults> {
     let no_files = |_: &str| Err("parts of a document cannot refer to files".to_owned());
-    read_as(text, None, &no_files, Some(Rest::Parts(agreed, sent)))
+    read_with_base(text, None, &no_files, Some(Base::Parts(committed, sent)))
 }
 
 /// Parses and validates a document with one zone and its steered names. Everything else comes from the committed
@@ -66,35 +70,35 @@ pub fn read_one_zone(
     text: &str,
     file: Option<&str>,
     sources: Sources<'_>,
-    agreed: &Config,
+    committed: &Config,
     zone: &DnsName,
 ) -> Result<Document, Faults> {
-    let mut document = read_as(text, file, sources, Some(Rest::OneZone(agreed, zone)))?;
-    one_zone::leave_out_known(agreed, [&mut document.doubts, &mut document.warnings]);
+    let mut document = read_with_base(text, file, sources, Some(Base::OneZone(committed, zone)))?;
+    one_zone::remove_existing(committed, [&mut document.strict_errors, &mut document.warnings]);
     Ok(document)
 }
 
 /// The committed configuration that supplies the objects missing from a partial document.
 #[derive(Clone, Copy)]
-enum Rest<'a> {
+enum Base<'a> {
     Parts(&'a Config, &'a BTreeSet<Part>),
     OneZone(&'a Config, &'a DnsName),
 }
 
 /// Parses a document and validates the resulting configuration. A partial document is first merged with `base`.
-fn read_as(
+fn read_with_base(
     text: &str,
     file: Option<&str>,
     sources: Sources<'_>,
-    part_of: Option<Rest<'_>>,
+    base: Option<Base<'_>>,
 ) -> Result<Document, Faults> {
     if text.len() > limits::DOCUMENT_BYTES_MAX {
-        let what = format!("the document is larger than {} bytes", limits::DOCUMENT_BYTES_MAX);
-        return Err(Faults(vec![Fault::new("", what)]));
+        let message = format!("the document is larger than {} bytes", limits::DOCUMENT_BYTES_MAX);
+        return Err(Faults(vec![Fault::new("", message)]));
     }
-    let reading = Reading::new(text, file);
-    let table = reading.parse();
-    let root = reading.fields(&table);
+    let parser = DocumentParser::new(text, file);
+    let table = parser.parse();
+    let root = parser.fields(&table);
     let (mut config, mut warnings, mut aliases) = (Config::default(), Vec::new(), Vec::new());
     let zones = root.tables("zones", "name");
     let (mut budget, mut size) = (GenerateBudget::default(), ZonesSize::default());
@@ -124,32 +128,32 @@ fn read_as(
         insert(&mut config.policies, &fields, "id", policy.map(|p| (p.id.clone(), p)));
     }
     read_names::names(&root.tables("names", "name"), &mut config.names);
-    let mut places: Vec<PlacePatch> =
-        root.tables("places", "prefix").iter().filter_map(read_place::place).collect();
+    let mut places: Vec<LocationOverride> =
+        root.tables("places", "prefix").iter().filter_map(read_place::location_override).collect();
     places.sort_by_key(|p| p.prefix);
     config.places = Arc::new(places);
-    let clashes = match part_of {
-        Some(Rest::OneZone(..)) => one_zone::refuse_aliases(&aliases),
+    let clashes = match base {
+        Some(Base::OneZone(..)) => one_zone::refuse_aliases(&aliases),
         _ => zone_aliases::declare(aliases, &mut config),
     };
-    root.done();
-    let (mut faults, mut doubts) = reading.finish_both();
-    let (config, mut of_all) = joined_and_checked(config, part_of);
-    of_all.0.extend(clashes);
-    let found = [of_all.0, check::check_new(&config).0, check::warnings(&config)];
+    root.finish();
+    let (mut errors, mut strict_errors) = parser.finish_both();
+    let (config, mut config_errors) = merge_and_check(config, base);
+    config_errors.0.extend(clashes);
+    let found = [config_errors.0, check::check_new(&config).0, check::warnings(&config)];
     if found.iter().any(|found| !found.is_empty()) {
-        let whole = Whole::new(&config, text, file, &table, &faults.0);
-        let [of_all, of_new, told] = found.map(|found| {
-            let mut found = whole.placed(found);
-            zone_lines::place(&mut found, &zones, sources);
+        let locator = ErrorLocator::new(&config, text, file, &table, &errors.0);
+        let [config_errors, new_file_errors, config_warnings] = found.map(|found| {
+            let mut found = locator.locate(found);
+            zone_lines::locate(&mut found, &zones, sources);
             found
         });
-        faults.0.extend(of_all);
-        doubts.extend(of_new);
-        warnings.extend(told);
+        errors.0.extend(config_errors);
+        strict_errors.extend(new_file_errors);
+        warnings.extend(config_warnings);
     }
-    faults.0.truncate(limits::FAULTS_MAX);
-    faults.or(Document { config, doubts, warnings })
+    errors.0.truncate(limits::DIAGNOSTICS_MAX);
+    errors.or(Document { config, strict_errors, warnings })
 }
 
 /// The total size of the zones read so far. File sizes do not count, because comments and signatures are dropped.
@@ -171,22 +175,22 @@ impl ZonesSize {
 }
 
 /// Merges a partial configuration with its base, if any. Returns the result and its validation errors.
-fn joined_and_checked(config: Config, part_of: Option<Rest<'_>>) -> (Config, Faults) {
-    match part_of {
+fn merge_and_check(config: Config, base: Option<Base<'_>>) -> (Config, Faults) {
+    match base {
         None => {
-            let faults = check::check(&config);
-            (config, faults)
+            let errors = check::check(&config);
+            (config, errors)
         }
-        Some(Rest::Parts(agreed, sent)) => {
-            let whole = joined(agreed, sent, config);
-            let faults = check::check_next(agreed, &whole);
-            (whole, faults)
+        Some(Base::Parts(committed, sent)) => {
+            let merged = merge(committed, sent, config);
+            let errors = check::check_next(committed, &merged);
+            (merged, errors)
         }
-        Some(Rest::OneZone(agreed, zone)) => {
-            let (whole, others) = one_zone::joined(agreed, zone, config);
-            let mut faults = check::check_next(agreed, &whole);
-            faults.0.extend(others);
-            (whole, faults)
+        Some(Base::OneZone(committed, zone)) => {
+            let (merged, others) = one_zone::merge(committed, zone, config);
+            let mut errors = check::check_next(committed, &merged);
+            errors.0.extend(others);
+            (merged, errors)
         }
     }
 }
@@ -198,11 +202,11 @@ pub(super) fn insert<K: Ord + Display, V>(
     key_field: &'static str,
     read: Option<(K, V)>,
 ) {
-    fields.done();
+    fields.finish();
     let Some((key, value)) = read else { return };
     match map.entry(key) {
         Entry::Occupied(taken) => {
-            fields.fault(key_field, format!("{} is declared twice", taken.key()))
+            fields.error(key_field, format!("{} is declared twice", taken.key()))
         }
         Entry::Vacant(free) => drop(free.insert(Arc::new(value))),
     }
@@ -222,43 +226,43 @@ fn read_zone(
         (None, None, Some(primaries)) => {
             let zone = Zone::secondary(name?, &primaries);
             if zone.is_none() {
-                fields.fault("ca", "at most 60 KiB: give the authority of the primaries alone");
+                fields.error("ca", "at most 60 KiB: give the authority of the primaries alone");
             }
             return zone.map(|zone| (zone.name.clone(), zone));
         }
         (Some(file), None, None) => match sources(file) {
             Ok(bytes) => (Cow::Owned(bytes), Some(file)),
             Err(error) => {
-                fields.fault("file", format!("{file}: {error}"));
+                fields.error("file", format!("{file}: {error}"));
                 return None;
             }
         },
         (None, Some(records), None) => (Cow::Borrowed(records.as_bytes()), None),
         _ => {
-            fields.fault("", "a zone needs one of `file`, `records` and `primaries`");
+            fields.error("", "a zone needs one of `file`, `records` and `primaries`");
             return None;
         }
     };
     let name = name?;
     let read = zone::read::read_all(&name, &ZoneText { bytes: &bytes, file, sources }, budget);
-    let placed = |mut fault: Fault| {
-        if fault.path.is_empty() {
-            fault.path = name.to_string();
+    let with_position = |mut error: Fault| {
+        if error.path.is_empty() {
+            error.path = name.to_string();
         }
-        if fault.file.is_none() {
-            fault.file = fields.file();
-            fault.line = fault.line.and_then(|line| fields.line_within("records", line));
+        if error.file.is_none() {
+            error.file = fields.file();
+            error.line = error.line.and_then(|line| fields.line_within("records", line));
         }
-        fault
+        error
     };
     match read {
         Ok(read) => {
-            warnings.extend(read.warnings.into_iter().map(placed));
+            warnings.extend(read.warnings.into_iter().map(with_position));
             aliases.extend(read.aliases.into_iter().map(|line| (name.clone(), line)));
             Some((read.zone.name.clone(), read.zone))
         }
-        Err(faults) => {
-            faults.0.into_iter().map(placed).for_each(|fault| fields.foreign(fault));
+        Err(errors) => {
+            errors.0.into_iter().map(with_position).for_each(|error| fields.nested_error(error));
             None
         }
     }
@@ -270,10 +274,10 @@ fn read_region(fields: &Fields<'_, '_>) -> Option<Region> {
     let weight = fields.number("weight", 0, i64::from(limits::WEIGHT_MAX), 100) as u16;
     let bias =
         fields.number("bias", -i64::from(limits::BIAS_MAX), i64::from(limits::BIAS_MAX), 0) as i8;
-    let most = i64::from(limits::CAPACITY_MAX);
-    let capacity = fields.has("capacity").then(|| fields.number("capacity", 1, most, 1) as u32);
-    let most = i64::from(limits::CLIENTS_PER_ANSWER_MAX);
-    let clients_per_answer = fields.number("clients_per_answer", 1, most, 1) as u32;
+    let max = i64::from(limits::CAPACITY_MAX);
+    let capacity = fields.has("capacity").then(|| fields.number("capacity", 1, max, 1) as u32);
+    let max = i64::from(limits::CLIENTS_PER_ANSWER_MAX);
+    let clients_per_answer = fields.number("clients_per_answer", 1, max, 1) as u32;
     let limits = LoadLimits::read(fields);
     Some(Region { id: id?, location, weight, bias, capacity, clients_per_answer, limits })
 }
@@ -283,7 +287,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_files_of_a_document_may_be_larger_than_a_document() {
+    fn zone_files_do_not_count_toward_document_size() {
         let mut file = b"@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns.invalid.\n;".to_vec();
         file.resize(limits::DOCUMENT_BYTES_MAX / 2 + 1, b'x');
         let zone = |n| format!("[[zones]]\nname = \"z{n}.example\"\nfile = \"z\"\n");
@@ -292,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn zone_files_are_read_until_the_zones_exceed_a_limit() {
+    fn zone_size_limits_are_inclusive() {
         let (records, bytes) = (limits::RECORDS_MAX, limits::CONFIG_BYTES_MAX);
         ZonesSize { records, bytes }.check().unwrap();
         ZonesSize { records: records + 1, bytes }.check().unwrap_err();
@@ -300,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn the_zones_of_a_document_share_the_record_limit() {
+    fn zones_share_the_record_limit() {
         // Each `$GENERATE` directive counts fully against the limit, and then fails at its first record.
         let zone = |n| {
             format!(
@@ -308,7 +312,7 @@ mod tests {
             )
         };
         let text: String = (0..5).map(zone).collect();
-        let faults = read(&text, None, &|_| Err(String::new())).unwrap_err().to_string();
-        assert_eq!(faults.matches("limit of 1000000 records").count(), 1, "{faults}");
+        let errors = read(&text, None, &|_| Err(String::new())).unwrap_err().to_string();
+        assert_eq!(errors.matches("limit of 1000000 records").count(), 1, "{errors}");
     }
 }

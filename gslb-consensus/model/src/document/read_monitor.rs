@@ -7,15 +7,15 @@ use crate::limits;
 use crate::monitor::{Check, Monitor, Quorum};
 
 /// Fields that only probing monitors have. They are not allowed in a calculated monitor.
-const OWN_FIELDS: &[&str] =
+const PROBE_FIELDS: &[&str] =
     &["interval", "timeout", "recheck", "rise", "fall", "cooldown", "hold", "allow"];
 
 pub(super) fn monitor(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Monitor> {
     let id: Option<MonitorId> = fields.required("id");
     let check = Check::read(fields, sources);
     if let Some(Check::Calculated(_)) = &check {
-        for field in OWN_FIELDS.iter().filter(|field| fields.has(field)) {
-            fields.fault(
+        for field in PROBE_FIELDS.iter().filter(|field| fields.has(field)) {
+            fields.error(
                 field,
                 "not allowed in a calculated monitor: set it in the monitors that it combines",
             );
@@ -26,17 +26,17 @@ pub(super) fn monitor(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<M
     let timeout_ms =
         fields.duration_ms("timeout", limits::TIMEOUT_MS_MIN, limits::TIMEOUT_MS_MAX, 3_000);
     let recheck_ms = fields.duration_ms("recheck", min, max, 1_000.min(interval_ms));
-    let most = i64::from(limits::RISE_FALL_MAX);
-    let rise = fields.number("rise", 1, most, 2) as u8;
-    let fall = fields.number("fall", 1, most, 3) as u8;
+    let max_value = i64::from(limits::RISE_FALL_MAX);
+    let rise = fields.number("rise", 1, max_value, 2) as u8;
+    let fall = fields.number("fall", 1, max_value, 3) as u8;
     if recheck_ms > interval_ms {
-        fields.fault("recheck", "recheck cannot be longer than interval");
+        fields.error("recheck", "recheck cannot be longer than interval");
     }
     let cooldown_ms = fields.duration_ms("cooldown", 0, limits::HOLD_MS_MAX, Monitor::COOLDOWN_MS);
     let hold = Monitor::HOLD_MS.max(cooldown_ms);
     let hold_ms = fields.duration_ms("hold", 0, limits::HOLD_MS_MAX, hold);
     if hold_ms < cooldown_ms {
-        fields.fault(
+        fields.error(
             "hold",
             "hold must be at least cooldown: it is the longest time that a flapping \
              endpoint is held down",
@@ -67,13 +67,13 @@ pub(super) fn monitor(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<M
 }
 
 fn quorum(fields: &Fields<'_, '_>, vantages: Option<u16>) -> Quorum {
-    let most = i64::from(limits::VANTAGES_MAX);
+    let max_value = i64::from(limits::VANTAGES_MAX);
     let rule = fields.parsed("quorum").unwrap_or(Quorum::default().rule);
-    let min_vantages = fields.number("min_vantages", 1, most, 1) as u16;
-    let min_regions = fields.number("min_regions", 1, most, 1) as u16;
+    let min_vantages = fields.number("min_vantages", 1, max_value, 1) as u16;
+    let min_regions = fields.number("min_regions", 1, max_value, 1) as u16;
     if vantages.is_some_and(|vantages| vantages < min_vantages.max(min_regions)) {
-        let what = "fewer vantages than min_vantages or min_regions require: the endpoint could never be down";
-        fields.fault("vantages", what);
+        let message = "fewer vantages than min_vantages or min_regions require: the endpoint could never be down";
+        fields.error("vantages", message);
     }
     Quorum { rule, min_vantages, min_regions }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 pub(super) fn names(tables: &[Fields<'_, '_>], names: &mut BTreeMap<DnsName, Arc<SteeredName>>) {
     // Names declared with `same_as`, each with its table and the name that it refers to.
-    let mut others: BTreeMap<DnsName, (&Fields<'_, '_>, DnsName)> = BTreeMap::new();
+    let mut references: BTreeMap<DnsName, (&Fields<'_, '_>, DnsName)> = BTreeMap::new();
     for fields in tables {
         if !fields.has("same_as") {
             let name = read_name(fields);
@@ -19,19 +19,19 @@ pub(super) fn names(tables: &[Fields<'_, '_>], names: &mut BTreeMap<DnsName, Arc
             continue;
         }
         for key in ["pool", "policy"].into_iter().filter(|key| fields.has(key)) {
-            fields.fault(key, "a name has either this or `same_as`");
+            fields.error(key, "a name has either this or `same_as`");
         }
         if let (Some(name), Some(other)) = (fields.required("name"), fields.required("same_as"))
-            && others.insert(name, (fields, other)).is_some()
+            && references.insert(name, (fields, other)).is_some()
         {
-            fields.fault("name", "this name is declared twice");
+            fields.error("name", "this name is declared twice");
         }
     }
-    for (name, (fields, first)) in &others {
+    for (name, (fields, first)) in &references {
         let mut end = first;
         // Bound the loop: a `same_as` chain longer than the number of such names is a cycle.
-        for _ in 0..others.len() {
-            let Some((_, next)) = others.get(end) else { break };
+        for _ in 0..references.len() {
+            let Some((_, next)) = references.get(end) else { break };
             end = next;
         }
         let has_own = fields.has("ttl") || fields.has("ttl_min");
@@ -40,10 +40,13 @@ pub(super) fn names(tables: &[Fields<'_, '_>], names: &mut BTreeMap<DnsName, Arc
             let (ttl, ttl_min) = if has_own { ttls(fields) } else { (ttl, ttl_min) };
             SteeredName { name: name.clone(), pool, policy, ttl, ttl_min, records }
         });
-        if others.contains_key(end) {
-            fields.fault("same_as", format!("`same_as` forms a cycle: {first} refers back to {name}"));
+        if references.contains_key(end) {
+            fields.error(
+                "same_as",
+                format!("`same_as` forms a cycle: {first} refers back to {name}"),
+            );
         } else if found.is_none() {
-            fields.fault("same_as", format!("{end} is not a steered name"));
+            fields.error("same_as", format!("{end} is not a steered name"));
         }
         insert(names, fields, "name", found.map(|found| (name.clone(), found)));
     }
@@ -61,9 +64,9 @@ fn read_name(fields: &Fields<'_, '_>) -> Option<SteeredName> {
 fn ttls(fields: &Fields<'_, '_>) -> (u32, Option<u32>) {
     let (min, max) = (i64::from(limits::TTL_MIN), i64::from(limits::TTL_MAX));
     let ttl = fields.seconds("ttl", min, max, i64::from(limits::TTL_DEFAULT)) as u32;
-    let (most, usual) = (i64::from(ttl), i64::from(limits::TTL_FLOOR_DEFAULT.min(ttl)));
+    let (max_ttl_min, default) = (i64::from(ttl), i64::from(limits::TTL_FLOOR_DEFAULT.min(ttl)));
     let has_own = fields.has("ttl_min");
-    let ttl_min = fields.seconds("ttl_min", min, most, usual) as u32;
+    let ttl_min = fields.seconds("ttl_min", min, max_ttl_min, default) as u32;
     (ttl, has_own.then_some(ttl_min))
 }
 
@@ -72,7 +75,7 @@ mod tests {
     use crate::document::{read, write};
 
     #[test]
-    fn a_name_can_be_answered_as_another_one() {
+    fn same_as_copies_another_name() {
         let text = |more: &str| {
             format!(
                 "[[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\n\
@@ -89,14 +92,14 @@ mod tests {
         assert_eq!(config.names.len(), 3);
         assert!(config.names.values().all(|name| name.pool.as_str() == "web" && name.ttl == 45));
         assert!(!write(&config).contains("same_as"));
-        for (more, told) in [
+        for (more, expected) in [
             (same("shop", "api"), "api.a.example. is not a steered name"),
             (same("shop", "shop"), "shop.a.example. refers back to shop.a.example."),
             (same("shop", "api") + &same("api", "shop"), "forms a cycle"),
             (same("shop", "www") + "pool = \"web\"\n", "either this or `same_as`"),
         ] {
-            let faults = read(&more).unwrap_err().to_string();
-            assert!(faults.contains(told), "{more}: {faults}");
+            let errors = read(&more).unwrap_err().to_string();
+            assert!(errors.contains(expected), "{more}: {errors}");
         }
     }
 }

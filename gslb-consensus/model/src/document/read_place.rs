@@ -3,15 +3,15 @@
 use super::input::Fields;
 use crate::config::Config;
 use crate::filter::{Filter, Geo, GeoRule, as_ipv4};
-use crate::traffic::geoip_patch::PlacePatch;
+use crate::traffic::geoip_patch::LocationOverride;
 use geo::{Country, Point, Selector, Subdivision};
 use std::collections::BTreeSet;
 
 /// Reads a `[[places]]` table, which overrides the location of a prefix.
-pub(crate) fn place(fields: &Fields<'_, '_>) -> Option<PlacePatch> {
+pub(crate) fn location_override(fields: &Fields<'_, '_>) -> Option<LocationOverride> {
     let prefix = fields.required("prefix").map(as_ipv4);
     let (country, subdivision) = country_and_subdivision(fields);
-    let patch = PlacePatch {
+    let patch = LocationOverride {
         prefix: prefix?,
         continent: fields.parsed("continent"),
         country,
@@ -19,7 +19,7 @@ pub(crate) fn place(fields: &Fields<'_, '_>) -> Option<PlacePatch> {
         city: fields.text("city").map(|city| city.trim().to_owned()),
         location: point(fields),
     };
-    fields.done();
+    fields.finish();
     Some(patch)
 }
 
@@ -27,10 +27,10 @@ pub(crate) fn place(fields: &Fields<'_, '_>) -> Option<PlacePatch> {
 pub(crate) fn point(fields: &Fields<'_, '_>) -> Option<Point> {
     let location = fields.table("location")?;
     let (lat, lon) = (location.degrees("lat"), location.degrees("lon"));
-    location.done();
+    location.finish();
     let point = lat.zip(lon).and_then(|(lat, lon)| Point::from_degrees(lat, lon));
     if point.is_none() {
-        fields.fault("location", "expected { lat = -90.0 to 90.0, lon = -180.0 to 180.0 }");
+        fields.error("location", "expected { lat = -90.0 to 90.0, lon = -180.0 to 180.0 }");
     }
     point
 }
@@ -46,12 +46,12 @@ pub(crate) fn country_and_subdivision(
         None => (None, text),
     };
     if own.is_some() && country.is_some() && own != country {
-        fields.fault("subdivision", format!("{text:?} is not in the country of this table"));
+        fields.error("subdivision", format!("{text:?} is not in the country of this table"));
     }
     match part.parse() {
         Ok(part) => (country.or(own), Some(part)),
         Err(error) => {
-            fields.fault("subdivision", format!("{text:?}: {error}"));
+            fields.error("subdivision", format!("{text:?}: {error}"));
             (country, None)
         }
     }
@@ -61,24 +61,24 @@ pub(crate) fn country_and_subdivision(
 fn country(fields: &Fields<'_, '_>, text: &str) -> Option<Country> {
     match text.parse() {
         Ok(country) => {
-            if let Some(what) = unassigned(country) {
-                fields.doubt("country", what);
+            if let Some(message) = unassigned(country) {
+                fields.strict_error("country", message);
             }
             Some(country)
         }
         Err(error) => {
-            let what = match Country::meant_by(text) {
-                Some(meant) => no_code(text, meant),
+            let message = match Country::meant_by(text) {
+                Some(suggestion) => invalid_code_message(text, suggestion),
                 None => format!("{text:?}: {error}"),
             };
-            fields.fault("country", what);
+            fields.error("country", message);
             None
         }
     }
 }
 
-fn no_code(text: &str, meant: Country) -> String {
-    format!("{text} is not an ISO 3166-1 code; did you mean {meant}?")
+fn invalid_code_message(text: &str, suggestion: Country) -> String {
+    format!("{text} is not an ISO 3166-1 code; did you mean {suggestion}?")
 }
 
 /// Returns an error message if the country code is not assigned in ISO 3166-1.
@@ -87,7 +87,7 @@ fn unassigned(country: Country) -> Option<String> {
         return None;
     }
     Some(match Country::meant_by(country.as_str()) {
-        Some(meant) => no_code(country.as_str(), meant),
+        Some(suggestion) => invalid_code_message(country.as_str(), suggestion),
         None => format!("{country} is not an ISO 3166-1 code, such as DE"),
     })
 }

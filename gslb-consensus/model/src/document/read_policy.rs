@@ -15,21 +15,21 @@ pub(super) fn policy(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Po
     let declared = fields.tables("filters", "kind");
     if declared.len() > limits::FILTERS_MAX {
         fields
-            .fault("filters", format!("a policy can have at most {} filters", limits::FILTERS_MAX));
+            .error("filters", format!("a policy can have at most {} filters", limits::FILTERS_MAX));
     }
-    for one in declared {
-        filters.extend(Filter::read(&one, sources));
-        one.done();
+    for table in declared {
+        filters.extend(Filter::read(&table, sources));
+        table.finish();
     }
     let is_sticky = filters.contains(&Filter::Sticky);
     if is_sticky && filters.contains(&Filter::All) {
-        fields.fault("filters", "a policy has either `sticky` or `all`");
+        fields.error("filters", "a policy has either `sticky` or `all`");
     }
-    let (most, usual) =
+    let (max, default) =
         (i64::from(limits::ANSWERS_MAX), if is_sticky { 1 } else { limits::ANSWERS_MAX });
-    let max_answers = fields.number("max_answers", 1, most, usual.into()) as u8;
+    let max_answers = fields.number("max_answers", 1, max, default.into()) as u8;
     if is_sticky && max_answers > 1 {
-        fields.fault(
+        fields.error(
             "max_answers",
             "with `sticky` each client gets one address: leave `max_answers` out",
         );
@@ -43,13 +43,13 @@ fn all_down(fields: &Fields<'_, '_>) -> AllDown {
     let addresses = fields.list("fallback").into_iter().map(|Address(ip)| ip).collect();
     let pool: Option<PoolId> = fields.parsed("fallback_pool");
     let known = ["all", "last_good", "fallback", "nodata", "servfail"];
-    let word = fields.word("all_down", &known);
-    if word != Some("fallback") {
+    let keyword = fields.keyword("all_down", &known);
+    if keyword != Some("fallback") {
         for key in ["fallback", "fallback_pool"].into_iter().filter(|key| fields.has(key)) {
-            fields.fault(key, "a fallback needs all_down = \"fallback\"");
+            fields.error(key, "a fallback needs all_down = \"fallback\"");
         }
     }
-    match word {
+    match keyword {
         Some("last_good") => AllDown::LastGood,
         Some("nodata") => AllDown::Nodata,
         Some("servfail") => AllDown::Servfail,
@@ -61,17 +61,15 @@ fn all_down(fields: &Fields<'_, '_>) -> AllDown {
 fn fallback(fields: &Fields<'_, '_>, mut addresses: Vec<IpAddr>, pool: Option<PoolId>) -> Fallback {
     addresses.sort();
     if addresses.windows(2).any(|two| matches!(two, [a, b] if a == b)) {
-        fields.fault("fallback", "an address is listed twice");
+        fields.error("fallback", "an address is listed twice");
     }
-    let most = usize::from(limits::ANSWERS_MAX);
+    let max = usize::from(limits::ANSWERS_MAX);
     match (fields.has("fallback"), fields.has("fallback_pool")) {
-        (true, false) if (1..=most).contains(&addresses.len()) || fields.is_broken() => {}
-        (true, false) => {
-            fields.fault("fallback", format!("a fallback needs 1 to {most} addresses"))
-        }
+        (true, false) if (1..=max).contains(&addresses.len()) || fields.has_errors() => {}
+        (true, false) => fields.error("fallback", format!("a fallback needs 1 to {max} addresses")),
         (false, true) => {}
         _ => fields
-            .fault("all_down", "use either `fallback` (addresses) or `fallback_pool`, not both"),
+            .error("all_down", "use either `fallback` (addresses) or `fallback_pool`, not both"),
     }
     pool.map_or(Fallback::Addresses(addresses), Fallback::Pool)
 }

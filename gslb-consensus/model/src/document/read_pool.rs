@@ -21,7 +21,7 @@ pub(crate) fn pool(fields: &Fields<'_, '_>) -> Option<Pool> {
     let mut endpoints: Vec<Endpoint> = Vec::new();
     for endpoint in fields.tables("endpoints", "id") {
         endpoints.extend(self::endpoint(&endpoint));
-        endpoint.done();
+        endpoint.finish();
     }
     endpoints.sort_by(|a, b| a.id.cmp(&b.id));
     Some(Pool {
@@ -39,12 +39,12 @@ pub(crate) fn pool(fields: &Fields<'_, '_>) -> Option<Pool> {
 
 /// Reads `min_healthy` as a count or as a share of the endpoints of a region or tier. The count is `default` if a share
 /// is given.
-pub(crate) fn min_healthy(fields: &Fields<'_, '_>, usual: u16) -> (u16, Share) {
-    let most = limits::ENDPOINTS_PER_REGION_MAX as i64;
-    match fields.count_or_share("min_healthy", most) {
+pub(crate) fn min_healthy(fields: &Fields<'_, '_>, default: u16) -> (u16, Share) {
+    let max = limits::ENDPOINTS_PER_REGION_MAX as i64;
+    match fields.count_or_share("min_healthy", max) {
         Some(Ok(count)) => (count as u16, Share::default()),
-        Some(Err(share)) => (usual, share),
-        None => (usual, Share::default()),
+        Some(Err(share)) => (default, share),
+        None => (default, Share::default()),
     }
 }
 
@@ -53,7 +53,7 @@ fn endpoint(fields: &Fields<'_, '_>) -> Option<Endpoint> {
     let region = fields.required("region");
     let target = match (fields.has("address"), fields.has("alias")) {
         (true, false) if fields.text("address").is_some_and(is_host_name) => {
-            fields.fault(
+            fields.error(
                 "address",
                 "this is a host name: write it as `alias`, without a scheme or path",
             );
@@ -62,11 +62,11 @@ fn endpoint(fields: &Fields<'_, '_>) -> Option<Endpoint> {
         (true, false) => fields.parsed("address").map(|Address(ip)| Target::Address(ip)),
         (false, true) => fields.parsed("alias").map(Target::Alias),
         (true, true) => {
-            fields.fault("", "an endpoint has either an `address` or an `alias`, not both");
+            fields.error("", "an endpoint has either an `address` or an `alias`, not both");
             None
         }
         (false, false) => {
-            fields.fault("", "an endpoint needs an `address`, or an `alias` for a host name");
+            fields.error("", "an endpoint needs an `address`, or an `alias` for a host name");
             None
         }
     };
@@ -83,5 +83,5 @@ fn is_host_name(text: &str) -> bool {
     let host = text.split_once("://").map_or(text, |(_, rest)| rest);
     let last =
         host.split(['/', ':']).next().unwrap_or_default().trim_end_matches('.').rsplit('.').next();
-    last.is_some_and(|label| label.len() > 1 && label.chars().all(|of| of.is_ascii_alphabetic()))
+    last.is_some_and(|label| label.len() > 1 && label.chars().all(|c| c.is_ascii_alphabetic()))
 }

@@ -1,8 +1,8 @@
 //! Tests of spelling and encoding variations. Each variation must parse like the clean file or produce a clear error.
 
-use super::input::text_of;
+use super::input::decode_text;
 use super::tests::parse;
-use super::{Document, Doubts, read_new, write};
+use super::{Document, ToleratedErrors, read_new, write};
 use crate::Config;
 
 const CLEAN: &str = r#"# Büro Lissabon
@@ -120,17 +120,17 @@ const SPELLINGS: &[(&str, &str)] = &[
 ];
 
 fn clean() -> Config {
-    parse(CLEAN).unwrap_or_else(|faults| panic!("{faults}"))
+    parse(CLEAN).unwrap_or_else(|errors| panic!("{errors}"))
 }
 
 #[test]
-fn every_spelling_gives_what_the_clean_file_gives() {
+fn alternative_spellings_parse_identically() {
     let clean = clean();
     for (part, spelling) in SPELLINGS {
         assert!(CLEAN.contains(part), "{part}");
         let read = parse(&CLEAN.replacen(part, spelling, 1));
         assert_eq!(
-            read.unwrap_or_else(|faults| panic!("{spelling}: {faults}")),
+            read.unwrap_or_else(|errors| panic!("{spelling}: {errors}")),
             clean,
             "{spelling}"
         );
@@ -141,16 +141,16 @@ fn every_spelling_gives_what_the_clean_file_gives() {
 fn json_is_read_as_the_same_document() {
     let table: toml::Value = toml::from_str(CLEAN).unwrap();
     let json = serde_json::to_string_pretty(&table).unwrap();
-    assert_eq!(parse(&json).unwrap_or_else(|faults| panic!("{faults}\n{json}")), clean());
+    assert_eq!(parse(&json).unwrap_or_else(|errors| panic!("{errors}\n{json}")), clean());
     let line = 1 + json.lines().position(|line| line.contains("\"capacity\"")).unwrap();
-    let faults = parse(&json.replace("50000", "\"many\"")).unwrap_err();
+    let errors = parse(&json.replace("50000", "\"many\"")).unwrap_err();
     let start = format!("traffic.toml:{line}: regions[fra].capacity: expected a whole number");
-    assert!(faults.to_string().starts_with(&start), "{faults}");
+    assert!(errors.to_string().starts_with(&start), "{errors}");
 }
 
 #[test]
-fn a_file_in_another_format_is_named_in_one_line() {
-    for (text, told) in [
+fn other_formats_give_a_single_error() {
+    for (text, expected) in [
         (
             "# ours\n---\nregions:\n  - id: fra\n",
             "traffic.toml:2: this is YAML; expected TOML or JSON",
@@ -160,14 +160,14 @@ fn a_file_in_another_format_is_named_in_one_line() {
         ("# ours\nregion,weight\nfra,100\n", "traffic.toml:2: this is a CSV table; expected TOML"),
         ("{\n  \"regions\": [}\n", "traffic.toml:2: this is not valid JSON: expected value"),
     ] {
-        let faults = parse(text).unwrap_err();
-        assert!(faults.0.len() == 1 && faults.to_string().starts_with(told), "{faults}");
+        let errors = parse(text).unwrap_err();
+        assert!(errors.0.len() == 1 && errors.to_string().starts_with(expected), "{errors}");
     }
 }
 
 #[test]
-fn what_cannot_be_read_is_told_with_its_line_and_cause() {
-    for (part, spelling, told) in [
+fn invalid_values_report_line_and_cause() {
+    for (part, spelling, expected) in [
         ("weight = 100", "weight = \"50.000\"", "13: regions[fra].weight: \"50.000\" could mean"),
         ("\"30m\"", "90", "25: monitors[web].interval: \"90\" has no unit: write 90s, 90m or 90h"),
         ("\"majority\"", "\"most\"", "27: monitors[web].quorum: \"most\": expected"),
@@ -190,50 +190,54 @@ fn what_cannot_be_read_is_told_with_its_line_and_cause() {
         ("id = \"fra\"", "id =\u{a0}\"fra\"", "a no-break space (U+00A0): type it again"),
         ("id = \"fra\"", "id = \u{201c}fra\u{201d}", "a curly quote (U+201C): type it again"),
     ] {
-        let faults = parse(&CLEAN.replacen(part, spelling, 1)).unwrap_err().to_string();
-        assert!(faults.contains(told), "{spelling}: {faults}");
+        let errors = parse(&CLEAN.replacen(part, spelling, 1)).unwrap_err().to_string();
+        assert!(errors.contains(expected), "{spelling}: {errors}");
     }
 }
 
 #[test]
-fn bytes_of_a_code_page_do_no_harm_in_a_comment_and_are_named_in_a_value() {
+fn invalid_utf8_is_allowed_only_in_comments() {
     let latin = |text: &str| text.chars().map(|c| u32::from(c) as u8).collect::<Vec<u8>>();
-    assert_eq!(parse(&text_of(latin(CLEAN))).unwrap(), clean());
+    assert_eq!(parse(&decode_text(latin(CLEAN))).unwrap(), clean());
     let named = CLEAN.replace("Lisbon", "São Paulo");
     assert!(parse(&named).is_ok());
-    let faults = parse(&text_of(latin(&named))).unwrap_err();
+    let errors = parse(&decode_text(latin(&named))).unwrap_err();
     let line = 1 + named.lines().position(|line| line.contains("São")).unwrap();
-    let told = format!("traffic.toml:{line}: byte 0xe3 is not UTF-8: save the file as UTF-8");
-    assert!(faults.0.len() == 1 && faults.to_string().starts_with(&told), "{faults}");
+    let expected = format!("traffic.toml:{line}: byte 0xe3 is not UTF-8: save the file as UTF-8");
+    assert!(errors.0.len() == 1 && errors.to_string().starts_with(&expected), "{errors}");
     // Invalid bytes are also reported in JSON and in field names.
     for text in [
         "{ \"regions\": [{ \"id\": \"fr\u{e4}\" }] }",
         "{ \"r\u{e4}gions\": [] }",
         "\"\u{e4}\" = 1",
     ] {
-        let faults = parse(&text_of(latin(text))).unwrap_err().to_string();
-        assert!(faults.starts_with("traffic.toml:1: byte 0xe4 is not UTF-8"), "{faults}");
+        let errors = parse(&decode_text(latin(text))).unwrap_err().to_string();
+        assert!(errors.starts_with("traffic.toml:1: byte 0xe4 is not UTF-8"), "{errors}");
     }
 }
 
 #[test]
-fn a_code_of_no_country_is_a_doubt_that_an_agreed_configuration_may_have() {
+fn unassigned_country_code_is_tolerated_once_committed() {
     let text = CLEAN
         .replace("country = \"DE\"", "country = \"UK\"")
         .replace("country = \"PT\"", "country = \"ZZ\"");
-    let Document { config, doubts, .. } =
+    let Document { config, strict_errors, .. } =
         read_new(&text, Some("traffic.toml"), &|_| Err(String::new())).unwrap();
-    let told: Vec<String> = doubts.iter().map(ToString::to_string).collect();
+    let messages: Vec<String> = strict_errors.iter().map(ToString::to_string).collect();
     let starts = [
         "traffic.toml:56: policies[near].filters[geo].rules[0].country: UK is not an ISO 3166-1 code; did you mean GB?",
         "traffic.toml:73: places[10.0.0.0/8].country: ZZ is not an ISO 3166-1 code, such as DE",
     ];
-    assert_eq!(told, starts);
-    let agreed = Doubts::of(&config);
-    assert!(doubts.iter().all(|doubt| agreed.has(doubt)), "{agreed:?}");
-    assert_eq!(parse(&write(&config)).unwrap(), config, "a committed configuration can be read again");
-    let clean = Doubts::of(&clean());
-    assert!(!doubts.iter().any(|doubt| clean.has(doubt)), "{clean:?}");
+    assert_eq!(messages, starts);
+    let tolerated = ToleratedErrors::from_config(&config);
+    assert!(strict_errors.iter().all(|error| tolerated.contains(error)), "{tolerated:?}");
+    assert_eq!(
+        parse(&write(&config)).unwrap(),
+        config,
+        "a committed configuration can be read again"
+    );
+    let clean = ToleratedErrors::from_config(&clean());
+    assert!(!strict_errors.iter().any(|error| clean.contains(error)), "{clean:?}");
 }
 
 #[test]

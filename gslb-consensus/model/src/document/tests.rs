@@ -71,10 +71,10 @@ pub(super) fn parse(text: &str) -> Result<Config, Faults> {
 }
 
 #[test]
-fn the_export_of_a_document_reads_as_the_same_and_exports_alike() {
-    let first = parse(GOOD).unwrap_or_else(|faults| panic!("{faults}"));
+fn export_round_trips() {
+    let first = parse(GOOD).unwrap_or_else(|errors| panic!("{errors}"));
     let text = write(&first);
-    let second = parse(&text).unwrap_or_else(|faults| panic!("{faults}\n{text}"));
+    let second = parse(&text).unwrap_or_else(|errors| panic!("{errors}\n{text}"));
     assert_eq!(second, first);
     assert_eq!(write(&second), text);
     let near = first.policies.values().next().unwrap();
@@ -83,40 +83,41 @@ fn the_export_of_a_document_reads_as_the_same_and_exports_alike() {
 }
 
 #[test]
-fn every_fault_is_named_with_its_line_and_path() {
+fn errors_include_line_and_path() {
     let text = GOOD
         .replace("weight = 50", "weight = 1001")
         .replace("interval = \"5s\"", "interval = \"5\"\ncolour = \"red\"")
         .replace("kind = \"proximity\"", "kind = \"nearness\"")
         .replace("192.0.2.53", "192.0.2.530");
-    let faults = parse(&text).unwrap_err();
-    let told: Vec<String> = faults.0.iter().map(ToString::to_string).collect();
-    assert_eq!(told.len(), 5, "{faults}");
-    assert!(told[0].starts_with("traffic.toml:7: gslb.example.: "), "{faults}");
+    let errors = parse(&text).unwrap_err();
+    let messages: Vec<String> = errors.0.iter().map(ToString::to_string).collect();
+    assert_eq!(messages.len(), 5, "{errors}");
+    assert!(messages[0].starts_with("traffic.toml:7: gslb.example.: "), "{errors}");
     assert!(
-        told[1].starts_with("traffic.toml:17: regions[iad].weight: 1001 is not within 0 to 1000"),
-        "{faults}"
+        messages[1]
+            .starts_with("traffic.toml:17: regions[iad].weight: 1001 is not within 0 to 1000"),
+        "{errors}"
     );
-    assert!(told[2].starts_with("traffic.toml:26: monitors[web].interval: "), "{faults}");
+    assert!(messages[2].starts_with("traffic.toml:26: monitors[web].interval: "), "{errors}");
     assert!(
-        told[3].starts_with("traffic.toml:27: monitors[web].colour: unknown field"),
-        "{faults}"
+        messages[3].starts_with("traffic.toml:27: monitors[web].colour: unknown field"),
+        "{errors}"
     );
     assert!(
-        told[4].starts_with("traffic.toml:48: policies[near].filters[nearness].kind: "),
-        "{faults}"
+        messages[4].starts_with("traffic.toml:48: policies[near].filters[nearness].kind: "),
+        "{errors}"
     );
 }
 
 #[test]
-fn what_refers_to_nothing_is_named_where_it_is_declared() {
+fn dangling_references_report_their_line() {
     let text = GOOD
         .replace("monitor = \"web\"", "monitor = \"wob\"")
         .replace("region = \"fra\"", "region = \"far\"");
-    let faults = parse(&text).unwrap_err();
-    let told: Vec<String> = faults.0.iter().map(ToString::to_string).collect();
+    let errors = parse(&text).unwrap_err();
+    let messages: Vec<String> = errors.0.iter().map(ToString::to_string).collect();
     assert_eq!(
-        told,
+        messages,
         [
             "traffic.toml:28: pools[web].monitor: there is no monitor wob; did you mean web?",
             "traffic.toml:33: pools[web].endpoints[web-fra-1].region: there is no region far; did you mean fra?",
@@ -125,25 +126,25 @@ fn what_refers_to_nothing_is_named_where_it_is_declared() {
 }
 
 #[test]
-fn all_faults_are_named_at_once_and_none_for_what_is_broken_itself() {
+fn errors_do_not_cause_follow_on_errors() {
     let text = GOOD
         .replace("monitor = \"web\"", "monitor = \"wob\"")
         .replace("id = \"fra\"\n", "id = \"fra\"\nweight = 5000\n");
-    let faults = parse(&text).unwrap_err();
-    let told: Vec<String> = faults.0.iter().map(ToString::to_string).collect();
-    assert_eq!(told.len(), 2, "{told:?}");
-    assert!(told[0].contains("regions[fra].weight: "), "{told:?}");
-    assert!(told[1].contains("pools[web].monitor: there is no monitor wob;"), "{told:?}");
+    let errors = parse(&text).unwrap_err();
+    let messages: Vec<String> = errors.0.iter().map(ToString::to_string).collect();
+    assert_eq!(messages.len(), 2, "{messages:?}");
+    assert!(messages[0].contains("regions[fra].weight: "), "{messages:?}");
+    assert!(messages[1].contains("pools[web].monitor: there is no monitor wob;"), "{messages:?}");
 }
 
 #[test]
-fn broken_toml_is_told_with_its_line() {
-    let faults = parse("[[regions]]\nid = fra\n").unwrap_err();
-    assert_eq!(faults.0[0].line, Some(2), "{faults}");
+fn syntax_error_reports_its_line() {
+    let errors = parse("[[regions]]\nid = fra\n").unwrap_err();
+    assert_eq!(errors.0[0].line, Some(2), "{errors}");
 }
 
 #[test]
-fn a_capacity_is_within_its_bounds_and_none_is_none() {
+fn capacity_is_optional_and_bounded() {
     let read = |fields: &str| parse(&format!("[[regions]]\nid = \"fra\"\n{fields}\n"));
     for (fields, expected) in [
         ("", (None, 1)),
@@ -162,8 +163,8 @@ fn a_capacity_is_within_its_bounds_and_none_is_none() {
         ("clients_per_answer = 0", "clients_per_answer"),
         ("clients_per_answer = 1000001", "clients_per_answer"),
     ] {
-        let told = read(fields).unwrap_err().to_string();
-        assert!(told.contains(&format!("regions[fra].{path}: ")), "{told}");
+        let message = read(fields).unwrap_err().to_string();
+        assert!(message.contains(&format!("regions[fra].{path}: ")), "{message}");
     }
 }
 
@@ -173,7 +174,7 @@ fn with_policy(lines: &str) -> Result<Config, Faults> {
 }
 
 #[test]
-fn what_is_answered_when_all_is_down_is_declared_by_its_name() {
+fn all_down_modes_round_trip() {
     for (lines, expected) in [
         ("", AllDown::All),
         ("all_down = \"all\"", AllDown::All),
@@ -188,20 +189,20 @@ fn what_is_answered_when_all_is_down_is_declared_by_its_name() {
             ])),
         ),
     ] {
-        let config = with_policy(lines).unwrap_or_else(|faults| panic!("{faults}"));
+        let config = with_policy(lines).unwrap_or_else(|errors| panic!("{errors}"));
         assert_eq!(config.policies["near"].all_down, expected);
         let text = write(&config);
-        assert_eq!(parse(&text).unwrap_or_else(|faults| panic!("{faults}\n{text}")), config);
+        assert_eq!(parse(&text).unwrap_or_else(|errors| panic!("{errors}\n{text}")), config);
         assert_eq!(text.contains("all_down"), expected != AllDown::All);
     }
 }
 
 #[test]
-fn a_fallback_that_would_change_the_types_of_a_name_or_is_none_is_refused() {
+fn invalid_fallback_is_rejected() {
     let fallback = |lines: &str| format!("all_down = \"fallback\"\n{lines}");
     let many: Vec<String> = (0..9).map(|n| format!("\"192.0.2.{n}\"")).collect();
     let many = format!("fallback = [{}]", many.join(", "));
-    for (lines, path, what) in [
+    for (lines, path, expected) in [
         ("all_down = \"none\"".to_owned(), "all_down", "expected \"all\", \"last_good\""),
         ("fallback = [\"192.0.2.9\"]".to_owned(), "fallback", "needs all_down = \"fallback\""),
         ("fallback_pool = \"web\"".to_owned(), "fallback_pool", "needs all_down"),
@@ -224,11 +225,14 @@ fn a_fallback_that_would_change_the_types_of_a_name_or_is_none_is_refused() {
             "either `fallback`",
         ),
     ] {
-        let faults = with_policy(&lines).expect_err(&lines);
+        let errors = with_policy(&lines).expect_err(&lines);
         let path = format!("policies[near].{path}: ");
-        let told = faults.0.iter().map(ToString::to_string).find(|told| told.contains(&path));
-        let told = told.unwrap_or_else(|| panic!("{lines}: {faults}"));
-        assert!(told.contains(what) && told.starts_with("traffic.toml:"), "{lines}: {faults}");
+        let message = errors.0.iter().map(ToString::to_string).find(|text| text.contains(&path));
+        let message = message.unwrap_or_else(|| panic!("{lines}: {errors}"));
+        assert!(
+            message.contains(expected) && message.starts_with("traffic.toml:"),
+            "{lines}: {errors}"
+        );
     }
 }
 
@@ -238,7 +242,7 @@ fn with_failover(lines: &str) -> Result<Config, Faults> {
 }
 
 #[test]
-fn tiers_are_declared_with_what_they_need_and_where_the_rest_goes() {
+fn failover_tiers_round_trip() {
     for (lines, tiers, canonical) in [
         ("order = [\"iad\", \"fra\"]", 2, "order = [\"iad\", \"fra\"]"),
         ("order = [\"iad\", \"fra\"]\ntrickle = 20", 2, "fra\"]\ntrickle = 20"),
@@ -261,19 +265,19 @@ fn tiers_are_declared_with_what_they_need_and_where_the_rest_goes() {
             "min_healthy = \"60%\" },\n  { regions = [\"fra\"] },\n]\nspill = \"proportion\"\ntrickle = 500",
         ),
     ] {
-        let config = with_failover(lines).unwrap_or_else(|faults| panic!("{lines}: {faults}"));
+        let config = with_failover(lines).unwrap_or_else(|errors| panic!("{lines}: {errors}"));
         assert_eq!(config.policies["near"].failover().unwrap().tiers.len(), tiers);
         let text = write(&config);
         assert!(text.contains(canonical), "{lines}: {text}");
-        assert_eq!(parse(&text).unwrap_or_else(|faults| panic!("{faults}\n{text}")), config);
+        assert_eq!(parse(&text).unwrap_or_else(|errors| panic!("{errors}\n{text}")), config);
     }
 }
 
 #[test]
-fn tiers_that_cannot_be_meant_are_refused_with_their_place() {
+fn invalid_failover_tiers_are_rejected() {
     let many = vec!["{ regions = [\"fra\"] }"; 17].join(", ");
     let many = format!("tiers = [{many}]");
-    for (lines, path, what) in [
+    for (lines, path, expected) in [
         ("", "order", "needs `order`"),
         ("tiers = []", "tiers", "1 to 16 tiers"),
         (&many, "tiers", "1 to 16 tiers"),
@@ -315,12 +319,12 @@ fn tiers_that_cannot_be_meant_are_refused_with_their_place() {
             "no other failover",
         ),
     ] {
-        let faults = with_failover(lines).expect_err(lines).to_string();
-        assert!(faults.contains(path) && faults.contains(what), "{lines}: {faults}");
+        let errors = with_failover(lines).expect_err(lines).to_string();
+        assert!(errors.contains(path) && errors.contains(expected), "{lines}: {errors}");
     }
     let weighted = GOOD.replace("kind = \"proximity\"", "kind = \"weighted\"");
-    let faults =
+    let errors =
         parse(&weighted.replace("order = [\"iad\"]", "order = [\"iad\", \"fra\"]\ntrickle = 1"));
-    let faults = faults.unwrap_err().to_string();
-    assert!(faults.contains("policies[near].filters[2]: `weighted` before it"), "{faults}");
+    let errors = errors.unwrap_err().to_string();
+    assert!(errors.contains("policies[near].filters[2]: `weighted` before it"), "{errors}");
 }

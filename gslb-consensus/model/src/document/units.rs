@@ -42,7 +42,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn durations_are_read_as_they_are_written() {
+    fn durations_parse_in_common_formats() {
         for (text, ms) in [
             ("1500ms", 1_500),
             ("30s", 30_000),
@@ -68,8 +68,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_duration_is_told_with_what_would_be() {
-        for (text, why) in [
+    fn invalid_durations_give_helpful_errors() {
+        for (text, reason) in [
             ("5", "\"5\" has no unit: write 5s, 5m or 5h"),
             ("1.5", "has no unit"),
             ("1,500ms", "thousands or a fraction"),
@@ -83,7 +83,7 @@ mod tests {
             ("10 x", "is not a duration"),
         ] {
             let error = parse_ms(text).unwrap_err().to_string();
-            assert!(error.contains(why), "{text}: {error}");
+            assert!(error.contains(reason), "{text}: {error}");
         }
     }
 

@@ -9,7 +9,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 /// Assigns a file and line to errors found by validating the whole configuration.
-pub(super) struct Whole<'d> {
+pub(super) struct ErrorLocator<'d> {
     config: &'d Config,
     file: Option<&'d str>,
     lines: Lines,
@@ -20,35 +20,36 @@ pub(super) struct Whole<'d> {
     broken: HashSet<String>,
 }
 
-impl<'d> Whole<'d> {
+impl<'d> ErrorLocator<'d> {
     /// Indexes the document that `table` was parsed from. `errors` are the errors found while parsing it.
     pub(super) fn new(
         config: &'d Config,
         text: &str,
         file: Option<&'d str>,
         table: &'d Spanned<DeTable<'_>>,
-        faults: &[Fault],
+        errors: &[Fault],
     ) -> Self {
-        let broken = faults.iter().flat_map(|fault| labels(&fault.path)).map(str::to_owned);
-        let (lines, broken) = (Lines::of(text), broken.collect());
-        let mut whole = Self { config, file, lines, starts: HashMap::new(), broken };
+        let broken = errors.iter().flat_map(|error| labels(&error.path)).map(str::to_owned);
+        let (lines, broken) = (Lines::new(text), broken.collect());
+        let mut locator = Self { config, file, lines, starts: HashMap::new(), broken };
         for (section, items) in table.get_ref() {
             let items = items.get_ref().as_array().into_iter().flatten();
             for item in items {
                 let Some(fields) = item.get_ref().as_table() else { continue };
-                let endpoints = fields.get("endpoints").and_then(|of| of.get_ref().as_array());
+                let endpoints =
+                    fields.get("endpoints").and_then(|value| value.get_ref().as_array());
                 for label in spellings(fields) {
                     for endpoint in endpoints.into_iter().flatten() {
                         let inner = endpoint.get_ref().as_table().into_iter().flat_map(spellings);
                         for inner in inner {
-                            whole.add((section.get_ref(), label.clone(), Some(inner)), endpoint);
+                            locator.add((section.get_ref(), label.clone(), Some(inner)), endpoint);
                         }
                     }
-                    whole.add((section.get_ref(), label, None), item);
+                    locator.add((section.get_ref(), label, None), item);
                 }
             }
         }
-        whole
+        locator
     }
 
     fn add(&mut self, key: (&'d str, String, Option<String>), item: &Spanned<DeValue<'_>>) {
@@ -56,19 +57,19 @@ impl<'d> Whole<'d> {
     }
 
     /// Assigns a line to each error, and drops errors that are only caused by objects that failed to parse.
-    pub(super) fn placed(&self, mut faults: Vec<Fault>) -> Vec<Fault> {
-        faults.retain(|fault| {
-            !self.speaks_of_broken(&fault.path) && !self.speaks_of_broken(&fault.message)
+    pub(super) fn locate(&self, mut errors: Vec<Fault>) -> Vec<Fault> {
+        errors.retain(|error| {
+            !self.mentions_broken(&error.path) && !self.mentions_broken(&error.message)
         });
-        for (fault, number) in faults.iter_mut().zip(0..) {
-            fault.file = self.file.map(str::to_owned);
-            fault.line = self.line_of(&fault.path);
+        for (error, number) in errors.iter_mut().zip(0..) {
+            error.file = self.file.map(str::to_owned);
+            error.line = self.line_of(&error.path);
             // A suggestion searches all declared objects, so compute it only for the errors that are displayed.
             if number < SHOWN_MAX {
-                fault.message.push_str(&self.meant(&fault.message).unwrap_or_default());
+                error.message.push_str(&self.suggestion(&error.message).unwrap_or_default());
             }
         }
-        faults
+        errors
     }
 
     /// Returns the line of the object that a path such as `pools[web].endpoints[a]` starts with.
@@ -85,7 +86,7 @@ impl<'d> Whole<'d> {
 
     /// Returns whether `text` contains the label of an object that failed to parse, as a word or as the suffix of a
     /// domain name.
-    fn speaks_of_broken(&self, text: &str) -> bool {
+    fn mentions_broken(&self, text: &str) -> bool {
         if self.broken.is_empty() {
             return false;
         }
@@ -106,7 +107,7 @@ impl<'d> Whole<'d> {
     }
 
     /// Returns a "did you mean" suggestion for an error about a missing region, monitor, pool or policy.
-    fn meant(&self, message: &str) -> Option<String> {
+    fn suggestion(&self, message: &str) -> Option<String> {
         let (kind, rest) = message.strip_prefix("there is no ")?.split_once(' ')?;
         let (missing, config) = (rest.split(' ').next()?, self.config);
         let found = match kind {
@@ -127,8 +128,8 @@ fn spellings(fields: &DeTable<'_>) -> Vec<String> {
     let names = names.filter_map(|value| value.get_ref().as_str()).map(str::trim);
     names
         .flat_map(|name| {
-            let usual = name.parse::<DnsName>().ok().map(|name| name.to_string());
-            [Some(name.to_lowercase()), usual]
+            let normalized = name.parse::<DnsName>().ok().map(|name| name.to_string());
+            [Some(name.to_lowercase()), normalized]
         })
         .flatten()
         .collect()

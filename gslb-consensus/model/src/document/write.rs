@@ -10,21 +10,21 @@ use crate::traffic::policy::Policy;
 use crate::traffic::pool::Pool;
 use crate::traffic::region_records;
 use crate::traffic::share::Share;
-use crate::{PlacePatch, RecordRef, zone};
+use crate::{LocationOverride, RecordRef, zone};
 use geo::Point;
 use std::fmt::{Display, Write as _};
 
 /// Returns the canonical TOML text, with sections and fields in a fixed order and their values written explicitly.
 pub fn write(config: &Config) -> String {
-    write_by(config, zone::write::line)
+    write_with(config, zone::write::line)
 }
 
 /// Like `write`, but uses record formats that every released version parses correctly.
 pub fn write_portable(config: &Config) -> String {
-    write_by(config, zone::write::portable_line)
+    write_with(config, zone::write::portable_line)
 }
 
-fn write_by(config: &Config, line: fn(RecordRef<'_>, &mut String)) -> String {
+fn write_with(config: &Config, line: fn(RecordRef<'_>, &mut String)) -> String {
     let mut out = String::new();
     for zone in config.zones.values() {
         let _ = writeln!(out, "[[zones]]\nname = {}", quoted(&zone.name));
@@ -86,7 +86,7 @@ fn write_by(config: &Config, line: fn(RecordRef<'_>, &mut String)) -> String {
         out.push_str(&region_records::write(&name.records));
         out.push('\n');
     }
-    config.places.iter().for_each(|p| place(&mut out, p));
+    config.places.iter().for_each(|p| write_place(&mut out, p));
     out.truncate(out.trim_end().len());
     if !out.is_empty() {
         out.push('\n');
@@ -167,7 +167,7 @@ fn policy(out: &mut String, policy: &Policy) {
         policy.max_answers
     );
     if policy.all_down != AllDown::All {
-        let _ = writeln!(out, "all_down = {:?}", policy.all_down.word());
+        let _ = writeln!(out, "all_down = {:?}", policy.all_down.keyword());
     }
     match &policy.all_down {
         AllDown::Fallback(Fallback::Addresses(addresses)) => {
@@ -180,25 +180,25 @@ fn policy(out: &mut String, policy: &Policy) {
         AllDown::All | AllDown::LastGood | AllDown::Nodata | AllDown::Servfail => {}
     }
     for filter in &policy.filters {
-        let _ = write!(out, "\n[[policies.filters]]\nkind = {:?}\n", filter.word());
+        let _ = write!(out, "\n[[policies.filters]]\nkind = {:?}\n", filter.keyword());
         filter.write(out);
     }
     out.push('\n');
 }
 
-fn place(out: &mut String, place: &PlacePatch) {
-    let _ = write!(out, "[[places]]\nprefix = {}\n", quoted(&place.prefix));
+fn write_place(out: &mut String, patch: &LocationOverride) {
+    let _ = write!(out, "[[places]]\nprefix = {}\n", quoted(&patch.prefix));
     let fields: [(&str, Option<String>); 4] = [
-        ("continent", place.continent.map(|c| c.to_string())),
-        ("country", place.country.map(|c| c.to_string())),
-        ("subdivision", place.subdivision.map(|s| s.to_string())),
-        ("city", place.city.clone()),
+        ("continent", patch.continent.map(|c| c.to_string())),
+        ("country", patch.country.map(|c| c.to_string())),
+        ("subdivision", patch.subdivision.map(|s| s.to_string())),
+        ("city", patch.city.clone()),
     ];
     for (key, value) in fields {
         if let Some(value) = value {
             let _ = writeln!(out, "{key} = {}", quoted(&value));
         }
     }
-    location(out, place.location);
+    location(out, patch.location);
     out.push('\n');
 }

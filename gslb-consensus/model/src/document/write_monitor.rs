@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 pub(super) fn monitor(out: &mut String, monitor: &Monitor) {
     out.push_str("[[monitors]]\n");
     field(out, "id", &monitor.id);
-    field(out, "kind", &monitor.check.word());
+    field(out, "kind", &monitor.check.keyword());
     monitor.check.write(out);
     if monitor.invert {
         out.push_str("invert = true\n");

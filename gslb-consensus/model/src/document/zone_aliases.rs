@@ -21,37 +21,37 @@ const REGION: &str = "aliases";
 /// Adds a steered name to `config` for each ANAME or ALIAS line. Returns an error for each name that is already
 /// declared.
 pub(super) fn declare(lines: Vec<(DnsName, AliasLine)>, config: &mut Config) -> Vec<Fault> {
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     let mut lines = VecDeque::from(lines);
     // A line that points to another line's owner is deferred until that line is processed. The counter ends the wait in
     // a cycle.
-    let mut waited = 0;
+    let mut deferred = 0;
     while let Some((apex, line)) = lines.pop_front() {
-        if waited < lines.len() && lines.iter().any(|(_, other)| other.owner == line.target) {
-            waited += 1;
+        if deferred < lines.len() && lines.iter().any(|(_, other)| other.owner == line.target) {
+            deferred += 1;
             lines.push_back((apex, line));
             continue;
         }
-        waited = 0;
+        deferred = 0;
         if config.names.contains_key(&line.owner) {
-            let what = "this name has an ANAME or ALIAS line and is also declared elsewhere";
-            faults.push(Fault::new(format!("zones[{apex}].{} ANAME", line.owner), what));
+            let message = "this name has an ANAME or ALIAS line and is also declared elsewhere";
+            errors.push(Fault::new(format!("zones[{apex}].{} ANAME", line.owner), message));
             continue;
         }
-        let Some(name) = name_of(&line, config) else { continue };
+        let Some(name) = steered_name_for(&line, config) else { continue };
         config.names.insert(line.owner, Arc::new(name));
     }
-    faults
+    errors
 }
 
 /// Builds the steered name for an alias line: a copy of the target if that is steered, otherwise a name with a new
 /// pool.
-fn name_of(line: &AliasLine, config: &mut Config) -> Option<SteeredName> {
+fn steered_name_for(line: &AliasLine, config: &mut Config) -> Option<SteeredName> {
     let (name, ttl) = (line.owner.clone(), line.ttl.clamp(TTL_MIN, TTL_MAX));
     if let Some(other) = config.names.get(&line.target) {
         return Some(SteeredName { name, ttl, ttl_min: None, ..(**other).clone() });
     }
-    let (id, region) = (id_of(&line.owner)?, REGION.parse::<RegionId>().ok()?);
+    let (id, region) = (pool_id_for(&line.owner)?, REGION.parse::<RegionId>().ok()?);
     let endpoint = Endpoint {
         id: id.as_str().parse().ok()?,
         region: region.clone(),
@@ -68,7 +68,7 @@ fn name_of(line: &AliasLine, config: &mut Config) -> Option<SteeredName> {
 
 /// Returns the pool ID for an alias, such as `alias-www.example.com`. Uses a hash if the name is too long or has
 /// characters that an ID may not contain.
-fn id_of(owner: &DnsName) -> Option<PoolId> {
+fn pool_id_for(owner: &DnsName) -> Option<PoolId> {
     let text = format!("alias-{}", owner.to_string().trim_end_matches('.'));
     text.parse().ok().or_else(|| {
         let digest = hex(&sha256(owner.wire()));
@@ -86,11 +86,11 @@ mod tests {
     }
 
     #[test]
-    fn the_host_of_a_line_becomes_an_endpoint() {
+    fn alias_line_becomes_an_endpoint() {
         let read = |text: &str| document::read(text, None, &|_| Err(String::new()));
         let lines = "@ 300 ANAME lb.cloud.example.\n*.w 5 IN alias lb\n";
         let config = read(&zone(lines)).unwrap();
-        let told: Vec<String> = config
+        let summaries: Vec<String> = config
             .names
             .values()
             .map(|name| {
@@ -98,22 +98,26 @@ mod tests {
                 format!("{} {} {} {:?}", name.name, name.ttl, name.pool, endpoint.target)
             })
             .collect();
-        assert!(told[0].starts_with("a.example. 300 alias-a.example Alias"), "{told:?}");
-        assert!(told[0].contains("lb.cloud.example."), "{told:?}");
-        assert!(told[1].starts_with("*.w.a.example. 5 alias-"), "{told:?}");
-        assert!(told[1].contains("lb.a.example."), "{told:?}");
-        assert_eq!(read(&document::write(&config)).unwrap(), config, "the export reads back unchanged");
+        assert!(summaries[0].starts_with("a.example. 300 alias-a.example Alias"), "{summaries:?}");
+        assert!(summaries[0].contains("lb.cloud.example."), "{summaries:?}");
+        assert!(summaries[1].starts_with("*.w.a.example. 5 alias-"), "{summaries:?}");
+        assert!(summaries[1].contains("lb.a.example."), "{summaries:?}");
+        assert_eq!(
+            read(&document::write(&config)).unwrap(),
+            config,
+            "the export reads back unchanged"
+        );
         let config = read(&zone("@ 60 ALIAS www\nwww 5 ANAME lb.cloud.example.")).unwrap();
         let pools: Vec<&str> = config.names.values().map(|name| name.pool.as_str()).collect();
         assert_eq!(pools, ["alias-www.a.example"; 2], "one alias points to the other");
-        for (lines, why) in [
+        for (lines, reason) in [
             ("@ 60 ANAME x.example.\n@ 60 ALIAS y.example.", "also declared elsewhere"),
             ("@ 60 ANAME", "name of a host"),
             ("@ 60 ANAME a..b", "empty label"),
             ("@ 60 ANAME x.example. y", "name of a host"),
         ] {
-            let faults = read(&zone(lines)).unwrap_err().to_string();
-            assert!(faults.contains(why) && faults.contains("line 8"), "{lines}: {faults}");
+            let errors = read(&zone(lines)).unwrap_err().to_string();
+            assert!(errors.contains(reason) && errors.contains("line 8"), "{lines}: {errors}");
         }
     }
 }

@@ -4,48 +4,48 @@ use super::input::Fields;
 use super::read::Sources;
 use crate::DnsName;
 use crate::error::Fault;
-use crate::zone::read::{ALIAS, Line, Sought, ZoneText, lines_of};
+use crate::zone::read::{ALIAS, Line, WantedRecord, ZoneText, lines_of};
 use crate::zone::type_number;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Sets the file and line of each diagnostic whose path names a record, such as `zones[example.com.].www.example.com.
 /// MX`. `zones` are the `[[zones]]` tables of the document.
-pub(super) fn place(faults: &mut [Fault], zones: &[Fields<'_, '_>], sources: Sources<'_>) {
-    let mut of_zones: BTreeMap<DnsName, Vec<(&mut Fault, Sought)>> = BTreeMap::new();
-    for fault in faults {
-        if let Some((zone, record)) = record_of(&fault.path) {
-            of_zones.entry(zone).or_default().push((fault, record));
+pub(super) fn locate(diagnostics: &mut [Fault], zones: &[Fields<'_, '_>], sources: Sources<'_>) {
+    let mut by_zone: BTreeMap<DnsName, Vec<(&mut Fault, WantedRecord)>> = BTreeMap::new();
+    for diagnostic in diagnostics {
+        if let Some((zone, record)) = parse_record_path(&diagnostic.path) {
+            by_zone.entry(zone).or_default().push((diagnostic, record));
         }
     }
     for fields in zones {
-        if of_zones.is_empty() {
+        if by_zone.is_empty() {
             return;
         }
         let zone = fields.text("name").and_then(|name| name.trim().parse().ok());
-        let Some((zone, here)) = zone.and_then(|zone| of_zones.remove_entry(&zone)) else {
+        let Some((zone, in_zone)) = zone.and_then(|zone| by_zone.remove_entry(&zone)) else {
             continue;
         };
-        let wanted = here.iter().map(|(_, record)| record.clone()).collect();
-        let Some(lines) = found(fields, &zone, &wanted, sources) else { continue };
-        for (fault, record) in here {
+        let wanted = in_zone.iter().map(|(_, record)| record.clone()).collect();
+        let Some(lines) = find_lines(fields, &zone, &wanted, sources) else { continue };
+        for (diagnostic, record) in in_zone {
             let Some(Line { file, number }) = lines.get(&record) else { continue };
-            fault.line = match file {
+            diagnostic.line = match file {
                 Some(_) => Some(*number),
                 None => fields.line_within("records", *number),
             };
-            fault.file = file.clone().or_else(|| fields.file());
+            diagnostic.file = file.clone().or_else(|| fields.file());
         }
     }
 }
 
 /// Returns the first line of each wanted record in the zone's text.
-fn found(
+fn find_lines(
     fields: &Fields<'_, '_>,
     zone: &DnsName,
-    wanted: &BTreeSet<Sought>,
+    wanted: &BTreeSet<WantedRecord>,
     sources: Sources<'_>,
-) -> Option<BTreeMap<Sought, Line>> {
+) -> Option<BTreeMap<WantedRecord, Line>> {
     let file = fields.text("file");
     let bytes = match file {
         Some(file) => Cow::Owned(sources(file).ok()?),
@@ -56,7 +56,7 @@ fn found(
 
 /// Splits a path such as `zones[example.com.].www.example.com. MX` into the zone, the owner name and the optional
 /// record type.
-fn record_of(path: &str) -> Option<(DnsName, Sought)> {
+fn parse_record_path(path: &str) -> Option<(DnsName, WantedRecord)> {
     let (zone, record) = path.strip_prefix("zones[")?.split_once("].")?;
     // A space inside a name would be escaped, so the first space precedes the type.
     let (owner, rtype) = record.split_once(' ').unwrap_or((record, ""));
@@ -71,7 +71,7 @@ mod tests {
     const TOP: &str = "$TTL 60\n@ SOA ns1 host 1 2 3 4 5\n@ NS ns1\nns1 A 192.0.2.53\n";
 
     /// Returns the position of a document's only warning, as `file:line`.
-    fn place(text: &str) -> String {
+    fn warning_position(text: &str) -> String {
         let sources = |name: &str| match name {
             "main.zone" => Ok(format!("{TOP}$INCLUDE mail.inc\n").into_bytes()),
             "mail.inc" => Ok(b"; mail\n@ MX 10 mail.example.net\n".to_vec()),
@@ -79,18 +79,28 @@ mod tests {
         };
         let read = document::read_new(text, Some("t.toml"), &sources).unwrap();
         assert_eq!(read.warnings.len(), 1, "{:?}", read.warnings);
-        let note = &read.warnings[0];
-        format!("{}:{}", note.file.as_deref().unwrap_or_default(), note.line.unwrap_or_default())
+        let warning = &read.warnings[0];
+        format!(
+            "{}:{}",
+            warning.file.as_deref().unwrap_or_default(),
+            warning.line.unwrap_or_default()
+        )
     }
 
     #[test]
-    fn a_note_names_the_line_of_the_record_whatever_holds_it() {
+    fn warning_points_to_the_record_line() {
         let zone = "[[zones]]\nname = \"a.example\"\n";
-        assert_eq!(place(&format!("{zone}file = \"main.zone\"\n")), "mail.inc:2");
+        assert_eq!(warning_position(&format!("{zone}file = \"main.zone\"\n")), "mail.inc:2");
         let records = format!("{TOP}@ MX 10 mail.example.net\n");
-        assert_eq!(place(&format!("{zone}records = \"\"\"\n{records}\"\"\"\n")), "t.toml:8");
-        assert_eq!(place(&format!("{zone}records = \"\"\"{records}\"\"\"\n")), "t.toml:7");
+        assert_eq!(
+            warning_position(&format!("{zone}records = \"\"\"\n{records}\"\"\"\n")),
+            "t.toml:8"
+        );
+        assert_eq!(
+            warning_position(&format!("{zone}records = \"\"\"{records}\"\"\"\n")),
+            "t.toml:7"
+        );
         let one_line = records.replace('\n', "\\n");
-        assert_eq!(place(&format!("{zone}records = \"{one_line}\"\n")), "t.toml:3");
+        assert_eq!(warning_position(&format!("{zone}records = \"{one_line}\"\n")), "t.toml:3");
     }
 }

@@ -1,7 +1,7 @@
 //! The `all` filter: answers with endpoints from every region that is up, as many as fit in an answer.
 
 use super::client::Client;
-use super::{About, Kind};
+use super::{Kind, KindInfo};
 use crate::id::RegionId;
 use crate::traffic::region::{PerRegion, Region};
 
@@ -9,8 +9,8 @@ use crate::traffic::region::{PerRegion, Region};
 pub(super) struct All;
 
 impl Kind for All {
-    fn about(&self) -> About {
-        About { word: "all", is_by_place: false, needs_locations: false }
+    fn info(&self) -> KindInfo {
+        KindInfo { keyword: "all", depends_on_location: false, needs_locations: false }
     }
 
     fn write(&self, _: &mut String) {}

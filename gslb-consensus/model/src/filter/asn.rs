@@ -1,7 +1,7 @@
 //! The `asn` filter: prefers the regions that a rule lists for the client's autonomous system number.
 
 use super::client::Client;
-use super::{About, Kind};
+use super::{Kind, KindInfo};
 use crate::document::input::Fields;
 use crate::document::write::region_list;
 use crate::id::RegionId;
@@ -29,9 +29,9 @@ pub struct AsnRule {
 }
 
 /// An AS number, parsed from `3320`, `"3320"` or `"AS3320"`.
-struct Number(u32);
+struct AsNumber(u32);
 
-impl FromStr for Number {
+impl FromStr for AsNumber {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -46,27 +46,27 @@ impl FromStr for Number {
 pub(super) fn read(fields: &Fields<'_, '_>) -> Asn {
     let declared = fields.tables("rules", "");
     if declared.is_empty() || declared.len() > limits::ASN_RULES_MAX {
-        let what = format!("an asn filter needs 1 to {} rules", limits::ASN_RULES_MAX);
-        fields.fault("rules", what);
+        let message = format!("an asn filter needs 1 to {} rules", limits::ASN_RULES_MAX);
+        fields.error("rules", message);
     }
     let (mut named, mut rules) = (BTreeSet::new(), Vec::new());
-    for one in declared {
-        let mut asn: Vec<u32> = one.list("asn").into_iter().map(|Number(asn)| asn).collect();
+    for table in declared {
+        let mut asn: Vec<u32> = table.list("asn").into_iter().map(|AsNumber(asn)| asn).collect();
         asn.sort_unstable();
-        let mut regions: Vec<RegionId> = one.list("regions");
+        let mut regions: Vec<RegionId> = table.list("regions");
         regions.sort();
         regions.dedup();
-        if (asn.is_empty() || regions.is_empty()) && !one.is_broken() {
-            one.fault("", "a rule needs `asn` (networks) and `regions`");
+        if (asn.is_empty() || regions.is_empty()) && !table.has_errors() {
+            table.error("", "a rule needs `asn` (networks) and `regions`");
         }
         if asn.len() > limits::ASNS_MAX {
-            one.fault("asn", format!("a rule can have at most {} AS numbers", limits::ASNS_MAX));
+            table.error("asn", format!("a rule can have at most {} AS numbers", limits::ASNS_MAX));
         }
         if let Some(twice) = asn.iter().find(|asn| !named.insert(**asn)) {
-            one.fault("asn", format!("AS{twice} is listed twice"));
+            table.error("asn", format!("AS{twice} is listed twice"));
         }
         rules.push(AsnRule { asn, regions });
-        one.done();
+        table.finish();
     }
     rules.sort();
     Asn { rules }
@@ -74,15 +74,15 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Asn {
 
 impl Asn {
     /// Returns the rule that lists the client's AS number.
-    fn rule(&self, place: &Place) -> Option<&AsnRule> {
-        let asn = place.asn?;
+    fn rule(&self, location: &Place) -> Option<&AsnRule> {
+        let asn = location.asn?;
         self.rules.iter().find(|rule| rule.asn.binary_search(&asn).is_ok())
     }
 }
 
 impl Kind for Asn {
-    fn about(&self) -> About {
-        About { word: "asn", is_by_place: true, needs_locations: false }
+    fn info(&self) -> KindInfo {
+        KindInfo { keyword: "asn", depends_on_location: true, needs_locations: false }
     }
 
     fn write(&self, out: &mut String) {
@@ -124,34 +124,34 @@ mod tests {
     use crate::document::{read as read_document, write};
 
     #[test]
-    fn a_network_is_led_to_its_regions_and_all_others_tie() {
+    fn listed_asn_prefers_its_regions() {
         let text = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[policies]]\nid = \"p\"\n\
                     filters = [{ kind = \"asn\", rules = [\n{ asn = [\"AS6805\", 3320], regions = [\"fra\"] },\n\
                     { asn = 7018, regions = [\"iad\"] }] }]\n";
         let read = |text: &str| read_document(text, None, &|_| Err(String::new()));
-        let config = read(text).unwrap_or_else(|faults| panic!("{faults}"));
+        let config = read(text).unwrap_or_else(|errors| panic!("{errors}"));
         assert_eq!(read(&write(&config)).unwrap(), config);
         let filter = &config.policies["p"].filters[0];
         let regions: Vec<&Region> = config.regions.values().map(AsRef::as_ref).collect();
-        for (asn, ranks, why) in [
+        for (asn, ranks, reason) in [
             (Some(3320), [0, 1], "listed in the rule for AS3320"),
             (Some(7018), [1, 0], "not listed in the rule for AS7018"),
             (Some(64_512), [1, 1], "no rule for AS64512: all tie"),
             (None, [1, 1], "the client's network is unknown: all tie"),
         ] {
-            let place = Place { asn, ..Place::default() };
-            assert_eq!(filter.ranks(&regions, &place).unwrap()[..], ranks, "{asn:?}");
-            assert_eq!(filter.reason(regions[0], &place).as_deref(), Some(why));
+            let location = Place { asn, ..Place::default() };
+            assert_eq!(filter.ranks(&regions, &location).unwrap()[..], ranks, "{asn:?}");
+            assert_eq!(filter.reason(regions[0], &location).as_deref(), Some(reason));
         }
-        assert_eq!((filter.word(), filter.since()), ("asn", 13));
-        for (wrong, told) in [
+        assert_eq!((filter.keyword(), filter.required_generation()), ("asn", 13));
+        for (invalid, expected) in [
             ("asn = [0]", "such as 3320 or AS3320"),
             ("asn = [\"Telekom\"]", "such as 3320 or AS3320"),
             ("asn = [1, 1]", "AS1 is listed twice"),
             ("asn = []", "a rule needs `asn`"),
         ] {
-            let faults = read(&text.replace("asn = 7018", wrong)).unwrap_err().to_string();
-            assert!(faults.contains(told), "{wrong}: {faults}");
+            let errors = read(&text.replace("asn = 7018", invalid)).unwrap_err().to_string();
+            assert!(errors.contains(expected), "{invalid}: {errors}");
         }
     }
 }

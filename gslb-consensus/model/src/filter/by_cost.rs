@@ -23,13 +23,13 @@ mod tests {
     use crate::limits::REGIONS_MAX;
 
     #[test]
-    fn ties_are_measured_from_the_lowest_cost_of_a_group() {
+    fn ties_are_relative_to_lowest_cost() {
         let within_ten = |first, cost| cost - first <= 10;
         assert_eq!(ranks(&[16, 0, 8, 24, 90, 50], 2, within_ten)[..], [1, 0, 0, 1, 2, 2]);
     }
 
     #[test]
-    fn all_regions_of_the_largest_pool_can_be_ranked_without_allocating() {
+    fn ranking_largest_pool_does_not_allocate() {
         let costs: Vec<u32> = (0..REGIONS_MAX as u32).rev().collect();
         let ranks = ranks(&costs, u8::MAX, |first, cost| first == cost);
         assert!(!ranks.spilled() && ranks.iter().map(|rank| u32::from(*rank)).eq(costs));

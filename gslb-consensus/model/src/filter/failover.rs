@@ -1,7 +1,7 @@
 //! The `failover` filter: orders regions in tiers, and uses the next tier when the previous tier is not healthy enough.
 
 use super::client::Client;
-use super::{About, Kind};
+use super::{Kind, KindInfo};
 use crate::document::input::Fields;
 use crate::document::read_pool::min_healthy;
 use crate::document::write::region_list;
@@ -81,13 +81,13 @@ fn is_zero(number: &u16) -> bool {
 impl Failover {
     /// Creates a filter with one region per tier, in the given order. Each region is used until it is down.
     pub fn ordered(order: Vec<RegionId>) -> Self {
-        let tiers = order.into_iter().map(|region| FailoverTier::of(vec![region]));
+        let tiers = order.into_iter().map(|region| FailoverTier::new(vec![region]));
         Self { tiers: tiers.collect(), ..Self::default() }
     }
 
     /// Returns the regions in order, or `None` unless every tier is a single region without a health minimum.
     pub fn order(&self) -> Option<Vec<&RegionId>> {
-        let only = |tier: &'_ FailoverTier| tier.regions.len() == 1 && !tier.has_needs();
+        let only = |tier: &'_ FailoverTier| tier.regions.len() == 1 && !tier.has_minimum();
         self.tiers.iter().all(only).then(|| self.regions().collect())
     }
 
@@ -101,24 +101,24 @@ impl Failover {
 
     /// Returns whether one tier at a time gets all answers, until all its regions are down.
     pub fn is_plain(&self) -> bool {
-        self.trickle == 0 && !self.is_manual() && !self.tiers.iter().any(FailoverTier::has_needs)
+        self.trickle == 0 && !self.is_manual() && !self.tiers.iter().any(FailoverTier::has_minimum)
     }
 }
 
 impl FailoverTier {
     /// Creates a tier that is used while at least one of its regions is up.
-    pub fn of(regions: Vec<RegionId>) -> Self {
+    pub fn new(regions: Vec<RegionId>) -> Self {
         Self { regions, min_healthy: 0, min_share: Share::default() }
     }
 
     /// Returns whether the tier requires a minimum number or share of healthy endpoints.
-    pub fn has_needs(&self) -> bool {
+    pub fn has_minimum(&self) -> bool {
         self.min_healthy > 0 || !self.min_share.is_none()
     }
 
     /// Returns how many of the tier's `count` endpoints must be up for the tier to be healthy.
-    pub fn needs(&self, count: usize) -> usize {
-        usize::from(self.min_healthy).max(self.min_share.of(count))
+    pub fn required_endpoints(&self, count: usize) -> usize {
+        usize::from(self.min_healthy).max(self.min_share.ceil_of(count))
     }
 }
 
@@ -127,7 +127,7 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Failover {
         (_, false) => {
             let order: Vec<RegionId> = fields.list("order");
             if order.is_empty() {
-                fields.fault(
+                fields.error(
                     "order",
                     "a failover filter needs `order`: its regions, first choice first",
                 );
@@ -137,7 +137,7 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Failover {
         (has_order, true) => {
             if has_order {
                 fields
-                    .fault("order", "a failover filter needs either `order` or `tiers`, not both");
+                    .error("order", "a failover filter needs either `order` or `tiers`, not both");
             }
             Failover { tiers: tiers(fields), ..Failover::default() }
         }
@@ -147,11 +147,12 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Failover {
     let returns = [("auto", Return::Auto), ("manual", Return::Manual)];
     failover.resume = fields.choice("resume", &returns, Return::Auto);
     failover.trickle = fields.number("trickle", 0, i64::from(limits::TRICKLE_MAX), 0) as u16;
-    if failover.spill == Spill::Proportion && !failover.tiers.iter().any(FailoverTier::has_needs) {
-        fields.fault("spill", "`spill` needs `min_healthy` in the tier");
+    if failover.spill == Spill::Proportion && !failover.tiers.iter().any(FailoverTier::has_minimum)
+    {
+        fields.error("spill", "`spill` needs `min_healthy` in the tier");
     }
     if failover.trickle > 0 && failover.tiers.len() < 2 {
-        fields.fault("trickle", "there is no next tier");
+        fields.error("trickle", "there is no next tier");
     }
     failover
 }
@@ -159,32 +160,32 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Failover {
 fn tiers(fields: &Fields<'_, '_>) -> Vec<FailoverTier> {
     let declared = fields.tables("tiers", "");
     if declared.is_empty() || declared.len() > limits::TIERS_MAX {
-        fields.fault("tiers", format!("a failover filter needs 1 to {} tiers", limits::TIERS_MAX));
+        fields.error("tiers", format!("a failover filter needs 1 to {} tiers", limits::TIERS_MAX));
     }
     let mut named = BTreeSet::new();
     let mut tiers = Vec::new();
-    for one in declared {
-        let mut regions: Vec<RegionId> = one.list("regions");
+    for table in declared {
+        let mut regions: Vec<RegionId> = table.list("regions");
         regions.sort();
         if regions.is_empty() {
-            one.fault("regions", "a tier needs `regions`");
+            table.error("regions", "a tier needs `regions`");
         }
         for region in &regions {
             if !named.insert(region.clone()) {
-                one.fault("regions", format!("region {region} is listed twice"));
+                table.error("regions", format!("region {region} is listed twice"));
             }
         }
         // The minimum count is 0 if `min_healthy` is missing or is a share.
-        let (min_healthy, min_share) = min_healthy(&one, 0);
+        let (min_healthy, min_share) = min_healthy(&table, 0);
         tiers.push(FailoverTier { regions, min_healthy, min_share });
-        one.done();
+        table.finish();
     }
     tiers
 }
 
 impl Kind for Failover {
-    fn about(&self) -> About {
-        About { word: "failover", is_by_place: false, needs_locations: false }
+    fn info(&self) -> KindInfo {
+        KindInfo { keyword: "failover", depends_on_location: false, needs_locations: false }
     }
 
     fn write(&self, out: &mut String) {
@@ -248,7 +249,7 @@ mod tests {
         let regions = ["fra", "iad", "nrt"].map(|id| Region::new(id.parse().unwrap(), None));
         let regions: Vec<&Region> = regions.iter().collect();
         let tier =
-            |ids: &[&str]| FailoverTier::of(ids.iter().map(|id| id.parse().unwrap()).collect());
+            |ids: &[&str]| FailoverTier::new(ids.iter().map(|id| id.parse().unwrap()).collect());
         let ranks = |tiers| {
             let failover = Failover { tiers, ..Failover::default() };
             let place = geo::Place::default();

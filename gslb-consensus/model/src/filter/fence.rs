@@ -1,8 +1,8 @@
 //! The `fence` filter: restricts clients in certain locations to the regions that a rule lists, even during failures.
 
 use super::client::Client;
-use super::geo::{in_words, places, written};
-use super::{About, Kind};
+use super::geo::{describe_selector, format_selector, read_selector};
+use super::{Kind, KindInfo};
 use crate::document::input::Fields;
 use crate::document::write::region_list;
 use crate::id::RegionId;
@@ -33,24 +33,24 @@ pub struct FenceRule {
 pub(super) fn read(fields: &Fields<'_, '_>) -> Fence {
     let declared = fields.tables("rules", "");
     if declared.is_empty() || declared.len() > limits::GEO_RULES_MAX {
-        let what = format!("a fence needs 1 to {} rules", limits::GEO_RULES_MAX);
-        fields.fault("rules", what);
+        let message = format!("a fence needs 1 to {} rules", limits::GEO_RULES_MAX);
+        fields.error("rules", message);
     }
     let mut rules = Vec::new();
-    for one in declared {
-        let places = places(&one);
-        let mut regions: Vec<RegionId> = one.list("regions");
+    for table in declared {
+        let selector = read_selector(&table);
+        let mut regions: Vec<RegionId> = table.list("regions");
         regions.sort();
         regions.dedup();
-        if regions.is_empty() && !one.is_broken() {
-            one.fault("regions", "a rule needs the `regions` that these clients may get");
+        if regions.is_empty() && !table.has_errors() {
+            table.error("regions", "a rule needs the `regions` that these clients may get");
         }
-        let is_known = |rule: &FenceRule| Some(&rule.places) == places.as_ref();
+        let is_known = |rule: &FenceRule| Some(&rule.places) == selector.as_ref();
         if rules.iter().any(is_known) {
-            one.fault("", "there is another rule for the same clients");
+            table.error("", "there is another rule for the same clients");
         }
-        rules.extend(places.map(|places| FenceRule { places, regions }));
-        one.done();
+        rules.extend(selector.map(|places| FenceRule { places, regions }));
+        table.finish();
     }
     rules.sort();
     Fence { rules }
@@ -65,15 +65,19 @@ impl Fence {
 }
 
 impl Kind for Fence {
-    fn about(&self) -> About {
-        About { word: "fence", is_by_place: true, needs_locations: false }
+    fn info(&self) -> KindInfo {
+        KindInfo { keyword: "fence", depends_on_location: true, needs_locations: false }
     }
 
     fn write(&self, out: &mut String) {
         out.push_str("rules = [\n");
         for FenceRule { places, regions } in &self.rules {
-            let _ =
-                writeln!(out, "  {{ {}, regions = [{}] }},", written(places), region_list(regions));
+            let _ = writeln!(
+                out,
+                "  {{ {}, regions = [{}] }},",
+                format_selector(places),
+                region_list(regions)
+            );
         }
         out.push_str("]\n");
     }
@@ -93,7 +97,7 @@ impl Kind for Fence {
             None => "no rule for this client's location: it may get any region".to_owned(),
             Some(rule) => {
                 let verb = if rule.regions.contains(&region.id) { "may" } else { "may not" };
-                format!("clients in {} {verb} get it", in_words(&rule.places))
+                format!("clients in {} {verb} get it", describe_selector(&rule.places))
             }
         })
     }
@@ -106,37 +110,37 @@ mod tests {
     use geo::Place;
 
     #[test]
-    fn the_narrowest_rule_says_which_regions_a_client_may_get() {
+    fn most_specific_fence_rule_applies() {
         let text = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[policies]]\nid = \"p\"\n\
                     filters = [{ kind = \"fence\", rules = [\n{ continent = \"EU\", regions = [\"fra\"] },\n\
                     { country = \"GB\", regions = [\"fra\", \"iad\"] }] }]\n";
         let read = |text: &str| read_document(text, None, &|_| Err(String::new()));
-        let config = read(text).unwrap_or_else(|faults| panic!("{faults}"));
+        let config = read(text).unwrap_or_else(|errors| panic!("{errors}"));
         assert_eq!(read(&write(&config)).unwrap(), config);
         let filter = &config.policies["p"].filters[0];
-        assert_eq!((filter.word(), filter.since()), ("fence", 14));
+        assert_eq!((filter.keyword(), filter.required_generation()), ("fence", 14));
         let regions: Vec<&Region> = config.regions.values().map(AsRef::as_ref).collect();
-        for (continent, country, ranks, why) in [
+        for (continent, country, ranks, reason) in [
             ("EU", "DE", [0, FENCED_OFF], "clients in continent EU may not get it"),
             ("EU", "GB", [0, 0], "clients in country GB may get it"),
             ("AS", "JP", [0, 0], "no rule for this client's location: it may get any region"),
         ] {
-            let place = Place {
+            let location = Place {
                 continent: continent.parse().ok(),
                 country: country.parse().ok(),
                 ..Place::default()
             };
-            assert_eq!(filter.ranks(&regions, &place).unwrap()[..], ranks, "{country}");
-            assert_eq!(filter.reason(regions[1], &place).as_deref(), Some(why));
+            assert_eq!(filter.ranks(&regions, &location).unwrap()[..], ranks, "{country}");
+            assert_eq!(filter.reason(regions[1], &location).as_deref(), Some(reason));
         }
-        for (wrong, told) in [
+        for (invalid, expected) in [
             ("{ continent = \"EU\", regions = [\"iad\"] }", "another rule for the same clients"),
             ("{ country = \"GB\" }", "a rule needs the `regions`"),
             ("{ regions = [\"fra\"] }", "a rule needs one of: continent"),
         ] {
-            let text = text.replace("{ country = \"GB\", regions = [\"fra\", \"iad\"] }", wrong);
-            let faults = read(&text).unwrap_err().to_string();
-            assert!(faults.contains(told), "{wrong}: {faults}");
+            let text = text.replace("{ country = \"GB\", regions = [\"fra\", \"iad\"] }", invalid);
+            let errors = read(&text).unwrap_err().to_string();
+            assert!(errors.contains(expected), "{invalid}: {errors}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The `geo` filter: prefers the regions listed in the most specific rules that match the client's location.
 
 use super::client::Client;
-use super::{About, Kind};
+use super::{Kind, KindInfo};
 use crate::document::input::Fields;
 use crate::document::read_place;
 use crate::document::write::{quoted, region_list};
@@ -33,52 +33,52 @@ pub struct GeoRule {
 const NARROWEST: u8 = 4;
 
 /// Number of positions in a rule's `order` that get distinct ranks. Later positions share the last rank.
-const CHOICES: u8 = 50;
+const ORDER_RANKS: u8 = 50;
 
 pub(super) fn read(fields: &Fields<'_, '_>) -> Geo {
     let declared = fields.tables("rules", "");
     if declared.is_empty() || declared.len() > limits::GEO_RULES_MAX {
-        let what = format!("a geo filter needs 1 to {} rules", limits::GEO_RULES_MAX);
-        fields.fault("rules", what);
+        let message = format!("a geo filter needs 1 to {} rules", limits::GEO_RULES_MAX);
+        fields.error("rules", message);
     }
     let mut rules = Vec::new();
-    for one in declared {
-        rules.extend(rule(&one));
-        one.done();
+    for table in declared {
+        rules.extend(rule(&table));
+        table.finish();
     }
     rules.sort_by(|a, b| a.places.cmp(&b.places));
     Geo { rules }
 }
 
 fn rule(fields: &Fields<'_, '_>) -> Option<GeoRule> {
-    let places = places(fields);
+    let selector = read_selector(fields);
     let (mut regions, order): (Vec<RegionId>, Vec<RegionId>) =
         (fields.list("regions"), fields.list("order"));
     regions.sort();
     regions.dedup();
-    if fields.is_broken() {
+    if fields.has_errors() {
         return None;
     }
     let is_order = !order.is_empty();
     if is_order != regions.is_empty() {
-        fields.fault("regions", "a rule needs either `regions`, which are equal, or their `order`");
+        fields.error("regions", "a rule needs either `regions`, which are equal, or their `order`");
     }
     for (at, region) in order.iter().enumerate() {
-        if order.iter().take(at).any(|of| of == region) {
-            fields.fault("order", format!("{region} is listed twice"));
+        if order.iter().take(at).any(|other| other == region) {
+            fields.error("order", format!("{region} is listed twice"));
         }
     }
     let regions = if is_order { order } else { regions };
-    Some(GeoRule { places: places?, regions, is_order })
+    Some(GeoRule { places: selector?, regions, is_order })
 }
 
 /// Reads the location selector of a rule.
-pub(super) fn places(fields: &Fields<'_, '_>) -> Option<Selector> {
+pub(super) fn read_selector(fields: &Fields<'_, '_>) -> Option<Selector> {
     let continent: Option<Continent> = fields.parsed("continent");
     let (country, subdivision) = read_place::country_and_subdivision(fields);
     let city = fields.text("city").map(|city| city.trim().to_owned());
     let anywhere = fields.flag("anywhere", false);
-    if fields.is_broken() {
+    if fields.has_errors() {
         return None;
     }
     Some(match (continent, country, subdivision, city, anywhere) {
@@ -90,7 +90,7 @@ pub(super) fn places(fields: &Fields<'_, '_>) -> Option<Selector> {
         }
         (None, Some(country), None, Some(city), false) => Selector::City(country, city),
         _ => {
-            fields.fault(
+            fields.error(
                 "",
                 "a rule needs one of: continent; country; country and subdivision; country and city; anywhere = true",
             );
@@ -100,8 +100,8 @@ pub(super) fn places(fields: &Fields<'_, '_>) -> Option<Selector> {
 }
 
 impl Kind for Geo {
-    fn about(&self) -> About {
-        About { word: "geo", is_by_place: true, needs_locations: false }
+    fn info(&self) -> KindInfo {
+        KindInfo { keyword: "geo", depends_on_location: true, needs_locations: false }
     }
 
     fn write(&self, out: &mut String) {
@@ -123,8 +123,10 @@ impl Kind for Geo {
         let naming = matching.filter(|rule| rule.regions.contains(&region.id));
         Some(match naming.max_by_key(|rule| rule.places.narrowness()) {
             Some(rule) => match rule.choice(&region.id) {
-                Some(at) => format!("choice {} in the rule for {}", at + 1, in_words(&rule.places)),
-                None => format!("listed in the rule for {}", in_words(&rule.places)),
+                Some(at) => {
+                    format!("choice {} in the rule for {}", at + 1, describe_selector(&rule.places))
+                }
+                None => format!("listed in the rule for {}", describe_selector(&rule.places)),
             },
             None => "not listed in any rule for this client's location".to_owned(),
         })
@@ -135,19 +137,19 @@ impl GeoRule {
     /// Returns the 0-based position of a region in the rule's order. Returns `None` if the rule is unordered or omits
     /// the region.
     fn choice(&self, region: &RegionId) -> Option<usize> {
-        self.regions.iter().position(|of| of == region).filter(|_| self.is_order)
+        self.regions.iter().position(|other| other == region).filter(|_| self.is_order)
     }
 }
 
 fn write_rule(out: &mut String, rule: &GeoRule) {
-    let places = written(&rule.places);
+    let places = format_selector(&rule.places);
     let field = if rule.is_order { "order" } else { "regions" };
     let _ = writeln!(out, "  {{ {places}, {field} = [{}] }},", region_list(&rule.regions));
 }
 
 /// Formats a location selector as the TOML fields that [`read_selector`] reads.
-pub(super) fn written(places: &Selector) -> String {
-    match places {
+pub(super) fn format_selector(selector: &Selector) -> String {
+    match selector {
         Selector::Anywhere => "anywhere = true".to_owned(),
         Selector::Continent(continent) => format!("continent = \"{continent}\""),
         Selector::Country(country) => format!("country = \"{country}\""),
@@ -162,12 +164,12 @@ pub(super) fn written(places: &Selector) -> String {
 
 /// Ranks each region by the most specific rule that lists it and matches the client's location. Regions without such a
 /// rule rank last.
-fn ranks_by(rules: &[GeoRule], regions: &[&Region], place: &Place) -> PerRegion<u8> {
+fn ranks_by(rules: &[GeoRule], regions: &[&Region], location: &Place) -> PerRegion<u8> {
     let mut narrowest: PerRegion<Option<&GeoRule>> = regions.iter().map(|_| None).collect();
     // Number of ranks per level of specificity. It is 1 unless a matching rule has an `order`.
-    let mut each = 1;
-    for rule in rules.iter().filter(|rule| rule.places.matches(place)) {
-        each = if rule.is_order { CHOICES } else { each };
+    let mut ranks_per_level = 1;
+    for rule in rules.iter().filter(|rule| rule.places.matches(location)) {
+        ranks_per_level = if rule.is_order { ORDER_RANKS } else { ranks_per_level };
         for (region, best) in regions.iter().zip(&mut narrowest) {
             let is_narrower = |best: &GeoRule| rule.places.narrowness() >= best.places.narrowness();
             if best.is_none_or(is_narrower) && rule.regions.contains(&region.id) {
@@ -176,14 +178,14 @@ fn ranks_by(rules: &[GeoRule], regions: &[&Region], place: &Place) -> PerRegion<
         }
     }
     let rank = |(region, rule): (&&Region, &Option<&GeoRule>)| {
-        let Some(rule) = rule else { return (NARROWEST + 1) * each };
-        let choice = rule.choice(&region.id).map_or(0, |at| at.min(usize::from(CHOICES) - 1));
-        (NARROWEST - rule.places.narrowness()) * each + u8::try_from(choice).unwrap_or(0)
+        let Some(rule) = rule else { return (NARROWEST + 1) * ranks_per_level };
+        let choice = rule.choice(&region.id).map_or(0, |at| at.min(usize::from(ORDER_RANKS) - 1));
+        (NARROWEST - rule.places.narrowness()) * ranks_per_level + u8::try_from(choice).unwrap_or(0)
     };
     regions.iter().zip(&narrowest).map(rank).collect()
 }
 
-pub(super) fn in_words(selector: &Selector) -> String {
+pub(super) fn describe_selector(selector: &Selector) -> String {
     match selector {
         Selector::Anywhere => "anywhere".to_owned(),
         Selector::Continent(continent) => format!("continent {continent}"),
@@ -200,7 +202,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_narrower_rule_goes_before_a_wider_one_and_no_rule_comes_last() {
+    fn more_specific_rule_ranks_first() {
         let regions = ["fra", "iad", "nrt"].map(|id| Region::new(id.parse().unwrap(), None));
         let regions: Vec<&Region> = regions.iter().collect();
         let rule = |places, id: &str| GeoRule {
@@ -220,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_may_name_its_regions_in_order_and_a_plain_list_is_told_to_be_equal() {
+    fn rule_order_ranks_regions_and_plain_list_warns() {
         let text = |rules: &str, more: &str| {
             format!(
                 "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[regions]]\nid = \"nrt\"\n\
@@ -244,21 +246,22 @@ mod tests {
         );
         // A plain list makes its regions equal, which causes a warning unless another filter follows.
         let plain = "{ anywhere = true, regions = [\"fra\", \"iad\"] }";
-        for (more, notes) in [
+        for (more, expected) in [
             ("", 1),
             (", { kind = \"weighted\" }", 0),
             (", { kind = \"failover\", order = [\"fra\"] }", 0),
         ] {
-            let told = read(&text(plain, more)).unwrap().warnings;
-            let told = told.iter().filter(|note| note.message.contains("`order`")).count();
-            assert_eq!(told, notes, "{more}");
+            let warnings = read(&text(plain, more)).unwrap().warnings;
+            let count =
+                warnings.iter().filter(|warning| warning.message.contains("`order`")).count();
+            assert_eq!(count, expected, "{more}");
         }
-        for wrong in [
+        for invalid in [
             "{ anywhere = true }",
             "{ anywhere = true, regions = [\"fra\"], order = [\"iad\"] }",
             "{ anywhere = true, order = [\"fra\", \"fra\"] }",
         ] {
-            assert!(read(&text(wrong, "")).is_err(), "{wrong}");
+            assert!(read(&text(invalid, "")).is_err(), "{invalid}");
         }
     }
 }

@@ -27,4 +27,4 @@ pub use subnet::Subnet;
 pub use table::Filter;
 pub use weighted::OWN_WEIGHT;
 
-use table::{About, Kind};
+use table::{Kind, KindInfo};

@@ -1,7 +1,7 @@
 //! The `proximity` filter: prefers the nearest regions by great-circle distance, adjusted by each region's bias.
 
 use super::client::Client;
-use super::{About, Kind, by_cost};
+use super::{Kind, KindInfo, by_cost};
 use crate::id::RegionId;
 use crate::traffic::region::{PerRegion, Region};
 use geo::Place;
@@ -13,8 +13,8 @@ pub(super) struct Proximity;
 const RANKS: u8 = 4;
 
 impl Kind for Proximity {
-    fn about(&self) -> About {
-        About { word: "proximity", is_by_place: true, needs_locations: true }
+    fn info(&self) -> KindInfo {
+        KindInfo { keyword: "proximity", depends_on_location: true, needs_locations: true }
     }
 
     fn write(&self, _: &mut String) {}
@@ -28,15 +28,15 @@ impl Kind for Proximity {
     }
 
     fn reason(&self, region: &Region, client: &Client<'_>) -> Option<String> {
-        let place = client.place;
-        let Some(here) = place.location else {
+        let client_location = client.place;
+        let Some(here) = client_location.location else {
             return Some("the client's position is unknown: all tie".to_owned());
         };
         let Some(there) = region.location else {
             return Some("no declared location: counts as farthest".to_owned());
         };
         let distance = km(here, there);
-        let radius = match place.radius_km {
+        let radius = match client_location.radius_km {
             0 => String::new(),
             radius => format!(", known to {radius} km"),
         };
@@ -54,13 +54,15 @@ impl Kind for Proximity {
 ///
 /// A region is tied with the nearest region of a rank if their distances differ by less than the accuracy radius of the
 /// client's location, because the GeoIP data cannot distinguish them.
-fn by_distance(regions: &[&Region], place: &Place) -> PerRegion<u8> {
-    let Some(here) = place.location else { return PerRegion::from_elem(0, regions.len()) };
+fn by_distance(regions: &[&Region], client_location: &Place) -> PerRegion<u8> {
+    let Some(here) = client_location.location else {
+        return PerRegion::from_elem(0, regions.len());
+    };
     let distance = |region: &&Region| {
         region.location.map_or(u32::MAX, |there| biased_km(km(here, there), region.bias))
     };
     let distances: PerRegion<u32> = regions.iter().map(distance).collect();
-    let is_tied = |first, km| km == first || km - first < u32::from(place.radius_km);
+    let is_tied = |first, km| km == first || km - first < u32::from(client_location.radius_km);
     by_cost::ranks(&distances, RANKS, is_tied)
 }
 
@@ -81,38 +83,38 @@ mod tests {
         ]
     }
 
-    fn place(lat: f64, lon: f64, radius_km: u16) -> Place {
+    fn client_at(lat: f64, lon: f64, radius_km: u16) -> Place {
         Place { location: Point::from_degrees(lat, lon), radius_km, ..Place::default() }
     }
 
     #[test]
-    fn the_nearest_region_is_first_and_an_unknown_place_ties_all() {
+    fn nearest_first_and_unknown_location_ties() {
         let world = world();
         let regions: Vec<&Region> = world.iter().collect();
-        assert_eq!(by_distance(&regions, &place(48.85, 2.35, 10))[..], [0, 1, 2]);
+        assert_eq!(by_distance(&regions, &client_at(48.85, 2.35, 10))[..], [0, 1, 2]);
         assert_eq!(by_distance(&regions, &Place::default())[..], [0, 0, 0]);
     }
 
     #[test]
-    fn what_the_radius_cannot_tell_apart_is_tied() {
+    fn regions_within_accuracy_radius_are_tied() {
         let near = [region("ams", 52.37, 4.89, 0), region("fra", 50.11, 8.68, 0)];
         let regions: Vec<&Region> = near.iter().collect();
-        assert_eq!(by_distance(&regions, &place(52.0, 5.0, 20))[..], [0, 1]);
-        assert_eq!(by_distance(&regions, &place(52.0, 5.0, 500))[..], [0, 0]);
+        assert_eq!(by_distance(&regions, &client_at(52.0, 5.0, 20))[..], [0, 1]);
+        assert_eq!(by_distance(&regions, &client_at(52.0, 5.0, 500))[..], [0, 0]);
     }
 
     #[test]
-    fn bias_draws_a_region_nearer() {
+    fn bias_makes_a_region_nearer() {
         let near = [region("ams", 52.37, 4.89, 0), region("fra", 50.11, 8.68, 99)];
         let regions: Vec<&Region> = near.iter().collect();
-        assert_eq!(by_distance(&regions, &place(52.0, 5.0, 0))[..], [1, 0]);
+        assert_eq!(by_distance(&regions, &client_at(52.0, 5.0, 0))[..], [1, 0]);
     }
 
     #[test]
-    fn past_the_first_four_ranks_all_share_the_tail() {
+    fn ranks_after_the_fourth_are_merged() {
         let many: Vec<Region> =
             (0..8).map(|i| region(&format!("r{i}"), 0.0, f64::from(i) * 10.0, 0)).collect();
         let regions: Vec<&Region> = many.iter().collect();
-        assert_eq!(by_distance(&regions, &place(0.0, 0.0, 0))[..], [0, 1, 2, 3, 4, 4, 4, 4]);
+        assert_eq!(by_distance(&regions, &client_at(0.0, 0.0, 0))[..], [0, 1, 2, 3, 4, 4, 4, 4]);
     }
 }

@@ -1,7 +1,7 @@
 //! The `subnet` filter: prefers the regions that a rule lists for the client's IP prefix.
 
 use super::client::{Client, as_ipv4};
-use super::{About, Kind};
+use super::{Kind, KindInfo};
 use crate::document::input::Fields;
 use crate::document::write::{quoted, region_list};
 use crate::id::RegionId;
@@ -42,28 +42,28 @@ impl FromStr for Network {
 pub(super) fn read(fields: &Fields<'_, '_>) -> Subnet {
     let declared = fields.tables("rules", "");
     if declared.is_empty() || declared.len() > limits::SUBNET_RULES_MAX {
-        let what = format!("a subnet filter needs 1 to {} rules", limits::SUBNET_RULES_MAX);
-        fields.fault("rules", what);
+        let message = format!("a subnet filter needs 1 to {} rules", limits::SUBNET_RULES_MAX);
+        fields.error("rules", message);
     }
     let mut all: BTreeMap<Prefix, Vec<RegionId>> = BTreeMap::new();
-    for one in declared {
-        let prefixes: Vec<Network> = one.list("prefixes");
-        let mut regions: Vec<RegionId> = one.list("regions");
+    for table in declared {
+        let prefixes: Vec<Network> = table.list("prefixes");
+        let mut regions: Vec<RegionId> = table.list("regions");
         regions.sort();
         regions.dedup();
-        if (prefixes.is_empty() || regions.is_empty()) && !one.is_broken() {
-            one.fault("", "a rule needs `prefixes` (client networks) and `regions`");
+        if (prefixes.is_empty() || regions.is_empty()) && !table.has_errors() {
+            table.error("", "a rule needs `prefixes` (client networks) and `regions`");
         }
         for Network(prefix) in prefixes {
             if all.insert(prefix, regions.clone()).is_some() {
-                one.fault("prefixes", format!("{prefix} is listed twice"));
+                table.error("prefixes", format!("{prefix} is listed twice"));
             }
         }
-        one.done();
+        table.finish();
     }
     if all.len() > limits::PLACES_MAX {
-        let what = format!("a subnet filter can have at most {} prefixes", limits::PLACES_MAX);
-        fields.fault("rules", what);
+        let message = format!("a subnet filter can have at most {} prefixes", limits::PLACES_MAX);
+        fields.error("rules", message);
     }
     Subnet { regions: Arc::new(all) }
 }
@@ -76,8 +76,8 @@ impl Subnet {
 }
 
 impl Kind for Subnet {
-    fn about(&self) -> About {
-        About { word: "subnet", is_by_place: true, needs_locations: false }
+    fn info(&self) -> KindInfo {
+        KindInfo { keyword: "subnet", depends_on_location: true, needs_locations: false }
     }
 
     fn write(&self, out: &mut String) {
@@ -120,40 +120,43 @@ mod tests {
     use geo::Place;
 
     #[test]
-    fn the_narrowest_prefix_decides_and_all_others_tie() {
+    fn longest_matching_prefix_decides() {
         let text = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[policies]]\nid = \"p\"\n\
                     filters = [{ kind = \"subnet\", rules = [\n\
                     { prefixes = [\"10.0.0.0/8\", \"2001:db8::/32\"], regions = [\"fra\"] },\n\
                     { prefixes = \"::ffff:10.9.0.0/112\", regions = [\"iad\"] }] }]\n";
         let read = |text: &str| read_document(text, None, &|_| Err(String::new()));
-        let config = read(text).unwrap_or_else(|faults| panic!("{faults}"));
+        let config = read(text).unwrap_or_else(|errors| panic!("{errors}"));
         assert_eq!(read(&write(&config)).unwrap(), config);
         let filter = &config.policies["p"].filters[0];
-        assert_eq!((filter.word(), filter.since(), filter.networks().len()), ("subnet", 14, 3));
+        assert_eq!(
+            (filter.keyword(), filter.required_generation(), filter.networks().len()),
+            ("subnet", 14, 3)
+        );
         let regions: Vec<&Region> = config.regions.values().map(AsRef::as_ref).collect();
-        for (network, ranks, why) in [
+        for (network, ranks, reason) in [
             (Some("10.0.0.0/8"), [0, 1], "listed in the rule for 10.0.0.0/8"),
             (Some("10.9.0.0/16"), [1, 0], "not listed in the rule for 10.9.0.0/16"),
             (None, [1, 1], "no rule for this client's network: all tie"),
         ] {
-            let place = Place::default();
+            let location = Place::default();
             let client = Client {
-                place: &place,
-                network: network.map(|of| of.parse().unwrap()),
+                place: &location,
+                network: network.map(|text| text.parse().unwrap()),
                 measured: None,
             };
             assert_eq!(filter.ranks(&regions, client).unwrap()[..], ranks, "{network:?}");
-            assert_eq!(filter.reason(regions[0], client).as_deref(), Some(why));
+            assert_eq!(filter.reason(regions[0], client).as_deref(), Some(reason));
         }
-        for (wrong, told) in [
+        for (invalid, expected) in [
             ("prefixes = [\"10.9.0.1/16\"]", "did you mean 10.9.0.0/16"),
             ("prefixes = [\"10.0.0.0/8\"]", "10.0.0.0/8 is listed twice"),
             ("prefixes = [\"2001:db8::/96\"]", "at most 64 bits"),
             ("prefixes = []", "a rule needs `prefixes`"),
         ] {
-            let text = text.replace("prefixes = \"::ffff:10.9.0.0/112\"", wrong);
-            let faults = read(&text).unwrap_err().to_string();
-            assert!(faults.contains(told), "{wrong}: {faults}");
+            let text = text.replace("prefixes = \"::ffff:10.9.0.0/112\"", invalid);
+            let errors = read(&text).unwrap_err().to_string();
+            assert!(errors.contains(expected), "{invalid}: {errors}");
         }
     }
 }

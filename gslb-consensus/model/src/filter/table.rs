@@ -61,18 +61,18 @@ const FIELDS: [&str; 9] =
     ["rules", "order", "tiers", "spill", "trickle", "resume", "file", "table", "explore"];
 
 /// Static properties of a filter kind.
-pub(super) struct About {
+pub(super) struct KindInfo {
     /// The keyword for the filter in traffic files, tables and explanations.
-    pub(super) word: &'static str,
+    pub(super) keyword: &'static str,
     /// Whether the filter's ranks depend on the client's location.
-    pub(super) is_by_place: bool,
+    pub(super) depends_on_location: bool,
     /// Whether the filter requires every region to have a location.
     pub(super) needs_locations: bool,
 }
 
 /// The interface of a filter kind. No method has a default, so each filter must implement all of them.
 pub(super) trait Kind {
-    fn about(&self) -> About;
+    fn info(&self) -> KindInfo;
     /// Writes the filter's settings as TOML.
     fn write(&self, out: &mut String);
     /// Returns the regions that the filter's settings refer to.
@@ -87,31 +87,31 @@ pub(super) trait Kind {
 impl Filter {
     fn kind(&self) -> &dyn Kind {
         match self {
-            Self::Geo(of) => of,
+            Self::Geo(filter) => filter,
             Self::Proximity => &Proximity,
-            Self::Failover(of) => of,
+            Self::Failover(filter) => filter,
             Self::Weighted => &Weighted("weighted"),
             Self::Sticky => &Weighted("sticky"),
-            Self::Asn(of) => of,
-            Self::Subnet(of) => of,
-            Self::Latency(of) => of,
-            Self::Fence(of) => of,
+            Self::Asn(filter) => filter,
+            Self::Subnet(filter) => filter,
+            Self::Latency(filter) => filter,
+            Self::Fence(filter) => filter,
             Self::All => &All,
-            Self::Weights(of) => of,
+            Self::Weights(filter) => filter,
         }
     }
 
-    pub fn word(&self) -> &'static str {
-        self.kind().about().word
+    pub fn keyword(&self) -> &'static str {
+        self.kind().info().keyword
     }
 
     /// Reads a filter of the type given by the table's `kind` field.
     pub(crate) fn read(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Self> {
-        let words = READERS.map(|(word, ..)| word);
-        let word = fields.kind(&words);
-        let reader = READERS.iter().find(|(known, ..)| Some(*known) == word);
+        let keywords = READERS.map(|(keyword, ..)| keyword);
+        let keyword = fields.kind(&keywords);
+        let reader = READERS.iter().find(|(known, ..)| Some(*known) == keyword);
         if reader.is_none() {
-            fields.also(&FIELDS);
+            fields.mark_known(&FIELDS);
         }
         reader.map(|(.., read)| read(fields, sources))
     }
@@ -127,9 +127,9 @@ impl Filter {
     /// Returns the client prefixes that the filter distinguishes.
     pub fn networks(&self) -> Vec<Prefix> {
         match self {
-            Self::Subnet(of) => of.regions.keys().copied().collect(),
-            Self::Latency(of) => of.prefixes().collect(),
-            Self::Weights(of) => of.prefixes().collect(),
+            Self::Subnet(filter) => filter.regions.keys().copied().collect(),
+            Self::Latency(filter) => filter.prefixes().collect(),
+            Self::Weights(filter) => filter.prefixes().collect(),
             _ => Vec::new(),
         }
     }
@@ -143,20 +143,23 @@ impl Filter {
         }
     }
 
-    pub fn is_by_place(&self) -> bool {
-        self.kind().about().is_by_place
+    pub fn depends_on_location(&self) -> bool {
+        self.kind().info().depends_on_location
     }
 
     pub fn needs_locations(&self) -> bool {
-        self.kind().about().needs_locations
+        self.kind().info().needs_locations
     }
 
     /// Returns the first format generation that supports this filter.
-    pub fn since(&self) -> u16 {
+    pub fn required_generation(&self) -> u16 {
         if matches!(self, Self::Weights(_)) {
             return 14;
         }
-        READERS.iter().find(|(word, ..)| *word == self.word()).map_or(1, |(_, since, _)| *since)
+        READERS
+            .iter()
+            .find(|(keyword, ..)| *keyword == self.keyword())
+            .map_or(1, |(_, since, _)| *since)
     }
 
     /// Returns the rank of each region for a client (0 is best, equal ranks are tied), or `None` if the filter selects
@@ -171,14 +174,14 @@ impl Filter {
 
     /// Returns whether some answers for a client go to a second choice in order to measure its RTT.
     pub fn explores(&self, client: &Client<'_>) -> bool {
-        matches!(self, Self::Latency(of) if of.explores(client))
+        matches!(self, Self::Latency(filter) if filter.explores(client))
     }
 
     /// Returns 1 for each region that should get some answers in order to be measured, or `None` if the filter does not
     /// explore.
     pub fn explored(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
         match self {
-            Self::Latency(of) => of.explored(regions, client),
+            Self::Latency(filter) => filter.explored(regions, client),
             _ => None,
         }
     }

@@ -2,7 +2,7 @@
 //! certain clients.
 
 use super::client::Client;
-use super::{About, Kind};
+use super::{Kind, KindInfo};
 use crate::document::input::Fields;
 use crate::id::RegionId;
 use crate::latency::{ByClients, Clients, Row};
@@ -15,8 +15,8 @@ use std::fmt::Write as _;
 pub(super) struct Weighted(pub(super) &'static str);
 
 impl Kind for Weighted {
-    fn about(&self) -> About {
-        About { word: self.0, is_by_place: false, needs_locations: false }
+    fn info(&self) -> KindInfo {
+        KindInfo { keyword: self.0, depends_on_location: false, needs_locations: false }
     }
 
     fn write(&self, _: &mut String) {}
@@ -50,24 +50,25 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Option<Weights> {
     }
     let declared = fields.tables("rules", "");
     if declared.is_empty() || declared.len() > limits::GEO_RULES_MAX {
-        let what = format!("a weighted filter has 1 to {} rules, or none", limits::GEO_RULES_MAX);
-        fields.fault("rules", what);
+        let message =
+            format!("a weighted filter has 1 to {} rules, or none", limits::GEO_RULES_MAX);
+        fields.error("rules", message);
     }
     let mut all: BTreeMap<(Clients, RegionId), u8> = BTreeMap::new();
-    for one in declared {
-        let clients: Vec<Clients> = one.list("clients");
-        let weights: BTreeMap<RegionId, i64> = one.numbers("weights", 0, WEIGHT_MAX);
-        if (clients.is_empty() || weights.is_empty()) && !one.is_broken() {
-            one.fault("", "a rule needs `clients`, such as [\"DE\"], and `weights` of regions");
+    for table in declared {
+        let clients: Vec<Clients> = table.list("clients");
+        let weights: BTreeMap<RegionId, i64> = table.numbers("weights", 0, WEIGHT_MAX);
+        if (clients.is_empty() || weights.is_empty()) && !table.has_errors() {
+            table.error("", "a rule needs `clients`, such as [\"DE\"], and `weights` of regions");
         }
         for clients in clients {
             for (region, weight) in &weights {
                 if all.insert((clients, region.clone()), *weight as u8).is_some() {
-                    one.fault("clients", format!("{clients} has two weights for {region}"));
+                    table.error("clients", format!("{clients} has two weights for {region}"));
                 }
             }
         }
-        one.done();
+        table.finish();
     }
     let regions: BTreeSet<&RegionId> = all.keys().map(|(_, region)| region).collect();
     let regions: Vec<RegionId> = regions.into_iter().cloned().collect();
@@ -80,8 +81,8 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Option<Weights> {
 }
 
 impl Kind for Weights {
-    fn about(&self) -> About {
-        About { word: "weighted", is_by_place: true, needs_locations: false }
+    fn info(&self) -> KindInfo {
+        KindInfo { keyword: "weighted", depends_on_location: true, needs_locations: false }
     }
 
     fn write(&self, out: &mut String) {
@@ -105,17 +106,18 @@ impl Kind for Weights {
 
     /// Returns weights instead of ranks: each region's client-specific weight, or [`OWN_WEIGHT`].
     fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
-        let known = self.known(client);
+        let matching = self.matching_rows(client);
         let weight = |region: &&Region| {
-            let own = self.number(&region.id).and_then(|at| known.get(at).copied().flatten());
+            let own =
+                self.region_index(&region.id).and_then(|at| matching.get(at).copied().flatten());
             own.map_or(OWN_WEIGHT, |row| row.value)
         };
         Some(regions.iter().map(weight).collect())
     }
 
     fn reason(&self, region: &Region, client: &Client<'_>) -> Option<String> {
-        let known = self.known(client);
-        let own = self.number(&region.id).and_then(|at| known.get(at).copied().flatten());
+        let matching = self.matching_rows(client);
+        let own = self.region_index(&region.id).and_then(|at| matching.get(at).copied().flatten());
         Some(match own {
             Some(Row { value, clients, .. }) => format!("weight {value} for {clients}"),
             None => "its own weight: no rule has one for this client".to_owned(),
@@ -135,11 +137,11 @@ mod tests {
              filters = [{{ kind = \"weighted\", rules = [{rules}] }}]\n"
         );
         let read = read_new(&text, None, &|_| Err(String::new()));
-        read.map(|document| document.config).map_err(|faults| faults.to_string())
+        read.map(|document| document.config).map_err(|errors| errors.to_string())
     }
 
     #[test]
-    fn the_narrowest_rule_with_a_weight_for_a_region_counts_and_else_its_own_does() {
+    fn most_specific_rule_sets_the_weight() {
         let rules = "{ clients = [\"continent EU\", \"AS3320\"], weights = { fra = 3, iad = 1 } }, \
                      { clients = \"de\", weights = { fra = 0 } }";
         let config = read(rules).unwrap();
@@ -147,19 +149,19 @@ mod tests {
         let regions: Vec<&Region> = config.regions.values().map(AsRef::as_ref).collect();
         let weights = |country: &str, continent: &str| {
             let (country, continent) = (country.parse().ok(), continent.parse().ok());
-            let place = Place { country, continent, ..Place::default() };
+            let location = Place { country, continent, ..Place::default() };
             (
-                filter.ranks(&regions, &place).unwrap().to_vec(),
-                filter.reason(regions[0], &place).unwrap(),
+                filter.ranks(&regions, &location).unwrap().to_vec(),
+                filter.reason(regions[0], &location).unwrap(),
             )
         };
         assert_eq!(weights("FR", "EU"), (vec![3, 1], "weight 3 for continent EU".to_owned()));
         assert_eq!(weights("DE", "EU"), (vec![0, 1], "weight 0 for DE".to_owned()));
         assert_eq!(weights("JP", "AS").0, [OWN_WEIGHT; 2]);
-        assert_eq!((filter.since(), filter.is_by_place()), (14, true));
+        assert_eq!((filter.required_generation(), filter.depends_on_location()), (14, true));
         let written = write(&config);
         assert_eq!(read_new(&written, None, &|_| Err(String::new())).unwrap().config, config);
-        for (wrong, why) in [
+        for (invalid, reason) in [
             ("{ clients = \"Atlantis\", weights = { fra = 1 } }", "expected clients"),
             ("{ clients = \"DE\" }", "a rule needs `clients`"),
             ("{ clients = \"DE\", weights = { fra = 251 } }", "250"),
@@ -169,8 +171,8 @@ mod tests {
                 "has two weights for fra",
             ),
         ] {
-            let faults = read(wrong).unwrap_err();
-            assert!(faults.contains(why), "{wrong}: {faults}");
+            let errors = read(invalid).unwrap_err();
+            assert!(errors.contains(reason), "{invalid}: {errors}");
         }
     }
 }

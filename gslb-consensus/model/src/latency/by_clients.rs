@@ -78,11 +78,12 @@ impl FromStr for Clients {
             return code.parse().map(Self::Continent).map_err(|_| expected());
         }
         let digits = lower.strip_prefix("as").unwrap_or(&lower);
-        let (number, place) = digits.split_once('/').map_or((digits, None), |(a, b)| (a, Some(b)));
+        let (number, country_code) =
+            digits.split_once('/').map_or((digits, None), |(a, b)| (a, Some(b)));
         if let Ok(asn) = number.trim().parse::<u32>() {
-            return match place {
+            return match country_code {
                 None => Ok(Self::Network(asn)),
-                Some(code) => Ok(Self::NetworkIn(asn, country_of(code)?)),
+                Some(code) => Ok(Self::NetworkIn(asn, parse_country(code)?)),
             };
         }
         if text.contains(['.', ':']) {
@@ -90,19 +91,19 @@ impl FromStr for Clients {
         }
         if let Some((country, part)) = text.split_once(['-', '/']) {
             let part = part.trim().parse().map_err(|_| expected())?;
-            return Ok(Self::Subdivision(country_of(country)?, part));
+            return Ok(Self::Subdivision(parse_country(country)?, part));
         }
         // `EU` and `OC` are unambiguous. The other continent codes are also country codes.
         match lower.as_str() {
             "eu" => Ok(Self::Continent(Continent::Europe)),
             "oc" => Ok(Self::Continent(Continent::Oceania)),
-            _ => country_of(text).map(Self::Country).map_err(|_| expected()),
+            _ => parse_country(text).map(Self::Country).map_err(|_| expected()),
         }
     }
 }
 
 /// Parses a country code or a country name.
-fn country_of(text: &str) -> Result<Country, String> {
+fn parse_country(text: &str) -> Result<Country, String> {
     let text = text.trim();
     let code = text.parse().ok().filter(|country: &Country| country.is_assigned());
     code.or_else(|| Country::meant_by(text))
@@ -151,38 +152,39 @@ impl<V: Copy> ByClients<V> {
     }
 
     /// Returns, for each region, the most specific row that matches a client.
-    pub(crate) fn known(&self, client: &Client<'_>) -> PerRegion<Option<&Row<V>>> {
+    pub(crate) fn matching_rows(&self, client: &Client<'_>) -> PerRegion<Option<&Row<V>>> {
         if self.rows.is_empty() {
             return PerRegion::new();
         }
-        let place = client.place;
-        let by_country = place.country.into_iter().flat_map(|country| {
-            let in_network = place.asn.map(|asn| Clients::NetworkIn(asn, country));
-            let subdivision = place.subdivision.map(|part| Clients::Subdivision(country, part));
+        let location = client.place;
+        let by_country = location.country.into_iter().flat_map(|country| {
+            let in_network = location.asn.map(|asn| Clients::NetworkIn(asn, country));
+            let subdivision = location.subdivision.map(|part| Clients::Subdivision(country, part));
             [
                 in_network,
-                place.asn.map(Clients::Network),
+                location.asn.map(Clients::Network),
                 subdivision,
                 Some(Clients::Country(country)),
             ]
         });
-        let without_country = place.asn.map(Clients::Network).filter(|_| place.country.is_none());
+        let without_country =
+            location.asn.map(Clients::Network).filter(|_| location.country.is_none());
         let wide =
-            [without_country, place.continent.map(Clients::Continent), Some(Clients::Anywhere)];
+            [without_country, location.continent.map(Clients::Continent), Some(Clients::Anywhere)];
         let prefixes = client.prefixes().filter(|prefix| self.lengths.contains(&prefix.length()));
         let all = prefixes.map(Clients::Prefix).chain(by_country.chain(wide).flatten());
-        let mut known = PerRegion::from_elem(None, self.regions.len());
+        let mut matching = PerRegion::from_elem(None, self.regions.len());
         for clients in all {
             for row in self.rows_of(clients) {
-                if let Some(of) = known.get_mut(usize::from(row.region)) {
-                    of.get_or_insert(row);
+                if let Some(slot) = matching.get_mut(usize::from(row.region)) {
+                    slot.get_or_insert(row);
                 }
             }
-            if known.iter().all(Option::is_some) {
+            if matching.iter().all(Option::is_some) {
                 break;
             }
         }
-        known
+        matching
     }
 
     /// Returns the rows for exactly this client group.
@@ -193,7 +195,7 @@ impl<V: Copy> ByClients<V> {
     }
 
     /// Returns the index by which the rows refer to a region.
-    pub(crate) fn number(&self, region: &RegionId) -> Option<usize> {
+    pub(crate) fn region_index(&self, region: &RegionId) -> Option<usize> {
         self.regions.binary_search(region).ok()
     }
 }

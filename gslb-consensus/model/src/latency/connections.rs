@@ -5,48 +5,50 @@ use std::collections::BTreeMap;
 /// A histogram of connection RTTs with logarithmic buckets.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Connections {
-    steps: BTreeMap<u16, u32>,
+    buckets: BTreeMap<u16, u32>,
 }
 
 /// Number of buckets per factor of e in RTT. Each bucket is about 5% above the previous bucket.
-const STEPS: f64 = 21.0;
+const BUCKETS_PER_E: f64 = 21.0;
 
 /// Maximum plausible RTT, in microseconds.
-const MOST_US: f64 = 6_000_000.0;
+const RTT_MAX_US: f64 = 6_000_000.0;
 
 impl Connections {
     /// Records an RTT in microseconds. Returns `false` for an implausible value, such as the 0 that a kernel reports
     /// before its first measurement.
     pub fn add(&mut self, us: f64) -> bool {
-        let is_one = (1.0..=MOST_US).contains(&us);
-        if is_one {
-            *self.steps.entry((us.ln() * STEPS).round() as u16).or_default() += 1;
+        let is_valid = (1.0..=RTT_MAX_US).contains(&us);
+        if is_valid {
+            *self.buckets.entry((us.ln() * BUCKETS_PER_E).round() as u16).or_default() += 1;
         }
-        is_one
+        is_valid
     }
 
     pub fn count(&self) -> u32 {
-        self.steps.values().sum()
+        self.buckets.values().sum()
     }
 
     /// Returns the median RTT, in tenths of a ms.
     pub fn median_tenths(&self) -> u16 {
         let (all, mut below) = (self.count(), 0);
-        let median = self.steps.iter().find(|(_, count)| {
+        let median = self.buckets.iter().find(|(_, count)| {
             below += **count;
             below * 2 >= all
         });
-        median.map_or(0, |(step, _)| ((f64::from(*step) / STEPS).exp() / 100.0).round() as u16)
+        median.map_or(0, |(bucket, _)| {
+            ((f64::from(*bucket) / BUCKETS_PER_E).exp() / 100.0).round() as u16
+        })
     }
 
     /// Halves all counts until the total is at most `max`, so that recent connections outweigh any number of old
     /// connections.
-    pub fn fade(&mut self, most: u32) {
-        while self.count() > most {
+    pub fn fade(&mut self, max: u32) {
+        while self.count() > max {
             // Carry each remainder to the next bucket. Otherwise all buckets with a count of 1 would vanish.
-            let mut over = 0;
-            self.steps.retain(|_, count| {
-                (*count, over) = ((*count + over) / 2, (*count + over) % 2);
+            let mut carry = 0;
+            self.buckets.retain(|_, count| {
+                (*count, carry) = ((*count + carry) / 2, (*count + carry) % 2);
                 *count > 0
             });
         }
@@ -58,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_median_is_right_within_a_twentieth_and_follows_the_newest() {
+    fn median_is_accurate_and_tracks_recent_rtts() {
         let mut connections = Connections::default();
         for n in 1..=99 {
             assert!(connections.add(f64::from(n) * 1_000.0));

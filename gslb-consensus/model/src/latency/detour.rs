@@ -2,7 +2,7 @@
 
 use super::estimate::Samples;
 use super::measured::{Detour, Measured};
-use super::{is_equal, usual_tenths};
+use super::{is_equal, typical_rtt_tenths};
 use crate::filter::Client;
 use crate::id::RegionId;
 use crate::traffic::region::Region;
@@ -12,7 +12,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
 /// Maximum number of detours that are reported.
-const MOST: usize = 20;
+const DETOURS_MAX: usize = 20;
 
 /// Returns the cases in which the fastest region differs from the nearest, considering only regions that report
 /// measurements.
@@ -20,26 +20,26 @@ pub(super) fn detours(samples: &Samples<'_>, measured: &Measured) -> Vec<Detour>
     let regions = measured.reporting.iter().filter_map(|id| samples.regions.get(id));
     let regions: Vec<&Region> = regions.map(AsRef::as_ref).collect();
     let mut networks: HashMap<Prefix, (&Place, u64)> = HashMap::new();
-    for (sample, place) in &samples.known {
-        let (_, connections) = networks.entry(sample.network).or_insert((place, 0));
+    for (sample, location) in &samples.located {
+        let (_, connections) = networks.entry(sample.network).or_insert((location, 0));
         *connections += u64::from(sample.connections);
     }
-    let all: u64 = networks.values().map(|(_, connections)| connections).sum();
+    let total: u64 = networks.values().map(|(_, connections)| connections).sum();
     let mut sums: BTreeMap<_, (u64, u64)> = BTreeMap::new();
-    for (network, (place, connections)) in networks {
-        let client = Client { network: Some(network), ..place.into() };
-        let known = measured.known(&client);
-        let ways = regions.iter().filter_map(|region| {
-            let usual = usual_tenths(km(place.location?, region.location?));
-            Some((region, usual, known.round_trip(region, Some(usual))?.tenths))
+    for (network, (location, connections)) in networks {
+        let client = Client { network: Some(network), ..location.into() };
+        let rtts = measured.for_client(&client);
+        let paths = regions.iter().filter_map(|region| {
+            let typical = typical_rtt_tenths(km(location.location?, region.location?));
+            Some((region, typical, rtts.round_trip(region, Some(typical))?.tenths))
         });
-        let ways: Vec<(&&Region, u32, u32)> = ways.collect();
-        let nearest = ways.iter().min_by_key(|(_, usual, _)| usual);
-        let fastest = ways.iter().min_by_key(|(_, _, tenths)| tenths);
+        let paths: Vec<(&&Region, u32, u32)> = paths.collect();
+        let nearest = paths.iter().min_by_key(|(_, typical, _)| typical);
+        let fastest = paths.iter().min_by_key(|(_, _, tenths)| tenths);
         let Some(((nearest, _, slow), (fastest, _, fast))) = nearest.zip(fastest) else { continue };
         if !is_equal(*fast, *slow) {
-            let by = (place.country, &nearest.id, &fastest.id);
-            let (count, gain) = sums.entry(by).or_default();
+            let key = (location.country, &nearest.id, &fastest.id);
+            let (count, gain) = sums.entry(key).or_default();
             *count += connections;
             *gain += connections * u64::from(slow - fast);
         }
@@ -53,8 +53,8 @@ pub(super) fn detours(samples: &Samples<'_>, measured: &Measured) -> Vec<Detour>
             nearest: nearest.clone(),
             fastest: fastest.clone(),
             gain_tenths: u16::try_from(gain / count.max(1)).unwrap_or(u16::MAX),
-            per_mille: (count * 1_000 / all.max(1)) as u16,
+            per_mille: (count * 1_000 / total.max(1)) as u16,
         }
     };
-    sums.into_iter().take(MOST).map(detour).collect()
+    sums.into_iter().take(DETOURS_MAX).map(detour).collect()
 }

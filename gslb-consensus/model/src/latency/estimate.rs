@@ -10,8 +10,8 @@ use super::by_clients::{ByClients, Clients};
 use super::detour::detours;
 use super::draft::{Draft, Group};
 use super::measured::Measured;
-use super::reading::{Reading, take_off_lines};
-use super::usual_between;
+use super::reading::{Reading, subtract_access_delay};
+use super::typical_rtt_between;
 use crate::id::RegionId;
 use crate::limits::REGIONS_MAX;
 use crate::traffic::region::Region;
@@ -22,10 +22,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Time without a report after which a region no longer counts as reporting, in hours.
-const SILENT_H: u32 = 1;
+const REPORT_TIMEOUT_H: u32 = 1;
 /// Minimum plausible RTT, in percent of the time that light needs in a straight fibre; typical paths take 170%. If the
 /// median for a region's distant clients is lower, all its samples are ignored.
-const BELIEVED_PERCENT: u32 = 125;
+const PLAUSIBLE_PERCENT_MIN: u32 = 125;
 /// Speed-of-light RTT from which a client counts as distant, in tenths of a ms. It corresponds to 1,000 km.
 const FAR_TENTHS: u32 = 100;
 
@@ -45,8 +45,8 @@ pub struct Sample {
 #[derive(Debug)]
 pub struct Samples<'r> {
     pub(super) regions: &'r BTreeMap<RegionId, Arc<Region>>,
-    pub(super) known: Vec<(Sample, Place)>,
-    doubted: BTreeSet<RegionId>,
+    pub(super) located: Vec<(Sample, Place)>,
+    implausible: BTreeSet<RegionId>,
 }
 
 impl<'r> Samples<'r> {
@@ -57,52 +57,53 @@ impl<'r> Samples<'r> {
     pub fn new(
         regions: &'r BTreeMap<RegionId, Arc<Region>>,
         samples: impl IntoIterator<Item = Sample>,
-        place_of: impl Fn(Prefix) -> Place,
+        locate: impl Fn(Prefix) -> Place,
     ) -> Self {
-        let (mut known, mut detours) = (Vec::new(), BTreeMap::<RegionId, Vec<u32>>::new());
+        let (mut located, mut detours) = (Vec::new(), BTreeMap::<RegionId, Vec<u32>>::new());
         for sample in samples {
             let Some(region) = regions.get(&sample.region) else { continue };
-            let place = place_of(sample.network);
-            let least = least_tenths(&place, region);
-            if least >= FAR_TENTHS {
-                let percent = u32::from(sample.tenths) * 100 / least;
+            let location = locate(sample.network);
+            let minimum = min_rtt_tenths(&location, region);
+            if minimum >= FAR_TENTHS {
+                let percent = u32::from(sample.tenths) * 100 / minimum;
                 detours.entry(sample.region.clone()).or_default().push(percent);
             }
-            if u32::from(sample.tenths) >= least {
-                known.push((sample, place));
+            if u32::from(sample.tenths) >= minimum {
+                located.push((sample, location));
             }
         }
-        let is_believed = |mut percents: Vec<u32>| {
+        let is_plausible = |mut percents: Vec<u32>| {
             percents.sort_unstable();
-            percents.get(percents.len() / 2).is_none_or(|middle| *middle >= BELIEVED_PERCENT)
+            percents.get(percents.len() / 2).is_none_or(|middle| *middle >= PLAUSIBLE_PERCENT_MIN)
         };
-        let doubted = detours.into_iter().filter_map(|(id, all)| (!is_believed(all)).then_some(id));
-        let doubted: BTreeSet<RegionId> = doubted.collect();
-        known.retain(|(sample, _)| !doubted.contains(&sample.region));
-        Self { regions, known, doubted }
+        let implausible =
+            detours.into_iter().filter_map(|(id, all)| (!is_plausible(all)).then_some(id));
+        let implausible: BTreeSet<RegionId> = implausible.collect();
+        located.retain(|(sample, _)| !implausible.contains(&sample.region));
+        Self { regions, located, implausible }
     }
 
     /// Computes the new table from the samples and the previous table. `hour` is the current time in hours since the
     /// Unix epoch.
-    pub fn estimate(&self, before: &Measured, hour: u32) -> Measured {
+    pub fn estimate(&self, previous: &Measured, hour: u32) -> Measured {
         let is_here = |id: &&RegionId| self.regions.contains_key(*id);
-        let measured = self.known.iter().map(|(sample, _)| &sample.region);
+        let measured = self.located.iter().map(|(sample, _)| &sample.region);
         let named: BTreeSet<&RegionId> =
-            measured.chain(before.extra.regions()).filter(is_here).collect();
+            measured.chain(previous.extra.regions()).filter(is_here).collect();
         let named: Vec<RegionId> = named.into_iter().take(REGIONS_MAX).cloned().collect();
-        let mut table = Draft::new(&named, before, hour);
+        let mut table = Draft::new(&named, previous, hour);
         for ((clients, region), mut group) in self.groups(&named) {
             table.add(clients, region, &mut group);
         }
         table.keep_old();
-        let is_new = |sample: &&Sample| sample.hour + SILENT_H >= hour;
-        let samples = || self.known.iter().map(|(sample, _)| sample);
+        let is_new = |sample: &&Sample| sample.hour + REPORT_TIMEOUT_H >= hour;
+        let samples = || self.located.iter().map(|(sample, _)| sample);
         let rows = table.finish();
         let mut measured = Measured {
             extra: ByClients::new(named, rows),
             reporting: samples().filter(is_new).map(|sample| sample.region.clone()).collect(),
-            networks: samples().map(|of| of.network).collect::<BTreeSet<_>>().len() as u32,
-            doubted: self.doubted.clone(),
+            networks: samples().map(|sample| sample.network).collect::<BTreeSet<_>>().len() as u32,
+            doubted: self.implausible.clone(),
             detours: Vec::new(),
         };
         measured.detours = detours(self, &measured);
@@ -112,22 +113,22 @@ impl<'r> Samples<'r> {
     /// Groups the readings by client group and region, least specific groups first.
     fn groups(&self, named: &[RegionId]) -> BTreeMap<(Clients, u8), Group> {
         let mut readings = Vec::new();
-        for (sample, place) in &self.known {
+        for (sample, location) in &self.located {
             let Ok(number) = named.binary_search(&sample.region) else { continue };
             let Some(region) = self.regions.get(&sample.region) else { continue };
-            let usual = usual_between(place.location, region.location);
+            let typical = typical_rtt_between(location.location, region.location);
             readings.push(Reading {
                 network: sample.network,
-                country: place.country.filter(|_| place.location.is_some()),
-                asn: place.asn,
+                country: location.country.filter(|_| location.location.is_some()),
+                asn: location.asn,
                 region: number as u8,
-                extra: i32::from(sample.tenths) - usual as i32,
+                extra: i32::from(sample.tenths) - typical as i32,
                 tenths: sample.tenths.into(),
                 connections: sample.connections,
                 hour: sample.hour,
             });
         }
-        take_off_lines(&mut readings);
+        subtract_access_delay(&mut readings);
         let mut groups: BTreeMap<(Clients, u8), Group> = BTreeMap::new();
         for reading in readings {
             for (clients, wider) in reading.groups() {
@@ -141,9 +142,9 @@ impl<'r> Samples<'r> {
 }
 
 /// Returns the minimum possible RTT to a region, in tenths of a ms. Light in fibre needs 1 ms of RTT per 100 km.
-pub fn least_tenths(place: &Place, region: &Region) -> u32 {
-    let distance = place.location.zip(region.location).map_or(0, |(here, there)| km(here, there));
-    distance.saturating_sub(place.radius_km.into()) / 10
+pub fn min_rtt_tenths(client: &Place, region: &Region) -> u32 {
+    let distance = client.location.zip(region.location).map_or(0, |(here, there)| km(here, there));
+    distance.saturating_sub(client.radius_km.into()) / 10
 }
 
 #[cfg(test)]
@@ -163,7 +164,7 @@ mod tests {
     }
 
     /// Locates every network in Frankfurt. 192.0.x is in AS64500, and all other networks are in AS64501.
-    fn place(network: Prefix) -> Place {
+    fn locate_in_frankfurt(network: Prefix) -> Place {
         let asn = if network.to_string().starts_with("192.0.") { 64_500 } else { 64_501 };
         let location = Point::from_degrees(50.1, 8.7);
         Place { country: "DE".parse().ok(), asn: Some(asn), location, ..Place::default() }
@@ -181,34 +182,35 @@ mod tests {
     }
 
     fn estimate(before: &Measured, all: &[(&str, &str, u16, u32)], hour: u32) -> Measured {
-        Samples::new(&regions(), samples(all), place).estimate(before, hour)
+        Samples::new(&regions(), samples(all), locate_in_frankfurt).estimate(before, hour)
     }
 
     /// Returns the estimated RTTs from a network to fra, iad and sin, in ms.
-    fn told(measured: &Measured, network: &str) -> Vec<Option<u32>> {
+    fn rtts_ms(measured: &Measured, network: &str) -> Vec<Option<u32>> {
         let network: Prefix = network.parse().unwrap();
-        let place = place(network);
-        let client = Client { network: Some(network), ..(&place).into() };
-        let known = measured.known(&client);
+        let location = locate_in_frankfurt(network);
+        let client = Client { network: Some(network), ..(&location).into() };
+        let known = measured.for_client(&client);
         let all = regions();
         all.values()
-            .map(|of| {
-                let usual = usual_between(place.location, of.location);
-                Some(known.round_trip(of, Some(usual))?.tenths / 10)
+            .map(|region| {
+                let usual = typical_rtt_between(location.location, region.location);
+                Some(known.round_trip(region, Some(usual))?.tenths / 10)
             })
             .collect()
     }
 
     #[test]
-    fn what_is_measured_counts_for_the_network_around_it_and_for_regions_that_measure_nothing() {
+    fn measurements_extend_to_nearby_networks_and_other_regions() {
         // The clients' access link adds 30 ms to the typical RTT.
         let all: Vec<(String, &str, u16, u32)> =
             (0..4).map(|n| (format!("192.0.{n}.0/24"), "fra", 42, 50)).collect();
-        let mut all: Vec<_> = all.iter().map(|of| (of.0.as_str(), of.1, of.2, of.3)).collect();
+        let mut all: Vec<_> =
+            all.iter().map(|sample| (sample.0.as_str(), sample.1, sample.2, sample.3)).collect();
         let measured = estimate(&Measured::default(), &all, HOUR);
         // The typical RTTs for these distances are 11, 108 and 164 ms.
         let line = [Some(42), Some(176), Some(245)];
-        assert_eq!(told(&measured, "192.0.9.0/24"), line);
+        assert_eq!(rtts_ms(&measured, "192.0.9.0/24"), line);
         // All networks have the same RTT, so one row is enough.
         assert_eq!(measured.extra.rows().len(), 1);
         assert!(measured.reporting.len() == 1 && measured.networks == 4);
@@ -222,40 +224,41 @@ mod tests {
         }
         all.extend([("192.0.7.0/24", "fra", 90, 50)]);
         let measured = estimate(&measured, &all, HOUR);
-        assert_eq!(told(&measured, "192.0.1.0/24"), [Some(42), Some(140), Some(190)]);
-        let own = told(&measured, "192.0.7.0/24");
+        assert_eq!(rtts_ms(&measured, "192.0.1.0/24"), [Some(42), Some(140), Some(190)]);
+        let own = rtts_ms(&measured, "192.0.7.0/24");
         assert!(own[0] > Some(80) && own[1..] == [Some(140), Some(190)], "{own:?}");
     }
 
     #[test]
-    fn small_changes_change_nothing_and_a_row_outlives_its_measurements_for_a_day() {
+    fn small_changes_are_ignored_and_rows_expire() {
         let net = "192.0.1.0/24";
         let first = estimate(&Measured::default(), &[(net, "fra", 40, 200)], HOUR);
         assert!(!estimate(&first, &[(net, "fra", 42, 200)], HOUR).differs(&first));
         let slow = estimate(&first, &[(net, "fra", 60, 200)], HOUR);
-        assert!(slow.differs(&first) && told(&slow, net)[0] == Some(60));
+        assert!(slow.differs(&first) && rtts_ms(&slow, net)[0] == Some(60));
         // Freshly started nodes have seen few connections, which must not override the row for the whole country.
         let started = estimate(&slow, &[(net, "fra", 40, 15)], HOUR);
-        assert_eq!(told(&started, "203.0.113.0/24")[0], Some(60));
+        assert_eq!(rtts_ms(&started, "203.0.113.0/24")[0], Some(60));
         let silent = estimate(&slow, &[], HOUR + 5);
-        assert!(told(&silent, net)[0] == Some(60) && silent.reporting.is_empty());
-        assert!(estimate(&silent, &[], HOUR + crate::latency::draft::KEPT_H).is_empty());
+        assert!(rtts_ms(&silent, net)[0] == Some(60) && silent.reporting.is_empty());
+        assert!(estimate(&silent, &[], HOUR + crate::latency::draft::ROW_LIFETIME_H).is_empty());
     }
 
     #[test]
-    fn a_region_that_is_faster_than_light_is_not_believed() {
+    fn faster_than_light_region_is_ignored() {
         // The region sin is 10,300 km from the clients.
         let all = [("192.0.1.0/24", "sin", 5, 100), ("192.0.2.0/24", "sin", 115, 100)];
         let measured = estimate(&Measured::default(), &all, HOUR);
         assert!(measured.extra.is_empty() && measured.doubted.len() == 1);
         let more = (0..9).map(|n| (format!("203.0.{n}.0/24"), "sin", 190, 100));
         let more: Vec<(String, &str, u16, u32)> = more.collect();
-        let more = more.iter().map(|of| (of.0.as_str(), of.1, of.2, of.3)).chain(all);
+        let more =
+            more.iter().map(|sample| (sample.0.as_str(), sample.1, sample.2, sample.3)).chain(all);
         assert!(!estimate(&Measured::default(), &more.collect::<Vec<_>>(), HOUR).is_empty());
     }
 
     #[test]
-    fn where_another_region_than_the_nearest_is_faster_is_told_with_the_gain() {
+    fn detour_is_reported_with_its_gain() {
         let all = [("192.0.1.0/24", "fra", 200, 300), ("192.0.1.0/24", "iad", 100, 100)];
         let measured = estimate(&Measured::default(), &all, HOUR);
         let [detour] = &measured.detours[..] else { panic!("{:?}", measured.detours) };

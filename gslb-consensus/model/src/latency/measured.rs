@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Measured {
     /// The RTT from each client group to each region, in excess of the typical RTT for the distance.
-    pub extra: ByClients<Extra>,
+    pub extra: ByClients<ExtraRtt>,
     /// Regions whose load balancers currently report. Only these regions can be measured as a second choice.
     pub reporting: BTreeSet<RegionId>,
     /// Regions whose reports are physically implausible and therefore ignored.
@@ -23,7 +23,7 @@ pub struct Measured {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Extra {
+pub struct ExtraRtt {
     /// The extra RTT, in tenths of a ms. It is negative if the path is faster than typical.
     pub tenths: i16,
     /// Number of connections that the value is based on, covering about one day.
@@ -46,11 +46,11 @@ pub struct Detour {
 
 /// Penalty for a region without measurements for a client: a fixed part in tenths of a ms, plus a fraction of the
 /// typical RTT.
-const DOUBT_TENTHS: u32 = 100;
-const DOUBT_PART: u32 = 4;
+const PENALTY_TENTHS: u32 = 100;
+const PENALTY_DIVISOR: u32 = 4;
 
 /// Age at which a row is refreshed from newer measurements even if its value is unchanged, in hours.
-const AGED_H: u32 = 6;
+const REFRESH_AFTER_H: u32 = 6;
 
 /// An RTT estimated from measurements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,12 +63,12 @@ pub(crate) struct Estimate {
 
 /// The measurements that apply to one client.
 #[derive(Debug)]
-pub(crate) struct Known<'m> {
-    of: &'m Measured,
-    extra: PerRegion<Option<&'m Row<Extra>>>,
+pub(crate) struct ClientRtts<'m> {
+    measured: &'m Measured,
+    extra: PerRegion<Option<&'m Row<ExtraRtt>>>,
     /// The extra RTT assumed for regions that have not measured this client. It is the lowest extra RTT of any region,
     /// because the client's access link is part of every path.
-    elsewhere: Option<(Extra, Clients)>,
+    elsewhere: Option<(ExtraRtt, Clients)>,
 }
 
 impl Measured {
@@ -81,44 +81,46 @@ impl Measured {
         self.extra.prefixes()
     }
 
-    pub(crate) fn known(&self, client: &Client<'_>) -> Known<'_> {
-        let extra = self.extra.known(client);
+    pub(crate) fn for_client(&self, client: &Client<'_>) -> ClientRtts<'_> {
+        let extra = self.extra.matching_rows(client);
         let least = extra.iter().flatten().min_by_key(|row| row.value.tenths);
-        let elsewhere =
-            least.map(|row| (Extra { tenths: row.value.tenths.max(0), ..row.value }, row.clients));
-        Known { of: self, extra, elsewhere }
+        let elsewhere = least
+            .map(|row| (ExtraRtt { tenths: row.value.tenths.max(0), ..row.value }, row.clients));
+        ClientRtts { measured: self, extra, elsewhere }
     }
 
     /// Returns whether this table differs enough from `previous` to be committed.
     ///
     /// Newer timestamps or connection counts alone do not count, unless a committed row would otherwise expire soon.
-    pub fn differs(&self, before: &Self) -> bool {
-        let of = |row: &Row<Extra>| (row.clients, row.region, row.value.tenths);
-        let (now, before_rows) = (self.extra.rows().iter(), before.extra.rows().iter());
-        (&self.reporting, &self.doubted) != (&before.reporting, &before.doubted)
-            || self.extra.regions() != before.extra.regions()
-            || !now.clone().map(of).eq(before_rows.clone().map(of))
-            || now.zip(before_rows).any(|(new, old)| new.value.hour >= old.value.hour + AGED_H)
+    pub fn differs(&self, previous: &Self) -> bool {
+        let key = |row: &Row<ExtraRtt>| (row.clients, row.region, row.value.tenths);
+        let (now, previous_rows) = (self.extra.rows().iter(), previous.extra.rows().iter());
+        (&self.reporting, &self.doubted) != (&previous.reporting, &previous.doubted)
+            || self.extra.regions() != previous.extra.regions()
+            || !now.clone().map(key).eq(previous_rows.clone().map(key))
+            || now
+                .zip(previous_rows)
+                .any(|(new, old)| new.value.hour >= old.value.hour + REFRESH_AFTER_H)
     }
 }
 
-impl Known<'_> {
+impl ClientRtts<'_> {
     /// Estimates the RTT to a region, given the `typical` RTT for the distance. Returns `None` if no measurement
     /// applies to the client.
-    pub(crate) fn round_trip(&self, region: &Region, usual: Option<u32>) -> Option<Estimate> {
-        let number = self.of.extra.number(&region.id);
+    pub(crate) fn round_trip(&self, region: &Region, typical: Option<u32>) -> Option<Estimate> {
+        let number = self.measured.extra.region_index(&region.id);
         let own = number.and_then(|at| self.extra.get(at).copied().flatten());
         let own = own.map(|row| (row.value, row.clients));
         let (extra, clients) = own.or(self.elsewhere)?;
         // Without a location, only measurements of the client's own prefix are meaningful.
-        if usual.is_none() && !(own.is_some() && matches!(clients, Clients::Prefix(_))) {
+        if typical.is_none() && !(own.is_some() && matches!(clients, Clients::Prefix(_))) {
             return None;
         }
-        let usual = usual.unwrap_or(0);
-        let tenths = usual.saturating_add_signed(extra.tenths.into()).max(1);
-        let connections = own.map_or(0, |(of, _)| of.connections);
+        let typical = typical.unwrap_or(0);
+        let tenths = typical.saturating_add_signed(extra.tenths.into()).max(1);
+        let connections = own.map_or(0, |(extra, _)| extra.connections);
         // Penalize unmeasured regions, so that an uncertain guess does not draw clients away from a measured region.
-        let doubt = if own.is_none() { DOUBT_TENTHS + usual / DOUBT_PART } else { 0 };
-        Some(Estimate { tenths: tenths + doubt, clients, connections })
+        let penalty = if own.is_none() { PENALTY_TENTHS + typical / PENALTY_DIVISOR } else { 0 };
+        Some(Estimate { tenths: tenths + penalty, clients, connections })
     }
 }

@@ -17,22 +17,22 @@ mod reading;
 
 pub use by_clients::{ByClients, Clients, Row};
 pub use connections::Connections;
-pub use estimate::{Sample, Samples, least_tenths};
+pub use estimate::{Sample, Samples, min_rtt_tenths};
 pub(crate) use measured::Estimate;
-pub use measured::{Detour, Extra, Measured};
+pub use measured::{Detour, ExtraRtt, Measured};
 
 use geo::Point;
 use geo::distance::km;
 
 /// Returns the typical RTT for a distance, in tenths of a ms. The model is 11.5 ms plus 0.0149 ms per km, fitted to the
 /// RTTs between the regions of a large cloud provider.
-pub fn usual_tenths(km: u32) -> u32 {
+pub fn typical_rtt_tenths(km: u32) -> u32 {
     115 + km * 149 / 1_000
 }
 
 /// Returns the typical RTT between two points, in tenths of a ms, or 0 if either point is unknown.
-pub(crate) fn usual_between(client: Option<Point>, region: Option<Point>) -> u32 {
-    client.zip(region).map_or(0, |(client, region)| usual_tenths(km(client, region)))
+pub(crate) fn typical_rtt_between(client: Option<Point>, region: Option<Point>) -> u32 {
+    client.zip(region).map_or(0, |(client, region)| typical_rtt_tenths(km(client, region)))
 }
 
 /// Returns whether an RTT is tied with the best RTT: within 10 ms or 15%, whichever is more.

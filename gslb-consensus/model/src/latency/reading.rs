@@ -5,7 +5,7 @@ use geo::{Country, Prefix};
 use std::collections::HashMap;
 
 /// Maximum weight of one client network within a group, in connections.
-const VOICE: u32 = 200;
+const NETWORK_WEIGHT_MAX: u32 = 200;
 /// Number of iterations that alternately estimate access link delay and path delay.
 const ROUNDS: usize = 3;
 
@@ -26,8 +26,8 @@ pub(super) struct Reading {
 }
 
 impl Reading {
-    fn voice(&self) -> u64 {
-        self.connections.min(VOICE).into()
+    fn weight(&self) -> u64 {
+        self.connections.min(NETWORK_WEIGHT_MAX).into()
     }
 
     /// Returns the client groups that this reading belongs to, least specific first, each with its enclosing group.
@@ -50,32 +50,38 @@ pub(super) fn wider_than(clients: Clients) -> Option<Clients> {
 
 /// Subtracts each network's access link delay from its readings. That is the delay by which the network exceeds the
 /// rest of its country for every region, so it does not help to compare regions.
-pub(super) fn take_off_lines(readings: &mut [Reading]) {
-    let mut lines: HashMap<Prefix, i32> = HashMap::new();
+pub(super) fn subtract_access_delay(readings: &mut [Reading]) {
+    let mut access_delays: HashMap<Prefix, i32> = HashMap::new();
     for _ in 0..ROUNDS {
         let mut paths: HashMap<(Country, u8), Vec<(i32, u64)>> = HashMap::new();
-        for of in readings.iter() {
-            let Some(country) = of.country else { continue };
-            let line = lines.get(&of.network).copied().unwrap_or(0);
-            paths.entry((country, of.region)).or_default().push((of.extra - line, of.voice()));
+        for reading in readings.iter() {
+            let Some(country) = reading.country else { continue };
+            let access_delay = access_delays.get(&reading.network).copied().unwrap_or(0);
+            paths
+                .entry((country, reading.region))
+                .or_default()
+                .push((reading.extra - access_delay, reading.weight()));
         }
         let paths: HashMap<_, i32> =
-            paths.into_iter().map(|(by, mut all)| (by, middle(&mut all))).collect();
+            paths.into_iter().map(|(key, mut all)| (key, weighted_median(&mut all))).collect();
         let mut rest: HashMap<Prefix, Vec<(i32, u64)>> = HashMap::new();
-        for of in readings.iter() {
-            let path = of.country.and_then(|country| paths.get(&(country, of.region)));
+        for reading in readings.iter() {
+            let path = reading.country.and_then(|country| paths.get(&(country, reading.region)));
             let Some(path) = path else { continue };
-            rest.entry(of.network).or_default().push((of.extra - path, of.voice()));
+            rest.entry(reading.network).or_default().push((reading.extra - path, reading.weight()));
         }
-        lines = rest.into_iter().map(|(network, mut all)| (network, middle(&mut all))).collect();
+        access_delays = rest
+            .into_iter()
+            .map(|(network, mut all)| (network, weighted_median(&mut all)))
+            .collect();
     }
-    for of in readings {
-        of.extra -= lines.get(&of.network).copied().unwrap_or(0);
+    for reading in readings {
+        reading.extra -= access_delays.get(&reading.network).copied().unwrap_or(0);
     }
 }
 
 /// Returns the weighted median, or 0 for an empty slice.
-fn middle(all: &mut [(i32, u64)]) -> i32 {
+fn weighted_median(all: &mut [(i32, u64)]) -> i32 {
     all.sort_unstable();
     let (sum, mut below) = (all.iter().map(|(_, weight)| weight).sum::<u64>(), 0);
     let middle = all.iter().find(|(_, weight)| {
@@ -87,10 +93,10 @@ fn middle(all: &mut [(i32, u64)]) -> i32 {
 
 /// Returns the reading with the weighted median of the extra RTT.
 pub(super) fn median(readings: &mut [Reading]) -> Option<Reading> {
-    readings.sort_unstable_by_key(|of| (of.extra, of.tenths));
-    let (all, mut below) = (readings.iter().map(Reading::voice).sum::<u64>(), 0);
-    let middle = readings.iter().find(|of| {
-        below += of.voice();
+    readings.sort_unstable_by_key(|reading| (reading.extra, reading.tenths));
+    let (all, mut below) = (readings.iter().map(Reading::weight).sum::<u64>(), 0);
+    let middle = readings.iter().find(|reading| {
+        below += reading.weight();
         below * 2 >= all
     });
     middle.copied()

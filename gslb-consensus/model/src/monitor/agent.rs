@@ -1,7 +1,7 @@
 //! The `agent` check: reads a one-line status in the format of HAProxy's agent check (`up 75%`, `drain`, `maint`).
 
 use super::fields::{number, optional, port, text};
-use super::table::{About, Kind};
+use super::table::{CheckInfo, Kind};
 use crate::document::input::Fields;
 use serde::{Deserialize, Serialize};
 
@@ -22,8 +22,8 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Option<AgentCheck> {
 }
 
 impl Kind for AgentCheck {
-    fn about(&self) -> About<'_> {
-        About { word: "agent", port: Some(self.port), tls: None, is_sent: true }
+    fn info(&self) -> CheckInfo<'_> {
+        CheckInfo { keyword: "agent", port: Some(self.port), tls: None, sends_probes: true }
     }
 
     fn write(&self, out: &mut String) {

@@ -1,7 +1,7 @@
 //! The `haproxy`, `nginx` and `envoy` checks: read the statistics of a load balancer and its servers.
 
 use super::http::{self, HttpCheck};
-use super::table::{About, Kind};
+use super::table::{CheckInfo, Kind};
 use crate::document::input::Fields;
 use crate::document::write::quoted;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BalancerCheck {
-    pub program: Program,
+    pub program: BalancerKind,
     /// The HTTP request for the statistics page.
     pub http: HttpCheck,
     /// The backend, upstream or cluster whose servers are evaluated. `None` means all of them.
@@ -18,14 +18,14 @@ pub struct BalancerCheck {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Program {
+pub enum BalancerKind {
     Haproxy,
     Nginx,
     Envoy,
 }
 
-impl Program {
-    pub fn word(self) -> &'static str {
+impl BalancerKind {
+    pub fn keyword(self) -> &'static str {
         match self {
             Self::Haproxy => "haproxy",
             Self::Nginx => "nginx",
@@ -43,7 +43,7 @@ impl Program {
     }
 
     /// Returns the port and path of the statistics page in most sample configurations.
-    fn usual(self) -> (u16, &'static str) {
+    fn default_location(self) -> (u16, &'static str) {
         match self {
             Self::Haproxy => (8404, "/stats;csv"),
             Self::Nginx => (80, "/nginx_status"),
@@ -54,16 +54,16 @@ impl Program {
 
 pub(super) const FIELDS: &[&str] = &["port", "path", "host", "headers", "backend"];
 
-pub(super) fn read(fields: &Fields<'_, '_>, program: Program) -> Option<BalancerCheck> {
+pub(super) fn read(fields: &Fields<'_, '_>, program: BalancerKind) -> Option<BalancerCheck> {
     let backend = fields.text("backend").map(str::to_owned);
     if let Some(path) = program.path_of_backends()
         && backend.is_some()
         && !fields.has("path")
     {
-        fields.fault("backend", format!("needs a `path` that lists the backends: {path}"));
+        fields.error("backend", format!("needs a `path` that lists the backends: {path}"));
     }
     let mut http = http::read(fields, None)?;
-    let (port, path) = program.usual();
+    let (port, path) = program.default_location();
     if !fields.has("port") {
         http.port = port;
     }
@@ -74,9 +74,9 @@ pub(super) fn read(fields: &Fields<'_, '_>, program: Program) -> Option<Balancer
 }
 
 impl Kind for BalancerCheck {
-    fn about(&self) -> About<'_> {
-        let word = self.program.word();
-        About { word, port: Some(self.http.port), tls: None, is_sent: true }
+    fn info(&self) -> CheckInfo<'_> {
+        let word = self.program.keyword();
+        CheckInfo { keyword: word, port: Some(self.http.port), tls: None, sends_probes: true }
     }
 
     fn write(&self, out: &mut String) {

@@ -1,7 +1,7 @@
 //! The `calculated` check: derives a verdict from the verdicts of other monitors.
 
 use super::fields::{field, list};
-use super::table::{About, Kind};
+use super::table::{CheckInfo, Kind};
 use crate::document::input::Fields;
 use crate::id::MonitorId;
 use crate::limits;
@@ -51,8 +51,8 @@ pub(super) const FIELDS: &[&str] = &["of", "need"];
 pub(super) fn read(fields: &Fields<'_, '_>) -> Calculated {
     let of: Vec<MonitorId> = fields.list("of");
     if of.is_empty() || of.len() > limits::CALCULATED_MAX {
-        let what = format!("expected the ids of 1 to {} monitors", limits::CALCULATED_MAX);
-        fields.fault("of", what);
+        let message = format!("expected the ids of 1 to {} monitors", limits::CALCULATED_MAX);
+        fields.error("of", message);
     }
     let need = match fields.text("need").map(|text| text.trim().to_ascii_lowercase()).as_deref() {
         None | Some("all") => Need::All,
@@ -60,8 +60,8 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Calculated {
         Some(text) => match text.parse() {
             Ok(count) if (1..=of.len()).contains(&usize::from(count)) => Need::Count(count),
             _ => {
-                let what = format!("expected \"all\", \"any\" or \"1\" to \"{}\"", of.len());
-                fields.fault("need", what);
+                let message = format!("expected \"all\", \"any\" or \"1\" to \"{}\"", of.len());
+                fields.error("need", message);
                 Need::All
             }
         },
@@ -70,8 +70,8 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Calculated {
 }
 
 impl Kind for Calculated {
-    fn about(&self) -> About<'_> {
-        About { word: "calculated", port: None, tls: None, is_sent: false }
+    fn info(&self) -> CheckInfo<'_> {
+        CheckInfo { keyword: "calculated", port: None, tls: None, sends_probes: false }
     }
 
     fn write(&self, out: &mut String) {
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_verdict_follows_as_soon_as_the_missing_ones_cannot_change_it() {
+    fn decides_once_missing_verdicts_cannot_matter() {
         for (need, ups, downs, verdict) in [
             (Need::All, 3, 0, Some(true)),
             (Need::All, 2, 0, None),

@@ -74,7 +74,7 @@ impl Allowed {
         }
     }
 
-    pub fn word(self) -> &'static str {
+    pub fn keyword(self) -> &'static str {
         match self {
             Self::LinkLocal => "link-local",
             Self::Metadata => "metadata",
@@ -84,7 +84,7 @@ impl Allowed {
 
 impl fmt::Display for Allowed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.word())
+        f.write_str(self.keyword())
     }
 }
 
@@ -92,7 +92,7 @@ impl FromStr for Allowed {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        choice(text, &[Self::LinkLocal, Self::Metadata].map(|kind| (kind.word(), kind)))
+        choice(text, &[Self::LinkLocal, Self::Metadata].map(|kind| (kind.keyword(), kind)))
     }
 }
 
@@ -125,7 +125,7 @@ impl Monitor {
     ///
     /// In the worst case, one endpoint is probed at once and refuses the connection, while the other is probed last and
     /// times out. Push heartbeats stop together, but may have been one interval apart.
-    pub fn apart_ms(&self) -> u64 {
+    pub fn verdict_spread_ms(&self) -> u64 {
         let each = self.recheck_ms.max(self.timeout_ms);
         let falls = if self.check == Check::Push { 0 } else { u64::from(self.fall) };
         self.interval_ms.saturating_add(each.saturating_mul(falls))
@@ -152,7 +152,7 @@ mod tests {
     use crate::monitor::TcpCheck;
 
     #[test]
-    fn link_local_and_metadata_addresses_are_probed_only_by_name() {
+    fn restricted_addresses_require_allow() {
         for (address, needed) in [
             ("192.0.2.1", None),
             ("127.0.0.1", None),

@@ -1,7 +1,7 @@
 //! The `dns` check: sends a DNS query.
 
 use super::fields::{field, number, optional, port, text};
-use super::table::{About, Kind};
+use super::table::{CheckInfo, Kind};
 use crate::dns::name::DnsName;
 use crate::document::input::Fields;
 use crate::zone;
@@ -27,24 +27,25 @@ impl DnsCheck {
         [(0, "NOERROR"), (2, "SERVFAIL"), (3, "NXDOMAIN"), (5, "REFUSED")];
 
     /// Query types that are not record types.
-    const ASKED: [(u16, &'static str); 3] = [(251, "IXFR"), (252, "AXFR"), (255, "ANY")];
+    const QUERY_TYPES: [(u16, &'static str); 3] = [(251, "IXFR"), (252, "AXFR"), (255, "ANY")];
 
     /// Returns the name of the expected RCODE.
-    pub fn rcode_word(&self) -> &'static str {
+    pub fn rcode_name(&self) -> &'static str {
         let known = Self::RCODES.iter().find(|(code, _)| *code == self.rcode);
-        known.map_or("NOERROR", |(_, word)| word)
+        known.map_or("NOERROR", |(_, name)| name)
     }
 
     /// Returns the number of a query type given by name, such as `AAAA`.
-    pub fn type_of(word: &str) -> Option<u16> {
-        let word = word.trim();
-        let asked = Self::ASKED.iter().find(|(_, known)| known.eq_ignore_ascii_case(word));
-        asked.map(|(rtype, _)| *rtype).or_else(|| zone::type_number(word))
+    pub fn parse_type(name: &str) -> Option<u16> {
+        let name = name.trim();
+        let query_type =
+            Self::QUERY_TYPES.iter().find(|(_, known)| known.eq_ignore_ascii_case(name));
+        query_type.map(|(rtype, _)| *rtype).or_else(|| zone::type_number(name))
     }
 
-    pub fn type_word(&self) -> String {
-        let asked = Self::ASKED.iter().find(|(rtype, _)| *rtype == self.rtype);
-        asked.map_or_else(|| zone::type_word(self.rtype), |(_, word)| (*word).to_owned())
+    pub fn type_name(&self) -> String {
+        let query_type = Self::QUERY_TYPES.iter().find(|(rtype, _)| *rtype == self.rtype);
+        query_type.map_or_else(|| zone::type_mnemonic(self.rtype), |(_, name)| (*name).to_owned())
     }
 }
 
@@ -53,12 +54,12 @@ pub(super) const FIELDS: &[&str] = &["port", "query", "type", "rcode", "expect",
 pub(super) fn read(fields: &Fields<'_, '_>) -> Option<DnsCheck> {
     let port = port(fields, Some(53))?;
     let query: Option<DnsName> = fields.required("query");
-    let word = fields.text("type").unwrap_or("A");
-    let rtype = DnsCheck::type_of(word);
+    let name = fields.text("type").unwrap_or("A");
+    let rtype = DnsCheck::parse_type(name);
     if rtype.is_none() {
-        fields.fault("type", format!("{word:?} is not a record type"));
+        fields.error("type", format!("{name:?} is not a record type"));
     }
-    let rcode = fields.choice("rcode", &DnsCheck::RCODES.map(|(code, word)| (word, code)), 0);
+    let rcode = fields.choice("rcode", &DnsCheck::RCODES.map(|(code, name)| (name, code)), 0);
     let over_tcp = fields.choice("transport", &[("udp", false), ("tcp", true)], false);
     let expect = text(fields, "expect");
     let (query, rtype) = (query?, rtype?);
@@ -66,15 +67,15 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Option<DnsCheck> {
 }
 
 impl Kind for DnsCheck {
-    fn about(&self) -> About<'_> {
-        About { word: "dns", port: Some(self.port), tls: None, is_sent: true }
+    fn info(&self) -> CheckInfo<'_> {
+        CheckInfo { keyword: "dns", port: Some(self.port), tls: None, sends_probes: true }
     }
 
     fn write(&self, out: &mut String) {
         number(out, "port", self.port);
         field(out, "query", &self.query);
-        field(out, "type", &self.type_word());
-        field(out, "rcode", &self.rcode_word());
+        field(out, "type", &self.type_name());
+        field(out, "rcode", &self.rcode_name());
         optional(out, "expect", self.expect.as_ref());
         if self.over_tcp {
             field(out, "transport", &"tcp");
@@ -87,15 +88,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn types_go_there_and_back_by_their_names() {
-        for (word, rtype) in [("A", 1), ("AAAA", 28), ("SOA", 6), ("TXT", 16), ("HTTPS", 65)] {
-            assert_eq!(DnsCheck::type_of(word), Some(rtype));
+    fn query_type_names_round_trip() {
+        for (name, rtype) in [("A", 1), ("AAAA", 28), ("SOA", 6), ("TXT", 16), ("HTTPS", 65)] {
+            assert_eq!(DnsCheck::parse_type(name), Some(rtype));
             let query = ".".parse().unwrap();
             let check =
                 DnsCheck { port: 53, query, rtype, rcode: 3, expect: None, over_tcp: false };
-            assert_eq!((check.type_word().as_str(), check.rcode_word()), (word, "NXDOMAIN"));
+            assert_eq!((check.type_name().as_str(), check.rcode_name()), (name, "NXDOMAIN"));
         }
-        assert_eq!(DnsCheck::type_of(" aaaa"), Some(28));
-        assert_eq!(DnsCheck::type_of("NONSENSE"), None);
+        assert_eq!(DnsCheck::parse_type(" aaaa"), Some(28));
+        assert_eq!(DnsCheck::parse_type("NONSENSE"), None);
     }
 }

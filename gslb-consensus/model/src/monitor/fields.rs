@@ -9,7 +9,7 @@ use std::fmt::{Display, Write as _};
 /// Reads the `port` of a check. The field is required if there is no default.
 pub(super) fn port(fields: &Fields<'_, '_>, default: Option<u16>) -> Option<u16> {
     if default.is_none() && !fields.has("port") {
-        fields.fault("port", "a monitor of this kind needs a port");
+        fields.error("port", "a monitor of this kind needs a port");
     }
     Some(fields.number("port", 1, 65_535, i64::from(default.unwrap_or(1))) as u16)
 }
@@ -18,23 +18,23 @@ pub(super) fn port(fields: &Fields<'_, '_>, default: Option<u16>) -> Option<u16>
 pub(super) fn text(fields: &Fields<'_, '_>, key: &'static str) -> Option<String> {
     let text = fields.text(key)?;
     if text.is_empty() || text.len() > limits::CHECK_TEXT_MAX {
-        fields.fault(key, format!("expected a string of 1 to {} bytes", limits::CHECK_TEXT_MAX));
+        fields.error(key, format!("expected a string of 1 to {} bytes", limits::CHECK_TEXT_MAX));
     }
     Some(text.to_owned())
 }
 
 /// Reads a host name or an address, optionally with a port.
 pub(super) fn host(fields: &Fields<'_, '_>, key: &'static str) -> Option<String> {
-    let host = in_ascii(fields.text(key)?.trim());
-    let fits = |b: u8| b.is_ascii_alphanumeric() || b".-_:[]".contains(&b);
-    if host.is_empty() || host.len() > 259 || !host.bytes().all(fits) {
-        fields.fault(key, "expected a host name");
+    let host = to_ascii_host(fields.text(key)?.trim());
+    let is_host_byte = |b: u8| b.is_ascii_alphanumeric() || b".-_:[]".contains(&b);
+    if host.is_empty() || host.len() > 259 || !host.bytes().all(is_host_byte) {
+        fields.error(key, "expected a host name");
     }
     Some(host)
 }
 
 /// Converts an internationalized host name to the `xn--...` form that HTTP and TLS require.
-fn in_ascii(host: &str) -> String {
+fn to_ascii_host(host: &str) -> String {
     let (name, port) = host.split_once(':').unwrap_or((host, ""));
     let ascii = Some(name).filter(|name| !name.is_ascii()).and_then(|name| name.parse().ok());
     let Some(ascii) = ascii.map(|ascii: DnsName| ascii.to_string()) else { return host.to_owned() };

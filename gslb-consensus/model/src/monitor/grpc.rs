@@ -1,7 +1,7 @@
 //! The `grpc` and `grpcs` checks: call the gRPC health service, version 1.
 
 use super::fields::{field, host, number, optional, port};
-use super::table::{About, Kind};
+use super::table::{CheckInfo, Kind};
 use super::tls::TlsOptions;
 use crate::document::input::Fields;
 use serde::{Deserialize, Serialize};
@@ -25,15 +25,15 @@ pub(super) fn read(fields: &Fields<'_, '_>, tls: Option<TlsOptions>) -> Option<G
     let port = port(fields, None)?;
     let service = fields.text("service").unwrap_or("").to_owned();
     if service.len() > 255 {
-        fields.fault("service", "expected a service name of at most 255 bytes");
+        fields.error("service", "expected a service name of at most 255 bytes");
     }
     Some(GrpcCheck { tls, port, host: host(fields, "host"), service })
 }
 
 impl Kind for GrpcCheck {
-    fn about(&self) -> About<'_> {
-        let word = if self.tls.is_some() { "grpcs" } else { "grpc" };
-        About { word, port: Some(self.port), tls: self.tls.as_ref(), is_sent: true }
+    fn info(&self) -> CheckInfo<'_> {
+        let keyword = if self.tls.is_some() { "grpcs" } else { "grpc" };
+        CheckInfo { keyword, port: Some(self.port), tls: self.tls.as_ref(), sends_probes: true }
     }
 
     fn write(&self, out: &mut String) {

@@ -1,7 +1,7 @@
 //! The `tls` check: performs a TLS handshake.
 
 use super::fields::{field, number, port};
-use super::table::{About, Kind};
+use super::table::{CheckInfo, Kind};
 use super::tls::{self, TlsOptions};
 use crate::document::Sources;
 use crate::document::input::Fields;
@@ -32,8 +32,8 @@ impl StartTls {
     const ALL: [(&str, Self); 4] =
         [("smtp", Self::Smtp), ("imap", Self::Imap), ("pop3", Self::Pop3), ("ftp", Self::Ftp)];
 
-    fn word(self) -> &'static str {
-        Self::ALL.iter().find(|(_, of)| *of == self).map_or("", |(word, _)| word)
+    fn keyword(self) -> &'static str {
+        Self::ALL.iter().find(|(_, protocol)| *protocol == self).map_or("", |(keyword, _)| keyword)
     }
 
     fn port(self) -> u16 {
@@ -51,21 +51,26 @@ pub(super) const FIELDS: &[&str] = &["port", "starttls"];
 
 pub(super) fn read(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<TlsCheck> {
     let tls = tls::read(fields, sources);
-    let known = StartTls::ALL.map(|(word, of)| (word, Some(of)));
+    let known = StartTls::ALL.map(|(keyword, protocol)| (keyword, Some(protocol)));
     let starttls = fields.choice("starttls", &known, None);
-    let usual = starttls.map_or(443, StartTls::port);
-    port(fields, Some(usual)).map(|port| TlsCheck { port, tls, starttls })
+    let default_port = starttls.map_or(443, StartTls::port);
+    port(fields, Some(default_port)).map(|port| TlsCheck { port, tls, starttls })
 }
 
 impl Kind for TlsCheck {
-    fn about(&self) -> About<'_> {
-        About { word: "tls", port: Some(self.port), tls: Some(&self.tls), is_sent: true }
+    fn info(&self) -> CheckInfo<'_> {
+        CheckInfo {
+            keyword: "tls",
+            port: Some(self.port),
+            tls: Some(&self.tls),
+            sends_probes: true,
+        }
     }
 
     fn write(&self, out: &mut String) {
         number(out, "port", self.port);
         if let Some(protocol) = self.starttls {
-            field(out, "starttls", &protocol.word());
+            field(out, "starttls", &protocol.keyword());
         }
         self.tls.write(out);
     }

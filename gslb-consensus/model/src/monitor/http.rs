@@ -1,7 +1,7 @@
 //! The `http` and `https` checks: send a request and validate the response.
 
 use super::fields::{field, host, list, number, optional, port, text};
-use super::table::{About, Kind};
+use super::table::{CheckInfo, Kind};
 use super::tls::TlsOptions;
 use crate::document::input::Fields;
 use crate::limits;
@@ -43,7 +43,7 @@ pub enum HttpMethod {
 }
 
 impl HttpMethod {
-    pub fn word(self) -> &'static str {
+    pub fn keyword(self) -> &'static str {
         match self {
             Self::Get => "GET",
             Self::Head => "HEAD",
@@ -139,14 +139,15 @@ pub(super) fn read(fields: &Fields<'_, '_>, tls: Option<TlsOptions>) -> Option<H
     let port = port(fields, Some(if tls.is_some() { 443 } else { 80 }))?;
     let path = fields.text("path").unwrap_or("/").to_owned();
     if !path.starts_with('/') || path.contains(|c: char| c.is_control() || c == ' ') {
-        fields.fault("path", "expected a path that begins with a slash, such as \"/health\"");
+        fields.error("path", "expected a path that begins with a slash, such as \"/health\"");
     }
     let send = text(fields, "send");
     let methods = [HttpMethod::Get, HttpMethod::Head, HttpMethod::Post];
-    let usual = if send.is_some() { HttpMethod::Post } else { HttpMethod::Get };
-    let method = fields.choice("method", &methods.map(|of| (of.word(), of)), usual);
+    let default_method = if send.is_some() { HttpMethod::Post } else { HttpMethod::Get };
+    let method =
+        fields.choice("method", &methods.map(|method| (method.keyword(), method)), default_method);
     if send.is_some() && method != HttpMethod::Post {
-        fields.fault("method", "only a POST request has a body to `send`");
+        fields.error("method", "only a POST request has a body to `send`");
     }
     let versions = [("1.1", HttpVersion::Http1), ("2", HttpVersion::Http2)];
     let version = fields.choice("http", &versions, HttpVersion::Http1);
@@ -156,7 +157,7 @@ pub(super) fn read(fields: &Fields<'_, '_>, tls: Option<TlsOptions>) -> Option<H
     }
     let body = body(fields);
     if body.is_some() && method == HttpMethod::Head {
-        fields.fault("method", "an answer to HEAD has no body to check");
+        fields.error("method", "an answer to HEAD has no body to check");
     }
     let redirects = fields.number("redirects", 0, i64::from(limits::REDIRECTS_MAX), 0) as u8;
     let (host, headers) = (host(fields, "host"), headers(fields));
@@ -180,7 +181,7 @@ fn headers(fields: &Fields<'_, '_>) -> Vec<(String, String)> {
     let lines: Vec<String> = fields.list("headers");
     if lines.len() > limits::HEADERS_MAX {
         fields
-            .fault("headers", format!("at most {} header fields are allowed", limits::HEADERS_MAX));
+            .error("headers", format!("at most {} header fields are allowed", limits::HEADERS_MAX));
     }
     let mut headers = Vec::new();
     for line in lines {
@@ -194,7 +195,7 @@ fn headers(fields: &Fields<'_, '_>) -> Vec<(String, String)> {
             {
                 headers.push((name.to_ascii_lowercase(), value.to_owned()));
             }
-            _ => fields.fault("headers", format!("{line:?}: expected \"name: value\"")),
+            _ => fields.error("headers", format!("{line:?}: expected \"name: value\"")),
         }
     }
     headers
@@ -203,14 +204,14 @@ fn headers(fields: &Fields<'_, '_>) -> Vec<(String, String)> {
 fn body(fields: &Fields<'_, '_>) -> Option<BodyMatch> {
     match (text(fields, "body"), text(fields, "body_regex")) {
         (Some(_), Some(_)) => {
-            fields.fault("body", "use either `body` or `body_regex`, not both");
+            fields.error("body", "use either `body` or `body_regex`, not both");
             None
         }
         (Some(text), None) => Some(BodyMatch::Text(text)),
         (None, Some(source)) => {
             let regex = BodyMatch::Regex(source);
             if let Err(error) = regex.regex() {
-                fields.fault("body_regex", error);
+                fields.error("body_regex", error);
             }
             Some(regex)
         }
@@ -219,14 +220,14 @@ fn body(fields: &Fields<'_, '_>) -> Option<BodyMatch> {
 }
 
 impl Kind for HttpCheck {
-    fn about(&self) -> About<'_> {
-        let word = if self.tls.is_some() { "https" } else { "http" };
-        About { word, port: Some(self.port), tls: self.tls.as_ref(), is_sent: true }
+    fn info(&self) -> CheckInfo<'_> {
+        let keyword = if self.tls.is_some() { "https" } else { "http" };
+        CheckInfo { keyword, port: Some(self.port), tls: self.tls.as_ref(), sends_probes: true }
     }
 
     fn write(&self, out: &mut String) {
         number(out, "port", self.port);
-        field(out, "method", &self.method.word());
+        field(out, "method", &self.method.keyword());
         optional(out, "send", self.send.as_ref());
         field(out, "path", &self.path);
         optional(out, "host", self.host.as_ref());
@@ -260,7 +261,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_range_of_codes_is_read_in_its_usual_forms() {
+    fn status_ranges_parse_in_common_forms() {
         for text in ["200-299", " 200 - 299", "2xx", "2XX", "200\u{2013}299"] {
             assert_eq!(text.parse(), Ok(StatusRange { first: 200, last: 299 }), "{text}");
         }
@@ -271,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_found_as_it_stands_and_an_expression_by_what_it_means() {
+    fn body_matches_literal_text_or_regex() {
         let text = BodyMatch::Text("a.c (ok)".to_owned()).regex().unwrap();
         assert!(text.is_match(b"\xff a.c (ok)") && !text.is_match(b"abc (ok)"));
         let regex = BodyMatch::Regex("\"status\":\\s*\"(ok|warn)\"".to_owned()).regex().unwrap();
@@ -279,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn an_expression_that_would_cost_too_much_is_refused() {
+    fn invalid_or_oversized_regex_is_rejected() {
         assert!(BodyMatch::Regex("(".to_owned()).regex().is_err());
         let large = BodyMatch::Regex("(a{1000}){1000}".to_owned()).regex().unwrap_err();
         assert!(large.contains("size limit"), "{large}");

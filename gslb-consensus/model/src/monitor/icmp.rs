@@ -1,12 +1,12 @@
 //! The `icmp` check: sends an ICMP echo request.
 
-use super::table::{About, Kind};
+use super::table::{CheckInfo, Kind};
 
 pub(super) struct Icmp;
 
 impl Kind for Icmp {
-    fn about(&self) -> About<'_> {
-        About { word: "icmp", port: None, tls: None, is_sent: true }
+    fn info(&self) -> CheckInfo<'_> {
+        CheckInfo { keyword: "icmp", port: None, tls: None, sends_probes: true }
     }
 
     fn write(&self, _: &mut String) {}

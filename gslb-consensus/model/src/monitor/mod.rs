@@ -28,7 +28,7 @@ mod tcp;
 mod tls;
 
 pub use agent::AgentCheck;
-pub use balancer::{BalancerCheck, Program};
+pub use balancer::{BalancerCheck, BalancerKind};
 pub use calculated::{Calculated, Need};
 pub use declared::{Allowed, Monitor};
 pub use dns::DnsCheck;

@@ -1,12 +1,12 @@
 //! The `push` check: the endpoint sends heartbeats, and is down after `fall` intervals without a heartbeat.
 
-use super::table::{About, Kind};
+use super::table::{CheckInfo, Kind};
 
 pub(super) struct Push;
 
 impl Kind for Push {
-    fn about(&self) -> About<'_> {
-        About { word: "push", port: None, tls: None, is_sent: false }
+    fn info(&self) -> CheckInfo<'_> {
+        CheckInfo { keyword: "push", port: None, tls: None, sends_probes: false }
     }
 
     fn write(&self, _: &mut String) {}

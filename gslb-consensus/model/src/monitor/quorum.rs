@@ -108,7 +108,7 @@ mod tests {
     ];
 
     #[test]
-    fn every_rule_decides_as_declared() {
+    fn quorum_rules_decide_health() {
         for (rule, ups, downs, up) in TABLE {
             let quorum = Quorum { rule: *rule, ..Quorum::default() };
             assert_eq!(quorum.decides(*ups, *downs, 1), *up, "{rule} {ups} {downs}");
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn too_few_probing_nodes_or_sites_keep_what_was() {
+    fn too_few_nodes_or_sites_leave_health_unchanged() {
         let quorum = Quorum { min_vantages: 3, min_regions: 2, ..Quorum::default() };
         assert_eq!(quorum.decides(0, 2, 2), None);
         assert_eq!(quorum.decides(0, 3, 1), None);

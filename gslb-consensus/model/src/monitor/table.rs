@@ -1,7 +1,7 @@
 //! The registry of check kinds, and the trait that they implement.
 
 use super::agent::{self, AgentCheck};
-use super::balancer::{self, BalancerCheck, Program};
+use super::balancer::{self, BalancerCheck, BalancerKind};
 use super::calculated::{self, Calculated};
 use super::dns::{self, DnsCheck};
 use super::grpc::{self, GrpcCheck};
@@ -55,31 +55,31 @@ const READERS: [(&str, u16, &[&str], Reader); 14] = [
         Some(Check::Calculated(calculated::read(fields)))
     }),
     ("haproxy", 14, balancer::FIELDS, |fields, _| {
-        balancer::read(fields, Program::Haproxy).map(Check::Balancer)
+        balancer::read(fields, BalancerKind::Haproxy).map(Check::Balancer)
     }),
     ("nginx", 14, balancer::FIELDS, |fields, _| {
-        balancer::read(fields, Program::Nginx).map(Check::Balancer)
+        balancer::read(fields, BalancerKind::Nginx).map(Check::Balancer)
     }),
     ("envoy", 14, balancer::FIELDS, |fields, _| {
-        balancer::read(fields, Program::Envoy).map(Check::Balancer)
+        balancer::read(fields, BalancerKind::Envoy).map(Check::Balancer)
     }),
     ("agent", 14, agent::FIELDS, |fields, _| agent::read(fields).map(Check::Agent)),
 ];
 
 /// Properties that every check has.
-pub(super) struct About<'c> {
+pub(super) struct CheckInfo<'c> {
     /// The keyword for the check's kind in traffic files.
-    pub(super) word: &'static str,
+    pub(super) keyword: &'static str,
     /// The port to probe unless the endpoint has its own. `None` if the check uses no port.
     pub(super) port: Option<u16>,
     pub(super) tls: Option<&'c TlsOptions>,
     /// Whether the check sends packets to the endpoint.
-    pub(super) is_sent: bool,
+    pub(super) sends_probes: bool,
 }
 
 /// The interface of a check kind. No method has a default, so each kind must implement all of them.
 pub(super) trait Kind {
-    fn about(&self) -> About<'_>;
+    fn info(&self) -> CheckInfo<'_>;
     /// Writes the check's settings as TOML.
     fn write(&self, out: &mut String);
 }
@@ -87,25 +87,25 @@ pub(super) trait Kind {
 impl Check {
     fn kind(&self) -> &dyn Kind {
         match self {
-            Self::Http(of) => of,
-            Self::Tcp(of) => of,
-            Self::Tls(of) => of,
-            Self::Dns(of) => of,
-            Self::Grpc(of) => of,
+            Self::Http(check) => check,
+            Self::Tcp(check) => check,
+            Self::Tls(check) => check,
+            Self::Dns(check) => check,
+            Self::Grpc(check) => check,
             Self::Icmp => &Icmp,
             Self::Push => &Push,
-            Self::Calculated(of) => of,
-            Self::Balancer(of) => of,
-            Self::Agent(of) => of,
+            Self::Calculated(check) => check,
+            Self::Balancer(check) => check,
+            Self::Agent(check) => check,
         }
     }
 
     /// Reads a check of the type given by the table's `kind` field.
     pub(crate) fn read(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Self> {
-        let word = fields.kind(&READERS.map(|(word, ..)| word));
-        let Some((.., read)) = READERS.iter().find(|(known, ..)| Some(*known) == word) else {
+        let keyword = fields.kind(&READERS.map(|(keyword, ..)| keyword));
+        let Some((.., read)) = READERS.iter().find(|(known, ..)| Some(*known) == keyword) else {
             // The kind is invalid, so do not also report the fields of any kind as unknown.
-            READERS.iter().for_each(|(_, _, known, _)| fields.also(known));
+            READERS.iter().for_each(|(_, _, known, _)| fields.mark_known(known));
             return None;
         };
         read(fields, sources)
@@ -116,23 +116,26 @@ impl Check {
     }
 
     /// Returns the first format generation that supports this kind of check.
-    pub fn since(&self) -> u16 {
-        READERS.iter().find(|(word, ..)| *word == self.word()).map_or(1, |(_, since, ..)| *since)
+    pub fn required_generation(&self) -> u16 {
+        READERS
+            .iter()
+            .find(|(keyword, ..)| *keyword == self.keyword())
+            .map_or(1, |(_, since, ..)| *since)
     }
 
     pub fn port(&self) -> Option<u16> {
-        self.kind().about().port
+        self.kind().info().port
     }
 
     pub fn tls(&self) -> Option<&TlsOptions> {
-        self.kind().about().tls
+        self.kind().info().tls
     }
 
-    pub fn is_sent(&self) -> bool {
-        self.kind().about().is_sent
+    pub fn sends_probes(&self) -> bool {
+        self.kind().info().sends_probes
     }
 
-    pub fn word(&self) -> &'static str {
-        self.kind().about().word
+    pub fn keyword(&self) -> &'static str {
+        self.kind().info().keyword
     }
 }

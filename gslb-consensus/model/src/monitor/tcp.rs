@@ -1,7 +1,7 @@
 //! The `tcp` check: opens a TCP connection, and optionally sends and expects text.
 
 use super::fields::{number, optional, port, text};
-use super::table::{About, Kind};
+use super::table::{CheckInfo, Kind};
 use crate::document::input::Fields;
 use crate::document::write::quoted;
 use serde::{Deserialize, Serialize};
@@ -37,17 +37,17 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Option<TcpCheck> {
     let mut steps = Vec::new();
     for step in fields.tables("steps", "expect") {
         steps.push(TcpStep { send: text(&step, "send"), expect: text(&step, "expect") });
-        step.done();
+        step.finish();
     }
     if steps.len() > STEPS_MAX {
-        fields.fault("steps", format!("at most {STEPS_MAX} steps are possible"));
+        fields.error("steps", format!("at most {STEPS_MAX} steps are possible"));
     }
     port(fields, None).map(|port| TcpCheck { port, send, expect, steps })
 }
 
 impl Kind for TcpCheck {
-    fn about(&self) -> About<'_> {
-        About { word: "tcp", port: Some(self.port), tls: None, is_sent: true }
+    fn info(&self) -> CheckInfo<'_> {
+        CheckInfo { keyword: "tcp", port: Some(self.port), tls: None, sends_probes: true }
     }
 
     fn write(&self, out: &mut String) {

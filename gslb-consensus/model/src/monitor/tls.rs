@@ -2,7 +2,7 @@
 
 use super::fields::{host, number, optional};
 use crate::document::Sources;
-use crate::document::input::{Fields, text_of};
+use crate::document::input::{Fields, decode_text};
 use crate::limits;
 use serde::{Deserialize, Serialize};
 
@@ -28,8 +28,8 @@ pub(super) const FIELDS: &[&str] = &["server_name", "verify", "ca", "ca_file", "
 
 pub(super) fn read(fields: &Fields<'_, '_>, sources: Sources<'_>) -> TlsOptions {
     let trust = TlsOptions::read_trust(fields, sources);
-    let (days, most) = (trust.expiry_days.into(), limits::EXPIRY_DAYS_MAX.into());
-    TlsOptions { expiry_days: fields.number("expiry_days", 0, most, days) as u16, ..trust }
+    let (days, max) = (trust.expiry_days.into(), limits::EXPIRY_DAYS_MAX.into());
+    TlsOptions { expiry_days: fields.number("expiry_days", 0, max, days) as u16, ..trust }
 }
 
 impl TlsOptions {
@@ -37,25 +37,25 @@ impl TlsOptions {
     pub(crate) fn read_trust(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Self {
         let ca = match (fields.text("ca"), fields.text("ca_file")) {
             (Some(_), Some(_)) => {
-                fields.fault("ca", "use either `ca` or `ca_file`, not both");
+                fields.error("ca", "use either `ca` or `ca_file`, not both");
                 None
             }
             (Some(pem), None) => Some(pem.to_owned()),
             (None, Some(file)) => match sources(file) {
-                Ok(bytes) => Some(text_of(bytes)),
+                Ok(bytes) => Some(decode_text(bytes)),
                 Err(error) => {
-                    fields.fault("ca_file", format!("{file}: {error}"));
+                    fields.error("ca_file", format!("{file}: {error}"));
                     None
                 }
             },
             (None, None) => None,
         };
         if ca.as_ref().is_some_and(|pem| !pem.contains("-----BEGIN CERTIFICATE-----")) {
-            fields.fault("ca", "expected certificates in PEM form");
+            fields.error("ca", "expected certificates in PEM form");
         }
         let verify = fields.flag("verify", true);
         if ca.is_some() && !verify {
-            fields.fault("verify", "`ca` has no effect with verify = false: remove one of them");
+            fields.error("verify", "`ca` has no effect with verify = false: remove one of them");
         }
         Self { server_name: host(fields, "server_name"), verify, ca, ..Self::default() }
     }

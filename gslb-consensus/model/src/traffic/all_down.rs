@@ -33,7 +33,7 @@ pub enum Fallback {
 
 impl AllDown {
     /// Returns the keyword for this setting, as used in traffic files, warnings and explanations.
-    pub fn word(&self) -> &'static str {
+    pub fn keyword(&self) -> &'static str {
         match self {
             Self::All => "all",
             Self::LastGood => "last_good",
@@ -58,7 +58,7 @@ impl AllDown {
 impl Config {
     /// Returns whether any name of the pool has a fallback, which clients get while no region of the pool is up.
     pub fn has_fallback(&self, pool: &PoolId) -> bool {
-        let mut policies = self.names.index().of_pool(pool).filter_map(|id| self.policies.get(id));
+        let mut policies = self.names.index().for_pool(pool).filter_map(|id| self.policies.get(id));
         policies.any(|policy| matches!(policy.all_down, AllDown::Fallback(_)))
     }
 }

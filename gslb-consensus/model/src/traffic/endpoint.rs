@@ -29,7 +29,7 @@ pub struct Endpoint {
 
 impl Endpoint {
     /// Returns the probe target: an address, or a host name to resolve.
-    pub fn probed_at(&self) -> Target {
+    pub fn probe_target(&self) -> Target {
         match &self.probe {
             Some(ProbeAddress { address: ProbeHost::Address(address), .. }) => {
                 Target::Address(*address)
@@ -59,7 +59,7 @@ pub enum ProbeHost {
 
 /// The binary encoding of a probe host. The first two variants match those of `IpAddr`.
 #[derive(Serialize, Deserialize)]
-enum InBytes {
+enum BinaryProbeHost {
     V4(Ipv4Addr),
     V6(Ipv6Addr),
     Name(DnsName),
@@ -70,7 +70,7 @@ impl Serialize for ProbeHost {
         match self {
             Self::Address(address) => address.serialize(serializer),
             Self::Name(name) if serializer.is_human_readable() => serializer.collect_str(name),
-            Self::Name(name) => InBytes::Name(name.clone()).serialize(serializer),
+            Self::Name(name) => BinaryProbeHost::Name(name.clone()).serialize(serializer),
         }
     }
 }
@@ -82,10 +82,10 @@ impl<'de> Deserialize<'de> for ProbeHost {
             let address = text.parse().map(Self::Address);
             return address.or_else(|_| text.parse().map(Self::Name)).map_err(D::Error::custom);
         }
-        Ok(match InBytes::deserialize(deserializer)? {
-            InBytes::V4(address) => Self::Address(address.into()),
-            InBytes::V6(address) => Self::Address(address.into()),
-            InBytes::Name(name) => Self::Name(name),
+        Ok(match BinaryProbeHost::deserialize(deserializer)? {
+            BinaryProbeHost::V4(address) => Self::Address(address.into()),
+            BinaryProbeHost::V6(address) => Self::Address(address.into()),
+            BinaryProbeHost::Name(name) => Self::Name(name),
         })
     }
 }
@@ -131,8 +131,8 @@ impl FromStr for ProbeAddress {
         };
         let name: DnsName = host.parse().map_err(|_| expected())?;
         let is_host = |label: &[u8]| {
-            let is_of_host = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
-            label.iter().all(is_of_host)
+            let is_host_byte = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
+            label.iter().all(is_host_byte)
         };
         let is_number = |label: &[u8]| label.iter().all(u8::is_ascii_digit);
         if name.depth() == 0
@@ -150,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn where_probes_go_is_stored_as_an_address_was() {
+    fn probe_address_encoding_is_backward_compatible() {
         for text in ["192.0.2.1", "[2001:db8::1]:80", "lb.example.net.:81", "localhost."] {
             let probe: ProbeAddress = text.parse().unwrap();
             assert_eq!(probe.to_string(), text);

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// An operator-defined location for a prefix. Fields that are `None` are taken from the GeoIP database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct PlacePatch {
+pub struct LocationOverride {
     pub prefix: Prefix,
     pub continent: Option<Continent>,
     pub country: Option<Country>,

@@ -22,30 +22,30 @@ impl LoadLimits {
     /// Reads the `limits` of a region, such as `{ connections = 20000, response_time = "300ms", errors = "2%" }`.
     pub(crate) fn read(region: &Fields<'_, '_>) -> Option<Self> {
         let fields = region.table("limits")?;
-        let most = i64::from(limits::CONNECTIONS_MAX);
+        let max = i64::from(limits::CONNECTIONS_MAX);
         let connections = fields.has("connections");
         let response_time = fields.has("response_time");
         let errors = fields.text("errors").and_then(|text| {
-            share::per_mille(text).map_err(|expected| fields.fault("errors", expected)).ok()
+            share::per_mille(text).map_err(|expected| fields.error("errors", expected)).ok()
         });
         let found = Self {
-            connections: connections.then(|| fields.number("connections", 1, most, 1) as u32),
+            connections: connections.then(|| fields.number("connections", 1, max, 1) as u32),
             response_time_ms: response_time
                 .then(|| fields.duration_ms("response_time", 1, limits::TIMEOUT_MS_MAX, 1) as u32),
             errors_per_mille: errors,
         };
-        fields.done();
-        if found == Self::default() && !fields.is_broken() {
-            fields.fault("", "needs at least one limit: connections, response_time or errors");
+        fields.finish();
+        if found == Self::default() && !fields.has_errors() {
+            fields.error("", "needs at least one limit: connections, response_time or errors");
         }
         Some(found)
     }
 
     pub(crate) fn write(&self) -> String {
-        let connections = self.connections.map(|most| format!("connections = {most}"));
-        let time = self.response_time_ms.map(|most| format_ms(most.into()));
+        let connections = self.connections.map(|max| format!("connections = {max}"));
+        let time = self.response_time_ms.map(|max| format_ms(max.into()));
         let time = time.map(|time| format!("response_time = \"{time}\""));
-        let errors = self.errors_per_mille.map(|most| match (most / 10, most % 10) {
+        let errors = self.errors_per_mille.map(|max| match (max / 10, max % 10) {
             (whole, 0) => format!("errors = \"{whole}%\""),
             (whole, tenth) => format!("errors = \"{whole}.{tenth}%\""),
         });
@@ -62,14 +62,14 @@ mod tests {
     fn read(limits: &str) -> Result<Option<LoadLimits>, String> {
         let text = format!("regions = [{{ id = \"fra\", limits = {limits} }}]");
         let config = document::read(&text, None, &|_| Err(String::new()));
-        let config = config.map_err(|faults| faults.to_string())?;
+        let config = config.map_err(|errors| errors.to_string())?;
         let written = document::read(&document::write(&config), None, &|_| Err(String::new()));
         assert_eq!(written.unwrap(), config);
         Ok(config.regions.values().next().unwrap().limits)
     }
 
     #[test]
-    fn limits_are_read_as_people_write_them() {
+    fn load_limits_parse_and_round_trip() {
         let all = LoadLimits {
             connections: Some(20_000),
             response_time_ms: Some(300),
@@ -80,7 +80,7 @@ mod tests {
         let one = |errors_per_mille| LoadLimits { errors_per_mille, ..LoadLimits::default() };
         assert_eq!(read("{ errors = \"0.5 %\" }"), Ok(Some(one(Some(5)))));
         assert_eq!(read("{ errors = \"0,02\" }"), Ok(Some(one(Some(20)))));
-        for (wrong, why) in [
+        for (invalid, reason) in [
             ("{}", "needs at least one limit"),
             ("{ connections = 0 }", "is not within 1"),
             ("{ errors = \"0.25%\" }", "errors"),
@@ -88,8 +88,8 @@ mod tests {
             ("{ latency = \"1s\" }", "unknown field"),
             ("{ response_time = \"2m\" }", "is not within"),
         ] {
-            let told = read(wrong).unwrap_err();
-            assert!(told.contains(why), "{wrong}: {told}");
+            let error = read(invalid).unwrap_err();
+            assert!(error.contains(reason), "{invalid}: {error}");
         }
     }
 }

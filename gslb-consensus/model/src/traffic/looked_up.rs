@@ -30,12 +30,12 @@ pub enum HostName {
 impl Config {
     /// Returns whether the aliases in a name's pool are resolved to addresses instead of being returned as a CNAME.
     pub fn resolves_aliases(&self, name: &DnsName, pool: &Pool) -> bool {
-        let of = pool.families(None);
+        let families = pool.families(None);
         let has_records = || {
             self.names.get(name).is_some_and(|name| !name.records.is_empty())
                 || self.zone_of(name).is_some_and(|zone| zone.records_of(name).next().is_some())
         };
-        of.alias && (of.v4 || of.v6 || has_records())
+        families.alias && (families.v4 || families.v6 || has_records())
     }
 
     /// Returns the record types of a steered name, as far as the configuration determines them.
@@ -48,8 +48,9 @@ impl Config {
 
     /// Returns the steered names whose aliases are resolved to addresses.
     pub fn resolved_names(&self) -> Vec<&SteeredName> {
-        let has_alias =
-            |pool: &Pool| pool.endpoints.iter().any(|of| matches!(of.target, Target::Alias(_)));
+        let has_alias = |pool: &Pool| {
+            pool.endpoints.iter().any(|endpoint| matches!(endpoint.target, Target::Alias(_)))
+        };
         let pools = self.pools.iter().filter(|(_, pool)| has_alias(pool));
         let aliased: BTreeSet<_> = pools.map(|(id, _)| id).collect();
         if aliased.is_empty() {
@@ -60,14 +61,15 @@ impl Config {
                 && self
                     .pools
                     .get(&name.pool)
-                    .is_some_and(|of| self.resolves_aliases(&name.name, of))
+                    .is_some_and(|pool| self.resolves_aliases(&name.name, pool))
         };
         self.names.values().map(AsRef::as_ref).filter(is_resolved).collect()
     }
 
     /// Returns each endpoint with a host name that must be resolved, together with its pool and that host name.
-    pub fn looked_up(&self) -> Vec<(&Pool, &Endpoint, DnsName)> {
-        let answered: BTreeSet<_> = self.resolved_names().into_iter().map(|of| &of.pool).collect();
+    pub fn hosts_to_resolve(&self) -> Vec<(&Pool, &Endpoint, DnsName)> {
+        let answered: BTreeSet<_> =
+            self.resolved_names().into_iter().map(|name| &name.pool).collect();
         let mut found = Vec::new();
         for (pool, endpoint) in self.endpoints() {
             if let Target::Alias(host) = &endpoint.target
@@ -75,9 +77,9 @@ impl Config {
             {
                 found.push((&**pool, endpoint, host.clone()));
             }
-            if let Target::Alias(host) = endpoint.probed_at()
+            if let Target::Alias(host) = endpoint.probe_target()
                 && pool.monitor.as_ref().and_then(|id| self.monitors.get(id)).is_some_and(
-                    |monitor| self.leaves(monitor).iter().any(|leaf| leaf.check.is_sent()),
+                    |monitor| self.leaves(monitor).iter().any(|leaf| leaf.check.sends_probes()),
                 )
             {
                 found.push((pool, endpoint, host));
@@ -113,7 +115,7 @@ mod tests {
     use crate::document;
 
     #[test]
-    fn aliases_are_resolved_where_no_cname_can_stand_and_followed_within_own_zones() {
+    fn aliases_resolve_where_cname_is_not_allowed() {
         let text = r#"
             regions = [{ id = "fra" }]
             names = [
@@ -144,16 +146,16 @@ loop 60 CNAME loop
             ]
         "#;
         let config = document::read(text, None, &|_| Err(String::new())).unwrap();
-        let names = config.resolved_names().into_iter().map(|of| of.name.to_string());
+        let names = config.resolved_names().into_iter().map(|steered| steered.name.to_string());
         assert_eq!(names.collect::<Vec<_>>(), ["a.example.", "both.a.example.", "txt.a.example."]);
-        let hosts = config.looked_up().into_iter().map(|(_, _, host)| host.to_string());
+        let hosts = config.hosts_to_resolve().into_iter().map(|(_, _, host)| host.to_string());
         assert_eq!(hosts.collect::<Vec<_>>(), ["lb.a.example.", "lb.example.net."]);
-        let leads = |host: &str| config.host_name(&host.parse().unwrap());
-        let own = ["192.0.2.7", "2001:db8::7"].map(|of| of.parse().unwrap());
-        assert_eq!(leads("lb.a.example"), HostName::Own(own.into()));
-        assert_eq!(leads("out.a.example"), HostName::Foreign("lb.example.net".parse().unwrap()));
+        let resolve = |host: &str| config.host_name(&host.parse().unwrap());
+        let own = ["192.0.2.7", "2001:db8::7"].map(|text| text.parse().unwrap());
+        assert_eq!(resolve("lb.a.example"), HostName::Own(own.into()));
+        assert_eq!(resolve("out.a.example"), HostName::Foreign("lb.example.net".parse().unwrap()));
         for nowhere in ["loop.a.example", "www.a.example", "ns9.a.example"] {
-            assert_eq!(leads(nowhere), HostName::Own(Vec::new()), "{nowhere}");
+            assert_eq!(resolve(nowhere), HostName::Own(Vec::new()), "{nowhere}");
         }
     }
 }

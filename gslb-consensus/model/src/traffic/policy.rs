@@ -25,15 +25,19 @@ impl Policy {
     /// Builds the filter input for a client with the given location and address.
     pub fn client<'c>(
         &self,
-        place: &'c Place,
+        location: &'c Place,
         address: IpAddr,
         measured: &'c Measured,
     ) -> Client<'c> {
         let measured = self.latency().map(|_| measured);
         let networks = self.filters.iter().flat_map(Filter::networks);
         let networks = networks.chain(measured.into_iter().flat_map(Measured::networks));
-        let around = networks.filter(|network| network.contains(address));
-        Client { place, network: around.max_by_key(|network| network.length()), measured }
+        let containing = networks.filter(|network| network.contains(address));
+        Client {
+            place: location,
+            network: containing.max_by_key(|network| network.length()),
+            measured,
+        }
     }
 
     /// Returns the policy's `latency` filter, if any.

@@ -46,9 +46,9 @@ pub struct Families {
 
 impl fmt::Display for Families {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let words = [(self.v4, "A"), (self.v6, "AAAA"), (self.alias, "CNAME")];
-        let words = words.into_iter().filter(|(has, _)| *has).map(|(_, word)| word);
-        f.write_str(&words.collect::<Vec<_>>().join(" and "))
+        let types = [(self.v4, "A"), (self.v6, "AAAA"), (self.alias, "CNAME")];
+        let names = types.into_iter().filter(|(has, _)| *has).map(|(_, name)| name);
+        f.write_str(&names.collect::<Vec<_>>().join(" and "))
     }
 }
 
@@ -83,8 +83,8 @@ impl Pool {
     }
 
     /// Returns how many of a region's `count` endpoints must be up for the region to be up.
-    pub fn needs(&self, count: usize) -> usize {
-        usize::from(self.min_healthy).max(self.min_share.of(count))
+    pub fn required_endpoints(&self, count: usize) -> usize {
+        usize::from(self.min_healthy).max(self.min_share.ceil_of(count))
     }
 
     pub fn regions(&self) -> BTreeSet<&RegionId> {

@@ -40,7 +40,7 @@ impl Region {
         Self {
             id,
             location,
-            weight: WEIGHT,
+            weight: DEFAULT_WEIGHT,
             bias: 0,
             capacity: None,
             clients_per_answer: one(),
@@ -50,12 +50,13 @@ impl Region {
 
     /// Returns the number of answers per second at which the region reaches its capacity.
     pub fn answers_max(&self) -> Option<f64> {
-        self.capacity.map(|most| f64::from(most) / f64::from(self.clients_per_answer.max(1)))
+        self.capacity
+            .map(|capacity| f64::from(capacity) / f64::from(self.clients_per_answer.max(1)))
     }
 }
 
 /// The default weight of a region.
-const WEIGHT: u16 = 100;
+const DEFAULT_WEIGHT: u16 = 100;
 
 fn one() -> u32 {
     1

@@ -5,7 +5,7 @@ use crate::dns::record::{RecordRef, rtype};
 use crate::document::input::Fields;
 use crate::document::write::quoted;
 use crate::id::RegionId;
-use crate::zone::{data_of, type_number, type_word};
+use crate::zone::{parse_rdata, type_mnemonic, type_number};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use toml::de::DeValue;
@@ -32,7 +32,7 @@ pub struct Record {
 
 impl RecordData {
     /// Returns the records for a region. Invalid records are skipped, since validation has already rejected them.
-    pub fn of(&self, rtype: u16, region: &RegionId) -> Vec<Record> {
+    pub fn for_region(&self, rtype: u16, region: &RegionId) -> Vec<Record> {
         let texts = match self {
             Self::Same(texts) => Some(texts),
             Self::Own(regions) => regions.get(region),
@@ -41,7 +41,7 @@ impl RecordData {
     }
 
     /// Returns the records of all regions.
-    pub fn of_all(&self, rtype: u16) -> Vec<Record> {
+    pub fn for_all_regions(&self, rtype: u16) -> Vec<Record> {
         self.texts().filter_map(|text| record(rtype, text).ok()).collect()
     }
 
@@ -55,7 +55,7 @@ impl RecordData {
 }
 
 /// Types that cannot vary by region. Addresses come from endpoints, and the other types define the zone itself.
-const NOT_THESE: [u16; 14] = [
+const EXCLUDED_TYPES: [u16; 14] = [
     rtype::A,
     rtype::AAAA,
     rtype::CNAME,
@@ -88,10 +88,10 @@ fn record(rtype: u16, text: &str) -> Result<Record, String> {
         !(v4 || v6)
     };
     if ![rtype::HTTPS, rtype::SVCB].contains(&rtype) {
-        return Ok(Record { rdata: data_of(rtype, text)?, has_v4_hint, has_v6_hint });
+        return Ok(Record { rdata: parse_rdata(rtype, text)?, has_v4_hint, has_v6_hint });
     }
     let rest: Vec<&str> = text.split(' ').filter(&mut is_data).collect();
-    let rdata = data_of(rtype, &rest.join(" "))?;
+    let rdata = parse_rdata(rtype, &rest.join(" "))?;
     if (RecordRef { owner: &[0], rtype, ttl: 0, rdata: &rdata }).has_address_hints() {
         return Err(
             "write ipv4hint=auto and ipv6hint=auto: these are the addresses that are in use"
@@ -107,19 +107,17 @@ pub(crate) fn read(name: &Fields<'_, '_>) -> RegionRecords {
     let Some(fields) = name.table("records") else { return RegionRecords::new() };
     fields.reject_duplicate_keys(type_number);
     let mut found = RegionRecords::new();
-    for (word, value) in fields.entries() {
+    for (key, value) in fields.entries() {
         // Query types and meta types cannot hold data (RFC 6895 3.1).
         let is_data =
-            |rtype: &u16| !matches!(rtype, 0 | 41 | 128..=255) && !NOT_THESE.contains(rtype);
-        let known = type_number(word).filter(is_data);
+            |rtype: &u16| !matches!(rtype, 0 | 41 | 128..=255) && !EXCLUDED_TYPES.contains(rtype);
+        let known = type_number(key).filter(is_data);
         let Some(rtype) = known else {
-            fields.fault(
-                word,
-                "is not a record type that can differ by region, such as HTTPS or SRV",
-            );
+            fields
+                .error(key, "is not a record type that can differ by region, such as HTTPS or SRV");
             continue;
         };
-        if let Some(regions) = fields.entry_table(word) {
+        if let Some(regions) = fields.entry_table(key) {
             regions.reject_duplicate_keys(|id| id.parse::<RegionId>().ok());
         }
         let read = match value {
@@ -134,14 +132,14 @@ pub(crate) fn read(name: &Fields<'_, '_>) -> RegionRecords {
             value => texts(rtype, value).map(RecordData::Same),
         };
         let size = |data: &RecordData| {
-            data.of_all(rtype).iter().map(|record| record.rdata.len()).sum::<usize>()
+            data.for_all_regions(rtype).iter().map(|record| record.rdata.len()).sum::<usize>()
         };
         match read {
             Ok(data) if size(&data) > BYTES_MAX => {
-                fields.fault(word, format!("these are more than {BYTES_MAX} bytes of data"));
+                fields.error(key, format!("these are more than {BYTES_MAX} bytes of data"));
             }
-            Ok(data) => drop(found.insert(type_word(rtype), data)),
-            Err(why) => fields.fault(word, why),
+            Ok(data) => drop(found.insert(type_mnemonic(rtype), data)),
+            Err(reason) => fields.error(key, reason),
         }
     }
     found
@@ -177,7 +175,7 @@ pub(crate) fn write(records: &RegionRecords) -> String {
         return String::new();
     }
     let all: Vec<String> =
-        records.iter().map(|(word, of)| format!("{word} = {}", data(of))).collect();
+        records.iter().map(|(type_name, value)| format!("{type_name} = {}", data(value))).collect();
     format!("records = {{ {} }}\n", all.join(", "))
 }
 
@@ -203,23 +201,23 @@ endpoints = [
 "#
         );
         let read = |text: &str| document::read(text, None, &|_| Err(String::new()));
-        let config = read(&text).map_err(|faults| faults.to_string())?;
+        let config = read(&text).map_err(|errors| errors.to_string())?;
         assert_eq!(read(&document::write(&config)).unwrap(), config);
         Ok(config)
     }
 
     #[test]
-    fn records_are_read_for_all_regions_or_for_each() {
+    fn records_are_shared_or_per_region() {
         let text = r#"{ https = "1 . alpn=h2 ipv4hint=auto", SRV = { fra = "0 5 5060 f.example.net", iad = ["0 5 5060 i.example.net."] } }"#;
         let config = config(text).unwrap();
         let records = &config.names.values().next().unwrap().records;
-        let of = |word: &str, region: &str| {
-            records[word].of(type_number(word).unwrap(), &region.parse().unwrap())
+        let records_for = |type_name: &str, region: &str| {
+            records[type_name].for_region(type_number(type_name).unwrap(), &region.parse().unwrap())
         };
-        let [https] = &of("HTTPS", "fra")[..] else { panic!() };
+        let [https] = &records_for("HTTPS", "fra")[..] else { panic!() };
         assert_eq!(https.rdata, b"\0\x01\0\0\x01\0\x03\x02h2");
         assert!(https.has_v4_hint && !https.has_v6_hint);
-        assert!(of("SRV", "iad")[0].rdata.ends_with(b"\x01i\x07example\x03net\0"));
+        assert!(records_for("SRV", "iad")[0].rdata.ends_with(b"\x01i\x07example\x03net\0"));
     }
 
     #[test]
@@ -238,8 +236,8 @@ endpoints = [
     }
 
     #[test]
-    fn what_cannot_be_answered_is_refused() {
-        for (records, why) in [
+    fn invalid_region_records_are_rejected() {
+        for (records, reason) in [
             ("{ A = \"192.0.2.1\" }", "not a record type that can differ"),
             ("{ FOO = \"x\" }", "not a record type that can differ"),
             ("{ SRV = \"0 5 x y\" }", "PORT"),
@@ -251,8 +249,8 @@ endpoints = [
             ("{ SRV = { fra = \"0 5 1 x\", iad = \"0 5 1 x\", sin = \"0 5 1 x\" } }", "region sin"),
             ("{ TXT = \"y\" }", "static TXT"),
         ] {
-            let told = config(records).unwrap_err();
-            assert!(told.contains(why), "{records}: {told}");
+            let error = config(records).unwrap_err();
+            assert!(error.contains(reason), "{records}: {error}");
         }
         let long = format!("{{ TYPE65280 = '\\# 17000 {}' }}", "aa".repeat(17_000));
         assert!(config(&long).unwrap_err().contains("bytes of data"));

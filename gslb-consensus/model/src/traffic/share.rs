@@ -22,7 +22,7 @@ impl Share {
     }
 
     /// Returns this share of `count`, rounded up.
-    pub fn of(self, count: usize) -> usize {
+    pub fn ceil_of(self, count: usize) -> usize {
         (count * usize::from(self.0)).div_ceil(100)
     }
 }
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_share_is_read_as_percent_and_taken_of_a_count_upwards() {
+    fn share_parses_and_rounds_up() {
         assert_eq!("50%".parse(), Ok(Share::HALF));
         assert_eq!(Share::WHOLE.to_string(), "100%");
         for half in ["50 %", " 50%", "50", "0.5", ".50", "0,5", "50.0%"] {
@@ -121,9 +121,9 @@ mod tests {
         for bad in ["0%", "101%", "101", "-1%", "%", "5.5%", "0.125", "1.5", "0", "half", ""] {
             assert!(bad.parse::<Share>().is_err(), "{bad}");
         }
-        let of = |count| Share::HALF.of(count);
-        assert_eq!((of(0), of(1), of(3), of(4)), (0, 1, 2, 2));
-        assert_eq!(Share::default().of(7), 0);
-        assert_eq!(Share::WHOLE.of(7), 7);
+        let half_of = |count| Share::HALF.ceil_of(count);
+        assert_eq!((half_of(0), half_of(1), half_of(3), half_of(4)), (0, 1, 2, 2));
+        assert_eq!(Share::default().ceil_of(7), 0);
+        assert_eq!(Share::WHOLE.ceil_of(7), 7);
     }
 }

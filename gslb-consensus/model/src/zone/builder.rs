@@ -54,8 +54,9 @@ impl RecordsBuilder {
             bytes: Vec::with_capacity(bytes.len()),
             starts: Vec::with_capacity(starts.len()),
         };
-        let beside = |a: &u32, b: &u32| read(a).zip(read(b)).is_some_and(|(a, b)| a.is_beside(&b));
-        for set in starts.chunk_by(beside) {
+        let same_rrset =
+            |a: &u32, b: &u32| read(a).zip(read(b)).is_some_and(|(a, b)| a.is_same_rrset(&b));
+        for set in starts.chunk_by(same_rrset) {
             let ttl = set.iter().filter_map(read).map(|r| r.ttl).min().unwrap_or_default();
             let mut last = None;
             for record in set.iter().filter_map(read) {
@@ -68,12 +69,12 @@ impl RecordsBuilder {
         Records::from_ordered(packed.bytes, packed.starts)
     }
 
-    pub(super) fn of_packed(bytes: Vec<u8>) -> Result<Self, PackError> {
+    pub(super) fn from_packed(bytes: Vec<u8>) -> Result<Self, PackError> {
         let (mut starts, mut at) = (Vec::new(), 0);
         while at < bytes.len() {
             let start = u32::try_from(at).map_err(|_| LARGE_ZONE)?;
             let record = record_at(&bytes, start).ok_or(NOT_WHOLE)?;
-            if !wire_name::is_whole(record.owner) {
+            if !wire_name::is_canonical(record.owner) {
                 return Err(NOT_WHOLE);
             }
             at += 1 + record.owner.len() + 8 + record.rdata.len();
@@ -95,7 +96,8 @@ impl RecordsBuilder {
     fn is_ordered(&self) -> bool {
         let records = || self.starts.iter().filter_map(|start| record_at(&self.bytes, *start));
         records().zip(records().skip(1)).all(|(one, next)| {
-            one.compare(&next) == Ordering::Less && (one.ttl == next.ttl || !one.is_beside(&next))
+            one.compare(&next) == Ordering::Less
+                && (one.ttl == next.ttl || !one.is_same_rrset(&next))
         })
     }
 }

@@ -1,9 +1,9 @@
 //! Zone validation (RFC 1034, 1035, 2181).
 
 use super::declared::Zone;
-use super::digests::fault_of_digest;
-use super::rdata::type_word;
-use super::targets::{doubt_of_target, fault_of_server, has_address};
+use super::digests::digest_error;
+use super::rdata::type_mnemonic;
+use super::targets::{has_address, name_server_error, target_warning};
 use crate::config::Config;
 use crate::dns::name::DnsName;
 use crate::dns::record::{RecordRef, rtype};
@@ -11,14 +11,15 @@ use crate::error::{Fault, Faults};
 use crate::limits;
 
 /// Reports violations of the zone rules that every version enforces.
-pub(crate) fn check(zone: &Zone, faults: &mut Faults) {
+pub(crate) fn check(zone: &Zone, errors: &mut Faults) {
     let count = |rtype: u16| zone.rrset(&zone.name, rtype).count();
     if count(rtype::SOA) != 1 {
-        let what = format!("a zone has one SOA record at its apex; this has {}", count(rtype::SOA));
-        faults.add(format!("zones[{}]", zone.name), what);
+        let message =
+            format!("a zone has one SOA record at its apex; this has {}", count(rtype::SOA));
+        errors.add(format!("zones[{}]", zone.name), message);
     }
     if count(rtype::NS) == 0 {
-        faults
+        errors
             .add(format!("zones[{}]", zone.name), "a zone has at least one NS record at its apex");
     }
     for records in zone.records.by_owner() {
@@ -26,56 +27,56 @@ pub(crate) fn check(zone: &Zone, faults: &mut Faults) {
         let has = |rtype: u16| records.clone().any(|r| r.rtype == rtype);
         let at_apex = first.owner == zone.name.wire();
         if has(rtype::CNAME) && records.clone().count() > 1 {
-            faults
+            errors
                 .add(path(zone, first), "a CNAME stands alone at its owner name (RFC 1034 3.6.2)");
         }
         if has(rtype::SOA) && !at_apex {
             let apex = zone.name.wire().strip_suffix(&[0]).unwrap_or_default();
             let is_doubled = first.owner == [apex, zone.name.wire()].concat();
-            let meant = format!(": if you mean {}, add the final dot", zone.name);
-            let meant = if is_doubled { &*meant } else { "" };
-            faults.add(path(zone, first), format!("a SOA record stands only at the apex{meant}"));
+            let hint = format!(": if you mean {}, add the final dot", zone.name);
+            let hint = if is_doubled { &*hint } else { "" };
+            errors.add(path(zone, first), format!("a SOA record stands only at the apex{hint}"));
         }
         if first.owner.starts_with(b"\x01*") && has(rtype::NS) {
-            faults.add(path(zone, first), "a wildcard cannot be delegated (RFC 4592 4.2)");
+            errors.add(path(zone, first), "a wildcard cannot be delegated (RFC 4592 4.2)");
         }
         for record in records.clone().filter(|r| r.ttl > limits::RECORD_TTL_MAX) {
-            let most = limits::RECORD_TTL_MAX;
-            faults.add(path(zone, record), format!("a TTL is at most {most} (RFC 2181 8)"));
+            let max = limits::RECORD_TTL_MAX;
+            errors.add(path(zone, record), format!("a TTL is at most {max} (RFC 2181 8)"));
         }
     }
 }
 
 /// Reports records occluded by a delegation, which older versions reject.
-pub(crate) fn hidden_records(zone: &Zone, faults: &mut Faults) {
+pub(crate) fn hidden_records(zone: &Zone, errors: &mut Faults) {
     for (records, cut) in with_cuts(zone) {
         let Some(cut) = cut else { continue };
         if let Some(record) = records.clone().find(|record| is_hidden(record, &cut)) {
             let cut = cut.owner_name();
-            let what = format!(
+            let message = format!(
                 "{cut} is delegated: records beside NS, DS and glue can stand there once every node runs a version \
                  that keeps them"
             );
-            faults.add(path(zone, record), what);
+            errors.add(path(zone, record), message);
         }
     }
 }
 
 /// Runs the zone checks that apply only to new traffic files: name servers without an address, truncated digests, and
 /// data below a DNAME.
-pub(crate) fn check_new(zone: &Zone, config: &Config, faults: &mut Faults) {
+pub(crate) fn check_new(zone: &Zone, config: &Config, errors: &mut Faults) {
     for server in zone.rrset(&zone.name, rtype::NS) {
-        if let Some(what) = fault_of_server(zone, config, &target(server)) {
-            faults.add(path_of_set(zone, server), what);
+        if let Some(message) = name_server_error(zone, config, &target(server)) {
+            errors.add(rrset_path(zone, server), message);
         }
     }
     for record in zone.records.iter() {
-        if let Some(what) = fault_of_digest(&record) {
-            faults.add(path_of_set(zone, record), what);
+        if let Some(message) = digest_error(&record) {
+            errors.add(rrset_path(zone, record), message);
         }
         if record.rtype == rtype::DNAME && record.owner.starts_with(b"\x01*") {
-            faults.add(
-                path_of_set(zone, record),
+            errors.add(
+                rrset_path(zone, record),
                 "a wildcard cannot have a DNAME record (RFC 4592 4.4)",
             );
         }
@@ -86,11 +87,11 @@ pub(crate) fn check_new(zone: &Zone, config: &Config, faults: &mut Faults) {
         above = above.filter(|above| first.is_below(above));
         let has_dname = records.clone().any(|r| r.rtype == rtype::DNAME);
         match above {
-            Some(above) => faults.add(path(zone, first), below_dname(&above.owner_name())),
+            Some(above) => errors.add(path(zone, first), below_dname(&above.owner_name())),
             None if has_dname => {
                 above = Some(first);
                 if records.filter(|r| r.rtype == rtype::DNAME).count() > 1 {
-                    faults.add(
+                    errors.add(
                         path(zone, first),
                         "a name can have only one DNAME record (RFC 6672 2.4)",
                     );
@@ -99,7 +100,7 @@ pub(crate) fn check_new(zone: &Zone, config: &Config, faults: &mut Faults) {
                 let following = config.names.range(&owner..).map(|(name, _)| name);
                 let steered = following.take_while(|name| name.is_in(&owner));
                 for name in steered.filter(|name| **name != owner) {
-                    faults.add(format!("names[{name}]"), below_dname(&owner));
+                    errors.add(format!("names[{name}]"), below_dname(&owner));
                 }
             }
             None => {}
@@ -117,12 +118,12 @@ pub(crate) fn warnings(zone: &Zone, config: &Config) -> Vec<Fault> {
     let mut warnings = Vec::new();
     for (records, cut) in with_cuts(zone) {
         let Some(cut) = cut else {
-            let told = records.filter_map(|record| {
-                let what =
-                    doubt_of_target(zone, config, &record).or_else(|| doubt_of_ds(zone, &record));
-                Some(Fault::new(path_of_set(zone, record), what?))
+            let found = records.filter_map(|record| {
+                let message =
+                    target_warning(zone, config, &record).or_else(|| ds_warning(zone, &record));
+                Some(Fault::new(rrset_path(zone, record), message?))
             });
-            warnings.extend(told.take(limits::FAULTS_MAX.saturating_sub(warnings.len())));
+            warnings.extend(found.take(limits::DIAGNOSTICS_MAX.saturating_sub(warnings.len())));
             continue;
         };
         let count = records.clone().filter(|record| is_hidden(record, &cut)).count();
@@ -135,26 +136,27 @@ pub(crate) fn warnings(zone: &Zone, config: &Config) -> Vec<Fault> {
         for server in records.filter(|r| r.rtype == rtype::NS && r.owner == cut.owner) {
             let server = target(server);
             if !is_here && server.is_in(&name) && !has_address(zone, config, &server) {
-                let what = format!(
+                let message = format!(
                     "{name} is delegated to {server}, which has no address here: resolvers cannot reach it"
                 );
-                warnings.push(Fault::new(format!("zones[{}]", zone.name), what));
+                warnings.push(Fault::new(format!("zones[{}]", zone.name), message));
             }
         }
     }
     let hidden = hidden.into_iter().filter(|(_, count)| *count > 0);
     warnings.extend(hidden.map(|(name, count)| {
         let records = if count == 1 { "1 record".to_owned() } else { format!("{count} records") };
-        let what =
+        let message =
             format!("{name} is delegated: {records} at and below it are kept, but never served");
-        Fault::new(format!("zones[{}]", zone.name), what)
+        Fault::new(format!("zones[{}]", zone.name), message)
     }));
     warnings
 }
 
-fn doubt_of_ds(zone: &Zone, record: &RecordRef<'_>) -> Option<String> {
-    let what = "the DS record of a zone belongs to its parent zone: no resolver asks for it here";
-    (record.rtype == rtype::DS && record.owner == zone.name.wire()).then(|| what.to_owned())
+fn ds_warning(zone: &Zone, record: &RecordRef<'_>) -> Option<String> {
+    let message =
+        "the DS record of a zone belongs to its parent zone: no resolver asks for it here";
+    (record.rtype == rtype::DS && record.owner == zone.name.wire()).then(|| message.to_owned())
 }
 
 /// Returns the records of each owner, together with the delegation at or above that owner, if any.
@@ -191,8 +193,8 @@ fn path(zone: &Zone, record: RecordRef<'_>) -> String {
 }
 
 /// Returns the error path of a record, including its type, because an owner can have many records.
-fn path_of_set(zone: &Zone, record: RecordRef<'_>) -> String {
-    format!("{} {}", path(zone, record), type_word(record.rtype))
+fn rrset_path(zone: &Zone, record: RecordRef<'_>) -> String {
+    format!("{} {}", path(zone, record), type_mnemonic(record.rtype))
 }
 
 #[cfg(test)]
@@ -208,16 +210,16 @@ mod tests {
         Config { zones: [(apex, zone.into())].into(), ..Config::default() }
     }
 
-    fn told(line: &str, check: impl Fn(&Zone, &Config, &mut Faults)) -> String {
+    fn errors_for(line: &str, check: impl Fn(&Zone, &Config, &mut Faults)) -> String {
         let config = config(line);
-        let mut faults = Faults::default();
-        config.zones.values().for_each(|zone| check(zone, &config, &mut faults));
-        faults.to_string()
+        let mut errors = Faults::default();
+        config.zones.values().for_each(|zone| check(zone, &config, &mut errors));
+        errors.to_string()
     }
 
     #[test]
-    fn a_zone_is_held_to_its_rules() {
-        for (line, what) in [
+    fn zone_rules_are_enforced() {
+        for (line, expected) in [
             ("w A 192.0.2.2", ""),
             ("*.w NS ns.example.net.", "a wildcard cannot be delegated"),
             ("w 2147483648 A 192.0.2.2", "a TTL is at most 2147483647"),
@@ -225,13 +227,16 @@ mod tests {
             ("w SOA ns host 1 2 3 4 5", "only at the apex"),
             ("w NS ns\nw TXT a\nx.w TXT a\n", ""),
         ] {
-            let told = told(line, |zone, _, faults| check(zone, faults));
-            assert!(told.contains(what) && told.is_empty() == what.is_empty(), "{line}: {told}");
+            let reported = errors_for(line, |zone, _, errors| check(zone, errors));
+            assert!(
+                reported.contains(expected) && reported.is_empty() == expected.is_empty(),
+                "{line}: {reported}"
+            );
         }
     }
 
     #[test]
-    fn what_a_delegation_hides_is_told_and_refused_by_older_versions() {
+    fn occluded_records_warn_and_need_newer_generation() {
         for (line, hidden) in [
             ("w NS ns\nx.w TXT a\ny.w MX 10 ns", Some("2 records")),
             ("w NS ns\nw TXT a", Some("1 record")),
@@ -239,7 +244,7 @@ mod tests {
             ("w NS ns\nw DS 1 8 2 aa\na.w A 192.0.2.3\nw-w TXT a\nx TXT a", None),
             ("*.w.x TXT a\nw NS ns\nw.x TXT a\nww TXT a", None),
         ] {
-            let refused = told(line, |zone, _, faults| hidden_records(zone, faults));
+            let refused = errors_for(line, |zone, _, errors| hidden_records(zone, errors));
             assert_eq!(refused.contains("w.example.org. is delegated"), hidden.is_some(), "{line}");
             let config = config(line);
             let warnings = warnings(config.zones.values().next().unwrap(), &config);
@@ -253,8 +258,8 @@ mod tests {
     }
 
     #[test]
-    fn name_servers_of_the_zone_have_addresses_and_nothing_stands_below_a_dname() {
-        for (line, what) in [
+    fn new_files_get_stricter_zone_checks() {
+        for (line, expected) in [
             ("@ NS ns1.example.net", "if you mean ns1.example.net., add the final dot"),
             ("@ NS ns2", "add its A or AAAA record"),
             ("@ NS ns2\nns2 CNAME ns", "is an alias"),
@@ -275,14 +280,17 @@ mod tests {
             ("_443._tcp TLSA 3 1 2 D4FC", "the digest has 2 bytes, but SHA-512 (type 2) has 64"),
             ("_443._tcp TLSA 3 1 0 D4FC", ""),
         ] {
-            let told = told(line, check_new);
-            assert!(told.contains(what) && told.is_empty() == what.is_empty(), "{line}: {told}");
+            let reported = errors_for(line, check_new);
+            assert!(
+                reported.contains(expected) && reported.is_empty() == expected.is_empty(),
+                "{line}: {reported}"
+            );
         }
     }
 
     #[test]
-    fn what_is_most_likely_meant_otherwise_is_told() {
-        for (line, what) in [
+    fn likely_mistakes_produce_warnings() {
+        for (line, expected) in [
             (
                 "@ MX 10 mail.example.org",
                 "\"mail.example.org.example.org.\" does not exist: if you mean \"mail.example.org.\", add",
@@ -301,9 +309,9 @@ mod tests {
         ] {
             let config = config(line);
             let warnings = warnings(config.zones.values().next().unwrap(), &config);
-            let told: Vec<String> = warnings.iter().map(ToString::to_string).collect();
-            assert_eq!(told.len(), usize::from(!what.is_empty()), "{line}: {told:?}");
-            assert!(told.iter().all(|told| told.contains(what)), "{line}: {told:?}");
+            let messages: Vec<String> = warnings.iter().map(ToString::to_string).collect();
+            assert_eq!(messages.len(), usize::from(!expected.is_empty()), "{line}: {messages:?}");
+            assert!(messages.iter().all(|text| text.contains(expected)), "{line}: {messages:?}");
         }
         let apex: DnsName = "example.org.".parse().unwrap();
         let text = "@ 60 SOA ns host@example.org 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.1\n";

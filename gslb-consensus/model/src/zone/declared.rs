@@ -32,7 +32,7 @@ pub struct Soa {
 }
 
 impl Soa {
-    pub fn of(record: RecordRef<'_>) -> Option<Self> {
+    pub fn from_record(record: RecordRef<'_>) -> Option<Self> {
         let (numbers, _) = record.rdata.last_chunk::<20>()?.as_chunks::<4>();
         let numbers: [[u8; 4]; 5] = numbers.try_into().ok()?;
         let [serial, refresh, retry, expire, minimum] = numbers.map(u32::from_be_bytes);
@@ -56,7 +56,7 @@ impl Zone {
         &'a self,
         owner: &DnsName,
     ) -> impl Iterator<Item = RecordRef<'a>> + Clone + use<'a> {
-        self.records.of_owner(owner)
+        self.records.at_owner(owner)
     }
 
     pub fn rrset<'a>(
@@ -73,13 +73,14 @@ impl Zone {
     }
 
     pub fn soa(&self) -> Option<Soa> {
-        Soa::of(self.soa_record()?)
+        Soa::from_record(self.soa_record()?)
     }
 
     /// Returns the targets of the apex NS records, each with the addresses that this zone has for it.
     pub fn name_servers(&self) -> BTreeMap<DnsName, Vec<IpAddr>> {
-        let hosts =
-            self.rrset(&self.name, rtype::NS).filter_map(|of| DnsName::from_wire(of.rdata).ok());
+        let hosts = self
+            .rrset(&self.name, rtype::NS)
+            .filter_map(|record| DnsName::from_wire(record.rdata).ok());
         hosts.map(|host| (host.clone(), self.addresses_of(&host))).collect()
     }
 
@@ -93,10 +94,10 @@ impl Zone {
     }
 
     /// Validates the zone by the rules that every version enforces, and returns the errors.
-    pub fn faults(&self) -> Faults {
-        let mut faults = Faults::default();
-        check(self, &mut faults);
-        faults
+    pub fn errors(&self) -> Faults {
+        let mut errors = Faults::default();
+        check(self, &mut errors);
+        errors
     }
 
     pub fn soa_rdata_with_serial(&self, serial: u32) -> Option<Vec<u8>> {

@@ -8,17 +8,17 @@ use crate::encoding::Encoding;
 /// Returns whether a record's RDATA matches `expected`, which is in zone file format with optional final dots.
 ///
 /// A TXT record also matches its unquoted text, regardless of how it is split into strings.
-pub fn is_meant(expected: &str, rtype: u16, data: &[u8]) -> bool {
-    let meant = read(expected, rtype);
+pub fn rdata_matches(expected: &str, rtype: u16, data: &[u8]) -> bool {
+    let parsed = read(expected, rtype);
     if rtype == rtype::TXT {
         let text = joined(data);
-        return text == expected.as_bytes() || meant.is_some_and(|meant| joined(&meant) == text);
+        return text == expected.as_bytes() || parsed.is_some_and(|parsed| joined(&parsed) == text);
     }
     // Normalize the RDATA through its text form, so that the case of names and alternative encodings do not matter.
-    let mut usual = String::new();
-    rdata::write(rtype, data, &mut usual);
-    let (_, usual) = usual.split_once(' ').unwrap_or_default();
-    meant.is_some() && meant == read(usual, rtype)
+    let mut canonical = String::new();
+    rdata::write(rtype, data, &mut canonical);
+    let (_, canonical) = canonical.split_once(' ').unwrap_or_default();
+    parsed.is_some() && parsed == read(canonical, rtype)
 }
 
 fn read(text: &str, rtype: u16) -> Option<Vec<u8>> {
@@ -47,9 +47,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn data_is_known_however_people_write_it() {
+    fn rdata_matches_equivalent_spellings() {
         let spf = b"\x06v=spf1\x05 -all";
-        for (rtype, data, expected, is_it) in [
+        for (rtype, data, expected, matches) in [
             (16, &spf[..], "v=spf1 -all", true),
             (16, spf, "\"v=spf1 -all\"", true),
             (16, spf, "\"v=spf1\" \" -all\"", true),
@@ -65,7 +65,7 @@ mod tests {
             (15, b"\0\x0a\x04mail\x07example\0", "20 mail.example", false),
             (15, b"\0\x0a\x04mail\x07example\0", "mail.example", false),
         ] {
-            assert_eq!(is_meant(expected, rtype, data), is_it, "{expected}");
+            assert_eq!(rdata_matches(expected, rtype, data), matches, "{expected}");
         }
     }
 }

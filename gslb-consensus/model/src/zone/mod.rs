@@ -19,8 +19,8 @@ mod targets;
 
 pub use builder::{PackError, RecordsBuilder};
 pub use declared::{Soa, Zone, is_newer};
-pub use digests::fault_of_digest;
-pub use expected::is_meant;
+pub use digests::digest_error;
+pub use expected::rdata_matches;
 pub use primaries::Primaries;
-pub use rdata::{data_of, type_number, type_word};
+pub use rdata::{parse_rdata, type_mnemonic, type_number};
 pub use records::Records;

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 
 /// The type of the settings record. Type 0 is reserved and never used for data (RFC 6895 3.1).
-const SETTINGS: u16 = 0;
+const SETTINGS_TYPE: u16 = 0;
 
 /// The primary servers of a secondary zone, and the settings for zone transfers from them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,15 +36,15 @@ impl Primaries {
     pub(crate) fn read(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Self> {
         if !fields.has("primaries") {
             for field in ["key", "catalog", "tls"].into_iter().filter(|field| fields.has(field)) {
-                fields.fault(field, "only a zone with `primaries` has this");
+                fields.error(field, "only a zone with `primaries` has this");
             }
             return None;
         }
         let tls = fields.flag("tls", false).then(|| TlsOptions::read_trust(fields, sources));
         let port = if tls.is_some() { TLS_PORT } else { DNS_PORT };
         let addresses: Vec<ServerAddress> = fields.list("primaries");
-        if !(1..=PRIMARIES_MAX).contains(&addresses.len()) && !fields.is_broken() {
-            fields.fault("primaries", format!("expected 1 to {PRIMARIES_MAX} addresses"));
+        if !(1..=PRIMARIES_MAX).contains(&addresses.len()) && !fields.has_errors() {
+            fields.error("primaries", format!("expected 1 to {PRIMARIES_MAX} addresses"));
         }
         let addresses = addresses.into_iter().map(|at| at.or_port(port)).collect();
         let (key, is_catalog) = (fields.parsed("key"), fields.flag("catalog", false));
@@ -73,7 +73,7 @@ impl Zone {
         let rdata = serde_json::to_vec(primaries).ok()?;
         let mut records = RecordsBuilder::default();
         records
-            .push(RecordRef { owner: name.wire(), rtype: SETTINGS, ttl: 0, rdata: &rdata })
+            .push(RecordRef { owner: name.wire(), rtype: SETTINGS_TYPE, ttl: 0, rdata: &rdata })
             .ok()?;
         Some(Self { records: records.finish(), name })
     }
@@ -87,12 +87,12 @@ impl Zone {
     }
 
     pub fn is_catalog(&self) -> bool {
-        self.primaries().is_some_and(|of| of.is_catalog)
+        self.primaries().is_some_and(|primaries| primaries.is_catalog)
     }
 
     fn settings(&self) -> Option<&[u8]> {
         let only = self.records.iter().next().filter(|_| self.records.len() == 1)?;
-        (only.rtype == SETTINGS).then_some(only.rdata)
+        (only.rtype == SETTINGS_TYPE).then_some(only.rdata)
     }
 }
 
@@ -107,19 +107,19 @@ mod tests {
     }
 
     #[test]
-    fn a_secondary_zone_is_read_back_as_it_is_written_and_waits_for_all_nodes() {
+    fn secondary_zone_round_trips_and_needs_generation_14() {
         let lines = "primaries = [\"192.0.2.1\", \"2001:db8::1@5353\"]\nkey = \"Hidden\"\ncatalog = true\n\
                      tls = true\nserver_name = \"primary.example\"\nca_file = \"ca.pem\"";
         let config = zone(lines).unwrap();
         let text = write(&config);
         assert!(text.contains("primaries = [\"192.0.2.1:853\", \"[2001:db8::1]:5353\"]"), "{text}");
         assert_eq!(read(&text, None, &|_| Err(String::new())).unwrap(), config);
-        assert_eq!(check::since(&config), 14);
+        assert_eq!(check::required_generation(&config), 14);
     }
 
     #[test]
-    fn mistakes_are_named() {
-        for (lines, why) in [
+    fn invalid_secondary_settings_are_rejected() {
+        for (lines, reason) in [
             ("records = \"\"\ncatalog = true", "only a zone with `primaries`"),
             ("primaries = []", "expected 1 to 16 addresses"),
             ("primaries = [\"ns1.example.net\"]", "expected an IP address"),
@@ -129,8 +129,8 @@ mod tests {
             ),
             ("primaries = \"192.0.2.1\"\nca_file = \"ca.pem\"", "ca_file"),
         ] {
-            let told = zone(lines).unwrap_err().to_string();
-            assert!(told.contains(why), "{lines}: {told}");
+            let error = zone(lines).unwrap_err().to_string();
+            assert!(error.contains(reason), "{lines}: {error}");
         }
     }
 }

@@ -30,7 +30,7 @@ impl Records {
 
     /// Parses and validates the bytes returned by [`Self::packed`].
     pub fn from_packed(bytes: Vec<u8>) -> Result<Self, PackError> {
-        RecordsBuilder::of_packed(bytes)?.finish_ordered()
+        RecordsBuilder::from_packed(bytes)?.finish_ordered()
     }
 
     /// Returns all records as one byte slice. Equal records produce equal bytes.
@@ -59,7 +59,7 @@ impl Records {
     }
 
     /// Returns the records of one owner, sorted by type.
-    pub fn of_owner<'a>(
+    pub fn at_owner<'a>(
         &'a self,
         owner: &DnsName,
     ) -> impl Iterator<Item = RecordRef<'a>> + Clone + use<'a> {
@@ -71,7 +71,7 @@ impl Records {
     /// Returns the records grouped by owner. No group is empty.
     pub fn by_owner(&self) -> impl Iterator<Item = impl Iterator<Item = RecordRef<'_>> + Clone> {
         let owner = |start: &u32| record_at(&self.bytes, *start).map(|r| r.owner);
-        self.starts.chunk_by(move |a, b| owner(a) == owner(b)).map(|of| self.all_at(of))
+        self.starts.chunk_by(move |a, b| owner(a) == owner(b)).map(|starts| self.all_at(starts))
     }
 
     /// Returns these records merged with `others`.
@@ -212,7 +212,7 @@ mod tests {
         builder.finish()
     }
 
-    fn some() -> Vec<Record> {
+    fn sample_records() -> Vec<Record> {
         vec![
             record("example.", 6, 60, &[0; 22]),
             record("a.example.", 1, 60, &[192, 0, 2, 1]),
@@ -241,12 +241,12 @@ mod tests {
     }
 
     #[test]
-    fn records_are_ordered_levelled_and_kept_once_whatever_their_order_was() {
-        let in_order = pack(&some());
+    fn builder_sorts_deduplicates_and_unifies_ttls() {
+        let in_order = pack(&sample_records());
         let texts: Vec<String> = in_order.iter().map(|r| r.owner_name().to_string()).collect();
         let owners = ["example.", "a.example.", "a.example.", "a.example.", "b.a.example."];
         assert_eq!(texts[..5], owners);
-        let mut shuffled = some();
+        let mut shuffled = sample_records();
         shuffled.reverse();
         shuffled.push(record("a.example.", 1, 900, &[192, 0, 2, 1]));
         assert_eq!(pack(&shuffled), in_order);
@@ -256,21 +256,21 @@ mod tests {
     }
 
     #[test]
-    fn an_owner_is_found_with_all_its_records_and_what_follows_it() {
-        let records = pack(&some());
+    fn records_are_found_by_owner() {
+        let records = pack(&sample_records());
         let owner = |text: &str| text.parse::<DnsName>().unwrap();
         for (name, own, from) in
             [("a.example.", 3, 5), ("example.", 1, 6), ("aa.example.", 0, 1), ("z.", 0, 0)]
         {
-            assert_eq!(records.of_owner(&owner(name)).count(), own, "{name}");
+            assert_eq!(records.at_owner(&owner(name)).count(), own, "{name}");
             assert_eq!(records.from_owner(&owner(name)).count(), from, "{name}");
         }
-        assert_eq!(Records::default().of_owner(&owner("a.")).count(), 0);
+        assert_eq!(Records::default().at_owner(&owner("a.")).count(), 0);
     }
 
     #[test]
-    fn the_serial_form_is_a_sequence_of_records_with_owners_as_text() {
-        let records = pack(&some());
+    fn serialized_form_is_stable() {
+        let records = pack(&sample_records());
         let ordered: Vec<Record> = records
             .iter()
             .map(|r| record(&r.owner_name().to_string(), r.rtype, r.ttl, r.rdata))
@@ -288,15 +288,15 @@ mod tests {
     }
 
     #[test]
-    fn packed_bytes_give_the_same_records_and_others_are_an_error() {
-        let records = pack(&some());
+    fn packed_bytes_round_trip_and_are_validated() {
+        let records = pack(&sample_records());
         let packed = records.packed().to_vec();
         assert_eq!(Records::from_packed(packed.clone()), Ok(records));
         assert_eq!(Records::from_packed(Vec::new()), Ok(Records::default()));
         let ends: Vec<usize> = (1..packed.len())
             .filter(|end| Records::from_packed(packed[..*end].to_vec()).is_ok())
             .collect();
-        assert_eq!(ends.len(), some().len() - 1, "only a cut between records is valid");
+        assert_eq!(ends.len(), sample_records().len() - 1, "only a cut between records is valid");
         let one = pack(&[record("a.b.", 1, 60, &[1, 2, 3, 4])]).packed().to_vec();
         for (at, byte) in [(1, 64), (2, b'A'), (1, 0), (5, 1), (0, 4), (0, 6)] {
             let mut bad = one.clone();
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_serial_form_that_no_zone_has_is_an_error() {
+    fn invalid_serialized_records_are_rejected() {
         let (a, b) = (record("a.", 1, 60, &[1, 2, 3, 4]), record("b.", 1, 60, &[1, 2, 3, 4]));
         let other_ttl = record("a.", 1, 61, &[1, 2, 3, 5]);
         let read = |records: &[Record]| postcard::from_bytes::<Records>(&rows(records));

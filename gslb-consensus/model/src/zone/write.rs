@@ -54,6 +54,6 @@ fn head(record: RecordRef<'_>, text: &mut String) {
 pub fn presentation(record: RecordRef<'_>) -> (String, String) {
     let mut text = String::new();
     rdata::write(record.rtype, record.rdata, &mut text);
-    let (word, rdata) = text.split_once(' ').unwrap_or((&text, ""));
-    (word.to_owned(), rdata.to_owned())
+    let (mnemonic, rdata) = text.split_once(' ').unwrap_or((&text, ""));
+    (mnemonic.to_owned(), rdata.to_owned())
 }

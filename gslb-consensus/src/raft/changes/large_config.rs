@@ -23,16 +23,16 @@ use crate::raft::errors::{ProposeError, ReadError};
 use gslb_model::Config;
 use gslb_model::limits::CHUNK_BYTES_MAX;
 use gslb_state::command::{PutConfig, StageChunk};
-use gslb_state::{ChunkBytes, Command, CutConfig, Proposal, RefusalCode, Reply, State};
+use gslb_state::{ChunkBytes, ChunkedConfig, Command, Proposal, RefusalCode, Reply, State};
 
 /// Maximum number of chunks in flight. A follower that lags by this many chunks can catch up with one message.
-const AT_ONCE: usize = 4;
+const MAX_CHUNKS_IN_FLIGHT: usize = 4;
 
 /// Maximum number of attempts. The configuration is split again if another configuration was applied in the meantime.
-const TRIES: usize = 5;
+const MAX_ATTEMPTS: usize = 5;
 
 /// Minimum timeout for the final command, because the leader repeats the trial if another node ran it.
-const PUT: Duration = Duration::from_secs(60);
+const FINAL_COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Core {
     /// Commits a configuration in chunks. The timeout `within` applies separately to each command.
@@ -43,12 +43,16 @@ impl Core {
         within: Duration,
     ) -> Result<Reply, ProposeError> {
         // Stage one configuration at a time, because each is encoded as a difference from the previous one.
-        let turn = tokio::time::timeout(within.max(PUT), self.staging.acquire()).await;
+        let turn =
+            tokio::time::timeout(within.max(FINAL_COMMAND_TIMEOUT), self.staging.acquire()).await;
         let Ok(Ok(_turn)) = turn else { return Err(ProposeError::Busy) };
         let mut last = Err(ProposeError::NoLeader);
-        for attempt in 0..TRIES {
-            let state = self.read_newest().await.map_err(|error| self.not_read(&error))?;
-            if let Some(reply) = state.sessions.seen(origin.client, origin.seq) {
+        for attempt in 0..MAX_ATTEMPTS {
+            let state = self
+                .read_newest()
+                .await
+                .map_err(|error| self.read_error_to_propose_error(&error))?;
+            if let Some(reply) = state.sessions.cached_reply(origin.client, origin.seq) {
                 return Ok(reply.clone());
             }
             let cut = match self.try_and_cut(&state, &put).await? {
@@ -57,16 +61,16 @@ impl Core {
             };
             // The state's clock may lag, so a chunk that looks staged may have expired. A retry therefore sends all
             // chunks again.
-            let known = |chunk: &ChunkBytes| {
-                attempt == 0 && state.staged.holds(&chunk.name(), self.now_ms())
+            let is_staged = |chunk: &ChunkBytes| {
+                attempt == 0 && state.staged.is_fresh(&chunk.name(), self.now_ms())
             };
-            let (mut chunks, mut once) = (cut.chunks, BTreeSet::new());
-            chunks.retain(|chunk| once.insert(chunk.name()) && !known(chunk));
+            let (mut chunks, mut seen) = (cut.chunks, BTreeSet::new());
+            chunks.retain(|chunk| seen.insert(chunk.name()) && !is_staged(chunk));
             if let Some(refused) = self.stage(chunks, within).await? {
                 return Ok(refused);
             }
             let command = Command::PutStaged(cut.put);
-            last = self.propose(command, origin.clone(), within.max(PUT)).await;
+            last = self.propose(command, origin.clone(), within.max(FINAL_COMMAND_TIMEOUT)).await;
             if !is_not_staged(&last) {
                 break;
             }
@@ -80,18 +84,18 @@ impl Core {
         &self,
         state: &Arc<State>,
         put: &PutConfig,
-    ) -> Result<Result<CutConfig, Reply>, ProposeError> {
+    ) -> Result<Result<ChunkedConfig, Reply>, ProposeError> {
         let (state, put, gate) = (Arc::clone(state), put.clone(), self.gate.clone());
         let work = move || {
             if let Some(gate) = gate {
                 gate(&state, &Command::PutConfig(put.clone()).into())?;
             }
-            Ok(state.cut(&put))
+            Ok(state.chunk_config(&put))
         };
         let done = in_low_priority(work).await;
-        let done = done.map_err(|error| ProposeError::Stopped { why: error.to_string() })?;
+        let done = done.map_err(|error| ProposeError::Stopped { reason: error.to_string() })?;
         if let Ok(cut) = &done {
-            *self.tried.lock().ignore_poison() = Some(cut.put.clone());
+            *self.last_tried.lock().ignore_poison() = Some(cut.put.clone());
         }
         Ok(done)
     }
@@ -107,7 +111,7 @@ impl Core {
             let command = Command::StageChunk(StageChunk { bytes });
             self.propose(command, Origin::new(&actor), within)
         });
-        let mut staged = staged.buffer_unordered(AT_ONCE);
+        let mut staged = staged.buffer_unordered(MAX_CHUNKS_IN_FLIGHT);
         while let Some(reply) = staged.next().await {
             match reply {
                 Ok(Reply::Done { .. }) => {}
@@ -125,14 +129,14 @@ impl Core {
     pub(crate) fn may_stage(&self, put: &Proposal) -> bool {
         let stage = Command::StageChunk(StageChunk { bytes: ChunkBytes::default() });
         let generation = self.view.state().generation;
-        let is_read = generation >= stage.generation() && put.is_known_in(generation);
-        self.observer.is_none() && is_read
+        let is_supported = generation >= stage.generation() && put.is_known_in(generation);
+        self.observer.is_none() && is_supported
     }
 
-    fn not_read(&self, error: &ReadError) -> ProposeError {
+    fn read_error_to_propose_error(&self, error: &ReadError) -> ProposeError {
         match error {
             ReadError::Stopped => {
-                ProposeError::Stopped { why: "it is starting or stopping".to_owned() }
+                ProposeError::Stopped { reason: "it is starting or stopping".to_owned() }
             }
             ReadError::NoLeader { .. } if self.has_lost_quorum() => ProposeError::NoQuorum {
                 leader: self.metrics().and_then(|metrics| metrics.current_leader),
@@ -144,7 +148,7 @@ impl Core {
     /// Returns whether this node has just run the trial for this staged configuration, so that the trial can be
     /// skipped.
     pub(crate) fn has_tried(&self, command: &Command) -> bool {
-        let tried = self.tried.lock().ignore_poison();
+        let tried = self.last_tried.lock().ignore_poison();
         matches!((command, &*tried), (Command::PutStaged(put), Some(tried)) if put == tried)
     }
 }

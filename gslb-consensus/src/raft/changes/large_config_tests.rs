@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::raft::test_cluster::{SOON, TestCluster, founded, has, shutdown, until, write};
+use crate::raft::test_cluster::{
+    STEP_TIMEOUT, TestCluster, shutdown, until, wait_for_index, wait_until_founded, write,
+};
 use crate::raft::types::LogData;
 use crate::raft::*;
 use gslb_model::limits::CHUNK_BYTES_MAX;
@@ -29,45 +31,45 @@ fn config(records: u32, first: u8) -> PutConfig {
 
 async fn put(cluster: &Cluster, put: &PutConfig) -> u64 {
     let command = Command::PutConfig(put.clone());
-    match cluster.propose_within(command, Origin::new("ann"), scaled(SOON)).await {
+    match cluster.propose_within(command, Origin::new("ann"), scaled(STEP_TIMEOUT)).await {
         Ok(Reply::Done { revision, .. }) => revision.index,
         other => panic!("{other:?}"),
     }
 }
 
 /// Awaits `done`. Also returns the highest quorum age, in ms, that the node reported in the meantime.
-async fn oldest<T>(node: &Cluster, done: impl Future<Output = T>) -> (T, u64) {
-    let mut oldest = 0;
-    let mut look = tokio::time::interval(Duration::from_millis(2));
+async fn with_max_quorum_age<T>(node: &Cluster, done: impl Future<Output = T>) -> (T, u64) {
+    let mut max_age_ms = 0;
+    let mut poll = tokio::time::interval(Duration::from_millis(2));
     tokio::pin!(done);
     loop {
         tokio::select! {
-            value = &mut done => return (value, oldest),
-            _ = look.tick() => oldest = oldest.max(node.status().quorum_age_ms.unwrap_or(0)),
+            value = &mut done => return (value, max_age_ms),
+            _ = poll.tick() => max_age_ms = max_age_ms.max(node.status().quorum_age_ms.unwrap_or(0)),
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_large_configuration_goes_in_small_entries_from_any_node_and_the_next_by_what_differs() {
+async fn large_config_is_chunked_and_then_sent_as_delta() {
     let lab = TestCluster::new();
-    let nodes = lab.three().await;
+    let nodes = lab.start_three().await;
     for node in &nodes {
-        founded(node).await;
+        wait_until_founded(node).await;
     }
-    let most = Timers::Patient.election().as_millis() as u64;
+    let limit_ms = Timers::Patient.election().as_millis() as u64;
     let mut number = 0;
     // A busy machine can delay heartbeats too, so retry a few times before failing.
     let (first, index) = loop {
         number += 1;
         let (before, next) = (write(&nodes[0]).await, config(60_000, number));
-        let (index, oldest) = oldest(&nodes[2], put(&nodes[1], &next)).await;
-        println!("{} entries, heartbeats at most {oldest} ms apart", index - before);
+        let (index, max_age_ms) = with_max_quorum_age(&nodes[2], put(&nodes[1], &next)).await;
+        println!("{} entries, heartbeats at most {max_age_ms} ms apart", index - before);
         assert!(index - before > 8, "{before} {index}");
-        if oldest < most {
+        if max_age_ms < limit_ms {
             break (next, index);
         }
-        assert!(number < 4, "no heartbeat for {oldest} ms");
+        assert!(number < 4, "no heartbeat for {max_age_ms} ms");
     };
     for node in &nodes {
         until(node, "the node has the whole configuration", |_, state| state.index >= index).await;
@@ -89,27 +91,27 @@ async fn a_large_configuration_goes_in_small_entries_from_any_node_and_the_next_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_an_attempt_that_broke_off_has_staged_is_not_sent_again() {
+async fn staged_chunks_are_reused_after_interruption() {
     let lab = TestCluster::new();
     let one = lab.start(1);
-    founded(&one).await;
+    wait_until_founded(&one).await;
     let before = write(&one).await;
     let large = config(60_000, 1);
-    let cut = one.state().cut(&large);
-    let (there, rest) = cut.chunks.split_at(cut.chunks.len() / 2);
-    for bytes in there {
+    let cut = one.state().chunk_config(&large);
+    let (prestaged, rest) = cut.chunks.split_at(cut.chunks.len() / 2);
+    for bytes in prestaged {
         let stage = Command::StageChunk(StageChunk { bytes: bytes.clone() });
         one.propose(stage, Origin::new("node node-1")).await.unwrap();
     }
     assert!(one.state().config.zones.is_empty());
-    assert_eq!(one.state().staged.len(), there.len());
+    assert_eq!(one.state().staged.len(), prestaged.len());
     // Staged chunks survive a restart, in the log or in a snapshot.
     one.shutdown().await;
     let one = lab.start(1);
-    assert_eq!(one.state().staged.len(), there.len());
+    assert_eq!(one.state().staged.len(), prestaged.len());
     until(&one, "it leads", |s, _| s.role == Role::Leader).await;
     let staged = one.state().index;
-    assert_eq!(staged, before + there.len() as u64);
+    assert_eq!(staged, before + prestaged.len() as u64);
     let index = put(&one, &large).await;
     assert_eq!(index, staged + rest.len() as u64 + 2, "with the blank entry of the new term");
     assert_eq!(one.state().config, large.config);
@@ -117,11 +119,11 @@ async fn what_an_attempt_that_broke_off_has_staged_is_not_sent_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_large_configurations_at_a_time_are_put_one_after_the_other() {
+async fn concurrent_large_configs_are_serialized() {
     let lab = TestCluster::new();
-    let [one, two, three] = lab.three().await;
+    let [one, two, three] = lab.start_three().await;
     for node in [&one, &two, &three] {
-        founded(node).await;
+        wait_until_founded(node).await;
     }
     let (first, second) = (config(30_000, 1), config(30_000, 2));
     let (a, b) = tokio::join!(put(&two, &first), put(&three, &second));
@@ -134,17 +136,18 @@ async fn two_large_configurations_at_a_time_are_put_one_after_the_other() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_the_trial_refuses_is_never_staged() {
+async fn config_refused_by_trial_is_not_staged() {
     let lab = TestCluster::new();
     let gate: Gate = Arc::new(|_, proposal| match &proposal.command {
         Command::PutConfig(_) => Err(Reply::refused(gslb_state::RefusalCode::Invalid, "no")),
         _ => Ok(()),
     });
     let one = lab.start_with(1, Some(gate)).unwrap();
-    founded(&one).await;
+    wait_until_founded(&one).await;
     let before = write(&one).await;
     let command = Command::PutConfig(config(30_000, 1));
-    let reply = one.propose_within(command, Origin::new("ann"), scaled(SOON)).await.unwrap();
+    let reply =
+        one.propose_within(command, Origin::new("ann"), scaled(STEP_TIMEOUT)).await.unwrap();
     assert!(matches!(reply, Reply::Refused { .. }), "{reply:?}");
     assert_eq!(write(&one).await, before + 1);
     one.shutdown().await;
@@ -153,16 +156,16 @@ async fn what_the_trial_refuses_is_never_staged() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_applies_the_prepared_configuration_and_reaches_the_same_state() {
     let lab = TestCluster::new();
-    let [leader, prepared, unprepared] = lab.three().await;
-    founded(&leader).await;
+    let [leader, prepared, unprepared] = lab.start_three().await;
+    wait_until_founded(&leader).await;
     let next = config(100, 1);
-    let cut = leader.state().cut(&next);
+    let cut = leader.state().chunk_config(&next);
     for bytes in cut.chunks {
         let stage = Command::StageChunk(StageChunk { bytes });
         leader.propose(stage, Origin::new("node node-1")).await.unwrap();
     }
     let index = write(&leader).await;
-    has(&prepared, index).await;
+    wait_for_index(&prepared, index).await;
     let envelope = Envelope {
         client: 7,
         seq: 1,
@@ -185,8 +188,8 @@ async fn a_follower_applies_the_prepared_configuration_and_reaches_the_same_stat
     raft.client_write(LogData(envelope.encode().into())).await.unwrap();
     let mut index = write(&leader).await;
     let (with, without) = loop {
-        has(&prepared, index).await;
-        has(&unprepared, index).await;
+        wait_for_index(&prepared, index).await;
+        wait_for_index(&unprepared, index).await;
         let (with, without) = (prepared.state(), unprepared.state());
         if with.index == without.index {
             break (with, without);

@@ -7,11 +7,11 @@ use openraft::ServerState;
 use tokio::time::{Instant, sleep};
 
 use crate::raft::core::Core;
-use crate::raft::leader::membership_steps::{Sight, has_majority, may_lead};
+use crate::raft::leader::membership_steps::{Liveness, has_majority, may_lead};
 use gslb_state::{Command, RefusalCode, Reply, State};
 
 /// Interval at which a new leader rechecks whether the other voters have responded.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Core {
     /// Refuses a command that would leave too few live voters. Waits up to one election timeout first, because a new
@@ -26,10 +26,10 @@ impl Core {
             let voters = metrics.membership_config.voter_ids().collect();
             let alive = self.alive(&metrics);
             match check(command, &self.view.state(), &voters, alive) {
-                Err(why) if Instant::now() >= deadline => {
-                    return Err(Reply::refused(RefusalCode::Conflict, why));
+                Err(reason) if Instant::now() >= deadline => {
+                    return Err(Reply::refused(RefusalCode::Conflict, reason));
                 }
-                Err(_) => sleep(LOOK).await,
+                Err(_) => sleep(POLL_INTERVAL).await,
                 Ok(()) => return Ok(()),
             }
         }
@@ -55,7 +55,7 @@ fn check(
     }
     let name = |id: &u64| state.nodes.get(id).map_or_else(|| id.to_string(), |r| r.name.clone());
     if drains {
-        let sight = Sight { alive, stable: BTreeSet::new() };
+        let sight = Liveness { alive, stable: BTreeSet::new() };
         if voters.iter().any(|next_leader| may_lead(state, &sight, id, *next_leader)) {
             return Ok(());
         }
@@ -77,7 +77,7 @@ fn check(
     if rest.is_empty() {
         return Err(format!("{} is the last voter: add another one first", name(&id)));
     }
-    let silent: Vec<String> = rest.difference(&alive).map(name).collect();
+    let unreachable: Vec<String> = rest.difference(&alive).map(name).collect();
     Err(format!(
         "without {} there would be {} voters, and a quorum needs {}, but these are unreachable: {}. \
          Start them, or remove them first. If the quorum is lost for good: gslbctl snapshot restore \
@@ -85,26 +85,26 @@ fn check(
         name(&id),
         rest.len(),
         rest.len() / 2 + 1,
-        silent.join(", ")
+        unreachable.join(", ")
     ))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::test_cluster::knowing;
+    use crate::raft::test_cluster::state_with_nodes;
     use gslb_state::DesiredRole;
     use gslb_state::command::{RemoveNode, SetDesiredRole};
     use std::sync::Arc;
 
     fn state(roles: &[(u64, DesiredRole)]) -> State {
-        let mut state = knowing(1..=3);
+        let mut state = state_with_nodes(1..=3);
         Arc::make_mut(&mut state.desired_roles).roles.extend(roles.iter().copied());
         state
     }
 
     #[test]
-    fn what_the_majority_needs_is_refused_with_the_reason() {
+    fn quorum_breaking_change_is_refused_with_reason() {
         let remove = |id| Command::RemoveNode(RemoveNode { id });
         let role = |id, learner, drained| {
             let (replaced_by, reason) = (None, String::new());
@@ -129,12 +129,14 @@ mod tests {
             ("all drained", drain(1), state(&[(2, drained)]), two, two, Some("become leader")),
             ("alone", drain(1), state(&[]), one, one, Some("no voter could become leader")),
         ];
-        for (what, command, state, voters, alive, wanted) in cases {
+        for (case, command, state, voters, alive, expected) in cases {
             let set = |ids: &[u64]| ids.iter().copied().collect();
             let got = check(&command, &state, &set(voters), set(alive));
-            match wanted {
-                None => assert_eq!(got, Ok(()), "{what}"),
-                Some(why) => assert!(got.clone().unwrap_err().contains(why), "{what}: {got:?}"),
+            match expected {
+                None => assert_eq!(got, Ok(()), "{case}"),
+                Some(reason) => {
+                    assert!(got.clone().unwrap_err().contains(reason), "{case}: {got:?}")
+                }
             }
         }
     }

@@ -17,7 +17,7 @@ use gslb_state::{Command, Envelope, Proposal};
 
 /// Minimum preparation time at which the leader waits for the other members. Below it, the network round trip would
 /// cost more than it saves.
-const WORTH_WAITING: Duration = Duration::from_millis(25);
+const WAIT_THRESHOLD: Duration = Duration::from_millis(25);
 
 /// How long a member waits for the chunks of a staged configuration.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -57,7 +57,7 @@ impl Core {
         });
         self.prepare(envelope.proposal.clone()).await;
         let took = began.elapsed();
-        if took > WORTH_WAITING {
+        if took > WAIT_THRESHOLD {
             // A slow or frozen member must not hold up the change.
             let _ = timeout(2 * took, others).await;
         }

@@ -25,10 +25,10 @@ use crate::raft::types::LogData;
 use gslb_state::{Caller, Command, Envelope, Proposal, Reply};
 
 /// Timeout for one attempt at the leader, after which the command is retried. The time of a trial is not included.
-const ATTEMPT: Duration = Duration::from_secs(5);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a node waits for the leader's trial of a configuration. The wait ends early if the leader changes.
-const TRIAL: Duration = Duration::from_secs(170);
+const TRIAL_TIMEOUT: Duration = Duration::from_secs(170);
 
 /// The sender of a command. Retries with the same `client` and `seq` take effect only once.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -137,13 +137,13 @@ impl Core {
             match self.attempt(&envelope, hint.take(), deadline).await {
                 Attempt::Done(reply) => return Ok(reply),
                 Attempt::NotLeader(leader) => hint = leader,
-                Attempt::Unknown(why) => unknown = Some(why),
+                Attempt::Unknown(reason) => unknown = Some(reason),
                 // Raft is restarting on this node or on the leader. Keep retrying, as during an election.
-                Attempt::Stopped(why) if Instant::now() >= deadline => {
-                    return Err(unknown.map_or(ProposeError::Stopped { why }, unknown_error));
+                Attempt::Stopped(reason) if Instant::now() >= deadline => {
+                    return Err(unknown.map_or(ProposeError::Stopped { reason }, unknown_error));
                 }
                 Attempt::Stopped(_) => {}
-                Attempt::Unsupported(why) => return Err(ProposeError::Unsupported { why }),
+                Attempt::Unsupported(reason) => return Err(ProposeError::Unsupported { reason }),
             }
             let lost = self.has_lost_quorum();
             if lost || Instant::now() >= deadline {
@@ -153,8 +153,8 @@ impl Core {
                 return Err(unknown.map_or(refused, unknown_error));
             }
             // Retry when the status changes, which may mean a new leader, or else after an exponential backoff.
-            let rest = deadline.saturating_duration_since(Instant::now()).min(pause);
-            let _ = timeout(rest, status.changed()).await;
+            let wait = deadline.saturating_duration_since(Instant::now()).min(pause);
+            let _ = timeout(wait, status.changed()).await;
             pause = (pause * 2).min(Duration::from_millis(400));
         }
     }
@@ -169,7 +169,9 @@ impl Core {
         match self.propose_here(origin.envelope(proposal), Instant::now() + within).await {
             Attempt::Done(reply) => Ok(reply),
             Attempt::NotLeader(_) => Err("this node is not the leader".to_owned()),
-            Attempt::Unknown(why) | Attempt::Stopped(why) | Attempt::Unsupported(why) => Err(why),
+            Attempt::Unknown(reason) | Attempt::Stopped(reason) | Attempt::Unsupported(reason) => {
+                Err(reason)
+            }
         }
     }
 
@@ -180,14 +182,15 @@ impl Core {
         deadline: Instant,
     ) -> Attempt {
         let Some(metrics) = self.metrics() else {
-            let why = self.view.halted().unwrap_or_else(|| "it is starting or stopping".to_owned());
+            let reason =
+                self.view.halted().unwrap_or_else(|| "it is starting or stopping".to_owned());
             // Raft is not running on this node, for example because of a disk failure. Any other member can name the
             // leader.
             let Some(other) = hint.or_else(|| self.another_member()) else {
-                return Attempt::Stopped(why);
+                return Attempt::Stopped(reason);
             };
             return match self.forward(other, envelope, deadline).await {
-                Attempt::Unsupported(_) | Attempt::NotLeader(None) => Attempt::Stopped(why),
+                Attempt::Unsupported(_) | Attempt::NotLeader(None) => Attempt::Stopped(reason),
                 attempt => attempt,
             };
         };
@@ -220,8 +223,8 @@ impl Core {
         if let Err(forward) = raft.as_leader() {
             return Attempt::NotLeader(forward.leader_id);
         }
-        if let Some(why) = self.view.halted() {
-            return Attempt::Stopped(why);
+        if let Some(reason) = self.view.halted() {
+            return Attempt::Stopped(reason);
         }
         if self.awaits_founder(&envelope.proposal.command) {
             return Attempt::NotLeader(None);
@@ -231,7 +234,7 @@ impl Core {
         if let Some(refusal) = refusal(&space, &envelope.proposal.command) {
             return self.refused(client, seq, refusal);
         }
-        if let Some(refusal) = self.refuse_unread(&envelope.proposal).await {
+        if let Some(refusal) = self.refuse_unsupported(&envelope.proposal).await {
             return self.refused(client, seq, refusal);
         }
         let before_gate = Instant::now();
@@ -245,7 +248,7 @@ impl Core {
         envelope.proposal = envelope.proposal.into_logged();
         self.prepare_everywhere(&envelope).await;
         // A trial has its own budget: a change that passed a long one must still have time to commit.
-        let deadline = (deadline + before_gate.elapsed()).min(Instant::now() + ATTEMPT);
+        let deadline = (deadline + before_gate.elapsed()).min(Instant::now() + ATTEMPT_TIMEOUT);
         envelope.stamp_ms = self.stamp().await;
         let write = raft.client_write(LogData(envelope.encode().into()));
         match timeout_at(deadline, write).await {
@@ -264,7 +267,9 @@ impl Core {
     /// Returns the outcome for a command that was refused before it reached the log. If an earlier attempt of the same
     /// command was applied, returns that attempt's reply, because its effect may have caused the refusal.
     fn refused(&self, client: u128, seq: u64, refusal: Reply) -> Attempt {
-        Attempt::Done(self.view.state().sessions.seen(client, seq).cloned().unwrap_or(refusal))
+        Attempt::Done(
+            self.view.state().sessions.cached_reply(client, seq).cloned().unwrap_or(refusal),
+        )
     }
 
     /// Returns whether a command about another node must wait until the founder has recorded itself and the other
@@ -300,7 +305,7 @@ impl Core {
         }
         let state = self.view.state();
         let command = &envelope.proposal.command;
-        let is_large = is_tried(command) || matches!(command, Command::PutTransfer(_));
+        let is_large = needs_trial(command) || matches!(command, Command::PutTransfer(_));
         let check = move || gate(&state, &envelope.proposal).map(|()| envelope);
         let checked = match is_large {
             true => in_low_priority(check).await,
@@ -320,11 +325,14 @@ impl Core {
         envelope: &Envelope,
         deadline: Instant,
     ) -> Attempt {
-        let rest = deadline.saturating_duration_since(Instant::now());
+        let remaining = deadline.saturating_duration_since(Instant::now());
         // The trial of a configuration on the leader may take longer than an attempt.
-        let trial = if self.gate.is_some() { TRIAL } else { Duration::ZERO };
-        let ttl =
-            if is_tried(&envelope.proposal.command) { rest.max(trial) } else { rest.min(ATTEMPT) };
+        let trial = if self.gate.is_some() { TRIAL_TIMEOUT } else { Duration::ZERO };
+        let ttl = if needs_trial(&envelope.proposal.command) {
+            remaining.max(trial)
+        } else {
+            remaining.min(ATTEMPT_TIMEOUT)
+        };
         let call = self.messenger.call(
             Lane::Log,
             Method::POST,
@@ -335,7 +343,7 @@ impl Core {
         );
         let answer = tokio::select! {
             answer = call => answer,
-            () = self.succeeded(leader) => {
+            () = self.wait_for_new_leader(leader) => {
                 return Attempt::Unknown("another node has become leader".to_owned());
             }
         };
@@ -355,18 +363,19 @@ impl Core {
     /// Waits until a node other than `leader` becomes leader in a later term.
     ///
     /// A frozen or partitioned leader never replies, so callers use this to switch to the new leader immediately.
-    pub(in crate::raft) async fn succeeded(&self, leader: u64) {
+    pub(in crate::raft) async fn wait_for_new_leader(&self, leader: u64) {
         let mut status = self.status.subscribe();
         let term = status.borrow().term;
         let is_other = |id: u64| id != leader;
-        let next = status.wait_for(|now| now.term > term && now.leader.is_some_and(is_other));
+        let next =
+            status.wait_for(|current| current.term > term && current.leader.is_some_and(is_other));
         if next.await.is_err() {
             std::future::pending::<()>().await;
         }
     }
 
     /// Sleeps between retries. Returns early if the node is shutting down.
-    pub(crate) async fn rest(&self, time: Duration) {
+    pub(crate) async fn sleep_unless_closed(&self, time: Duration) {
         tokio::select! {
             () = sleep(time) => {}
             () = self.closed() => {}
@@ -375,11 +384,11 @@ impl Core {
 }
 
 /// Returns whether the gate builds the result of a command in a trial.
-fn is_tried(command: &Command) -> bool {
+fn needs_trial(command: &Command) -> bool {
     matches!(command, Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_))
 }
 
 /// Returns the error for a command whose outcome is unknown, with the reason from the last attempt.
-fn unknown_error(why: String) -> ProposeError {
-    ProposeError::Unknown { why }
+fn unknown_error(reason: String) -> ProposeError {
+    ProposeError::Unknown { reason }
 }

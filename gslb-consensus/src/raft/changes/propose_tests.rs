@@ -9,13 +9,13 @@ use gslb_state::command::{PassTime, PutConfig};
 use gslb_state::{Command, RefusalCode, Reply};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_retry_of_what_has_applied_is_told_so_although_it_would_be_refused_now() {
+async fn retry_of_applied_command_returns_original_reply() {
     let lab = TestCluster::new();
     // The gate mimics a configuration whose precondition no longer holds once the configuration is applied.
-    let is_shut = Arc::new(AtomicBool::new(false));
-    let of_gate = Arc::clone(&is_shut);
+    let gate_refuses = Arc::new(AtomicBool::new(false));
+    let flag = Arc::clone(&gate_refuses);
     let gate: Gate = Arc::new(move |_, proposal| match &proposal.command {
-        Command::PassTime(_) if of_gate.load(Ordering::Relaxed) => {
+        Command::PassTime(_) if flag.load(Ordering::Relaxed) => {
             Err(Reply::refused(RefusalCode::Conflict, "it changed since"))
         }
         _ => Ok(()),
@@ -25,7 +25,7 @@ async fn a_retry_of_what_has_applied_is_told_so_although_it_would_be_refused_now
     let (command, origin) = (Command::PassTime(PassTime {}), Origin::new("ann"));
     let first = one.propose(command.clone(), origin.clone()).await.unwrap();
     assert!(matches!(first, Reply::Done { .. }), "{first:?}");
-    is_shut.store(true, Ordering::Relaxed);
+    gate_refuses.store(true, Ordering::Relaxed);
     assert_eq!(one.propose(command.clone(), origin).await.unwrap(), first);
     let other = one.propose(command, Origin::new("bob")).await.unwrap();
     assert!(matches!(other, Reply::Refused { code: RefusalCode::Conflict, .. }), "{other:?}");
@@ -33,7 +33,7 @@ async fn a_retry_of_what_has_applied_is_told_so_although_it_would_be_refused_now
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn other_commands_are_committed_while_a_configuration_is_tried() {
+async fn commands_commit_during_config_trial() {
     let lab = TestCluster::new();
     let (started, mut has_started) = tokio::sync::mpsc::unbounded_channel();
     let gate: Gate = Arc::new(move |_, proposal| {
@@ -62,9 +62,9 @@ async fn other_commands_are_committed_while_a_configuration_is_tried() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_cannot_write_its_log_hands_changes_to_another_member() {
+async fn node_with_full_disk_forwards_changes() {
     let mut lab = TestCluster::new();
-    let [one, two, three] = lab.three().await;
+    let [one, two, three] = lab.start_three().await;
     two.close().await;
     lab.full = vec![2];
     let two = lab.start(2);

@@ -12,34 +12,34 @@ use crate::raft::errors::ReadError;
 use crate::raft::transport::client::Lane;
 use gslb_state::State;
 
-const READ: Duration = Duration::from_secs(5);
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Core {
     /// Returns the latest state. A quorum confirms the commit index, and this node waits until it has applied that
     /// index.
     pub(in crate::raft) async fn read_newest(&self) -> Result<Arc<State>, ReadError> {
         if self.observer.is_some() {
-            let why = "this node is an observer: use a member".to_owned();
-            return Err(ReadError::NoLeader { why });
+            let reason = "this node is an observer: use a member".to_owned();
+            return Err(ReadError::NoLeader { reason });
         }
-        let deadline = Instant::now() + READ;
+        let deadline = Instant::now() + READ_TIMEOUT;
         let mut status = self.status.subscribe();
         loop {
             status.mark_unchanged();
-            let why = match timeout_at(deadline, self.read_index()).await {
+            let reason = match timeout_at(deadline, self.read_index()).await {
                 Ok(Ok(index)) => {
                     let mut applied = self.view.watch_applied();
-                    let reached = applied.wait_for(|at| *at >= Some(index));
+                    let reached = applied.wait_for(|index_applied| *index_applied >= Some(index));
                     if timeout_at(deadline, reached).await.is_ok() {
                         return Ok(self.view.state());
                     }
                     "this node is behind".to_owned()
                 }
-                Ok(Err(why)) => why,
+                Ok(Err(reason)) => reason,
                 Err(_) => "timed out".to_owned(),
             };
             if Instant::now() >= deadline || self.has_lost_quorum() {
-                return Err(ReadError::NoLeader { why });
+                return Err(ReadError::NoLeader { reason });
             }
             let _ = timeout(Duration::from_millis(100), status.changed()).await;
         }
@@ -56,8 +56,8 @@ impl Core {
         }
         let path = "/cluster/v1/read-index";
         let answer = tokio::select! {
-            answer = self.messenger.call(Lane::Log, Method::GET, path, leader, "", READ) => answer,
-            () = self.succeeded(leader) => return Err("another node has become leader".to_owned()),
+            answer = self.messenger.call(Lane::Log, Method::GET, path, leader, "", READ_TIMEOUT) => answer,
+            () = self.wait_for_new_leader(leader) => return Err("another node has become leader".to_owned()),
         };
         let (status, body) = answer.map_err(|error| error.to_string())?;
         let text = String::from_utf8_lossy(&body);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Maximum time that a log entry may remain outside a snapshot.
-const ALONE: Duration = Duration::from_secs(3_600);
+const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(3_600);
 
 /// Tracks the age of the newest snapshot.
 ///
@@ -22,7 +22,7 @@ impl LogAge {
         Self { newest, since: now }
     }
 
-    pub(crate) fn note(&mut self, newest: Option<u64>, now: Instant) {
+    pub(crate) fn update(&mut self, newest: Option<u64>, now: Instant) {
         if newest != self.newest {
             *self = Self::new(newest, now);
         }
@@ -32,7 +32,7 @@ impl LogAge {
     ///
     /// Only the entries covered by the previous snapshot are purged. Newer entries stay for lagging followers.
     pub(crate) fn due(&mut self, applied: Option<u64>, now: Instant) -> Option<Option<u64>> {
-        let is_due = applied > self.newest && now.duration_since(self.since) >= ALONE;
+        let is_due = applied > self.newest && now.duration_since(self.since) >= SNAPSHOT_INTERVAL;
         is_due.then(|| {
             self.since = now;
             self.newest
@@ -45,16 +45,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_hour_after_the_last_snapshot_the_next_is_due_if_there_is_something_new() {
+    fn snapshot_is_due_hourly_if_log_has_grown() {
         let start = Instant::now();
         let mut age = LogAge::new(Some(10), start);
-        assert_eq!(age.due(Some(11), start + ALONE / 2), None);
-        assert_eq!(age.due(Some(10), start + ALONE), None, "nothing new");
-        assert_eq!(age.due(Some(11), start + ALONE), Some(Some(10)));
-        assert_eq!(age.due(Some(11), start + ALONE), None, "already requested");
-        age.note(Some(11), start + ALONE);
-        assert_eq!(age.due(Some(12), start + ALONE + ALONE / 2), None);
-        assert_eq!(age.due(Some(12), start + ALONE * 2), Some(Some(11)));
-        assert_eq!(LogAge::new(None, start).due(Some(0), start + ALONE), Some(None));
+        assert_eq!(age.due(Some(11), start + SNAPSHOT_INTERVAL / 2), None);
+        assert_eq!(age.due(Some(10), start + SNAPSHOT_INTERVAL), None, "nothing new");
+        assert_eq!(age.due(Some(11), start + SNAPSHOT_INTERVAL), Some(Some(10)));
+        assert_eq!(age.due(Some(11), start + SNAPSHOT_INTERVAL), None, "already requested");
+        age.update(Some(11), start + SNAPSHOT_INTERVAL);
+        assert_eq!(age.due(Some(12), start + SNAPSHOT_INTERVAL + SNAPSHOT_INTERVAL / 2), None);
+        assert_eq!(age.due(Some(12), start + SNAPSHOT_INTERVAL * 2), Some(Some(11)));
+        assert_eq!(LogAge::new(None, start).due(Some(0), start + SNAPSHOT_INTERVAL), Some(None));
     }
 }

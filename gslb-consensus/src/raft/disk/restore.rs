@@ -12,12 +12,12 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::log::{Folder, OpenError, is_as_restored, last_entry, lock, write_restored};
-use super::snapshots::SnapshotFolder;
+use super::log::{DataDir, OpenError, is_as_restored, last_entry, lock, write_restored};
+use super::snapshots::SnapshotDir;
 use crate::raft::types::{Dial, LeaderId, LogId, Membership, SnapshotMeta, StoredMembership};
 use gslb_backup::Backup;
 use gslb_identity::Identity;
-use gslb_state::{NodeRecord, RestoreAct, Revision, State};
+use gslb_state::{NodeRecord, RestoreDetails, Revision, State};
 
 const TERM: u64 = 1;
 
@@ -35,7 +35,7 @@ pub struct Restore<'a> {
     /// backup and the data directory.
     pub above: u32,
     /// Whether the operator confirmed that the existing cluster is abandoned.
-    pub gives_up: bool,
+    pub confirmed: bool,
     /// The user who requests the restore. Recorded in the audit trail, together with `from` and `reason`.
     pub by: String,
     /// The host on which the restore is requested.
@@ -88,38 +88,38 @@ impl From<OpenError> for RestoreError {
 /// # Errors
 /// Fails if the node is running, if the cluster has already started and the restore is not confirmed, or if a file
 /// cannot be written. The previous data is then preserved, under `before-H` if it was already moved.
-pub fn restore(ask: Restore<'_>) -> Result<Restored, RestoreError> {
-    let dir = ask.data_dir;
+pub fn restore(request: Restore<'_>) -> Result<Restored, RestoreError> {
+    let dir = request.data_dir;
     fs::create_dir_all(dir).map_err(|error| RestoreError::File(dir.to_path_buf(), error))?;
     let _lock = lock(dir)?;
     let used = FILES.iter().any(|name| dir.join(name).exists());
     // A restore into a new cluster may be repeated without confirmation until that cluster has started.
-    let has_begun = !is_untouched(dir, ask.identity)
-        && (used || ask.identity.has_founded() || !ask.identity.founder);
-    if has_begun && !ask.gives_up {
+    let has_begun = !is_untouched(dir, request.identity)
+        && (used || request.identity.has_founded() || !request.identity.founder);
+    if has_begun && !request.confirmed {
         return Err(RestoreError::NeedsConfirmation);
     }
     // IDs may be reused only in a new cluster. Nodes of the backup's cluster, and nodes that have joined this cluster,
     // may still hold certificates for their IDs.
-    let new_cluster = !has_begun && is_of_another(&ask);
-    let was = history_of(dir);
-    let history = ask.backup.state.history.max(ask.above).max(was) + 1;
-    let (id, index) = (ask.identity.node_id, ask.backup.state.index);
+    let new_cluster = !has_begun && is_from_other_cluster(&request);
+    let previous_history = history_of(dir);
+    let history = request.backup.state.history.max(request.above).max(previous_history) + 1;
+    let (id, index) = (request.identity.node_id, request.backup.state.index);
     let work = dir.join("restoring");
     let file = |error| RestoreError::File(work.clone(), error);
     if work.exists() {
         fs::remove_dir_all(&work).map_err(file)?;
     }
-    let held = held(dir, was);
-    let state = state(&ask, history, held, new_cluster);
-    write(&work, &ask, &state)?;
+    let previous_data = describe_previous_data(dir, previous_history);
+    let state = state(&request, history, previous_data, new_cluster);
+    write(&work, &request, &state)?;
     let before = if used { Some(set_aside(dir, history)?) } else { None };
     // Mark the cluster as founded, so that the founder does not create another cluster if it loses its data again.
-    ask.identity.set_founded().map_err(|error| {
+    request.identity.set_founded().map_err(|error| {
         RestoreError::File(dir.to_path_buf(), io::Error::other(error.to_string()))
     })?;
     for name in FILES {
-        move_in(&work.join(name), &dir.join(name))?;
+        rename_durably(&work.join(name), &dir.join(name))?;
     }
     fs::remove_dir_all(&work).map_err(file)?;
     tracing::info!(id, history, index, "restored");
@@ -134,24 +134,24 @@ fn history_of(dir: &Path) -> u32 {
     });
     // A directory `before-H` was created by the restore that started history H.
     let restored = earlier.max().unwrap_or(0);
-    let snapshots = SnapshotFolder::look(dir.join("snapshots"));
+    let snapshots = SnapshotDir::open_without_cleanup(dir.join("snapshots"));
     let newest = snapshots.newest().ok().flatten().map_or(0, |(_, state, _)| state.history);
     newest.max(restored)
 }
 
-fn is_of_another(ask: &Restore<'_>) -> bool {
-    ask.backup.about.cluster_uuid != ask.identity.cluster_uuid
+fn is_from_other_cluster(request: &Restore<'_>) -> bool {
+    request.backup.about.cluster_uuid != request.identity.cluster_uuid
 }
 
 /// Returns whether the directory holds a restore into a new cluster, and the node has not started since.
 fn is_untouched(dir: &Path, identity: &Identity) -> bool {
-    let newest = SnapshotFolder::look(dir.join("snapshots")).newest().ok().flatten();
+    let newest = SnapshotDir::open_without_cleanup(dir.join("snapshots")).newest().ok().flatten();
     identity.founder
         && newest.is_some_and(|(_, state, _)| state.last_node_id == identity.node_id)
         && is_as_restored(dir, TERM)
 }
 
-fn held(dir: &Path, history: u32) -> String {
+fn describe_previous_data(dir: &Path, history: u32) -> String {
     match last_entry(dir) {
         Some(index) => format!("history {history}, a log up to {}", Revision { history, index }),
         None if dir.join("data.toml").exists() => {
@@ -161,44 +161,46 @@ fn held(dir: &Path, history: u32) -> String {
     }
 }
 
-fn act(ask: &Restore<'_>, held: String) -> RestoreAct {
-    let about = &ask.backup.about;
+fn audit_details(request: &Restore<'_>, previous_data: String) -> RestoreDetails {
+    let about = &request.backup.about;
     let (revision, cluster, node) = (about.revision(), &about.cluster, &about.node);
-    RestoreAct {
-        by: ask.by.clone(),
-        from: ask.from.clone(),
-        reason: ask.reason.clone(),
-        at_ms: ask.at_ms,
+    RestoreDetails {
+        by: request.by.clone(),
+        from: request.from.clone(),
+        reason: request.reason.clone(),
+        at_ms: request.at_ms,
         backup: format!("revision {revision} of cluster {cluster}, saved by node {node}"),
-        held,
+        previous_data,
     }
 }
 
-fn state(ask: &Restore<'_>, history: u32, held: String, new_cluster: bool) -> State {
-    let (id, record, act) = (ask.identity.node_id, ask.record.clone(), act(ask, held));
-    let mut state = ask.backup.state.clone().restored(history, id, record, act);
-    if is_of_another(ask) {
-        state = state.under_another_authority();
+fn state(request: &Restore<'_>, history: u32, previous_data: String, new_cluster: bool) -> State {
+    let (id, record, details) =
+        (request.identity.node_id, request.record.clone(), audit_details(request, previous_data));
+    let mut state = request.backup.state.clone().restored(history, id, record, details);
+    if is_from_other_cluster(request) {
+        state = state.with_new_ca();
     }
-    if new_cluster { state.with_numbers_of_a_new_cluster() } else { state.above_given_numbers() }
+    if new_cluster { state.with_new_cluster_node_ids() } else { state.with_fresh_node_ids() }
 }
 
-fn write(work: &Path, ask: &Restore<'_>, state: &State) -> Result<(), RestoreError> {
+fn write(work: &Path, request: &Restore<'_>, state: &State) -> Result<(), RestoreError> {
     let file = |error| RestoreError::File(work.to_path_buf(), error);
-    let folder = Folder::open(work, ask.identity)?;
-    let id = ask.identity.node_id;
+    let data_dir = DataDir::open(work, request.identity)?;
+    let id = request.identity.node_id;
     let leader_id = LeaderId { term: TERM, node_id: id };
-    let last = LogId { leader_id, index: ask.backup.state.index };
-    let dial = Dial { raft: ask.record.raft.clone(), data_uuid: folder.data_uuid().to_owned() };
+    let last = LogId { leader_id, index: request.backup.state.index };
+    let dial =
+        Dial { raft: request.record.raft.clone(), data_uuid: data_dir.data_uuid().to_owned() };
     let membership = Membership::new(vec![[id].into()], BTreeMap::from([(id, dial)]))
         .map_err(|error| file(io::Error::other(error.to_string())))?;
     let meta = SnapshotMeta {
         last_log_id: Some(last),
         last_membership: StoredMembership::new(Some(last), membership),
     };
-    let snapshots = SnapshotFolder::open(folder.snapshots()).map_err(file)?;
+    let snapshots = SnapshotDir::open(data_dir.snapshots()).map_err(file)?;
     snapshots.write(&meta, state).map_err(file)?;
-    write_restored(&folder, last)?;
+    write_restored(&data_dir, last)?;
     Ok(())
 }
 
@@ -209,14 +211,14 @@ fn set_aside(dir: &Path, history: u32) -> Result<PathBuf, RestoreError> {
     for name in FILES.iter().rev() {
         let from = dir.join(name);
         if from.exists() {
-            move_in(&from, &before.join(name))?;
+            rename_durably(&from, &before.join(name))?;
         }
     }
     Ok(before)
 }
 
 /// Renames a file and syncs the target directory.
-fn move_in(from: &Path, to: &Path) -> Result<(), RestoreError> {
+fn rename_durably(from: &Path, to: &Path) -> Result<(), RestoreError> {
     let moved = fs::rename(from, to).and_then(|()| match to.parent() {
         Some(dir) => File::open(dir)?.sync_all(),
         None => Ok(()),

@@ -27,7 +27,7 @@ fn restored(
     lab: &TestCluster,
     id: u64,
     backup: &Backup,
-    gives_up: bool,
+    confirmed: bool,
 ) -> Result<Restored, RestoreError> {
     let [by, from, reason] = ["ann", "host-1", "CHG-7"].map(str::to_owned);
     restore(Restore {
@@ -36,7 +36,7 @@ fn restored(
         record: lab.record(id),
         backup: backup.clone(),
         above: 0,
-        gives_up,
+        confirmed,
         by,
         from,
         reason,
@@ -45,9 +45,9 @@ fn restored(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_cluster_begins_with_the_state_of_a_backup_in_a_higher_history() {
+async fn new_cluster_starts_from_backup_with_higher_history() {
     let old = TestCluster::new();
-    let [one, two, three] = old.three().await;
+    let [one, two, three] = old.start_three().await;
     let index = write(&one).await;
     let saved = backup(&one);
     shutdown([one, two, three]).await;
@@ -58,7 +58,7 @@ async fn a_new_cluster_begins_with_the_state_of_a_backup_in_a_higher_history() {
     let one = lab.start(1);
     assert!(one.state().revision() > saved.about.revision(), "{:?}", one.state().revision());
     assert_eq!(one.state().sessions, saved.state.sessions);
-    let restored = told(&one, &saved);
+    let restored = restore_audit_entry(&one, &saved);
     assert_eq!((restored.history, restored.before.as_str()), (1, "none"));
     assert_eq!(restored.after, format!("history 1, revision {}", done.revision));
     until(&one, "it leads alone", |s, state| s.role == Role::Leader && state.nodes.len() == 1)
@@ -76,9 +76,9 @@ async fn a_new_cluster_begins_with_the_state_of_a_backup_in_a_higher_history() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_survivor_goes_on_alone_if_that_is_confirmed_and_what_was_is_kept() {
+async fn confirmed_restore_on_survivor_keeps_old_data() {
     let lab = TestCluster::new();
-    let [one, two, three] = lab.three().await;
+    let [one, two, three] = lab.start_three().await;
     write(&one).await;
     one.close().await;
     two.close().await;
@@ -95,9 +95,9 @@ async fn a_survivor_goes_on_alone_if_that_is_confirmed_and_what_was_is_kept() {
         assert_eq!(done.revision.history, history, "each restore raises the history number");
         assert!(done.before.unwrap().join("log.redb").exists());
         let three = lab.start(3);
-        let restored = told(&three, &saved);
-        let held = format!("history {}, a log up to {}.", history - 1, history - 1);
-        assert!(restored.before.starts_with(&held), "{restored:?}");
+        let restored = restore_audit_entry(&three, &saved);
+        let expected = format!("history {}, a log up to {}.", history - 1, history - 1);
+        assert!(restored.before.starts_with(&expected), "{restored:?}");
         until(&three, "it leads alone", |s, _| s.role == Role::Leader && s.members.len() == 1)
             .await;
         write(&three).await;
@@ -118,33 +118,37 @@ async fn a_survivor_goes_on_alone_if_that_is_confirmed_and_what_was_is_kept() {
 }
 
 /// Returns the audit record of the restore, which is the first record after those in the backup.
-fn told(cluster: &Cluster, backup: &Backup) -> AuditEntry {
+fn restore_audit_entry(cluster: &Cluster, backup: &Backup) -> AuditEntry {
     let state = cluster.state();
     let entry = state.audit.after(backup.state.audit.count).next().unwrap();
-    assert_eq!(entry.previous, backup.state.audit.head, "the record is chained to the backup's last record");
+    assert_eq!(
+        entry.previous, backup.state.audit.head,
+        "the record is chained to the backup's last record"
+    );
     let (by, from) = (entry.actor.as_str(), entry.caller.from.as_str());
     assert_eq!((by, from, entry.reason.as_str()), ("ann", "host-1", "CHG-7"));
-    let of = format!("snapshot restore of revision {} of cluster lab", backup.about.revision());
-    assert!(entry.change.starts_with(&of), "{}", entry.change);
+    let expected =
+        format!("snapshot restore of revision {} of cluster lab", backup.about.revision());
+    assert!(entry.change.starts_with(&expected), "{}", entry.change);
     assert_eq!(state.audit.verify(), Ok(()));
     AuditEntry::clone(entry)
 }
 
 /// Returns a backup of a state in format generation 1.
-fn of_generation_1() -> Backup {
+fn generation_1_backup() -> Backup {
     let state = State { index: 7, ..State::default() };
     assert_eq!((state.generation, state.encode()[0]), (Generation::FIRST, 3));
     backup_of(state)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_state_of_generation_1_is_raised_once_every_member_reads_more() {
+async fn restored_generation_1_is_raised_once() {
     let lab = TestCluster::new();
-    restored(&lab, 1, &of_generation_1(), true).unwrap();
+    restored(&lab, 1, &generation_1_backup(), true).unwrap();
     let one = lab.start(1);
     let raised = |state: &State| state.generation == Generation::NEWEST;
     until(&one, "it is raised", |_, state| raised(state)).await;
-    let told = |state: &State| {
+    let upgrade_records = |state: &State| {
         state.audit.entries.iter().filter(|entry| entry.change.starts_with("generation")).count()
     };
     one.purge_for_test().await;
@@ -152,14 +156,14 @@ async fn a_state_of_generation_1_is_raised_once_every_member_reads_more() {
     let one = lab.start(1);
     assert!(raised(&one.state()), "it is kept by the snapshot");
     write(&one).await;
-    assert_eq!(told(&one.state()), 1, "no later leader raises the generation again");
+    assert_eq!(upgrade_records(&one.state()), 1, "no later leader raises the generation again");
     one.shutdown().await;
 }
 
 #[test]
-fn a_node_that_is_no_founder_does_not_begin_a_cluster_unasked() {
+fn restore_on_non_founder_needs_confirmation() {
     let lab = TestCluster::new();
-    let saved = of_generation_1();
+    let saved = generation_1_backup();
     let refused = restored(&lab, 2, &saved, false).unwrap_err();
     assert!(matches!(refused, RestoreError::NeedsConfirmation), "{refused}");
     assert_eq!(restored(&lab, 2, &saved, true).unwrap().revision.to_string(), "1.7");

@@ -18,7 +18,7 @@ use gslb_state::State;
 const MAGIC: &[u8; 8] = b"GSLBSNP1";
 
 /// Number of snapshots that are kept. The older snapshot is the fallback if the newest is corrupt.
-const KEPT: usize = 2;
+const RETAINED_SNAPSHOTS: usize = 2;
 
 pub(crate) const SNAPSHOT_MAX_BYTES: u64 = 4 << 30;
 
@@ -31,34 +31,34 @@ impl SnapshotFile {
     /// Reads and verifies the snapshot, and returns its metadata and state.
     pub(crate) fn read(&self) -> io::Result<(SnapshotMeta, State)> {
         let bytes = fs::read(&self.path)?;
-        let (meta, body) = split(&bytes).map_err(|why| damaged(&self.path, &why))?;
+        let (meta, body) = split_file(&bytes).map_err(|reason| damaged(&self.path, &reason))?;
         let state = State::decode(body)
-            .map_err(|why| io::Error::new(io::ErrorKind::Unsupported, why.to_string()))?;
+            .map_err(|reason| io::Error::new(io::ErrorKind::Unsupported, reason.to_string()))?;
         Ok((meta, state))
     }
 
     pub(crate) fn read_meta(&self) -> io::Result<SnapshotMeta> {
         let bytes = fs::read(&self.path)?;
-        split(&bytes).map(|(meta, _)| meta).map_err(|why| damaged(&self.path, &why))
+        split_file(&bytes).map(|(meta, _)| meta).map_err(|reason| damaged(&self.path, &reason))
     }
 }
 
-pub(crate) struct SnapshotFolder {
+pub(crate) struct SnapshotDir {
     dir: PathBuf,
     received: AtomicU64,
 }
 
-impl SnapshotFolder {
+impl SnapshotDir {
     /// Opens the snapshot directory and deletes temporary files left by an earlier run.
     pub(crate) fn open(dir: PathBuf) -> io::Result<Self> {
         for path in files(&dir, "tmp")? {
             fs::remove_file(path)?;
         }
-        Ok(Self::look(dir))
+        Ok(Self::open_without_cleanup(dir))
     }
 
     /// Opens the snapshot directory without modifying it.
-    pub(crate) fn look(dir: PathBuf) -> Self {
+    pub(crate) fn open_without_cleanup(dir: PathBuf) -> Self {
         Self { dir, received: AtomicU64::new(0) }
     }
 
@@ -69,10 +69,10 @@ impl SnapshotFolder {
 
     /// Writes a snapshot and deletes the oldest surplus snapshots.
     pub(crate) fn write(&self, meta: &SnapshotMeta, state: &State) -> io::Result<SnapshotFile> {
-        let bytes = join(meta, state).map_err(io::Error::other)?;
+        let bytes = encode_file(meta, state).map_err(io::Error::other)?;
         let path = self.dir.join(file_name(meta));
         write_atomic(&path, &bytes, 0o600)?;
-        self.forget_old()?;
+        self.remove_old()?;
         Ok(SnapshotFile { path })
     }
 
@@ -87,7 +87,7 @@ impl SnapshotFolder {
             File::open(&file.path)?.sync_all()?;
             fs::rename(&file.path, &path)?;
             File::open(&self.dir)?.sync_all()?;
-            self.forget_old()?;
+            self.remove_old()?;
         }
         Ok(SnapshotFile { path })
     }
@@ -117,9 +117,9 @@ impl SnapshotFolder {
         files(&self.dir, "snp")
     }
 
-    fn forget_old(&self) -> io::Result<()> {
+    fn remove_old(&self) -> io::Result<()> {
         let paths = self.list()?;
-        let surplus = paths.len().saturating_sub(KEPT);
+        let surplus = paths.len().saturating_sub(RETAINED_SNAPSHOTS);
         for path in paths.into_iter().take(surplus) {
             fs::remove_file(path)?;
         }
@@ -157,7 +157,7 @@ pub(crate) fn file_name(meta: &SnapshotMeta) -> String {
     format!("{index:020}-{term:020}-{node}.snp")
 }
 
-fn join(meta: &SnapshotMeta, state: &State) -> Result<Vec<u8>, String> {
+fn encode_file(meta: &SnapshotMeta, state: &State) -> Result<Vec<u8>, String> {
     let meta = meta.encode().map_err(|error| error.to_string())?;
     let meta_len = u32::try_from(meta.len()).map_err(|_| "the membership is too large")?;
     let mut bytes = MAGIC.to_vec();
@@ -166,7 +166,7 @@ fn join(meta: &SnapshotMeta, state: &State) -> Result<Vec<u8>, String> {
     let length_at = bytes.len();
     let body_at = length_at + 8;
     bytes.resize(body_at, 0);
-    let mut bytes = state.encode_behind(bytes);
+    let mut bytes = state.encode_after(bytes);
     let body_len = (bytes.len() - body_at) as u64;
     if let Some(length) = bytes.get_mut(length_at..body_at) {
         length.copy_from_slice(&body_len.to_le_bytes());
@@ -176,26 +176,26 @@ fn join(meta: &SnapshotMeta, state: &State) -> Result<Vec<u8>, String> {
 }
 
 /// Verifies the checksum of a snapshot file, and splits the file into metadata and body.
-fn split(bytes: &[u8]) -> Result<(SnapshotMeta, &[u8]), String> {
-    let short = || "it is incomplete".to_owned();
-    let (content, crc) = bytes.split_last_chunk::<4>().ok_or_else(short)?;
+fn split_file(bytes: &[u8]) -> Result<(SnapshotMeta, &[u8]), String> {
+    let incomplete = || "it is incomplete".to_owned();
+    let (content, crc) = bytes.split_last_chunk::<4>().ok_or_else(incomplete)?;
     let rest = content.strip_prefix(MAGIC).ok_or("it is not a snapshot of version 1")?;
     if u32::from_le_bytes(*crc) != crc32fast::hash(content) {
         return Err("its checksum does not match".to_owned());
     }
-    let (meta_len, rest) = rest.split_first_chunk::<4>().ok_or_else(short)?;
+    let (meta_len, rest) = rest.split_first_chunk::<4>().ok_or_else(incomplete)?;
     let meta_len = u32::from_le_bytes(*meta_len) as usize;
-    let (meta, rest) = rest.split_at_checked(meta_len).ok_or_else(short)?;
-    let (body_len, body) = rest.split_first_chunk::<8>().ok_or_else(short)?;
+    let (meta, rest) = rest.split_at_checked(meta_len).ok_or_else(incomplete)?;
+    let (body_len, body) = rest.split_first_chunk::<8>().ok_or_else(incomplete)?;
     if u64::from_le_bytes(*body_len) != body.len() as u64 {
-        return Err(short());
+        return Err(incomplete());
     }
     let meta = SnapshotMeta::decode(meta).map_err(|error| error.to_string())?;
     Ok((meta, body))
 }
 
-fn damaged(path: &Path, why: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("{}: {why}", path.display()))
+fn damaged(path: &Path, reason: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("{}: {reason}", path.display()))
 }
 
 #[cfg(test)]
@@ -208,37 +208,37 @@ mod tests {
         SnapshotMeta { last_log_id: Some(log_id), ..SnapshotMeta::default() }
     }
 
-    fn folder(dir: &Path) -> SnapshotFolder {
-        SnapshotFolder::open(dir.to_path_buf()).unwrap()
+    fn open_dir(dir: &Path) -> SnapshotDir {
+        SnapshotDir::open(dir.to_path_buf()).unwrap()
     }
 
     #[test]
-    fn the_newest_two_are_kept_and_the_newest_is_read() {
+    fn keeps_two_snapshots_and_reads_newest() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = folder(dir.path());
-        assert!(folder.newest().unwrap().is_none());
+        let snapshots = open_dir(dir.path());
+        assert!(snapshots.newest().unwrap().is_none());
         for index in [5, 9, 100] {
-            folder.write(&meta(index), &State { index, ..State::default() }).unwrap();
+            snapshots.write(&meta(index), &State { index, ..State::default() }).unwrap();
         }
-        assert_eq!(folder.list().unwrap().len(), 2);
-        let (found, state, _) = folder.newest().unwrap().unwrap();
+        assert_eq!(snapshots.list().unwrap().len(), 2);
+        let (found, state, _) = snapshots.newest().unwrap().unwrap();
         assert_eq!((found, state.index), (meta(100), 100));
     }
 
     #[test]
-    fn a_damaged_snapshot_is_passed_over() {
+    fn corrupt_snapshot_is_skipped() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = folder(dir.path());
-        folder.write(&meta(5), &State::default()).unwrap();
-        let newest = folder.write(&meta(9), &State::default()).unwrap();
+        let snapshots = open_dir(dir.path());
+        snapshots.write(&meta(5), &State::default()).unwrap();
+        let newest = snapshots.write(&meta(9), &State::default()).unwrap();
         let good = fs::read(&newest.path).unwrap();
         for at in 0..good.len() {
             let mut bad = good.clone();
             bad[at] ^= 1;
             fs::write(&newest.path, &bad).unwrap();
-            assert_eq!(folder.newest().unwrap().unwrap().0, meta(5), "byte {at}");
+            assert_eq!(snapshots.newest().unwrap().unwrap().0, meta(5), "byte {at}");
             fs::write(&newest.path, &good[..at]).unwrap();
-            assert_eq!(folder.newest().unwrap().unwrap().0, meta(5), "length {at}");
+            assert_eq!(snapshots.newest().unwrap().unwrap().0, meta(5), "length {at}");
         }
     }
 }

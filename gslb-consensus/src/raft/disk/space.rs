@@ -47,8 +47,8 @@ impl SpaceLimits {
         steps.into_iter().find(is_reached).map_or(SpaceLevel::Roomy, |(_, level)| level)
     }
 
-    pub(crate) fn look(&self, folder: &Path, before: Space) -> Space {
-        let free_bytes = free_bytes(folder);
+    pub(crate) fn measure(&self, dir: &Path, before: Space) -> Space {
+        let free_bytes = free_bytes(dir);
         // Unknown free space is no reason to stop, because a failed write stops Raft anyway.
         let level = free_bytes.map_or(SpaceLevel::Roomy, |free| self.level(free, before.level));
         Space { free_bytes, level, wanted_bytes: with_margin(self.low_bytes) }
@@ -61,8 +61,8 @@ const fn with_margin(limit: u64) -> u64 {
 }
 
 /// Returns the free space of a directory's file system, or `None` if it is unknown.
-pub fn free_bytes(folder: &Path) -> Option<u64> {
-    let found = rustix::fs::statvfs(folder).ok()?;
+pub fn free_bytes(dir: &Path) -> Option<u64> {
+    let found = rustix::fs::statvfs(dir).ok()?;
     Some(found.f_bavail.saturating_mul(found.f_frsize))
 }
 
@@ -87,7 +87,7 @@ mod tests {
     const LIMITS: SpaceLimits = SpaceLimits { low_bytes: 400, short_bytes: 200, stop_bytes: 100 };
 
     #[test]
-    fn each_step_is_taken_at_its_limit_and_taken_back_with_a_margin() {
+    fn space_levels_have_hysteresis() {
         use SpaceLevel::{Full, Low, Roomy, Short};
         for (before, free, wanted) in [
             (Roomy, 400, Roomy),
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_large_is_refused_and_the_refusal_says_what_to_do() {
+    fn low_space_refuses_only_large_commands() {
         let space = |level| Space { free_bytes: Some(3 << 20), level, wanted_bytes: 5 << 20 };
         let put = PutConfig::new(Arc::new(Config::default()));
         let put = Command::PutConfig(put);
@@ -124,11 +124,11 @@ mod tests {
     }
 
     #[test]
-    fn the_room_of_a_real_folder_is_known() {
+    fn free_space_of_real_directory_is_measured() {
         let dir = tempfile::tempdir().unwrap();
-        let look = SpaceLimits::default().look(dir.path(), Space::default());
-        assert!(look.free_bytes.is_some());
+        let space = SpaceLimits::default().measure(dir.path(), Space::default());
+        assert!(space.free_bytes.is_some());
         let missing = dir.path().join("missing");
-        assert_eq!(LIMITS.look(&missing, Space::default()).level, SpaceLevel::Roomy);
+        assert_eq!(LIMITS.measure(&missing, Space::default()).level, SpaceLevel::Roomy);
     }
 }

@@ -7,57 +7,57 @@ use tokio::time::{Instant, timeout};
 
 use super::log::LogStore;
 use crate::raft::core::{Core, Metrics};
-use crate::raft::leader::transfer_target::Aside;
+use crate::raft::leader::transfer_target::TransferReason;
 use crate::raft::types::Raft;
 use gslb_state::nodes::{Space, SpaceLevel};
 
-const ROUND: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Minimum intervals between two compactions, and between two leadership transfers.
-const AGAIN: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(60));
+const RETRY_INTERVALS: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(60));
 
 /// How long compaction waits for a snapshot before it continues without one.
-const SNAPSHOT: Duration = Duration::from_secs(60);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) async fn run(core: Arc<Core>) {
     let (mut compacted, mut handed_over): (Option<Instant>, Option<Instant>) = (None, None);
     while !*core.closing.borrow() {
-        let mut seen = core.look_at_space();
-        let due = |last: Option<Instant>, again| last.is_none_or(|at| at.elapsed() > again);
-        if seen.level == SpaceLevel::Roomy {
+        let mut space = core.measure_space();
+        let due = |last: Option<Instant>, interval| last.is_none_or(|at| at.elapsed() > interval);
+        if space.level == SpaceLevel::Roomy {
             compacted = None;
-        } else if seen.level < SpaceLevel::Full && due(compacted, AGAIN.0) {
+        } else if space.level < SpaceLevel::Full && due(compacted, RETRY_INTERVALS.0) {
             // Compact before publishing the level, because compaction may avoid any refusal. Skip it while Raft is
             // still starting.
             if let (Some(raft), Some(store)) = (core.raft(), core.store())
-                && core.compact(&seen, &raft, &store).await
+                && core.compact(&space, &raft, &store).await
             {
                 compacted = Some(Instant::now());
-                seen = core.look_at_space();
+                space = core.measure_space();
             }
         }
-        core.set_space(seen);
+        core.set_space(space);
         // If all voters are short of space, this node stays leader. Retry later, because another voter may regain
         // space.
-        if seen.level >= SpaceLevel::Short
-            && due(handed_over, AGAIN.1)
-            && core.step_aside(Aside::Short).await
+        if space.level >= SpaceLevel::Short
+            && due(handed_over, RETRY_INTERVALS.1)
+            && core.step_down(TransferReason::LowDiskSpace).await
         {
             handed_over = Some(Instant::now());
         }
-        core.rest(ROUND).await;
+        core.sleep_unless_closed(POLL_INTERVAL).await;
     }
 }
 
 impl Core {
-    fn look_at_space(&self) -> Space {
-        self.space_limits.look(&self.data_dir, *self.space.borrow())
+    fn measure_space(&self) -> Space {
+        self.space_limits.measure(&self.data_dir, *self.space.borrow())
     }
 
     fn set_space(&self, seen: Space) {
         let before = self.space.send_replace(seen).level;
         match (before, seen.level) {
-            (before, now) if before == now => return,
+            (before, current) if before == current => return,
             (_, SpaceLevel::Roomy) => tracing::info!("enough disk space again"),
             (_, _) => tracing::error!("{seen}"),
         }
@@ -65,7 +65,7 @@ impl Core {
     }
 
     /// Waits until the disk is no longer full, or until the node shuts down.
-    pub(crate) async fn room(&self) {
+    pub(crate) async fn wait_for_space(&self) {
         let mut space = self.space.subscribe();
         tokio::select! {
             _ = space.wait_for(|space| space.level < SpaceLevel::Full) => {}
@@ -87,18 +87,19 @@ impl Core {
             // A snapshot request is ignored while an older snapshot is still being built, so repeat the request until a
             // snapshot covers the applied index.
             while raft.trigger().snapshot().await.is_ok() {
-                let is_whole = |raft: &Metrics| raft.snapshot.map(|id| id.index) >= applied;
-                let whole = raft.wait(Some(ROUND)).metrics(is_whole, "a snapshot").await;
-                if let Ok(whole) = whole {
-                    return whole.snapshot.map(|id| id.index);
+                let covers_applied = |raft: &Metrics| raft.snapshot.map(|id| id.index) >= applied;
+                let result =
+                    raft.wait(Some(POLL_INTERVAL)).metrics(covers_applied, "a snapshot").await;
+                if let Ok(metrics) = result {
+                    return metrics.snapshot.map(|id| id.index);
                 }
             }
             None
         };
-        if let Ok(Some(upto)) = timeout(SNAPSHOT, written).await {
+        if let Ok(Some(upto)) = timeout(SNAPSHOT_TIMEOUT, written).await {
             let _ = raft.trigger().purge_log(upto).await;
             let is_purged = |raft: &Metrics| raft.purged.is_some_and(|id| id.index >= upto);
-            let _ = raft.wait(Some(SNAPSHOT)).metrics(is_purged, "a purged log").await;
+            let _ = raft.wait(Some(SNAPSHOT_TIMEOUT)).metrics(is_purged, "a purged log").await;
         }
         match store.compact().await {
             Ok(()) => tracing::info!("log compacted because disk space is low"),

@@ -10,8 +10,8 @@ use openraft::{EntryPayload, ErrorSubject, ErrorVerb, StorageError};
 use tempfile::TempDir;
 use tokio::sync::watch;
 
-use super::log::{Folder, LogStore, OpenError};
-use super::snapshots::{SnapshotFile, SnapshotFolder};
+use super::log::{DataDir, LogStore, OpenError};
+use super::snapshots::{SnapshotDir, SnapshotFile};
 use super::write_latency::Stopwatch;
 use crate::raft::machine::StateMachine;
 use crate::raft::types::{Entry, LeaderId, LogData, LogId, SnapshotMeta, TypeConfig, Vote};
@@ -20,9 +20,13 @@ use gslb_state::State;
 
 /// Issues a node identity and stores it in its own directory.
 pub(in crate::raft) fn identity(dir: &Path, authority: &Authority, id: u64) -> Identity {
-    let folder = dir.join(format!("identity-{id}"));
-    authority.issue_node(id, &format!("node-{id}"), id == 1, &[]).unwrap().save(&folder).unwrap();
-    Identity::load(&folder).unwrap()
+    let identity_dir = dir.join(format!("identity-{id}"));
+    authority
+        .issue_node(id, &format!("node-{id}"), id == 1, &[])
+        .unwrap()
+        .save(&identity_dir)
+        .unwrap();
+    Identity::load(&identity_dir).unwrap()
 }
 
 /// Returns a write stopwatch that treats writes over one second as slow.
@@ -47,16 +51,16 @@ impl Disk {
         self.dir.path().join("data")
     }
 
-    fn open(&self) -> Result<(Folder, LogStore), OpenError> {
-        let folder = Folder::open(&self.data(), &self.identity)?;
-        let store = LogStore::open(&folder, &stopwatch())?;
-        Ok((folder, store))
+    fn open(&self) -> Result<(DataDir, LogStore), OpenError> {
+        let data_dir = DataDir::open(&self.data(), &self.identity)?;
+        let store = LogStore::open(&data_dir, &stopwatch())?;
+        Ok((data_dir, store))
     }
 
     /// Initialises the data directory by opening and closing the log.
-    fn make(&self) {
-        let (folder, store) = self.open().unwrap();
-        close(folder, store);
+    fn initialize(&self) {
+        let (data_dir, store) = self.open().unwrap();
+        close(data_dir, store);
     }
 
     fn refused(&self) -> OpenError {
@@ -80,9 +84,9 @@ pub(in crate::raft) fn vote(term: u64) -> Vote {
     Vote { leader_id: LeaderId { term, node_id: 1 }, committed: true }
 }
 
-fn close(folder: Folder, store: LogStore) {
+fn close(data_dir: DataDir, store: LogStore) {
     store.close();
-    drop((folder, store));
+    drop((data_dir, store));
 }
 
 /// Builds the stores for openraft's test suite.
@@ -94,9 +98,9 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, Disk> for Builder {
         let fail = |error: io::Error| {
             StorageError::from_io_error(ErrorSubject::Store, ErrorVerb::Read, error)
         };
-        let (folder, store) =
+        let (data_dir, store) =
             disk.open().map_err(|error| fail(io::Error::other(error.to_string())))?;
-        let snapshots = SnapshotFolder::open(folder.snapshots()).map_err(fail)?;
+        let snapshots = SnapshotDir::open(data_dir.snapshots()).map_err(fail)?;
         let (_, closing) = watch::channel(false);
         let machine =
             StateMachine::open(Arc::new(snapshots), Arc::default(), closing).map_err(fail)?;
@@ -105,21 +109,21 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, Disk> for Builder {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_stores_pass_the_suite_of_openraft() {
+async fn stores_pass_openraft_suite() {
     Suite::<TypeConfig, LogStore, StateMachine, Builder, Disk>::test_all(Builder).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reopened_log_holds_all_that_was_written() {
+async fn log_survives_reopening() {
     let disk = Disk::new();
-    let (folder, mut store) = disk.open().unwrap();
+    let (data_dir, mut store) = disk.open().unwrap();
     store.save_vote(&vote(2)).await.unwrap();
     store.blocking_append((0..20).map(|index| entry(1, index))).await.unwrap();
     store.truncate_after(Some(log_id(1, 14))).await.unwrap();
     store.blocking_append([entry(2, 15), entry(2, 16)]).await.unwrap();
     store.purge(log_id(1, 4)).await.unwrap();
     store.save_committed(Some(log_id(2, 15))).await.unwrap();
-    close(folder, store);
+    close(data_dir, store);
 
     let (_folder, mut store) = disk.open().unwrap();
     assert_eq!(store.read_vote().await.unwrap(), Some(vote(2)));
@@ -133,7 +137,7 @@ async fn a_reopened_log_holds_all_that_was_written() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_entry_that_leaves_a_hole_is_refused() {
+async fn append_with_gap_is_refused() {
     let disk = Disk::new();
     let (_folder, mut store) = disk.open().unwrap();
     store.blocking_append([entry(1, 0), entry(1, 1)]).await.unwrap();
@@ -142,18 +146,18 @@ async fn an_entry_that_leaves_a_hole_is_refused() {
 }
 
 #[test]
-fn a_second_process_is_kept_out_until_the_first_has_closed() {
+fn data_directory_is_locked_until_closed() {
     let disk = Disk::new();
-    let (folder, store) = disk.open().unwrap();
+    let (data_dir, store) = disk.open().unwrap();
     assert!(matches!(disk.refused(), OpenError::Locked { .. }));
-    close(folder, store);
+    close(data_dir, store);
     disk.open().unwrap();
 }
 
 #[test]
-fn a_log_that_is_gone_is_refused_and_not_begun_anew() {
+fn missing_log_is_refused() {
     let disk = Disk::new();
-    disk.make();
+    disk.initialize();
     std::fs::remove_file(disk.data().join("log.redb")).unwrap();
     let error = disk.refused();
     assert!(matches!(error, OpenError::Missing { .. }), "{error}");
@@ -166,15 +170,15 @@ fn a_log_that_is_gone_is_refused_and_not_begun_anew() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_copy_of_the_log_is_refused() {
     let disk = Disk::new();
-    let (folder, mut store) = disk.open().unwrap();
+    let (data_dir, mut store) = disk.open().unwrap();
     store.save_vote(&vote(1)).await.unwrap();
-    close(folder, store);
+    close(data_dir, store);
     let log = disk.data().join("log.redb");
     let old = std::fs::read(&log).unwrap();
 
-    let (folder, mut store) = disk.open().unwrap();
+    let (data_dir, mut store) = disk.open().unwrap();
     store.save_vote(&vote(2)).await.unwrap();
-    close(folder, store);
+    close(data_dir, store);
     std::fs::write(&log, old).unwrap();
     let error = disk.refused();
     assert!(matches!(error, OpenError::Older { .. }), "{error}");
@@ -182,22 +186,22 @@ async fn an_old_copy_of_the_log_is_refused() {
 }
 
 #[test]
-fn the_folder_of_another_node_or_cluster_is_refused() {
+fn foreign_data_directory_is_refused() {
     let disk = Disk::new();
-    disk.make();
+    disk.initialize();
     let other = identity(disk.dir.path(), &Authority::create("test").unwrap(), 2);
-    let Err(error) = Folder::open(&disk.data(), &other) else {
+    let Err(error) = DataDir::open(&disk.data(), &other) else {
         panic!("the data directory was accepted");
     };
     assert!(matches!(error, OpenError::Foreign { .. }), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn damage_in_the_middle_of_the_log_is_found_and_named() {
+async fn corrupt_log_entry_is_detected() {
     let disk = Disk::new();
-    let (folder, mut store) = disk.open().unwrap();
+    let (data_dir, mut store) = disk.open().unwrap();
     store.blocking_append((0..50).map(|index| entry(1, index))).await.unwrap();
-    close(folder, store);
+    close(data_dir, store);
     let path = disk.data().join("log.redb");
     let mut bytes = std::fs::read(&path).unwrap();
     let needle = b"command 25";
@@ -213,10 +217,10 @@ async fn damage_in_the_middle_of_the_log_is_found_and_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_the_owner_reads_the_log_and_snapshots_whatever_a_version_before_allowed() {
+async fn opening_makes_log_and_snapshots_private() {
     use std::os::unix::fs::PermissionsExt;
     let disk = Disk::new();
-    disk.make();
+    disk.initialize();
     let [log, snapshot] = ["log.redb", "snapshots/old"].map(|name| disk.data().join(name));
     let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
     assert_eq!(mode(&log), 0o600);
@@ -229,10 +233,10 @@ async fn only_the_owner_reads_the_log_and_snapshots_whatever_a_version_before_al
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_torn_snapshot_is_never_installed() {
+async fn truncated_snapshot_is_never_installed() {
     let disk = Disk::new();
-    let (folder, _store) = disk.open().unwrap();
-    let snapshots = Arc::new(SnapshotFolder::open(folder.snapshots()).unwrap());
+    let (data_dir, _store) = disk.open().unwrap();
+    let snapshots = Arc::new(SnapshotDir::open(data_dir.snapshots()).unwrap());
     let (_closing, closing) = watch::channel(false);
     let mut machine = StateMachine::open(Arc::clone(&snapshots), Arc::default(), closing).unwrap();
     let meta = SnapshotMeta { last_log_id: Some(log_id(1, 9)), ..SnapshotMeta::default() };

@@ -14,7 +14,7 @@ use crate::raft::leader::wall_clock::ms;
 use gslb_state::nodes::DiskPace;
 
 /// Length of the measurement window, and of the slots in which old measurements expire.
-const MINUTE: Duration = Duration::from_secs(60);
+const WINDOW: Duration = Duration::from_secs(60);
 const SLOT: Duration = Duration::from_secs(5);
 
 pub(crate) struct Stopwatch {
@@ -26,7 +26,7 @@ pub(crate) struct Stopwatch {
 struct Inner {
     commits: u64,
     total: Duration,
-    under_way: Option<Instant>,
+    in_progress_since: Option<Instant>,
     /// The slots of the last minute, oldest first.
     slots: VecDeque<Slot>,
 }
@@ -46,17 +46,17 @@ impl Stopwatch {
     }
 
     pub(crate) fn begin(&self, now: Instant) {
-        self.with(|inner| inner.under_way = Some(now));
+        self.with(|inner| inner.in_progress_since = Some(now));
     }
 
     pub(crate) fn end(&self, now: Instant) {
         let limit = self.limit;
         self.with(|inner| {
-            let Some(began) = inner.under_way.take() else { return };
+            let Some(began) = inner.in_progress_since.take() else { return };
             let took = now.saturating_duration_since(began);
             inner.commits += 1;
             inner.total += took;
-            inner.forget(now);
+            inner.expire_slots(now);
             let fits = |slot: &Slot| now.saturating_duration_since(slot.since) < SLOT;
             if !inner.slots.back().is_some_and(fits) {
                 let slot = Slot { since: now, commits: 0, slow: 0, slowest: Duration::ZERO };
@@ -73,8 +73,8 @@ impl Stopwatch {
     pub(crate) fn read(&self, now: Instant) -> DiskPace {
         let limit = self.limit;
         self.with(|inner| {
-            inner.forget(now);
-            let waits = inner.under_way.map(|began| now.saturating_duration_since(began));
+            inner.expire_slots(now);
+            let waits = inner.in_progress_since.map(|began| now.saturating_duration_since(began));
             let waits = waits.filter(|waits| *waits > limit);
             let done = inner.slots.iter().map(|slot| slot.slowest).max();
             DiskPace {
@@ -95,11 +95,11 @@ impl Stopwatch {
 }
 
 impl Inner {
-    fn forget(&mut self, now: Instant) {
+    fn expire_slots(&mut self, now: Instant) {
         while self
             .slots
             .front()
-            .is_some_and(|slot| now.saturating_duration_since(slot.since) > MINUTE)
+            .is_some_and(|slot| now.saturating_duration_since(slot.since) > WINDOW)
         {
             self.slots.pop_front();
         }
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_minute_of_commits_is_counted_and_then_forgotten() {
+    fn commits_expire_after_a_minute() {
         let (watch, start) = timed(&[(0, 10), (1, 50), (7, 51), (30, 90)]);
         let read = |s: u64| watch.read(start + Duration::from_secs(s));
         let pace = read(31);
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_is_slow_if_many_commits_are_or_one_stands_still() {
+    fn disk_is_slow_after_many_slow_commits_or_a_stall() {
         let slow = |commits: &[(u64, u64)]| {
             let (watch, start) = timed(commits);
             watch.read(start + Duration::from_secs(40)).is_slow()
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_that_does_not_end_is_told_while_it_hangs() {
+    fn hanging_commit_is_reported() {
         let (watch, start) = timed(&[(0, 1)]);
         watch.begin(start + Duration::from_secs(1));
         let read = |ms: u64| watch.read(start + Duration::from_millis(ms));

@@ -13,23 +13,23 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::membership_steps::{Sight, has_majority};
+use super::membership_steps::{Liveness, has_majority};
 use crate::raft::core::{Core, Metrics};
 use gslb_state::command::SetDesiredRole;
 use gslb_state::{Command, State};
 
 /// Minimum interval between two replacements, so that one bad hour does not use up all standby learners.
-const PAUSE: Duration = Duration::from_secs(600);
+const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(600);
 
 #[derive(Debug)]
 pub(in crate::raft) struct Autopilot {
     leads_since: Instant,
-    acted: Option<Instant>,
+    last_replacement: Option<Instant>,
 }
 
 impl Default for Autopilot {
     fn default() -> Self {
-        Self { leads_since: Instant::now(), acted: None }
+        Self { leads_since: Instant::now(), last_replacement: None }
     }
 }
 
@@ -38,21 +38,21 @@ impl Autopilot {
         &mut self,
         core: &Arc<Core>,
         metrics: &Metrics,
-        sight: &Sight,
+        sight: &Liveness,
     ) {
-        if self.acted.is_some_and(|at| at.elapsed() < PAUSE) {
+        if self.last_replacement.is_some_and(|at| at.elapsed() < REPLACEMENT_INTERVAL) {
             return;
         }
         let state = core.view.state();
-        let patience = Duration::from_millis(state.desired_roles.dead_ms());
+        let dead_after = Duration::from_millis(state.desired_roles.dead_ms());
         let silent = |id: u64| {
             let led = self.leads_since.elapsed();
-            Core::silence(metrics, id).map_or(led, |age| age.min(led)) >= patience
+            Core::time_since_response(metrics, id).map_or(led, |age| age.min(led)) >= dead_after
         };
         let voters: BTreeSet<u64> = metrics.membership_config.voter_ids().collect();
         let dead = voters.difference(&sight.alive).copied().filter(|id| silent(*id)).collect();
         let Some((dead, spare)) = choose(&state, &voters, &dead, sight) else { return };
-        let minutes = patience.as_secs_f64() / 60.0;
+        let minutes = dead_after.as_secs_f64() / 60.0;
         let set = SetDesiredRole {
             id: dead,
             learner: Some(true),
@@ -61,8 +61,8 @@ impl Autopilot {
             reason: format!("node {dead} has been unreachable for {minutes:.1} min"),
         };
         tracing::warn!(dead, spare, "autopilot replaces a dead voter");
-        if core.command(Command::SetDesiredRole(set), "autopilot").await {
-            self.acted = Some(Instant::now());
+        if core.propose_internal(Command::SetDesiredRole(set), "autopilot").await {
+            self.last_replacement = Some(Instant::now());
         }
     }
 }
@@ -72,34 +72,35 @@ fn choose(
     state: &State,
     voters: &BTreeSet<u64>,
     dead: &BTreeSet<u64>,
-    sight: &Sight,
+    sight: &Liveness,
 ) -> Option<(u64, u64)> {
     let dead = *dead.first()?;
     let rest: BTreeSet<u64> = voters.iter().copied().filter(|id| *id != dead).collect();
     let role = state.desired_roles.role(dead);
-    let open = state.nodes.contains_key(&dead) && !role.learner && role.replaced_by.is_none();
-    if state.desired_roles.autopilot_off || voters.len() < 3 || !open {
+    let is_replaceable =
+        state.nodes.contains_key(&dead) && !role.learner && role.replaced_by.is_none();
+    if state.desired_roles.autopilot_off || voters.len() < 3 || !is_replaceable {
         return None;
     }
-    let stands_by = |id: &&u64| {
+    let is_standby = |id: &&u64| {
         let role = state.desired_roles.role(**id);
         state.nodes.contains_key(*id) && role.learner && !role.drained
     };
     let free =
         |id: &&u64| !voters.contains(*id) && state.desired_roles.role(**id).replaced_by.is_none();
-    let spare = sight.stable.iter().filter(stands_by).find(free)?;
+    let spare = sight.stable.iter().filter(is_standby).find(free)?;
     has_majority(&rest, &sight.alive).then_some((dead, *spare))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::test_cluster::knowing;
+    use crate::raft::test_cluster::state_with_nodes;
     use gslb_state::DesiredRole;
 
     /// Returns a state with nodes 1 to 5, of which 4 and 5 are standby learners.
     fn state() -> State {
-        let mut state = knowing(1..=5);
+        let mut state = state_with_nodes(1..=5);
         for id in [4, 5] {
             let role = DesiredRole { learner: true, ..DesiredRole::default() };
             Arc::make_mut(&mut state.desired_roles).roles.insert(id, role);
@@ -112,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dead_voter_is_replaced_only_if_everything_allows_it() {
+    fn dead_voter_is_replaced_only_if_conditions_hold() {
         let with = |change: &dyn Fn(&mut gslb_state::DesiredRoles)| {
             let mut state = state();
             change(Arc::make_mut(&mut state.desired_roles));
@@ -122,9 +123,9 @@ mod tests {
         let drained = DesiredRole { learner: true, drained: true, replaced_by: None };
         let leaves = DesiredRole { replaced_by: Some(2), ..DesiredRole::default() };
         let votes = DesiredRole::default();
-        let plain = Sight { alive: set([1, 2, 4, 5]), stable: set([4, 5]) };
-        let alone = Sight { alive: set([1, 4, 5]), stable: set([4, 5]) };
-        let fresh = Sight { alive: set([1, 2, 4, 5]), stable: set([]) };
+        let plain = Liveness { alive: set([1, 2, 4, 5]), stable: set([4, 5]) };
+        let alone = Liveness { alive: set([1, 4, 5]), stable: set([4, 5]) };
+        let fresh = Liveness { alive: set([1, 2, 4, 5]), stable: set([]) };
         let three = set([1, 2, 3]);
         let cases = [
             ("all is well", state(), &three, set([]), &plain, None),
@@ -137,8 +138,8 @@ mod tests {
             ("already replaced", role(3, leaves), &three, set([3]), &plain, None),
             ("off", with(&|r| r.autopilot_off = true), &three, set([3]), &plain, None),
         ];
-        for (what, state, voters, dead, sight, wanted) in cases {
-            assert_eq!(choose(&state, voters, &dead, sight), wanted, "{what}");
+        for (case, state, voters, dead, sight, wanted) in cases {
+            assert_eq!(choose(&state, voters, &dead, sight), wanted, "{case}");
         }
     }
 }

@@ -24,28 +24,28 @@ use gslb_state::command::SetGeneration;
 use gslb_state::{Command, Generation, Proposal, RefusalCode, Reply, State};
 
 /// Interval at which the leader queries the members again while one of them runs an older version.
-const ROUND: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-const AGREE: Duration = Duration::from_secs(5);
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The newest generation that each member supports, or `None` for an unreachable member.
-type Readings = BTreeMap<u64, Option<Generation>>;
+type SupportedGenerations = BTreeMap<u64, Option<Generation>>;
 
 /// Runs until the node shuts down. The task is idle while another node is the leader, and once the cluster is at the
 /// newest generation.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut status = core.status.subscribe();
-    let mut told = Vec::new();
+    let mut last_logged = Vec::new();
     while !*core.closing.borrow() {
         status.mark_unchanged();
         let leads = core.metrics().is_some_and(|metrics| metrics.state == ServerState::Leader);
         if leads && core.view.state().generation < Generation::NEWEST {
             let behind = core.raise_generation().await;
-            if behind != told && !behind.is_empty() {
+            if behind != last_logged && !behind.is_empty() {
                 tracing::info!(behind = behind.join(", "), "new formats are not written yet");
             }
-            told = behind;
-            core.rest(ROUND).await;
+            last_logged = behind;
+            core.sleep_unless_closed(POLL_INTERVAL).await;
         } else {
             tokio::select! {
                 _ = status.changed() => {}
@@ -58,67 +58,70 @@ pub(crate) async fn run(core: Arc<Core>) {
 impl Core {
     /// Refuses a command that needs a newer format generation than the cluster has, after first trying to raise the
     /// generation.
-    pub(in crate::raft) async fn refuse_unread(&self, proposal: &Proposal) -> Option<Reply> {
+    pub(in crate::raft) async fn refuse_unsupported(&self, proposal: &Proposal) -> Option<Reply> {
         if proposal.is_known_in(self.view.state().generation) {
             return None;
         }
         let needed = proposal.generation();
         let behind = self.raise_generation().await;
-        let at = self.view.state().generation;
-        (at < needed).then(|| {
+        let current = self.view.state().generation;
+        (current < needed).then(|| {
             let behind = if behind.is_empty() {
                 "the upgrade is not committed yet".to_owned()
             } else {
                 behind.join(", ")
             };
-            let what = format!(
-                "{} needs format generation {needed}, but the cluster is at {at}: {behind}. Finish \
+            let message = format!(
+                "{} needs format generation {needed}, but the cluster is at {current}: {behind}. Finish \
                  the upgrade (gslbctl status), then try again",
                 proposal.summary()
             );
-            Reply::refused(RefusalCode::UpgradeUnfinished, what)
+            Reply::refused(RefusalCode::UpgradeUnfinished, message)
         })
     }
 
     /// Raises the generation as far as all members support, if this node is the leader. Returns a message for each node
     /// that blocks the upgrade.
     async fn raise_generation(&self) -> Vec<String> {
-        let _turn = self.raising.lock().await;
+        let _guard = self.generation_lock.lock().await;
         let state = self.view.state();
         let Some(metrics) = self.metrics() else { return Vec::new() };
         if state.generation == Generation::NEWEST || self.view.halted().is_some() {
             return Vec::new();
         }
-        let readings = self.ask_generations(&metrics).await;
-        let (mut to, mut behind) = judge(&readings, &state);
+        let supported = self.query_generations(&metrics).await;
+        let (mut to, mut behind) = common_generation(&supported, &state);
         if to > state.generation {
-            let (of_observers, late) = self.ask_of_observers(&metrics).await;
-            to = to.min(of_observers);
-            behind.extend(late);
+            let (observer_generation, observers_behind) =
+                self.common_observer_generation(&metrics).await;
+            to = to.min(observer_generation);
+            behind.extend(observers_behind);
         }
         if to > state.generation {
-            match timeout(AGREE, self.write_generation(to)).await {
+            match timeout(COMMIT_TIMEOUT, self.write_generation(to)).await {
                 Ok(Ok(())) => {
                     tracing::info!(generation = %to, "every member supports the new formats")
                 }
-                Ok(Err(why)) => tracing::warn!(%to, why, "cannot raise the format generation"),
+                Ok(Err(reason)) => {
+                    tracing::warn!(%to, reason, "cannot raise the format generation")
+                }
                 Err(_) => tracing::warn!(%to, "timed out while raising the format generation"),
             }
         }
         behind
     }
 
-    async fn ask_generations(&self, metrics: &Metrics) -> Readings {
-        let ask = async |id: u64| {
+    async fn query_generations(&self, metrics: &Metrics) -> SupportedGenerations {
+        let query = async |id: u64| {
             let own = (id == metrics.id).then_some(Generation::NEWEST);
-            (id, if own.is_some() { own } else { self.ask_generation(id).await })
+            (id, if own.is_some() { own } else { self.query_generation(id).await })
         };
-        let members = metrics.membership_config.nodes().map(|(id, _)| ask(*id));
+        let members = metrics.membership_config.nodes().map(|(id, _)| query(*id));
         join_all(members).await.into_iter().collect()
     }
 
-    async fn ask_generation(&self, id: u64) -> Option<Generation> {
-        match self.ask(id, "/cluster/v1/generation").await? {
+    async fn query_generation(&self, id: u64) -> Option<Generation> {
+        match self.query_member(id, "/cluster/v1/generation").await? {
             (StatusCode::OK, body) => String::from_utf8_lossy(&body).parse().ok(),
             // A 404 comes from a version that predates format generations.
             (StatusCode::NOT_FOUND, _) => Some(Generation::FIRST),
@@ -141,29 +144,29 @@ impl Core {
 }
 
 /// Returns the newest generation that all members support, and a message for each member that is older or unreachable.
-fn judge(readings: &Readings, state: &State) -> (Generation, Vec<String>) {
+fn common_generation(supported: &SupportedGenerations, state: &State) -> (Generation, Vec<String>) {
     let name = |id: &u64| state.nodes.get(id).map_or_else(|| id.to_string(), |r| r.name.clone());
-    let of_all = readings.values().map(|reads| reads.unwrap_or_default()).min();
-    let words = |(id, reads): (&u64, &Option<Generation>)| match reads {
+    let lowest = supported.values().map(|generation| generation.unwrap_or_default()).min();
+    let describe = |(id, generation): (&u64, &Option<Generation>)| match generation {
         None => Some(format!("{} is unreachable", name(id))),
-        Some(reads) if *reads < Generation::NEWEST => {
-            Some(format!("{} runs an older version (format generation {reads})", name(id)))
+        Some(generation) if *generation < Generation::NEWEST => {
+            Some(format!("{} runs an older version (format generation {generation})", name(id)))
         }
         Some(_) => None,
     };
-    let to = of_all.unwrap_or_default().min(Generation::NEWEST);
-    (to, readings.iter().filter_map(words).collect())
+    let to = lowest.unwrap_or_default().min(Generation::NEWEST);
+    (to, supported.iter().filter_map(describe).collect())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::test_cluster::knowing;
+    use crate::raft::test_cluster::state_with_nodes;
 
     #[test]
-    fn the_generation_rises_only_as_far_as_every_member_says_that_it_reads() {
+    fn generation_is_limited_by_oldest_member() {
         let [first, newest] = [Generation::FIRST, Generation::NEWEST];
-        let state = knowing([2]);
+        let state = state_with_nodes([2]);
         type Case<'a> = (&'a str, &'a [Option<Generation>], Generation, &'a [&'a str]);
         let later: Generation = "999".parse().unwrap();
         let old = "n2 runs an older version (format generation 1)";
@@ -175,10 +178,10 @@ mod tests {
             ("one is silent", &[Some(newest), None], first, &["n2 is unreachable"]),
             ("both", &[Some(newest), Some(first), None], first, &[old, "3 is unreachable"]),
         ];
-        for (what, readings, to, behind) in cases {
-            let readings = (1..).zip(readings.iter().copied()).collect();
+        for (case, supported, to, behind) in cases {
+            let supported = (1..).zip(supported.iter().copied()).collect();
             let behind = behind.iter().map(|text| (*text).to_owned()).collect();
-            assert_eq!(judge(&readings, &state), (to, behind), "{what}");
+            assert_eq!(common_generation(&supported, &state), (to, behind), "{case}");
         }
     }
 }

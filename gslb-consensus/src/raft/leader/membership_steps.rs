@@ -24,7 +24,7 @@ const VOTERS_MAX: usize = 7;
 const FOUNDERS: usize = 3;
 
 /// Maximum number of log entries that a learner may lag behind and still count as caught up.
-const CAUGHT_UP: u64 = 20;
+const MAX_LAG_ENTRIES: u64 = 20;
 
 /// One step towards the membership that the committed state specifies.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,7 +51,7 @@ pub(in crate::raft) enum Step {
 
 /// The leader's recent observations of the members.
 #[derive(Debug, Default)]
-pub(in crate::raft) struct Sight {
+pub(in crate::raft) struct Liveness {
     /// The members that are responding, including this node.
     pub(in crate::raft) alive: BTreeSet<u64>,
     /// Learners that have been caught up for a while.
@@ -59,7 +59,7 @@ pub(in crate::raft) struct Sight {
 }
 
 /// Returns all pending steps, most urgent first.
-pub(in crate::raft) fn steps(state: &State, metrics: &Metrics, sight: &Sight) -> Vec<Step> {
+pub(in crate::raft) fn steps(state: &State, metrics: &Metrics, liveness: &Liveness) -> Vec<Step> {
     let stored = &metrics.membership_config;
     // Allow only one membership change at a time. The previous change must be committed first.
     if stored.log_id() != metrics.committed_membership_config.log_id() {
@@ -74,10 +74,10 @@ pub(in crate::raft) fn steps(state: &State, metrics: &Metrics, sight: &Sight) ->
     }
     let voters: BTreeSet<u64> = stored.voter_ids().collect();
     let members: BTreeMap<u64, &Dial> = stored.nodes().map(|(id, dial)| (*id, dial)).collect();
-    let round = Round { state, metrics, sight, voters: &voters };
-    let mut due: Vec<Step> = round.hand_over().into_iter().collect();
+    let planner = Planner { state, metrics, liveness, voters: &voters };
+    let mut due: Vec<Step> = planner.hand_over().into_iter().collect();
     for (id, dial) in &members {
-        due.extend(round.of_member(*id, dial));
+        due.extend(planner.step_for_member(*id, dial));
     }
     for (id, record) in state.nodes.iter() {
         if !members.contains_key(id) {
@@ -87,14 +87,14 @@ pub(in crate::raft) fn steps(state: &State, metrics: &Metrics, sight: &Sight) ->
     due
 }
 
-struct Round<'a> {
+struct Planner<'a> {
     state: &'a State,
     metrics: &'a Metrics,
-    sight: &'a Sight,
+    liveness: &'a Liveness,
     voters: &'a BTreeSet<u64>,
 }
 
-impl Round<'_> {
+impl Planner<'_> {
     /// Returns a leadership transfer if this node is drained, removed, demoted or being replaced.
     fn hand_over(&self) -> Option<Step> {
         let own = self.metrics.id;
@@ -107,11 +107,11 @@ impl Round<'_> {
     }
 
     fn next_leader(&self) -> Option<u64> {
-        let may_lead = |id: &u64| may_lead(self.state, self.sight, self.metrics.id, *id);
+        let may_lead = |id: &u64| may_lead(self.state, self.liveness, self.metrics.id, *id);
         self.voters.iter().copied().find(may_lead)
     }
 
-    fn of_member(&self, id: u64, dial: &Dial) -> Option<Step> {
+    fn step_for_member(&self, id: u64, dial: &Dial) -> Option<Step> {
         let votes = self.voters.contains(&id);
         let Some(record) = self.state.nodes.get(&id) else {
             // A leader never removes itself. It transfers leadership first.
@@ -149,28 +149,28 @@ impl Round<'_> {
     /// Returns whether the voters other than `id` have a reachable majority.
     fn can_spare(&self, id: u64) -> bool {
         let rest = self.voters.iter().copied().filter(|voter| *voter != id).collect();
-        has_majority(&rest, &self.sight.alive)
+        has_majority(&rest, &self.liveness.alive)
     }
 
     /// Returns whether a learner should now be promoted as an additional voter.
     fn may_vote(&self, id: u64) -> bool {
-        let takes_place =
+        let is_replacement =
             self.state.desired_roles.roles.values().any(|s| s.replaced_by == Some(id));
-        let founds = self.voters.len() < FOUNDERS && has_caught_up(id, self.metrics);
-        !takes_place && self.voters.len() < VOTERS_MAX && (founds || self.is_ready(id))
+        let is_initial_voter = self.voters.len() < FOUNDERS && has_caught_up(id, self.metrics);
+        !is_replacement && self.voters.len() < VOTERS_MAX && (is_initial_voter || self.is_ready(id))
     }
 
     /// Returns whether a learner has been caught up for long enough to count as stable.
     fn is_ready(&self, id: u64) -> bool {
-        self.sight.stable.contains(&id)
+        self.liveness.stable.contains(&id)
     }
 }
 
 /// Returns whether the voter `id` is eligible to take over leadership from the node `own`.
-pub(in crate::raft) fn may_lead(state: &State, sight: &Sight, own: u64, id: u64) -> bool {
+pub(in crate::raft) fn may_lead(state: &State, liveness: &Liveness, own: u64, id: u64) -> bool {
     let role = state.desired_roles.role(id);
     let stays = state.nodes.contains_key(&id) && !role.drained && !role.learner;
-    id != own && stays && role.replaced_by.is_none() && sight.alive.contains(&id)
+    id != own && stays && role.replaced_by.is_none() && liveness.alive.contains(&id)
 }
 
 /// Returns whether a majority of the voters is alive.
@@ -182,14 +182,14 @@ pub(in crate::raft) fn has_majority(voters: &BTreeSet<u64>, alive: &BTreeSet<u64
 pub(in crate::raft) fn has_caught_up(id: u64, metrics: &Metrics) -> bool {
     let matched = metrics.replication.as_ref().and_then(|all| all.get(&id)?.as_ref());
     matched.is_some_and(|matched| {
-        matched.index + CAUGHT_UP >= metrics.last_log_index.unwrap_or(u64::MAX)
+        matched.index + MAX_LAG_ENTRIES >= metrics.last_log_index.unwrap_or(u64::MAX)
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::test_cluster::knowing;
+    use crate::raft::test_cluster::state_with_nodes;
     use crate::raft::types::{LeaderId, LogId, Membership, StoredMembership};
     use gslb_state::DesiredRole;
     use std::sync::Arc;
@@ -217,7 +217,7 @@ mod tests {
     }
 
     fn state(nodes: &[u64]) -> State {
-        knowing(nodes.iter().copied())
+        state_with_nodes(nodes.iter().copied())
     }
 
     fn with_roles(nodes: &[u64], roles: &[(u64, DesiredRole)]) -> State {
@@ -239,8 +239,8 @@ mod tests {
     }
 
     /// Returns a liveness in which nodes 1 to 8 are alive and the given learners are stable.
-    fn stable(learners: &[u64]) -> Sight {
-        Sight { alive: (1..=8).collect(), stable: learners.iter().copied().collect() }
+    fn stable(learners: &[u64]) -> Liveness {
+        Liveness { alive: (1..=8).collect(), stable: learners.iter().copied().collect() }
     }
 
     /// Returns the pending steps when all nodes are alive and no learner is stable.
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn each_difference_has_its_step() {
+    fn steps_for_membership_differences() {
         let seven: &[u64] = &[1, 2, 3, 4, 5, 6, 7];
         let eight: &[u64] = &[1, 2, 3, 4, 5, 6, 7, 8];
         let add = |id: u64| Step::Add(id, format!("n{id}:1"));
@@ -263,20 +263,20 @@ mod tests {
             ("nobody recorded yet", state(&[]), metrics(&[&[1]], &[1]), vec![]),
             ("new nodes", state(&[1, 2, 3]), metrics(&[&[1]], &[1]), vec![add(2), add(3)]),
             ("a learner without word", state(&[1, 2]), metrics(&[&[1]], &[1, 2]), vec![]),
-            ("a learner far behind", state(&[1, 2]), behind(CAUGHT_UP + 1), vec![]),
-            ("one caught up", state(&[1, 2]), behind(CAUGHT_UP), vec![Step::Promote(2)]),
+            ("a learner far behind", state(&[1, 2]), behind(MAX_LAG_ENTRIES + 1), vec![]),
+            ("one caught up", state(&[1, 2]), behind(MAX_LAG_ENTRIES), vec![Step::Promote(2)]),
             ("an eighth voter", state(eight), eighth, vec![]),
             ("half a change", state(&[1, 2]), half, vec![Step::FinishChange]),
             ("removed ones", state(&[1]), metrics(&[&[1, 2]], &[1, 2, 3]), removed),
             ("the leader removed", state(&[2]), pair(), vec![Step::HandOver(2)]),
         ];
-        for (what, state, metrics, wanted) in cases {
-            assert_eq!(due(&state, &metrics), wanted, "{what}");
+        for (case, state, metrics, wanted) in cases {
+            assert_eq!(due(&state, &metrics), wanted, "{case}");
         }
     }
 
     #[test]
-    fn a_role_has_its_step() {
+    fn steps_for_desired_roles() {
         let three = || metrics(&[&[1, 2, 3]], &[1, 2, 3]);
         let four = || metrics(&[&[1, 2, 3]], &[1, 2, 3, 4]);
         let swapped = || metrics(&[&[1, 3, 4]], &[1, 2, 3, 4]);
@@ -296,13 +296,13 @@ mod tests {
             ("all drained", few, &[drained(1), drained(2), drained(3)], three(), vec![]),
             ("the leader demoted", few, &[learner(1)], three(), vec![Step::HandOver(2)]),
         ];
-        for (what, nodes, roles, metrics, wanted) in cases {
-            assert_eq!(due(&with_roles(nodes, roles), &metrics), wanted, "{what}");
+        for (case, nodes, roles, metrics, wanted) in cases {
+            assert_eq!(due(&with_roles(nodes, roles), &metrics), wanted, "{case}");
         }
     }
 
     #[test]
-    fn a_learner_that_is_stable_votes_or_takes_the_place_that_it_is_meant_for() {
+    fn stable_learner_is_promoted_or_swapped_in() {
         let all: &[u64] = &[1, 2, 3, 4];
         let four = || metrics(&[&[1, 2, 3]], all);
         assert_eq!(steps(&state(all), &four(), &stable(&[4])), vec![Step::Promote(4)]);
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_is_replaced_by_a_voter_and_as_the_only_one_that_can_lead() {
+    fn replaced_leader_hands_over_or_promotes_successor() {
         let replaced = |nodes: &[u64], by| with_roles(nodes, &[replaced(1, by)]);
         let three = metrics(&[&[1, 2, 3]], &[1, 2, 3]);
         assert_eq!(due(&replaced(&[1, 2, 3], 3), &three), vec![Step::HandOver(2)]);
@@ -326,24 +326,29 @@ mod tests {
     }
 
     #[test]
-    fn no_vote_is_taken_that_the_majority_needs() {
-        let sight = |alive: &[u64]| Sight { alive: alive.iter().copied().collect(), ..stable(&[]) };
+    fn voter_needed_for_quorum_is_kept() {
+        let liveness =
+            |alive: &[u64]| Liveness { alive: alive.iter().copied().collect(), ..stable(&[]) };
         let three = metrics(&[&[1, 2, 3]], &[1, 2, 3]);
         for state in [with_roles(&[1, 2, 3], &[learner(2)]), state(&[1, 3])] {
-            assert_eq!(steps(&state, &three, &sight(&[1, 2])), vec![], "node 3 is unreachable");
-            assert_eq!(steps(&state, &three, &sight(&[1, 3])).len(), 1, "only node 2 is unreachable");
+            assert_eq!(steps(&state, &three, &liveness(&[1, 2])), vec![], "node 3 is unreachable");
+            assert_eq!(
+                steps(&state, &three, &liveness(&[1, 3])).len(),
+                1,
+                "only node 2 is unreachable"
+            );
         }
     }
 
     #[test]
-    fn nothing_is_done_while_the_last_change_is_not_committed() {
+    fn no_steps_while_change_is_uncommitted() {
         let mut metrics = metrics(&[&[1]], &[1]);
         metrics.committed_membership_config = Arc::new(StoredMembership::default());
         assert_eq!(due(&state(&[1, 2]), &metrics), vec![]);
     }
 
     #[test]
-    fn a_node_that_moved_keeps_its_data_folder() {
+    fn moved_node_keeps_its_data_uuid() {
         let mut state = state(&[1, 2]);
         Arc::make_mut(&mut state.nodes).get_mut(&2).unwrap().raft = "elsewhere:1".to_owned();
         let dial = Dial { raft: "elsewhere:1".to_owned(), data_uuid: String::new() };

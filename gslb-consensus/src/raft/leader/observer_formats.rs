@@ -15,17 +15,17 @@ use gslb_state::{Generation, State};
 
 /// Time after startup by which a node has received reports from its observers. Observers report every 5 s once they
 /// have reconnected.
-const SETTLED: Duration = Duration::from_secs(30);
+const SETTLE_TIME: Duration = Duration::from_secs(30);
 
 #[derive(Deserialize)]
-struct ObserverReads {
+struct ReportedGeneration {
     #[serde(default)]
     reads_generation: Generation,
 }
 
 /// The format generations that observers have reported to one member, directly or through relays.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(in crate::raft) struct Heard {
+pub(in crate::raft) struct ObserverGenerations {
     /// Whether the member has run long enough to have received reports from all observers that it feeds.
     settled: bool,
     /// For each observer ID, the age of its report in ms and the generation that it supports.
@@ -33,20 +33,20 @@ pub(in crate::raft) struct Heard {
 }
 
 impl Core {
-    pub(in crate::raft) fn heard_of_observers(&self) -> Heard {
-        let heard = self.feed_server.observer_reports.all();
-        let line = |observer: &crate::follow::ObserverReport| {
-            (observer.id, (observer.age_ms, read_by(&observer.said)))
+    pub(in crate::raft) fn observer_generations(&self) -> ObserverGenerations {
+        let reports = self.feed_server.observer_reports.all();
+        let entry = |observer: &crate::follow::ObserverReport| {
+            (observer.id, (observer.age_ms, supported_generation(&observer.payload)))
         };
-        Heard {
-            settled: self.started.elapsed() >= SETTLED,
-            observers: heard.iter().map(line).collect(),
+        ObserverGenerations {
+            settled: self.started.elapsed() >= SETTLE_TIME,
+            observers: reports.iter().map(entry).collect(),
         }
     }
 
     /// Returns the newest generation that all observers support, and a message for each reason that blocks a newer
     /// generation.
-    pub(in crate::raft) async fn ask_of_observers(
+    pub(in crate::raft) async fn common_observer_generation(
         &self,
         metrics: &Metrics,
     ) -> (Generation, Vec<String>) {
@@ -54,31 +54,36 @@ impl Core {
         if state.observers.is_empty() {
             return (Generation::NEWEST, Vec::new());
         }
-        let ask = async |id: u64| {
-            let own = (id == metrics.id).then(|| self.heard_of_observers());
-            (id, if own.is_some() { own } else { self.ask_heard(id).await })
+        let query = async |id: u64| {
+            let own = (id == metrics.id).then(|| self.observer_generations());
+            (id, if own.is_some() { own } else { self.query_observer_generations(id).await })
         };
-        let members = metrics.membership_config.nodes().map(|(id, _)| ask(*id));
-        judge(&join_all(members).await.into_iter().collect(), &state)
+        let members = metrics.membership_config.nodes().map(|(id, _)| query(*id));
+        common_generation(&join_all(members).await.into_iter().collect(), &state)
     }
 
-    async fn ask_heard(&self, id: u64) -> Option<Heard> {
-        let (status, body) = self.ask(id, "/cluster/v1/observers").await?;
+    async fn query_observer_generations(&self, id: u64) -> Option<ObserverGenerations> {
+        let (status, body) = self.query_member(id, "/cluster/v1/observers").await?;
         (status == StatusCode::OK).then(|| serde_json::from_slice(&body).ok())?
     }
 }
 
 /// Returns the generation that an observer supports according to its report. A report without that field means the
 /// first generation.
-fn read_by(report: &[u8]) -> Generation {
-    let reads = serde_json::from_slice::<ObserverReads>(report).map(|told| told.reads_generation);
-    reads.unwrap_or_default().min(Generation::NEWEST)
+fn supported_generation(report: &[u8]) -> Generation {
+    let generation =
+        serde_json::from_slice::<ReportedGeneration>(report).map(|parsed| parsed.reads_generation);
+    generation.unwrap_or_default().min(Generation::NEWEST)
 }
 
 /// Returns the newest generation that all observers support according to their newest reports, and a message for each
 /// blocking node. Returns the current generation while any member has not reported its observers.
-fn judge(told: &BTreeMap<u64, Option<Heard>>, state: &State) -> (Generation, Vec<String>) {
-    let silent = told.iter().filter(|(_, heard)| heard.as_ref().is_none_or(|h| !h.settled));
+fn common_generation(
+    by_member: &BTreeMap<u64, Option<ObserverGenerations>>,
+    state: &State,
+) -> (Generation, Vec<String>) {
+    let silent =
+        by_member.iter().filter(|(_, reports)| reports.as_ref().is_none_or(|h| !h.settled));
     let silent: Vec<String> = silent
         .map(|(id, _)| {
             let name = state.nodes.get(id).map_or_else(|| id.to_string(), |r| r.name.clone());
@@ -86,16 +91,17 @@ fn judge(told: &BTreeMap<u64, Option<Heard>>, state: &State) -> (Generation, Vec
         })
         .collect();
     let mut newest: BTreeMap<u64, (u64, Generation)> = BTreeMap::new();
-    for (id, word) in told.values().flatten().flat_map(|heard| &heard.observers) {
-        let known = newest.entry(*id).or_insert(*word);
-        *known = (*known).min(*word);
+    for (id, report) in by_member.values().flatten().flat_map(|reports| &reports.observers) {
+        let known = newest.entry(*id).or_insert(*report);
+        *known = (*known).min(*report);
     }
     // Ignore removed observers, because they no longer follow the feed.
-    let counted = newest.iter().filter_map(|(id, word)| Some((state.observers.get(id)?, word.1)));
-    let to = counted.clone().map(|(_, reads)| reads).min().unwrap_or(Generation::NEWEST);
-    let late = counted.filter(|(_, reads)| *reads < Generation::NEWEST);
-    let late = late.map(|(of, reads)| {
-        format!("observer {} runs an older version (format generation {reads})", of.name)
+    let counted =
+        newest.iter().filter_map(|(id, report)| Some((state.observers.get(id)?, report.1)));
+    let to = counted.clone().map(|(_, generation)| generation).min().unwrap_or(Generation::NEWEST);
+    let late = counted.filter(|(_, generation)| *generation < Generation::NEWEST);
+    let late = late.map(|(observer, generation)| {
+        format!("observer {} runs an older version (format generation {generation})", observer.name)
     });
     let to = if silent.is_empty() { to } else { state.generation };
     (to, silent.iter().cloned().chain(late).collect())
@@ -104,52 +110,56 @@ fn judge(told: &BTreeMap<u64, Option<Heard>>, state: &State) -> (Generation, Vec
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::test_cluster::knowing;
+    use crate::raft::test_cluster::state_with_nodes;
     use gslb_state::ObserverRecord;
     use std::sync::Arc;
 
     #[test]
-    fn an_observer_reads_what_its_report_tells_and_at_most_what_this_version_does() {
+    fn reported_generation_is_parsed_and_capped() {
         let newest = Generation::NEWEST.to_string();
-        for (report, reads) in [
+        for (report, generation) in [
             (r#"{"id":9,"reads_generation":2,"version":"0.1.0"}"#, "2"),
             (r#"{"id":9,"reads_generation":999}"#, &newest),
             (r#"{"id":9}"#, "1"),
             ("of another form", "1"),
         ] {
-            assert_eq!(read_by(report.as_bytes()).to_string(), reads, "{report}");
+            assert_eq!(supported_generation(report.as_bytes()).to_string(), generation, "{report}");
         }
     }
 
     #[test]
-    fn the_newest_word_of_each_observer_counts_once_every_member_has_told() {
+    fn newest_observer_report_limits_generation() {
         let [first, second, newest] = [Generation::FIRST, Generation::SECOND, Generation::NEWEST];
         let record = |name: &str| ObserverRecord { name: name.into(), ..ObserverRecord::default() };
         let state = State {
             generation: second,
             observers: Arc::new([(8, record("edge")), (9, record("far"))].into()),
-            ..knowing([2])
+            ..state_with_nodes([2])
         };
-        let heard = |settled, observers: &[(u64, (u64, Generation))]| {
-            Some(Heard { settled, observers: observers.iter().copied().collect() })
+        let reports = |settled, observers: &[(u64, (u64, Generation))]| {
+            Some(ObserverGenerations { settled, observers: observers.iter().copied().collect() })
         };
-        let all = || heard(true, &[(8, (5, newest)), (9, (5, newest))]);
-        let edge = |age_ms, reads| heard(true, &[(8, (age_ms, reads))]);
+        let all = || reports(true, &[(8, (5, newest)), (9, (5, newest))]);
+        let edge = |age_ms, generation| reports(true, &[(8, (age_ms, generation))]);
         let old = "observer edge runs an older version (format generation 2)";
         let silent = "n2 has not reported its observers yet";
-        type Case<'a> = (&'a str, [Option<Heard>; 2], Generation, &'a [&'a str]);
+        type Case<'a> = (&'a str, [Option<ObserverGenerations>; 2], Generation, &'a [&'a str]);
         let cases: [Case; 7] = [
-            ("none was heard", [heard(true, &[]), heard(true, &[])], newest, &[]),
-            ("all read it", [all(), heard(true, &[])], newest, &[]),
+            ("none was heard", [reports(true, &[]), reports(true, &[])], newest, &[]),
+            ("all read it", [all(), reports(true, &[])], newest, &[]),
             ("one was upgraded and moved on", [edge(60_000, second), all()], newest, &[]),
             ("one went back", [edge(5_000, second), edge(60_000, newest)], second, &[old]),
-            ("one was removed", [heard(true, &[(7, (5, first))]), all()], newest, &[]),
-            ("a member just started", [all(), heard(false, &[])], second, &[silent]),
+            ("one was removed", [reports(true, &[(7, (5, first))]), all()], newest, &[]),
+            ("a member just started", [all(), reports(false, &[])], second, &[silent]),
             ("a member is silent", [all(), None], second, &[silent]),
         ];
-        for (what, told, to, behind) in cases {
+        for (case, by_member, to, behind) in cases {
             let behind = behind.iter().map(|text| (*text).to_owned()).collect();
-            assert_eq!(judge(&(1..).zip(told).collect(), &state), (to, behind), "{what}");
+            assert_eq!(
+                common_generation(&(1..).zip(by_member).collect(), &state),
+                (to, behind),
+                "{case}"
+            );
         }
     }
 }

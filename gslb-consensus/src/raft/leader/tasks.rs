@@ -16,36 +16,36 @@ use gslb_state::safety::{Rule, SetRule};
 use gslb_state::{Command, Generation, NodeRecord, Reply, State};
 
 /// Interval between runs of the background tasks. A change of the state or the status triggers a run immediately.
-const ROUND: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long a node may be unresponsive before its health verdicts are discarded.
-const PROBING_NODE_SILENCE: Duration = Duration::from_secs(15);
+const PROBING_NODE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long a node may be unresponsive before its anycast routes count as withdrawn. Routers wait about as long.
-const ANNOUNCER_SILENCE: Duration = Duration::from_secs(5);
+const ANNOUNCER_TIMEOUT: Duration = Duration::from_secs(5);
 
-const OWN_COMMAND: Duration = Duration::from_secs(5);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Delay before a node retries after the update of its own record was refused.
-const REFUSED: Duration = Duration::from_secs(5);
+const REFUSED_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// Runs until the node shuts down. While another node is the leader, the task only maintains this node's own record.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut state = core.view.watch_state();
     let mut status = core.status.subscribe();
     let mut leads_since: Option<Instant> = None;
-    let mut looked = Instant::now();
+    let mut last_run = Instant::now();
     while !*core.closing.borrow() {
         // If this process was stalled, it could not receive responses in that time. Restart the timeouts instead of
         // blaming the other nodes.
-        if looked.elapsed() > PROBING_NODE_SILENCE / 2 {
+        if last_run.elapsed() > PROBING_NODE_TIMEOUT / 2 {
             leads_since = None;
         }
-        looked = Instant::now();
+        last_run = Instant::now();
         state.mark_unchanged();
         status.mark_unchanged();
         core.learn_addresses(&core.view.state());
-        core.time.learn(core.view.state().time_ms, Instant::now());
+        core.time.observe_cluster_time(core.view.state().time_ms, Instant::now());
         let metrics = core.metrics();
         match (&metrics, core.raft()) {
             (Some(metrics), Some(raft)) if metrics.state == ServerState::Leader => {
@@ -54,12 +54,12 @@ pub(crate) async fn run(core: Arc<Core>) {
                 core.record_itself().await;
                 core.record_site().await;
                 core.record_founders().await;
-                core.end_what_has_expired().await;
-                if since.elapsed() > PROBING_NODE_SILENCE + core.timers.election() {
+                core.expire_due_objects().await;
+                if since.elapsed() > PROBING_NODE_TIMEOUT + core.timers.election() {
                     core.drop_silent_probing_nodes(metrics).await;
                 }
-                if since.elapsed() > ANNOUNCER_SILENCE + core.timers.election() {
-                    core.note_silent_announcers().await;
+                if since.elapsed() > ANNOUNCER_TIMEOUT + core.timers.election() {
+                    core.expire_silent_announcers().await;
                 }
             }
             (Some(metrics), _) => {
@@ -71,7 +71,7 @@ pub(crate) async fn run(core: Arc<Core>) {
             }
             (None, _) => leads_since = None,
         }
-        let round = core.next_round();
+        let round = core.next_delay();
         tokio::select! {
             () = tokio::time::sleep(round) => {}
             _ = state.changed() => {}
@@ -98,10 +98,11 @@ impl Core {
     }
 
     /// Returns the delay until the next run, shortened if something expires before then.
-    fn next_round(&self) -> Duration {
+    fn next_delay(&self) -> Duration {
         match self.view.state().next_expiry() {
-            Some(at) => ROUND.min(Duration::from_millis(at.saturating_sub(self.now_ms()).max(10))),
-            None => ROUND,
+            Some(expiry_ms) => POLL_INTERVAL
+                .min(Duration::from_millis(expiry_ms.saturating_sub(self.now_ms()).max(10))),
+            None => POLL_INTERVAL,
         }
     }
 
@@ -119,20 +120,20 @@ impl Core {
             let actor = self.actor();
             // Set the default rules before recording the first node. A cluster with nodes counts as started and keeps
             // its existing rules.
-            if state.nodes.is_empty() && !self.begin_with_rules(&state, &actor).await {
+            if state.nodes.is_empty() && !self.add_default_rules(&state, &actor).await {
                 return;
             }
-            if !self.command(Command::PutNode(PutNode { id, record: own }), &actor).await {
+            if !self.propose_internal(Command::PutNode(PutNode { id, record: own }), &actor).await {
                 // The cause, such as a name that another node uses, is unlikely to go away soon, so wait before
                 // retrying.
-                self.rest(REFUSED).await;
+                self.sleep_unless_closed(REFUSED_RETRY_DELAY).await;
             }
         }
     }
 
     /// Adds the default safety rule to a new cluster. The rule keeps scripts from removing names that clients still
     /// use.
-    async fn begin_with_rules(self: &Arc<Self>, state: &State, actor: &str) -> bool {
+    async fn add_default_rules(self: &Arc<Self>, state: &State, actor: &str) -> bool {
         let rule = Rule::MaxRemoval;
         let name = rule.to_string();
         if state.rules.contains_key(&name) {
@@ -140,17 +141,17 @@ impl Core {
         }
         let reason = "every new cluster begins with it".to_owned();
         let set = SetRule { name, rule: Some(rule), reason };
-        self.command(Command::SetRule(set), actor).await
+        self.propose_internal(Command::SetRule(set), actor).await
     }
 
     /// Records this node's site if it differs from the state and all members support the command.
     async fn record_site(self: &Arc<Self>) {
         let (state, node) = (self.view.state(), self.identity.node_id);
         let known = state.sites.get(&node).map_or("", String::as_str);
-        let may = state.nodes.contains_key(&node) && state.generation > Generation::FIRST;
-        if may && known != self.site {
+        let can_record = state.nodes.contains_key(&node) && state.generation > Generation::FIRST;
+        if can_record && known != self.site {
             let set = SetSite { node, site: self.site.clone() };
-            self.command(Command::SetSite(set), &self.actor()).await;
+            self.propose_internal(Command::SetSite(set), &self.actor()).await;
         }
     }
 
@@ -166,16 +167,16 @@ impl Core {
                 let (name, raft) = (founder.name.clone(), founder.raft.clone());
                 let record = NodeRecord { name, raft, api: founder.api.clone() };
                 let put = Command::PutNode(PutNode { id: founder.id, record });
-                self.command(put, &self.actor()).await;
+                self.propose_internal(put, &self.actor()).await;
             }
         }
     }
 
     /// Advances cluster time in the state if an override or another timed object has expired.
-    async fn end_what_has_expired(self: &Arc<Self>) {
+    async fn expire_due_objects(self: &Arc<Self>) {
         let state = self.view.state();
-        if state.next_expiry().is_some_and(|at| at <= self.now_ms()) {
-            self.command(Command::PassTime(PassTime {}), "leader").await;
+        if state.next_expiry().is_some_and(|expiry_ms| expiry_ms <= self.now_ms()) {
+            self.propose_internal(Command::PassTime(PassTime {}), "leader").await;
         }
     }
 
@@ -188,42 +189,49 @@ impl Core {
             if !probing_node.live || *node == metrics.id {
                 continue;
             }
-            if Self::silence(metrics, *node).is_some_and(|age| age < PROBING_NODE_SILENCE) {
+            if Self::time_since_response(metrics, *node)
+                .is_some_and(|age| age < PROBING_NODE_TIMEOUT)
+            {
                 continue;
             }
             let (node, incarnation, seq) = (*node, probing_node.incarnation, probing_node.seq);
             let expire = ExpireProbingNode { node, incarnation, seq };
             // Do not forward the command. This node may have been deposed, which would explain the missing responses.
             let (command, origin) = (Command::ExpireProbingNode(expire), Origin::new("leader"));
-            if let Err(error) = self.propose_as_leader(command, origin, OWN_COMMAND).await {
+            if let Err(error) = self.propose_as_leader(command, origin, COMMAND_TIMEOUT).await {
                 return tracing::debug!(node, %error, "cannot expire the probe results of an unreachable node");
             }
         }
     }
 
-    async fn note_silent_announcers(self: &Arc<Self>) {
+    async fn expire_silent_announcers(self: &Arc<Self>) {
         let state = self.view.state();
-        for (node, of) in &state.anycast.announcers {
+        for (node, announcer) in &state.anycast.announcers {
             // Reread the metrics for each node, because the previous command may have taken a while.
             let Some(metrics) = self.metrics() else { return };
-            let silence = Self::silence(&metrics, *node);
-            let is_heard = silence.is_some_and(|age| age < ANNOUNCER_SILENCE);
-            let is_heard = is_heard || state.observers.contains_key(node);
-            if of.condition == Condition::Gone || *node == metrics.id || is_heard {
+            let silence = Self::time_since_response(&metrics, *node);
+            let is_alive = silence.is_some_and(|age| age < ANNOUNCER_TIMEOUT);
+            let is_alive = is_alive || state.observers.contains_key(node);
+            if announcer.condition == Condition::Gone || *node == metrics.id || is_alive {
                 continue;
             }
-            let (node, site, condition) = (*node, of.site.clone(), Condition::Gone);
+            let (node, site, condition) = (*node, announcer.site.clone(), Condition::Gone);
             let report = Command::ReportAnnouncer(ReportAnnouncer { node, site, condition });
-            if self.propose_as_leader(report, Origin::new("leader"), OWN_COMMAND).await.is_err() {
+            if self.propose_as_leader(report, Origin::new("leader"), COMMAND_TIMEOUT).await.is_err()
+            {
                 return;
             }
         }
     }
 
     /// Proposes an internal command. Returns whether the command is known to have been applied.
-    pub(in crate::raft) async fn command(self: &Arc<Self>, command: Command, actor: &str) -> bool {
+    pub(in crate::raft) async fn propose_internal(
+        self: &Arc<Self>,
+        command: Command,
+        actor: &str,
+    ) -> bool {
         let what = command.summary();
-        match self.propose(command, Origin::new(actor), OWN_COMMAND).await {
+        match self.propose(command, Origin::new(actor), COMMAND_TIMEOUT).await {
             Ok(Reply::Done { .. }) => true,
             Ok(Reply::Refused { message, .. }) => {
                 tracing::warn!(what, message, "an internal command was refused");

@@ -11,7 +11,7 @@ use std::cmp::Reverse;
 use futures::future::join_all;
 use reqwest::StatusCode;
 
-use super::membership_steps::{Sight, has_caught_up, may_lead};
+use super::membership_steps::{Liveness, has_caught_up, may_lead};
 use crate::raft::core::{Core, Metrics};
 use gslb_state::nodes::{Space, SpaceLevel};
 
@@ -24,11 +24,11 @@ struct TransferTarget {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::raft) enum Aside {
+pub(in crate::raft) enum TransferReason {
     /// This node is shutting down or must not remain leader. Any eligible voter may take over.
-    Leaves,
+    Leaving,
     /// This node is short of disk space. Only a voter with more space may take over.
-    Short,
+    LowDiskSpace,
 }
 
 impl Core {
@@ -36,31 +36,32 @@ impl Core {
     pub(in crate::raft) async fn best_transfer_target(
         &self,
         metrics: &Metrics,
-        why: Aside,
+        reason: TransferReason,
     ) -> Option<u64> {
         let state = self.view.state();
-        let sight = Sight { alive: self.alive(metrics), ..Sight::default() };
+        let liveness = Liveness { alive: self.alive(metrics), ..Liveness::default() };
         let matched = |id: u64| metrics.replication.as_ref().and_then(|all| *all.get(&id)?);
         let others = metrics.membership_config.voter_ids();
-        let others = others.filter(|id| may_lead(&state, &sight, metrics.id, *id));
+        let others = others.filter(|id| may_lead(&state, &liveness, metrics.id, *id));
         // Skip voters that have not responded recently, because querying them would only waste time.
-        let heard = others.filter(|id| {
-            Self::silence(metrics, *id).is_some_and(|age| age < self.timers.heartbeat() * 2)
+        let responsive = others.filter(|id| {
+            Self::time_since_response(metrics, *id)
+                .is_some_and(|age| age < self.timers.heartbeat() * 2)
         });
-        let ask = async |id: u64| {
-            let level = self.ask_space(id).await?;
+        let query = async |id: u64| {
+            let level = self.query_space_level(id).await?;
             let matched = matched(id).map(|log_id| log_id.index);
             Some(TransferTarget { id, level, caught_up: has_caught_up(id, metrics), matched })
         };
-        let heard: Vec<u64> = heard.collect();
-        let asked = heard.iter().map(|id| ask(*id));
-        let targets: Vec<TransferTarget> = join_all(asked).await.into_iter().flatten().collect();
-        choose(&targets, why)
+        let responsive: Vec<u64> = responsive.collect();
+        let queries = responsive.iter().map(|id| query(*id));
+        let targets: Vec<TransferTarget> = join_all(queries).await.into_iter().flatten().collect();
+        choose(&targets, reason)
     }
 
     /// Returns another node's disk space level, or `None` if the node does not respond.
-    pub(in crate::raft) async fn ask_space(&self, id: u64) -> Option<SpaceLevel> {
-        match self.ask(id, "/cluster/v1/space").await? {
+    pub(in crate::raft) async fn query_space_level(&self, id: u64) -> Option<SpaceLevel> {
+        match self.query_member(id, "/cluster/v1/space").await? {
             (StatusCode::OK, body) => {
                 serde_json::from_slice::<Space>(&body).ok().map(|space| space.level)
             }
@@ -72,9 +73,9 @@ impl Core {
 
 /// Returns the target with the best disk space level, breaking ties by the longest log. Targets that have not caught up
 /// are excluded, because openraft accepts no writes until the transfer completes.
-fn choose(targets: &[TransferTarget], why: Aside) -> Option<u64> {
+fn choose(targets: &[TransferTarget], reason: TransferReason) -> Option<u64> {
     let has_room = |next_leader: &&TransferTarget| {
-        why == Aside::Leaves || next_leader.level < SpaceLevel::Short
+        reason == TransferReason::Leaving || next_leader.level < SpaceLevel::Short
     };
     let fits = |next_leader: &&TransferTarget| next_leader.caught_up && has_room(next_leader);
     let order = |next_leader: &&TransferTarget| (next_leader.level, Reverse(next_leader.matched));
@@ -87,10 +88,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn free_disk_counts_before_the_log_and_a_node_short_of_disk_only_takes_over_from_one_that_leaves()
-     {
+    fn target_is_chosen_by_disk_space_then_log() {
         let next_leader =
-            |id, level, at| TransferTarget { id, level, caught_up: true, matched: Some(at) };
+            |id, level, index| TransferTarget { id, level, caught_up: true, matched: Some(index) };
         let roomy = next_leader(2, Roomy, 90);
         let behind = TransferTarget { caught_up: false, ..next_leader(2, Roomy, 99) };
         type Case<'a> = (&'a str, &'a [TransferTarget], Option<u64>, Option<u64>);
@@ -115,9 +115,9 @@ mod tests {
             ("the farthest", &[roomy, next_leader(3, Roomy, 91)], Some(3), Some(3)),
             ("all are short", &[next_leader(2, Short, 9), next_leader(3, Full, 9)], None, Some(2)),
         ];
-        for (what, targets, if_short, if_leaving) in cases {
-            assert_eq!(choose(targets, Aside::Short), if_short, "{what}");
-            assert_eq!(choose(targets, Aside::Leaves), if_leaving, "{what}");
+        for (case, targets, if_short, if_leaving) in cases {
+            assert_eq!(choose(targets, TransferReason::LowDiskSpace), if_short, "{case}");
+            assert_eq!(choose(targets, TransferReason::Leaving), if_leaving, "{case}");
         }
     }
 }

@@ -17,7 +17,7 @@ pub struct WallClock {
     read: Arc<dyn Fn() -> u64 + Send + Sync>,
     voters: Arc<watch::Sender<Option<Reading>>>,
     /// Requests an immediate reading of the voters' clocks.
-    asked: Arc<Notify>,
+    reading_requested: Arc<Notify>,
 }
 
 /// The voters' time and the local time at one instant, in ms since the Unix epoch.
@@ -30,15 +30,15 @@ pub struct Reading {
 
 impl WallClock {
     pub fn system() -> Self {
-        Self::of(|| {
+        Self::from_fn(|| {
             let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
             ms(since)
         })
     }
 
     /// Creates a clock that reads the time from a function, for tests.
-    pub fn of(read: impl Fn() -> u64 + Send + Sync + 'static) -> Self {
-        Self { read: Arc::new(read), voters: Arc::default(), asked: Arc::default() }
+    pub fn from_fn(read: impl Fn() -> u64 + Send + Sync + 'static) -> Self {
+        Self { read: Arc::new(read), voters: Arc::default(), reading_requested: Arc::default() }
     }
 
     pub(in crate::raft) fn ms(&self) -> u64 {
@@ -52,37 +52,40 @@ impl WallClock {
 
     /// Returns the time according to the majority of the voters, or `None` until their clocks have been read.
     pub fn confirmed_ms(&self) -> Option<u64> {
-        self.voters.borrow().map(|of| of.voters_ms.saturating_add(ms(of.at.elapsed())))
+        self.voters
+            .borrow()
+            .map(|reading| reading.voters_ms.saturating_add(ms(reading.at.elapsed())))
     }
 
     /// Converts a time on the voters' clocks to the local clock, assuming that the local clock is not stepped in the
     /// meantime.
     pub fn own_ms(&self, voters_ms: u64) -> u64 {
         let known = *self.voters.borrow();
-        known.map_or(voters_ms, |of| {
-            voters_ms.saturating_add(of.own_ms).saturating_sub(of.voters_ms)
+        known.map_or(voters_ms, |reading| {
+            voters_ms.saturating_add(reading.own_ms).saturating_sub(reading.voters_ms)
         })
     }
 
     /// Discards the voters' time if the machine was suspended or the local clock was stepped, because the elapsed time
     /// is then unknown. In that case, requests a new reading and returns `true`.
-    pub fn forget_if_set(&self) -> bool {
+    pub fn invalidate_if_stepped(&self) -> bool {
         let own_ms = self.ms();
-        let is_set = |of: &Reading| has_jumped(of.own_ms, of.at.elapsed(), own_ms);
-        let is_set = self.voters.borrow().as_ref().is_some_and(is_set);
-        if is_set {
+        let was_stepped =
+            |reading: &Reading| has_jumped(reading.own_ms, reading.at.elapsed(), own_ms);
+        let was_stepped = self.voters.borrow().as_ref().is_some_and(was_stepped);
+        if was_stepped {
             // Do not notify subscribers, because a new reading follows shortly.
             self.voters.send_if_modified(|known| {
                 *known = None;
                 false
             });
-            self.asked.notify_one();
+            self.reading_requested.notify_one();
         }
-        is_set
+        was_stepped
     }
 
-    pub(super) async fn asked(&self) {
-        self.asked.notified().await;
+    pub(super) async fn wait_for_reading_request(&self) {
+        self.reading_requested.notified().await;
     }
 
     /// Returns a receiver that is notified when the voters' clocks are first read, and whenever they differ from the

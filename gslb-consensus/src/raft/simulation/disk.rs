@@ -16,7 +16,7 @@ pub trait Disk: Debug + Send + Sync {
     }
 
     /// Fills `out` with the bytes at `offset`. The whole range must exist.
-    fn read(&self, at: u64, out: &mut [u8]) -> io::Result<()>;
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()>;
 
     /// Resizes the disk to `len` bytes. New bytes are zero.
     fn set_len(&self, len: u64) -> io::Result<()>;
@@ -24,7 +24,7 @@ pub trait Disk: Debug + Send + Sync {
     /// Makes all previous writes survive a power loss.
     fn sync(&self) -> io::Result<()>;
 
-    fn write(&self, at: u64, bytes: &[u8]) -> io::Result<()>;
+    fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()>;
 
     /// Returns the simulated duration of the next commit.
     fn delay(&self) -> Duration;

@@ -8,7 +8,7 @@ use gslb_state::State;
 /// Corrupts a node's replicated state, to test that a simulation's invariant checks detect the corruption.
 pub trait FaultInjector: Send + Sync {
     /// Modifies the state that a node has just reached by applying a log entry or following the feed.
-    fn spoil(&self, state: &mut State);
+    fn corrupt(&self, state: &mut State);
 }
 
 /// Makes the leader change the voter set without checking that the remaining voters are reachable.

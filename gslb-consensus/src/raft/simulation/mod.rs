@@ -23,9 +23,11 @@ mod start;
 
 pub use disk::Disk;
 pub use fault_injector::{FaultInjector, force_voters};
-pub use post::{Answer, Answering, Call, Lost, Opening, Pieces, Post, Routes};
-pub use sight::{Line, Sight, look};
+pub use post::{
+    Call, CallFuture, CallResult, DeliveryError, OpenFuture, ResponseStream, Routes, Transport,
+};
+pub use sight::{EntrySummary, RaftObservation, observe_raft};
 pub use start::{World, crash, start};
 
 pub(super) use disk::Backend;
-pub(super) use post::bring;
+pub(super) use post::deliver_request;

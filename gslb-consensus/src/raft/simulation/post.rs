@@ -15,7 +15,7 @@ use futures::stream::BoxStream;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 
-use crate::follow::Caller;
+use crate::follow::SimulatedUpstream;
 use crate::raft::transport::client::{Callee, DATA_HEADER, Lane};
 use gslb_identity::{Peer, node_of_host};
 
@@ -35,27 +35,27 @@ pub struct Call {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Lost {
+pub enum DeliveryError {
     Unreachable,
     /// The connection broke. The request may have arrived.
     Broken,
 }
 
-pub type Answer = Result<(StatusCode, Bytes), Lost>;
+pub type CallResult = Result<(StatusCode, Bytes), DeliveryError>;
 
-pub type Answering = BoxFuture<'static, Answer>;
+pub type CallFuture = BoxFuture<'static, CallResult>;
 
 /// A streaming response body, which continues until either side closes it.
-pub type Pieces = BoxStream<'static, Result<Bytes, Lost>>;
+pub type ResponseStream = BoxStream<'static, Result<Bytes, DeliveryError>>;
 
-pub type Opening = BoxFuture<'static, Result<(StatusCode, Pieces), Lost>>;
+pub type OpenFuture = BoxFuture<'static, Result<(StatusCode, ResponseStream), DeliveryError>>;
 
-pub trait Post: Send + Sync {
+pub trait Transport: Send + Sync {
     /// Delivers a request and returns its response. The caller waits for at most `ttl`.
-    fn bring(&self, call: Call) -> Answering;
+    fn send_call(&self, call: Call) -> CallFuture;
 
     /// Delivers a request and returns its response as a stream.
-    fn open(&self, call: Call) -> Opening;
+    fn open(&self, call: Call) -> OpenFuture;
 }
 
 #[derive(Clone)]
@@ -63,45 +63,49 @@ pub struct Routes(pub(super) Router);
 
 impl Routes {
     /// Passes a request to the node, as its listener does after authenticating the sender.
-    pub async fn answer(&self, from: u64, call: Call) -> Answer {
-        let answered = self.call(from, call).await?;
-        let status = answered.status();
-        let body = axum::body::to_bytes(answered.into_body(), usize::MAX).await;
-        body.map(|body| (status, body)).map_err(|_| Lost::Broken)
+    pub async fn answer(&self, from: u64, call: Call) -> CallResult {
+        let response = self.call(from, call).await?;
+        let status = response.status();
+        let body = axum::body::to_bytes(response.into_body(), usize::MAX).await;
+        body.map(|body| (status, body)).map_err(|_| DeliveryError::Broken)
     }
 
     /// Like `answer`, but returns the response body as a stream.
-    pub async fn open(&self, from: u64, call: Call) -> Result<(StatusCode, Pieces), Lost> {
-        let answered = self.call(from, call).await?;
-        let status = answered.status();
-        let body = answered.into_body().into_data_stream();
-        Ok((status, body.map(|piece| piece.map_err(|_| Lost::Broken)).boxed()))
+    pub async fn open(
+        &self,
+        from: u64,
+        call: Call,
+    ) -> Result<(StatusCode, ResponseStream), DeliveryError> {
+        let response = self.call(from, call).await?;
+        let status = response.status();
+        let body = response.into_body().into_data_stream();
+        Ok((status, body.map(|piece| piece.map_err(|_| DeliveryError::Broken)).boxed()))
     }
 
-    async fn call(&self, from: u64, call: Call) -> Result<Response, Lost> {
+    async fn call(&self, from: u64, call: Call) -> Result<Response, DeliveryError> {
         let from = if call.from_observer { Peer::Observer(from) } else { Peer::Node(from) };
         let mut request = Request::builder().method(call.method).uri(call.path);
         if !call.data_uuid.is_empty() {
             request = request.header(DATA_HEADER, call.data_uuid);
         }
         let request = request.extension(from).body(Body::from(call.body));
-        let request = request.map_err(|_| Lost::Unreachable)?;
+        let request = request.map_err(|_| DeliveryError::Unreachable)?;
         match TowerToHyperService::new(self.0.clone()).call(request).await {
-            Ok(answered) => Ok(answered),
+            Ok(response) => Ok(response),
             Err(never) => match never {},
         }
     }
 }
 
-pub(in crate::raft) async fn bring(
-    post: &Arc<dyn Post>,
+pub(in crate::raft) async fn deliver_request(
+    transport: &Arc<dyn Transport>,
     lane: Lane,
     method: Method,
     path: &str,
     Callee { node: to, data_uuid }: Callee<'_>,
     body: reqwest::Body,
     ttl: Duration,
-) -> Answer {
+) -> CallResult {
     let body = axum::body::to_bytes(Body::new(body), usize::MAX).await;
     let call = Call {
         to,
@@ -110,25 +114,25 @@ pub(in crate::raft) async fn bring(
         path: path.to_owned(),
         from_observer: false,
         data_uuid: data_uuid.to_owned(),
-        body: body.map_err(|_| Lost::Unreachable)?,
+        body: body.map_err(|_| DeliveryError::Unreachable)?,
         ttl,
     };
-    post.bring(call).await
+    transport.send_call(call).await
 }
 
-pub(in crate::raft) struct Feeds(pub(super) Arc<dyn Post>);
+pub(in crate::raft) struct SimulatedFeed(pub(super) Arc<dyn Transport>);
 
-impl Caller for Feeds {
+impl SimulatedUpstream for SimulatedFeed {
     fn call(
         &self,
-        at: &str,
+        upstream: &str,
         method: Method,
         path: &str,
         body: Bytes,
     ) -> BoxFuture<'static, Result<reqwest::Response, String>> {
-        let Some(to) = node_of_host(at) else {
-            let why = format!("there is no {at} in the simulation");
-            return Box::pin(std::future::ready(Err(why)));
+        let Some(to) = node_of_host(upstream) else {
+            let reason = format!("there is no {upstream} in the simulation");
+            return Box::pin(std::future::ready(Err(reason)));
         };
         let path = path.to_owned();
         let (data_uuid, ttl) = (String::new(), Duration::MAX);
@@ -136,9 +140,10 @@ impl Caller for Feeds {
             Call { to, urgent: false, method, path, from_observer: true, data_uuid, body, ttl };
         let opening = self.0.open(call);
         Box::pin(async move {
-            let lost = |lost: Lost| format!("{lost:?}");
+            let lost = |lost: DeliveryError| format!("{lost:?}");
             let (status, pieces) = opening.await.map_err(lost)?;
-            let pieces = pieces.map(move |piece| piece.map_err(|why| io::Error::other(lost(why))));
+            let pieces =
+                pieces.map(move |piece| piece.map_err(|reason| io::Error::other(lost(reason))));
             let mut answer = Response::new(reqwest::Body::wrap_stream(pieces));
             *answer.status_mut() = status;
             Ok(answer.into())

@@ -8,17 +8,17 @@ use tokio::sync::watch;
 
 use super::disk::Disk;
 use super::fault_injector::FaultInjector;
-use super::post::{Feeds, Post, Routes};
-use crate::follow::Caller;
+use super::post::{Routes, SimulatedFeed, Transport};
+use crate::follow::SimulatedUpstream;
 use crate::raft::cluster::{Cluster, ClusterConfig, Owner};
-use crate::raft::disk::log::Folder;
+use crate::raft::disk::log::DataDir;
 use crate::raft::errors::StartError;
 use crate::raft::start::{new_core, start_tasks};
 use crate::raft::transport::routes;
 
 pub struct World {
     /// The simulated network that delivers the node's requests to other nodes.
-    pub post: Arc<dyn Post>,
+    pub post: Arc<dyn Transport>,
     /// The simulated disk that holds the node's log. Snapshots, `data.toml` and the lock file are still real files in
     /// the data directory.
     pub disk: Arc<dyn Disk>,
@@ -30,8 +30,8 @@ pub struct World {
 
 impl World {
     /// Returns the simulated network in the form that an observer uses to reach upstream nodes.
-    pub(in crate::raft) fn caller(&self) -> Arc<dyn Caller> {
-        Arc::new(Feeds(Arc::clone(&self.post)))
+    pub(in crate::raft) fn upstream(&self) -> Arc<dyn SimulatedUpstream> {
+        Arc::new(SimulatedFeed(Arc::clone(&self.post)))
     }
 }
 
@@ -39,11 +39,11 @@ impl World {
 ///
 /// The simulated network delivers other nodes' requests to the returned routes.
 pub async fn start(config: ClusterConfig, world: World) -> Result<(Cluster, Routes), StartError> {
-    let folder =
-        Folder::open(&config.data_dir, &config.identity)?.with_disk(Arc::clone(&world.disk));
-    let core = Arc::new(new_core(&config, &folder, Handle::current(), Some(world))?);
+    let data_dir =
+        DataDir::open(&config.data_dir, &config.identity)?.with_disk(Arc::clone(&world.disk));
+    let core = Arc::new(new_core(&config, &data_dir, Handle::current(), Some(world))?);
     let routes = Routes(routes::router(Arc::clone(&core), config.extra));
-    let mut running = start_tasks(&core, folder).await?;
+    let mut running = start_tasks(&core, data_dir).await?;
     let (done, closed) = watch::channel(false);
     let closing = core.closing.clone();
     tokio::spawn(async move {

@@ -10,16 +10,16 @@ use gslb_identity::node_of_host;
 
 /// The `host:port` of the Raft listener of each known node.
 #[derive(Debug, Default)]
-pub(crate) struct AddressBook(RwLock<BTreeMap<u64, Place>>);
+pub(crate) struct AddressBook(RwLock<BTreeMap<u64, NodeAddress>>);
 
 #[derive(Debug)]
-struct Place {
+struct NodeAddress {
     recorded: String,
     /// The address at which the node was found instead of its recorded address. Cleared when a new address is recorded.
     found: Option<String>,
 }
 
-impl Place {
+impl NodeAddress {
     fn new(recorded: &str) -> Self {
         Self { recorded: recorded.to_owned(), found: None }
     }
@@ -29,7 +29,7 @@ impl AddressBook {
     pub(crate) fn set(&self, id: u64, address: &str) {
         let mut book = self.0.write().ignore_poison();
         if book.get(&id).is_none_or(|known| known.recorded != address) {
-            book.insert(id, Place::new(address));
+            book.insert(id, NodeAddress::new(address));
         }
     }
 
@@ -37,21 +37,21 @@ impl AddressBook {
     /// discovered move.
     pub(crate) fn set_found(&self, id: u64, recorded: &str, address: &str) -> bool {
         let found = (address != recorded).then(|| address.to_owned());
-        let place = Place { found: found.clone(), ..Place::new(recorded) };
+        let entry = NodeAddress { found: found.clone(), ..NodeAddress::new(recorded) };
         let mut book = self.0.write().ignore_poison();
-        let before = book.insert(id, place).and_then(|before| before.found);
+        let before = book.insert(id, entry).and_then(|before| before.found);
         found.is_some() && found != before
     }
 
     pub(crate) fn set_if_unknown(&self, id: u64, address: &str) {
         let mut book = self.0.write().ignore_poison();
-        book.entry(id).or_insert_with(|| Place::new(address));
+        book.entry(id).or_insert_with(|| NodeAddress::new(address));
     }
 
     /// Returns a node's possible addresses, most likely first.
     fn get(&self, id: u64) -> Vec<String> {
         let book = self.0.read().ignore_poison();
-        let Some(Place { recorded, found }) = book.get(&id) else { return Vec::new() };
+        let Some(NodeAddress { recorded, found }) = book.get(&id) else { return Vec::new() };
         // Include the recorded address too, because the node may have moved back.
         found.iter().chain([recorded]).cloned().collect()
     }
@@ -60,11 +60,11 @@ impl AddressBook {
 impl Resolve for AddressBook {
     fn resolve(&self, name: Name) -> Resolving {
         let host = name.as_str().to_owned();
-        let places = node_of_host(&host).map_or_else(Vec::new, |id| self.get(id));
+        let candidates = node_of_host(&host).map_or_else(Vec::new, |id| self.get(id));
         Box::pin(async move {
             let (mut found, mut failed) = (Vec::new(), format!("unknown address: {host}").into());
-            for place in places {
-                match tokio::net::lookup_host(place).await {
+            for candidate in candidates {
+                match tokio::net::lookup_host(candidate).await {
                     Ok(addresses) => found.extend(addresses),
                     Err(error) => failed = error.into(),
                 }
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_called_where_it_was_found_until_a_new_address_is_recorded() {
+    fn found_address_is_used_until_new_one_is_recorded() {
         let book = AddressBook::default();
         book.set(2, "a:1");
         assert!(book.set_found(2, "a:1", "a:9") && !book.set_found(2, "a:1", "a:9"));

@@ -12,10 +12,10 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use super::address_book::AddressBook;
-use crate::dial::{self, CurrentClients, Patience, with_causes};
-use crate::raft::simulation::{Lost, Post, bring};
+use crate::dial::{self, ConnectionTimeouts, CurrentClients, with_causes};
+use crate::raft::simulation::{DeliveryError, Transport, deliver_request};
 use crate::raft::timers::Timers;
-use gslb_identity::{Identity, IdentityError, NodeTls, tls_trouble};
+use gslb_identity::{Identity, IdentityError, NodeTls, explain_tls_error};
 
 /// The request header that carries the data directory UUID that the receiver must have.
 pub(crate) const DATA_HEADER: &str = "x-gslb-data";
@@ -33,10 +33,10 @@ pub(crate) enum Lane {
 
 /// Extra keep-alive timeout on the log connection, where the reply may be queued behind data. HTTP/2 has at most 1 MiB
 /// of a body in flight, and the timeouts for log entries assume at least 1 MB/s.
-const LOG_AHEAD: Duration = Duration::from_secs(2);
+const LOG_QUEUE_DELAY: Duration = Duration::from_secs(2);
 
 /// Extra keep-alive timeout on the snapshot connection, which may be as slow as 64 KiB/s.
-const SNAPSHOT_AHEAD: Duration = Duration::from_secs(20);
+const SNAPSHOT_QUEUE_DELAY: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum CallError {
@@ -55,11 +55,11 @@ pub(crate) enum CallError {
 impl fmt::Display for CallError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unreachable(why) => write!(f, "unreachable: {why}"),
-            Self::Refused(why) => write!(f, "connection refused: {why}"),
-            Self::Distrusted(why) => write!(f, "certificate problem: {why}"),
-            Self::Broken(why) => write!(f, "cut off: {why}"),
-            Self::Timeout(why) => write!(f, "timed out: {why}"),
+            Self::Unreachable(reason) => write!(f, "unreachable: {reason}"),
+            Self::Refused(reason) => write!(f, "connection refused: {reason}"),
+            Self::Distrusted(reason) => write!(f, "certificate problem: {reason}"),
+            Self::Broken(reason) => write!(f, "cut off: {reason}"),
+            Self::Timeout(reason) => write!(f, "timed out: {reason}"),
         }
     }
 }
@@ -68,7 +68,7 @@ impl std::error::Error for CallError {}
 
 pub(crate) enum Messenger {
     Http(Box<Clients>),
-    Simulated(Arc<dyn Post>),
+    Simulated(Arc<dyn Transport>),
 }
 
 pub(crate) struct Clients {
@@ -86,23 +86,28 @@ struct Lanes {
 impl Lanes {
     fn new(
         tls: &NodeTls,
-        book: &Arc<AddressBook>,
-        patience: Duration,
+        addresses: &Arc<AddressBook>,
+        base_timeout: Duration,
     ) -> Result<Self, IdentityError> {
-        let client = |busy: Duration| -> Result<Client, IdentityError> {
-            let (connect, keep_alive, answer) = (patience, patience, patience + busy);
-            dial::builder(tls, Arc::clone(book), Patience { connect, keep_alive, answer })?
-                .build()
-                .map_err(|error| IdentityError::Crypto(with_causes(&error)))
+        let client = |queue_delay: Duration| -> Result<Client, IdentityError> {
+            let (connect, keep_alive, keep_alive_reply) =
+                (base_timeout, base_timeout, base_timeout + queue_delay);
+            dial::builder(
+                tls,
+                Arc::clone(addresses),
+                ConnectionTimeouts { connect, keep_alive, keep_alive_reply },
+            )?
+            .build()
+            .map_err(|error| IdentityError::Crypto(with_causes(&error)))
         };
         Ok(Self {
             urgent: client(Duration::ZERO)?,
-            log: client(LOG_AHEAD)?,
-            snapshot: client(SNAPSHOT_AHEAD)?,
+            log: client(LOG_QUEUE_DELAY)?,
+            snapshot: client(SNAPSHOT_QUEUE_DELAY)?,
         })
     }
 
-    fn of(&self, lane: Lane) -> &Client {
+    fn client(&self, lane: Lane) -> &Client {
         match lane {
             Lane::Urgent => &self.urgent,
             Lane::Log => &self.log,
@@ -127,12 +132,12 @@ impl From<u64> for Callee<'static> {
 impl Messenger {
     pub(crate) fn new(
         identity: &Arc<Identity>,
-        book: &Arc<AddressBook>,
+        addresses: &Arc<AddressBook>,
         timers: Timers,
     ) -> Result<Self, IdentityError> {
-        let (book, patience) = (Arc::clone(book), timers.election());
-        let make = move |tls: &NodeTls| Lanes::new(tls, &book, patience);
-        let lanes = CurrentClients::new(identity, Box::new(make))?;
+        let (addresses, base_timeout) = (Arc::clone(addresses), timers.election());
+        let factory = move |tls: &NodeTls| Lanes::new(tls, &addresses, base_timeout);
+        let lanes = CurrentClients::new(identity, Box::new(factory))?;
         Ok(Self::Http(Box::new(Clients { identity: Arc::clone(identity), lanes })))
     }
 
@@ -150,12 +155,12 @@ impl Messenger {
         let (status, body) = match self {
             Self::Http(clients) => clients.call(lane, method, path, to, body, ttl).await?,
             Self::Simulated(post) => {
-                match timeout(ttl, bring(post, lane, method, path, to, body, ttl)).await {
+                match timeout(ttl, deliver_request(post, lane, method, path, to, body, ttl)).await {
                     Ok(Ok(answer)) => answer,
-                    Ok(Err(Lost::Unreachable)) => {
+                    Ok(Err(DeliveryError::Unreachable)) => {
                         return Err(CallError::Unreachable("no way there".to_owned()));
                     }
-                    Ok(Err(Lost::Broken)) => {
+                    Ok(Err(DeliveryError::Broken)) => {
                         return Err(CallError::Broken("no way back".to_owned()));
                     }
                     Err(late) => return Err(CallError::Timeout(late.to_string())),
@@ -163,8 +168,8 @@ impl Messenger {
             }
         };
         if matches!(status, StatusCode::MISDIRECTED_REQUEST | StatusCode::SERVICE_UNAVAILABLE) {
-            let why = String::from_utf8_lossy(&body).into_owned();
-            return Err(CallError::Unreachable(format!("{status}: {why}")));
+            let reason = String::from_utf8_lossy(&body).into_owned();
+            return Err(CallError::Unreachable(format!("{status}: {reason}")));
         }
         Ok((status, body))
     }
@@ -173,12 +178,12 @@ impl Messenger {
     /// and no request is sent.
     pub(crate) async fn answers_at(&self, node: u64, address: &str, within: Duration) -> bool {
         let Self::Http(clients) = self else { return false };
-        matches!(timeout(within, clients.shake_hands(node, address)).await, Ok(Ok(())))
+        matches!(timeout(within, clients.tls_handshake(node, address)).await, Ok(Ok(())))
     }
 }
 
 impl Clients {
-    async fn shake_hands(
+    async fn tls_handshake(
         &self,
         node: u64,
         address: &str,
@@ -201,34 +206,34 @@ impl Clients {
     ) -> Result<(StatusCode, Bytes), CallError> {
         let url = format!("https://{}{path}", self.identity.host_of(node));
         let mut request =
-            self.lanes.get(|of| of.of(lane)).request(method, url).body(body).timeout(ttl);
+            self.lanes.get(|lanes| lanes.client(lane)).request(method, url).body(body).timeout(ttl);
         if !data_uuid.is_empty() {
             request = request.header(DATA_HEADER, data_uuid);
         }
-        let response = request.send().await.map_err(|error| sort(&error))?;
+        let response = request.send().await.map_err(|error| classify_error(&error))?;
         let status = response.status();
-        Ok((status, response.bytes().await.map_err(|error| sort(&error))?))
+        Ok((status, response.bytes().await.map_err(|error| classify_error(&error))?))
     }
 }
 
 /// Classifies a request error, distinguishing requests that never arrived from requests with an unknown outcome.
-fn sort(error: &reqwest::Error) -> CallError {
-    let why = with_causes(error);
+fn classify_error(error: &reqwest::Error) -> CallError {
+    let reason = with_causes(error);
     // A certificate may be rejected only after the connection is established, so check for TLS errors first.
-    if tls_trouble(error).is_some() {
-        CallError::Distrusted(why)
+    if explain_tls_error(error).is_some() {
+        CallError::Distrusted(reason)
     } else if error.is_connect() {
         let system = cause::<std::io::Error>(error).map(std::io::Error::kind);
         match system {
-            Some(std::io::ErrorKind::ConnectionRefused) => CallError::Refused(why),
+            Some(std::io::ErrorKind::ConnectionRefused) => CallError::Refused(reason),
             // rustls reports its errors as `InvalidData`.
-            Some(std::io::ErrorKind::InvalidData) => CallError::Distrusted(why),
-            _ => CallError::Unreachable(why),
+            Some(std::io::ErrorKind::InvalidData) => CallError::Distrusted(reason),
+            _ => CallError::Unreachable(reason),
         }
     } else if error.is_timeout() {
-        CallError::Timeout(why)
+        CallError::Timeout(reason)
     } else {
-        CallError::Broken(why)
+        CallError::Broken(reason)
     }
 }
 

@@ -20,10 +20,10 @@ const CONNECTIONS_MAX: usize = 512;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Timeout for the reply to a keep-alive ping. On a slow link, the reply may be queued behind part of a snapshot.
-const KEEP_ALIVE: Duration = Duration::from_secs(20);
+const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Pause after `accept` fails, which usually means that file descriptors have run out.
-const ACCEPT_REST: Duration = Duration::from_millis(50);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
 pub(crate) struct Listener {
     pub(crate) socket: TcpListener,
@@ -35,7 +35,7 @@ pub(crate) struct Listener {
 impl Listener {
     /// Accepts connections until the node shuts down, then closes all connections and releases the port.
     pub(crate) async fn run(mut self) {
-        let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+        let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
         let mut connections = JoinSet::new();
         loop {
             let accepted = tokio::select! {
@@ -47,20 +47,20 @@ impl Listener {
                 Ok((stream, _)) => stream,
                 Err(error) => {
                     tracing::warn!(%error, "cannot accept a connection from another node");
-                    tokio::time::sleep(ACCEPT_REST).await;
+                    tokio::time::sleep(ACCEPT_BACKOFF).await;
                     continue;
                 }
             };
-            let Ok(place) = Arc::clone(&places).try_acquire_owned() else {
+            let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
                 tracing::warn!("too many connections from other nodes; one was dropped");
                 continue;
             };
             let (identity, router) = (Arc::clone(&self.identity), self.router.clone());
             connections.spawn(async move {
-                if let Err(why) = serve(stream, &identity, router).await {
-                    tracing::debug!(%why, "a connection from another node ended");
+                if let Err(reason) = serve(stream, &identity, router).await {
+                    tracing::debug!(%reason, "a connection from another node ended");
                 }
-                drop(place);
+                drop(permit);
             });
         }
         connections.shutdown().await;
@@ -76,8 +76,8 @@ async fn serve(stream: TcpStream, identity: &Identity, router: Router) -> Result
         .await
         .map_err(|_| "TLS handshake timed out".to_owned())?
         .map_err(text)?;
-    let shown = stream.get_ref().1.peer_certificates().unwrap_or_default();
-    let peer: Peer = identity.peer_of(shown).map_err(|error| error.to_string())?;
+    let certificates = stream.get_ref().1.peer_certificates().unwrap_or_default();
+    let peer: Peer = identity.peer_of(certificates).map_err(|error| error.to_string())?;
     let service = TowerToHyperService::new(router.layer(Extension(peer)));
     let mut server = Builder::new(TokioExecutor::new());
     server.http1().timer(TokioTimer::new()).header_read_timeout(HANDSHAKE_TIMEOUT);
@@ -86,6 +86,6 @@ async fn serve(stream: TcpStream, identity: &Identity, router: Router) -> Result
         .timer(TokioTimer::new())
         .max_concurrent_streams(256)
         .keep_alive_interval(Duration::from_secs(10))
-        .keep_alive_timeout(KEEP_ALIVE);
+        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT);
     server.serve_connection(TokioIo::new(stream), service).await.map_err(|error| error.to_string())
 }

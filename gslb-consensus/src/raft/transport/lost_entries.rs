@@ -14,13 +14,13 @@ use tokio::time::Instant;
 
 use crate::raft::types::TypeConfig;
 
-const REPORTED: Duration = Duration::from_secs(86_400);
+const REPORT_DURATION: Duration = Duration::from_secs(86_400);
 
 #[derive(Default)]
 pub(crate) struct LostEntries(Mutex<BTreeMap<u64, Instant>>);
 
 impl LostEntries {
-    pub(crate) fn note(&self, id: u64) {
+    pub(crate) fn record(&self, id: u64) {
         tracing::error!(
             node = id,
             "the node lost log entries that it had confirmed: its disk loses data that it reports as written, or \
@@ -31,7 +31,7 @@ impl LostEntries {
 
     pub(crate) fn recent(&self) -> BTreeSet<u64> {
         let mut lost = self.0.lock().ignore_poison();
-        lost.retain(|_, at| at.elapsed() < REPORTED);
+        lost.retain(|_, at| at.elapsed() < REPORT_DURATION);
         lost.keys().copied().collect()
     }
 }
@@ -45,7 +45,7 @@ pub(crate) struct Confirmed {
 
 impl Confirmed {
     /// Processes the response to an append request. Returns whether the follower has lost acknowledged entries.
-    pub(crate) fn lacks_some(
+    pub(crate) fn detect_loss(
         &mut self,
         prev: u64,
         last: u64,
@@ -68,7 +68,7 @@ impl Confirmed {
 }
 
 /// Returns the index of an append request's first entry, and the index after its last entry.
-pub(crate) fn ends(request: &AppendEntriesRequest<TypeConfig>) -> (u64, u64) {
+pub(crate) fn index_range(request: &AppendEntriesRequest<TypeConfig>) -> (u64, u64) {
     let prev = request.prev_log_id.map_or(0, |id| id.index + 1);
     (prev, prev + request.entries.len() as u64)
 }
@@ -81,32 +81,35 @@ mod tests {
     const SUCCESS: AppendEntriesResponse<TypeConfig> = AppendEntriesResponse::Success;
 
     #[test]
-    fn a_follower_that_was_never_so_far_has_lost_nothing() {
+    fn conflict_beyond_acknowledged_index_is_not_a_loss() {
         let mut confirmed = Confirmed::default();
-        assert!(!confirmed.lacks_some(85, 85, &CONFLICT));
-        assert!(!confirmed.lacks_some(36, 40, &SUCCESS));
-        assert!(!confirmed.lacks_some(60, 85, &CONFLICT), "the leader still searches");
+        assert!(!confirmed.detect_loss(85, 85, &CONFLICT));
+        assert!(!confirmed.detect_loss(36, 40, &SUCCESS));
+        assert!(!confirmed.detect_loss(60, 85, &CONFLICT), "the leader still searches");
     }
 
     #[test]
-    fn a_follower_that_lacks_what_it_confirmed_is_noticed_once() {
+    fn loss_is_detected_once() {
         let mut confirmed = Confirmed::default();
-        assert!(!confirmed.lacks_some(0, 85, &SUCCESS));
-        assert!(!confirmed.lacks_some(85, 85, &SUCCESS));
-        assert!(confirmed.lacks_some(85, 345, &CONFLICT));
-        assert!(!confirmed.lacks_some(40, 345, &CONFLICT), "the leader is searching for the matching index");
-        assert!(!confirmed.lacks_some(36, 345, &SUCCESS));
-        assert!(confirmed.lacks_some(345, 346, &CONFLICT), "it lost entries again");
+        assert!(!confirmed.detect_loss(0, 85, &SUCCESS));
+        assert!(!confirmed.detect_loss(85, 85, &SUCCESS));
+        assert!(confirmed.detect_loss(85, 345, &CONFLICT));
+        assert!(
+            !confirmed.detect_loss(40, 345, &CONFLICT),
+            "the leader is searching for the matching index"
+        );
+        assert!(!confirmed.detect_loss(36, 345, &SUCCESS));
+        assert!(confirmed.detect_loss(345, 346, &CONFLICT), "it lost entries again");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_loss_is_reported_for_a_day() {
         let lost = LostEntries::default();
-        lost.note(3);
-        tokio::time::advance(REPORTED / 2).await;
-        lost.note(2);
+        lost.record(3);
+        tokio::time::advance(REPORT_DURATION / 2).await;
+        lost.record(2);
         assert_eq!(lost.recent(), BTreeSet::from([2, 3]));
-        tokio::time::advance(REPORTED / 2).await;
+        tokio::time::advance(REPORT_DURATION / 2).await;
         assert_eq!(lost.recent(), BTreeSet::from([2]));
     }
 }

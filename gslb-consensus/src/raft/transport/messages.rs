@@ -75,24 +75,24 @@ impl Wire for AppendEntriesResponse<TypeConfig> {
 
 /// Wire layout of a vote or pre-vote request.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct AskVoteV1 {
+pub(crate) struct VoteRequestV1 {
     vote: VoteV1,
     last_log_id: Option<LogIdV1>,
     leadership_transfer: bool,
 }
 
 impl Wire for VoteRequest<TypeConfig> {
-    type V1 = AskVoteV1;
+    type V1 = VoteRequestV1;
 
-    fn to_v1(&self) -> AskVoteV1 {
-        AskVoteV1 {
+    fn to_v1(&self) -> VoteRequestV1 {
+        VoteRequestV1 {
             vote: self.vote.to_v1(),
             last_log_id: self.last_log_id.to_v1(),
             leadership_transfer: self.leadership_transfer,
         }
     }
 
-    fn from_v1(v1: AskVoteV1) -> Result<Self, WireError> {
+    fn from_v1(v1: VoteRequestV1) -> Result<Self, WireError> {
         let last_log_id = Option::<LogId>::from_v1(v1.last_log_id)?;
         let mut request = Self::new(Vote::from_v1(v1.vote)?, last_log_id);
         request.leadership_transfer = v1.leadership_transfer;
@@ -101,24 +101,24 @@ impl Wire for VoteRequest<TypeConfig> {
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct VotedV1 {
+pub(crate) struct VoteResponseV1 {
     vote: VoteV1,
     granted: bool,
     last_log_id: Option<LogIdV1>,
 }
 
 impl Wire for VoteResponse<TypeConfig> {
-    type V1 = VotedV1;
+    type V1 = VoteResponseV1;
 
-    fn to_v1(&self) -> VotedV1 {
-        VotedV1 {
+    fn to_v1(&self) -> VoteResponseV1 {
+        VoteResponseV1 {
             vote: self.vote.to_v1(),
             granted: self.vote_granted,
             last_log_id: self.last_log_id.to_v1(),
         }
     }
 
-    fn from_v1(v1: VotedV1) -> Result<Self, WireError> {
+    fn from_v1(v1: VoteResponseV1) -> Result<Self, WireError> {
         let last_log_id = Option::<LogId>::from_v1(v1.last_log_id)?;
         Ok(Self::new(Vote::from_v1(v1.vote)?, last_log_id, v1.granted))
     }

@@ -21,7 +21,7 @@ use tokio::sync::Semaphore;
 
 use super::address_book::AddressBook;
 use super::client::{CallError, Callee, Lane, Messenger};
-use super::lost_entries::{Confirmed, LostEntries, ends};
+use super::lost_entries::{Confirmed, LostEntries, index_range};
 use super::wire::Wire;
 use crate::raft::disk::snapshots::SnapshotFile;
 use crate::raft::types::{Dial, Snapshot, TypeConfig, Vote, command_len};
@@ -36,19 +36,19 @@ const SLOWEST_BYTES_PER_MS: usize = 1_000;
 pub(crate) struct Network {
     pub(crate) own_id: u64,
     /// Timeout for the response to log entries, in addition to the time needed to transmit them.
-    pub(crate) patience: Duration,
+    pub(crate) append_timeout: Duration,
     pub(crate) messenger: Arc<Messenger>,
     /// Permit for sending a snapshot. Only one is sent at a time, because each uses much disk and network bandwidth.
     pub(crate) sending: Arc<Semaphore>,
-    pub(crate) book: Arc<AddressBook>,
-    pub(crate) lost: Arc<LostEntries>,
+    pub(crate) addresses: Arc<AddressBook>,
+    pub(crate) lost_entries: Arc<LostEntries>,
 }
 
 impl Network {
     fn link(&self, lane: Lane, target: u64, dial: &Dial) -> Link {
         // A node that sends a request to itself would deadlock (openraft #994).
         assert_ne!(target, self.own_id);
-        self.book.set_if_unknown(target, &dial.raft);
+        self.addresses.set_if_unknown(target, &dial.raft);
         let (network, data_uuid) = (self.clone(), dial.data_uuid.clone());
         Link { network, lane, target, data_uuid, confirmed: Confirmed::default() }
     }
@@ -79,7 +79,7 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    async fn ask<Q: Wire, A: Wire>(
+    async fn send<Q: Wire, A: Wire>(
         &self,
         lane: Lane,
         path: &str,
@@ -105,14 +105,16 @@ fn accepted(answer: Result<(StatusCode, Bytes), CallError>) -> Result<Bytes, RPC
         Ok((StatusCode::OK, body)) => Ok(body),
         // The node refused the request. Report it as unreachable, because an immediate retry would not help.
         Ok((status, body)) => {
-            let why = format!("{status}: {}", String::from_utf8_lossy(&body));
-            Err(RPCError::Unreachable(Unreachable::from_string(why)))
+            let reason = format!("{status}: {}", String::from_utf8_lossy(&body));
+            Err(RPCError::Unreachable(Unreachable::from_string(reason)))
         }
-        Err(CallError::Unreachable(why) | CallError::Refused(why) | CallError::Distrusted(why)) => {
-            Err(RPCError::Unreachable(Unreachable::from_string(why)))
-        }
-        Err(CallError::Broken(why) | CallError::Timeout(why)) => {
-            Err(RPCError::Network(NetworkError::from_string(why)))
+        Err(
+            CallError::Unreachable(reason)
+            | CallError::Refused(reason)
+            | CallError::Distrusted(reason),
+        ) => Err(RPCError::Unreachable(Unreachable::from_string(reason))),
+        Err(CallError::Broken(reason) | CallError::Timeout(reason)) => {
+            Err(RPCError::Network(NetworkError::from_string(reason)))
         }
     }
 }
@@ -127,13 +129,13 @@ impl RaftNetworkV2<TypeConfig> for Link {
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
         let ttl = match self.lane {
             Lane::Urgent => option.soft_ttl(),
-            _ => self.network.patience.max(option.soft_ttl()) + time_to_send(&rpc),
+            _ => self.network.append_timeout.max(option.soft_ttl()) + time_to_send(&rpc),
         };
         let answer =
-            self.ask(self.lane, "/raft/v1/append", RPCTypes::AppendEntries, &rpc, ttl).await?;
-        let (prev, last) = ends(&rpc);
-        if self.confirmed.lacks_some(prev, last, &answer) {
-            self.network.lost.note(self.target);
+            self.send(self.lane, "/raft/v1/append", RPCTypes::AppendEntries, &rpc, ttl).await?;
+        let (prev, last) = index_range(&rpc);
+        if self.confirmed.detect_loss(prev, last, &answer) {
+            self.network.lost_entries.record(self.target);
         }
         Ok(answer)
     }
@@ -143,7 +145,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.ask(Lane::Urgent, "/raft/v1/vote", RPCTypes::Vote, &rpc, option.soft_ttl()).await
+        self.send(Lane::Urgent, "/raft/v1/vote", RPCTypes::Vote, &rpc, option.soft_ttl()).await
     }
 
     // openraft's default implementation would grant the pre-vote without contacting the node.
@@ -152,7 +154,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.ask(Lane::Urgent, "/raft/v1/prevote", RPCTypes::Vote, &rpc, option.soft_ttl()).await
+        self.send(Lane::Urgent, "/raft/v1/prevote", RPCTypes::Vote, &rpc, option.soft_ttl()).await
     }
 
     async fn transfer_leader(
@@ -160,7 +162,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         req: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.ask(
+        self.send(
             Lane::Urgent,
             "/raft/v1/transfer",
             RPCTypes::TransferLeader,
@@ -191,9 +193,9 @@ impl Link {
         snapshot: &Snapshot,
         ttl: Duration,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let network = |why: String| StreamingError::Network(NetworkError::from_string(why));
-        let place = self.network.sending.acquire().await;
-        let _place = place.map_err(|error| network(error.to_string()))?;
+        let network = |reason: String| StreamingError::Network(NetworkError::from_string(reason));
+        let permit = self.network.sending.acquire().await;
+        let _permit = permit.map_err(|error| network(error.to_string()))?;
         let file = tokio::fs::File::open(&snapshot.snapshot.path)
             .await
             .map_err(|error| network(error.to_string()))?;

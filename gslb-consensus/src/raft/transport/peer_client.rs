@@ -10,7 +10,7 @@ use super::client::{CallError, Lane};
 use crate::raft::core::Core;
 use crate::raft::errors::PeerError;
 
-const CALL: Duration = Duration::from_secs(5);
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A client for requests to one other node, over the same mutual TLS connections as Raft.
 #[derive(Clone)]
@@ -44,13 +44,14 @@ impl PeerClient {
         body: Bytes,
     ) -> Result<(u16, Bytes), PeerError> {
         let (core, id, path) = (Arc::clone(&self.core), self.id, path.to_owned());
-        let call =
-            async move { core.messenger.call(Lane::Log, method, &path, id, body, CALL).await };
+        let call = async move {
+            core.messenger.call(Lane::Log, method, &path, id, body, CALL_TIMEOUT).await
+        };
         match self.core.runtime.spawn(call).await {
             Ok(Ok((status, body))) => Ok((status.as_u16(), body)),
-            Ok(Err(CallError::Unreachable(why))) => Err(PeerError::Unreachable(why)),
-            Ok(Err(CallError::Refused(why))) => Err(PeerError::Refused(why)),
-            Ok(Err(CallError::Distrusted(why))) => Err(PeerError::Distrusted(why)),
+            Ok(Err(CallError::Unreachable(reason))) => Err(PeerError::Unreachable(reason)),
+            Ok(Err(CallError::Refused(reason))) => Err(PeerError::Refused(reason)),
+            Ok(Err(CallError::Distrusted(reason))) => Err(PeerError::Distrusted(reason)),
             Ok(Err(error)) => Err(PeerError::Unanswered(error.to_string())),
             Err(error) => Err(PeerError::Unanswered(error.to_string())),
         }

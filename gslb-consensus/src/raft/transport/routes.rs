@@ -27,29 +27,29 @@ use crate::raft::core::Core;
 use crate::raft::disk::snapshots::{SNAPSHOT_MAX_BYTES, SnapshotFile};
 use crate::raft::founding;
 use crate::raft::types::{Raft, Snapshot, TypeConfig, Vote};
-use gslb_identity::{Peer, create_anew};
+use gslb_identity::{Peer, recreate_file};
 use gslb_model::digest::unhex;
 use gslb_state::{Envelope, Generation, Proof};
 
 /// Maximum size of a request with log entries or a command. axum's default is 2 MB.
 const MESSAGE_MAX_BYTES: usize = 64 << 20;
 
-const SNAPSHOT_STALL: Duration = Duration::from_secs(10);
+const SNAPSHOT_STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Timeout for a forwarded command, including its trial, which takes seconds for a million records. The sender has its
 /// own deadline.
-const FORWARDED: Duration = Duration::from_secs(60);
+const FORWARDED_TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Refusal(StatusCode, String);
 
 impl Refusal {
-    fn new(status: StatusCode, why: impl ToString) -> Self {
-        Self(status, why.to_string())
+    fn new(status: StatusCode, reason: impl ToString) -> Self {
+        Self(status, reason.to_string())
     }
 
     /// Returns a 503 refusal for when Raft is not running or fails on the request, so that the sender backs off.
-    fn unavailable(why: impl ToString) -> Self {
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, why)
+    fn unavailable(reason: impl ToString) -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, reason)
     }
 }
 
@@ -103,9 +103,9 @@ async fn refuse_removed(
         Peer::Admin(name) | Peer::User(name) => {
             let is_admin = matches!(peer, Peer::Admin(_));
             let proof = if is_admin { Proof::AdminCertificate } else { Proof::UserCertificate };
-            return match core.view.state().grant_of(name, proof) {
+            return match core.view.state().grant_for(name, proof) {
                 Ok(_) => next.run(request).await,
-                Err(why) => Refusal::new(StatusCode::FORBIDDEN, why).into_response(),
+                Err(reason) => Refusal::new(StatusCode::FORBIDDEN, reason).into_response(),
             };
         }
     };
@@ -114,9 +114,9 @@ async fn refuse_removed(
             metrics.membership_config.nodes().any(|(member, _)| *member == id)
         });
         if !is_member {
-            core.meet_stray(id);
-            let why = format!("node {id} was removed from this cluster");
-            return Refusal::new(StatusCode::FORBIDDEN, why).into_response();
+            core.record_stray(id);
+            let reason = format!("node {id} was removed from this cluster");
+            return Refusal::new(StatusCode::FORBIDDEN, reason).into_response();
         }
     }
     next.run(request).await
@@ -136,9 +136,9 @@ impl<B: FromRequest<Arc<Core>>> FromRequest<Arc<Core>> for Call<B> {
 
     async fn from_request(request: Request, core: &Arc<Core>) -> Result<Self, Response> {
         let peer = request.extensions().get::<Peer>().cloned();
-        let meant = request.headers().get(DATA_HEADER).cloned();
+        let expected_uuid = request.headers().get(DATA_HEADER).cloned();
         let body = B::from_request(request, core).await.map_err(IntoResponse::into_response)?;
-        let admitted = admit(core, peer.as_ref(), meant.as_ref());
+        let admitted = admit(core, peer.as_ref(), expected_uuid.as_ref());
         let (from, raft) = admitted.map_err(IntoResponse::into_response)?;
         Ok(Self { core: Arc::clone(core), from, raft, body })
     }
@@ -147,19 +147,19 @@ impl<B: FromRequest<Arc<Core>>> FromRequest<Arc<Core>> for Call<B> {
 fn admit(
     core: &Core,
     peer: Option<&Peer>,
-    meant: Option<&HeaderValue>,
+    expected_uuid: Option<&HeaderValue>,
 ) -> Result<(u64, Raft), Refusal> {
     let Some(Peer::Node(from)) = peer else {
         return Err(Refusal::new(StatusCode::FORBIDDEN, "only nodes may use this path"));
     };
     // Some requests carry no data UUID, and are accepted with any data directory.
-    if let Some(meant) = meant {
+    if let Some(expected_uuid) = expected_uuid {
         // A wiped node has lost its votes and log, so it must never vote again with its old ID.
-        let is_wrong_folder = meant.as_bytes() != core.data_uuid.as_bytes();
-        core.set_wrong_data_folder(is_wrong_folder);
-        if is_wrong_folder {
-            let why = "this node's data directory is not the one that joined the cluster";
-            return Err(Refusal::new(StatusCode::MISDIRECTED_REQUEST, why));
+        let is_wrong_dir = expected_uuid.as_bytes() != core.data_uuid.as_bytes();
+        core.set_wrong_data_folder(is_wrong_dir);
+        if is_wrong_dir {
+            let reason = "this node's data directory is not the one that joined the cluster";
+            return Err(Refusal::new(StatusCode::MISDIRECTED_REQUEST, reason));
         }
     }
     let raft = core.raft().ok_or_else(|| Refusal::unavailable("Raft is not running"))?;
@@ -188,31 +188,33 @@ fn check_sender(vote: &Vote, from: u64) -> Result<(), Refusal> {
     if vote.leader_id.node_id == from {
         return Ok(());
     }
-    let why = format!("node {from} sent a message in the name of node {}", vote.leader_id.node_id);
-    Err(Refusal::new(StatusCode::FORBIDDEN, why))
+    let reason =
+        format!("node {from} sent a message in the name of node {}", vote.leader_id.node_id);
+    Err(Refusal::new(StatusCode::FORBIDDEN, reason))
 }
 
 async fn append(call: Call) -> Answer {
-    let request = call.message::<AppendEntriesRequest<TypeConfig>>(|ask| &ask.vote)?;
-    let answer = call.raft.append_entries(request).await.map_err(Refusal::unavailable)?;
-    if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
-        call.core.hear_leader();
+    let request = call.message::<AppendEntriesRequest<TypeConfig>>(|request| &request.vote)?;
+    let response = call.raft.append_entries(request).await.map_err(Refusal::unavailable)?;
+    if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+        call.core.record_leader_contact();
     }
-    write(&answer)
+    write(&response)
 }
 
 async fn vote(call: Call) -> Answer {
-    let request = call.message::<VoteRequest<TypeConfig>>(|ask| &ask.vote)?;
+    let request = call.message::<VoteRequest<TypeConfig>>(|request| &request.vote)?;
     write(&call.raft.vote(request).await.map_err(Refusal::unavailable)?)
 }
 
 async fn pre_vote(call: Call) -> Answer {
-    let request = call.message::<VoteRequest<TypeConfig>>(|ask| &ask.vote)?;
+    let request = call.message::<VoteRequest<TypeConfig>>(|request| &request.vote)?;
     write(&call.raft.pre_vote(request).await.map_err(Refusal::unavailable)?)
 }
 
 async fn transfer(call: Call) -> Answer {
-    let request = call.message::<TransferLeaderRequest<TypeConfig>>(|ask| ask.from_leader())?;
+    let request =
+        call.message::<TransferLeaderRequest<TypeConfig>>(|request| request.from_leader())?;
     write(&call.raft.handle_transfer_leader(request).await.map_err(Refusal::unavailable)?)
 }
 
@@ -221,23 +223,23 @@ async fn snapshot(Path(vote): Path<String>, call: Call<Body>) -> Answer {
     let vote: Vote = read(&unhex(&vote).unwrap_or_default())?;
     check_sender(&vote, from)?;
     let busy = "other snapshots are being received";
-    let _place = core.receiving.try_acquire().map_err(|_| Refusal::unavailable(busy))?;
+    let _permit = core.receiving.try_acquire().map_err(|_| Refusal::unavailable(busy))?;
     let file = SnapshotFile { path: core.snapshots.spool_path() };
     let received = receive(&file, body).await;
-    let answer = match received {
+    let response = match received {
         Ok(()) => install(&core, &raft, vote, file.clone()).await,
         Err(error) => Err(Refusal::unavailable(error)),
     };
     // An installed snapshot has already been moved. Any file that is still at this path is useless.
     let _ = tokio::fs::remove_file(&file.path).await;
-    answer
+    response
 }
 
 async fn receive(file: &SnapshotFile, body: Body) -> std::io::Result<()> {
-    let mut spool = tokio::fs::File::from_std(create_anew(&file.path, 0o600)?);
+    let mut spool = tokio::fs::File::from_std(recreate_file(&file.path, 0o600)?);
     let mut stream = body.into_data_stream();
     let mut bytes: u64 = 0;
-    while let Some(chunk) = timeout(SNAPSHOT_STALL, stream.next()).await? {
+    while let Some(chunk) = timeout(SNAPSHOT_STALL_TIMEOUT, stream.next()).await? {
         let chunk = chunk.map_err(std::io::Error::other)?;
         bytes += chunk.len() as u64;
         if bytes > SNAPSHOT_MAX_BYTES {
@@ -252,22 +254,26 @@ async fn receive(file: &SnapshotFile, body: Body) -> std::io::Result<()> {
 async fn install(core: &Core, raft: &Raft, vote: Vote, file: SnapshotFile) -> Answer {
     let read = file.clone();
     let meta = in_background(move || read.read_meta()).await.map_err(Refusal::unavailable)?;
-    core.hear_leader();
+    core.record_leader_contact();
     let snapshot = Snapshot { meta, snapshot: file };
     let (from, since) = (vote.leader_id.node_id, Instant::now());
     let index = snapshot.meta.last_log_id.map(|id| id.index);
-    let answer = raft.install_full_snapshot(vote, snapshot).await.map_err(Refusal::unavailable)?;
+    let response =
+        raft.install_full_snapshot(vote, snapshot).await.map_err(Refusal::unavailable)?;
     let ms = since.elapsed().as_millis();
     tracing::info!(from, index, ms, "installed a snapshot");
-    write(&answer)
+    write(&response)
 }
 
 /// Returns this node's data directory UUID, for a leader that is about to add the node.
 async fn hello(call: Call<String>) -> Result<String, Refusal> {
-    let Call { core, from, body: folder, .. } = call;
-    if core.metrics().is_some_and(|known| founding::is_known_otherwise(&known, from, &folder)) {
-        let why = format!("node {from} joined this cluster with another data directory");
-        return Err(Refusal::new(StatusCode::CONFLICT, why));
+    let Call { core, from, body: data_uuid, .. } = call;
+    if core
+        .metrics()
+        .is_some_and(|metrics| founding::has_other_data_uuid(&metrics, from, &data_uuid))
+    {
+        let reason = format!("node {from} joined this cluster with another data directory");
+        return Err(Refusal::new(StatusCode::CONFLICT, reason));
     }
     Ok(core.data_uuid.clone())
 }
@@ -285,7 +291,7 @@ async fn generation(_: Call) -> String {
 /// Returns the format generations that observers have reported to this node, for a leader that is about to raise the
 /// generation.
 async fn observers(call: Call) -> Answer {
-    serde_json::to_vec(&call.core.heard_of_observers()).map_err(Refusal::unavailable)
+    serde_json::to_vec(&call.core.observer_generations()).map_err(Refusal::unavailable)
 }
 
 /// Returns this node's free disk space, for a leader that is choosing a successor.
@@ -302,7 +308,7 @@ async fn prepare(Path(index): Path<u64>, call: Call) -> Answer {
 
 async fn propose(call: Call) -> Answer {
     let attempt = match Envelope::decode(&call.body) {
-        Ok(envelope) => call.core.propose_here(envelope, Instant::now() + FORWARDED).await,
+        Ok(envelope) => call.core.propose_here(envelope, Instant::now() + FORWARDED_TIMEOUT).await,
         Err(unknown) => Attempt::Unsupported(unknown.to_string()),
     };
     attempt.encode().map_err(Refusal::unavailable)

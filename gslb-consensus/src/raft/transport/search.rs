@@ -22,13 +22,13 @@ use crate::raft::core::Core;
 use gslb_state::command::PutNode;
 use gslb_state::{Command, Reply};
 
-const TELL: Duration = Duration::from_secs(5);
+const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Delay between two search rounds of a node without a quorum.
-const AGAIN: Duration = Duration::from_secs(1);
+const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Number of consecutive failed rounds after which a warning with a likely remedy is logged.
-const LOST: u32 = 10;
+const WARN_AFTER_ROUNDS: u32 = 10;
 
 /// Runs until the node shuts down. The task is idle while there is a quorum.
 pub(crate) async fn run(core: Arc<Core>) {
@@ -37,31 +37,31 @@ pub(crate) async fn run(core: Arc<Core>) {
         let mut is_alone = false;
         if core.lacks_quorum_for(core.timers.election()) {
             is_alone = tokio::select! {
-                found = core.look_for_others() => !found,
+                found = core.search_for_others() => !found,
                 () = core.closed() => return,
             };
         }
         failed = if is_alone { failed + 1 } else { 0 };
-        if failed == LOST {
+        if failed == WARN_AFTER_ROUNDS {
             tracing::warn!(
                 here = core.advertise,
                 "no other node answers. If their addresses have changed, list the new ones as `peers` in [raft] \
                  of node.toml, and restart this node"
             );
         }
-        core.rest(AGAIN).await;
+        core.sleep_unless_closed(SEARCH_INTERVAL).await;
     }
 }
 
 impl Core {
     /// Searches for all other nodes concurrently. Returns `true` if any node was found, or if there are no other nodes.
-    async fn look_for_others(&self) -> bool {
+    async fn search_for_others(&self) -> bool {
         let others = self.others();
         let search = async |id: u64, recorded: &str| self.find(id, recorded).await.then_some(id);
         let found = join_all(others.iter().map(|(id, recorded)| search(*id, recorded))).await;
         let found: Vec<u64> = found.into_iter().flatten().collect();
         if self.is_expected_elsewhere() {
-            self.tell_address(&found).await;
+            self.announce_address(&found).await;
         }
         others.is_empty() || !found.is_empty()
     }
@@ -73,7 +73,9 @@ impl Core {
         let recorded = state.nodes.iter().map(|(id, record)| (*id, record.raft.clone()));
         let mut others: Vec<(u64, String)> = recorded.collect();
         if others.is_empty() {
-            others.extend(self.identity.members.iter().map(|of| (of.id, of.raft.clone())));
+            others.extend(
+                self.identity.members.iter().map(|member| (member.id, member.raft.clone())),
+            );
         }
         others.retain(|(id, _)| *id != own);
         others
@@ -84,16 +86,16 @@ impl Core {
     async fn find(&self, id: u64, recorded: &str) -> bool {
         let within = self.timers.election();
         if self.messenger.answers_at(id, recorded, within).await {
-            self.book.set_found(id, recorded, recorded);
+            self.addresses.set_found(id, recorded, recorded);
             return true;
         }
-        let places = other_places(recorded, &self.advertise, &self.peers);
-        let answers = places.iter().map(|at| self.messenger.answers_at(id, at, within));
+        let candidates = alternative_addresses(recorded, &self.advertise, &self.peers);
+        let answers = candidates.iter().map(|at| self.messenger.answers_at(id, at, within));
         let answers = join_all(answers).await;
-        let Some((at, _)) = places.iter().zip(answers).find(|(_, answers)| *answers) else {
+        let Some((at, _)) = candidates.iter().zip(answers).find(|(_, answers)| *answers) else {
             return false;
         };
-        if self.book.set_found(id, recorded, at) {
+        if self.addresses.set_found(id, recorded, at) {
             tracing::info!(node = id, recorded, at, "found a node at another address");
         }
         true
@@ -106,12 +108,12 @@ impl Core {
     }
 
     /// Sends a command that records this node's address to each found node in turn, until the command succeeds.
-    async fn tell_address(&self, found: &[u64]) {
+    async fn announce_address(&self, found: &[u64]) {
         let put = PutNode { id: self.identity.node_id, record: self.own_record() };
         let envelope = Origin::new(self.actor()).envelope(Command::PutNode(put));
         for node in found {
-            let asked = self.forward(*node, &envelope, Instant::now() + TELL).await;
-            if let Attempt::Done(reply) = asked {
+            let attempt = self.forward(*node, &envelope, Instant::now() + ANNOUNCE_TIMEOUT).await;
+            if let Attempt::Done(reply) = attempt {
                 tracing::info!(node, ?reply, "sent this node's address to the other nodes");
                 if matches!(reply, Reply::Done { .. }) {
                     return;
@@ -124,16 +126,16 @@ impl Core {
 /// Returns alternative addresses for a node that is not at its recorded address, most likely first. The first is the
 /// recorded host with this node's current port, because ports are usually changed on all nodes alike. The rest come
 /// from `peers`.
-fn other_places(recorded: &str, own: &str, peers: &[String]) -> Vec<String> {
+fn alternative_addresses(recorded: &str, own: &str, peers: &[String]) -> Vec<String> {
     let host = recorded.rsplit_once(':').map_or("", |(host, _)| host);
     let port = own.rsplit_once(':').map_or("", |(_, port)| port);
-    let mut places: Vec<String> = Vec::new();
-    for place in [format!("{host}:{port}")].iter().chain(peers) {
-        if place != own && place != recorded && !places.contains(place) {
-            places.push(place.clone());
+    let mut candidates: Vec<String> = Vec::new();
+    for candidate in [format!("{host}:{port}")].iter().chain(peers) {
+        if candidate != own && candidate != recorded && !candidates.contains(candidate) {
+            candidates.push(candidate.clone());
         }
     }
-    places
+    candidates
 }
 
 #[cfg(test)]
@@ -141,12 +143,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_looked_for_once_at_each_address_and_never_at_this_nodes_own() {
+    fn alternatives_exclude_duplicates_and_own_address() {
         let peers = ["10.0.0.1:9", "10.0.0.2:9", "10.0.0.3:8"].map(str::to_owned);
-        let at = |recorded: &str, own: &str| other_places(recorded, own, &peers).join(" ");
-        assert_eq!(at("10.0.0.2:8", "10.0.0.1:9"), "10.0.0.2:9 10.0.0.3:8");
-        assert_eq!(at("10.0.0.1:8", "10.0.0.1:9"), "10.0.0.2:9 10.0.0.3:8");
-        assert_eq!(other_places("[2001:db8::1]:8", "h:9", &[]), ["[2001:db8::1]:9"]);
-        assert_eq!(other_places("[2001:db8::1]:8", "h:8", &[]), [""; 0]);
+        let alternatives =
+            |recorded: &str, own: &str| alternative_addresses(recorded, own, &peers).join(" ");
+        assert_eq!(alternatives("10.0.0.2:8", "10.0.0.1:9"), "10.0.0.2:9 10.0.0.3:8");
+        assert_eq!(alternatives("10.0.0.1:8", "10.0.0.1:9"), "10.0.0.2:9 10.0.0.3:8");
+        assert_eq!(alternative_addresses("[2001:db8::1]:8", "h:9", &[]), ["[2001:db8::1]:9"]);
+        assert_eq!(alternative_addresses("[2001:db8::1]:8", "h:8", &[]), [""; 0]);
     }
 }

@@ -18,7 +18,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 /// Size of one forwarded chunk and of the socket send buffer, in bytes. It is small, to mimic a low-bandwidth link.
-const PIECE: usize = 16 << 10;
+const CHUNK_BYTES: usize = 16 << 10;
 
 #[derive(Clone, Copy, Debug)]
 pub(in crate::raft) enum Pace {
@@ -47,9 +47,9 @@ impl SlowLink {
                 let (gate, count) = (gate.subscribe(), Arc::clone(&count));
                 tokio::spawn(async move {
                     let socket = TcpSocket::new_v4().unwrap();
-                    socket.set_send_buffer_size(PIECE as u32).unwrap();
+                    socket.set_send_buffer_size(CHUNK_BYTES as u32).unwrap();
                     let Ok(far) = socket.connect(to).await else { return };
-                    join(near, far, pace, gate, count).await;
+                    proxy(near, far, pace, gate, count).await;
                 });
             }
         });
@@ -72,7 +72,7 @@ impl Drop for SlowLink {
 }
 
 /// Copies bytes in both directions until one side closes. Only the direction towards the node is throttled.
-async fn join(
+async fn proxy(
     near: TcpStream,
     far: TcpStream,
     pace: Pace,
@@ -95,7 +95,7 @@ async fn forward(
     mut gate: watch::Receiver<bool>,
     stalled: Arc<AtomicUsize>,
 ) {
-    let (mut piece, mut carried) = (vec![0; PIECE], 0);
+    let (mut piece, mut carried) = (vec![0; CHUNK_BYTES], 0);
     while let Ok(count @ 1..) = from.read(&mut piece).await {
         match pace {
             Pace::BytesPerSecond(rate) => {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::slow_link::{Pace, SlowLink};
 use crate::raft::changes::large_config_tests::one_zone;
-use crate::raft::test_cluster::{SOON, TestCluster, shutdown, until, voters, write};
+use crate::raft::test_cluster::{STEP_TIMEOUT, TestCluster, shutdown, until, voters, write};
 use crate::raft::*;
 use gslb_model::limits::PROPOSALS_MAX;
 use gslb_slowdown::scaled;
@@ -26,7 +26,10 @@ async fn joining(lab: &mut TestCluster, records: usize, pace: Pace) -> ([Cluster
     write(&one).await;
     one.add_node(Some(2), lab.record(2), Origin::new("test")).await.unwrap();
     until(&one, "two vote", |s, _| voters(s) == [1, 2]).await;
-    let put = one.propose_within(large(records), Origin::new("test"), scaled(SOON)).await.unwrap();
+    let put = one
+        .propose_within(large(records), Origin::new("test"), scaled(STEP_TIMEOUT))
+        .await
+        .unwrap();
     assert!(matches!(put, Reply::Done { .. }), "{put:?}");
     one.purge_for_test().await;
     let link = SlowLink::to(lab.address(3).parse().unwrap(), pace).await;
@@ -38,29 +41,31 @@ async fn joining(lab: &mut TestCluster, records: usize, pace: Pace) -> ([Cluster
 
 /// Commits writes for two election timeouts. Fails with a description if a write or a heartbeat was too slow, or if the
 /// term changed.
-async fn calm(one: &Cluster, three: &Cluster) -> Result<(), String> {
+async fn check_stable(one: &Cluster, three: &Cluster) -> Result<(), String> {
     let (begun, term) = (Instant::now(), one.status().term);
     let (mut slowest, mut oldest, mut count) = (Duration::ZERO, 0, 0);
     while begun.elapsed() < Timers::Patient.election() * 2 {
-        let at = Instant::now();
+        let write_start = Instant::now();
         write(one).await;
-        slowest = slowest.max(at.elapsed());
+        slowest = slowest.max(write_start.elapsed());
         oldest = oldest.max(three.status().quorum_age_ms.unwrap_or(u64::MAX));
         count += 1;
     }
-    let told = format!("{count} writes, slowest {slowest:?}, heartbeats at most {oldest} ms apart");
+    let summary =
+        format!("{count} writes, slowest {slowest:?}, heartbeats at most {oldest} ms apart");
     let terms = (one.status().term, three.status().term);
-    let most = Timers::Patient.election();
-    let is_calm = slowest < most && u128::from(oldest) < most.as_millis() && terms == (term, term);
-    if is_calm { Ok(()) } else { Err(format!("{told}, term {term}, then {terms:?}")) }
+    let limit = Timers::Patient.election();
+    let is_calm =
+        slowest < limit && u128::from(oldest) < limit.as_millis() && terms == (term, term);
+    if is_calm { Ok(()) } else { Err(format!("{summary}, term {term}, then {terms:?}")) }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_that_stands_still_delays_neither_heartbeats_nor_the_log() {
+async fn stalled_snapshot_delays_neither_heartbeats_nor_log() {
     let mut lab = TestCluster::new();
     let ([one, two, three], link) = joining(&mut lab, 20, Pace::StallsAfter(256 << 10)).await;
     until(&three, "it hears the leader", |s, _| s.leader == Some(1)).await;
-    let waited = tokio::time::timeout(scaled(SOON), async {
+    let waited = tokio::time::timeout(scaled(STEP_TIMEOUT), async {
         while link.stalled() == 0 {
             write(&one).await;
         }
@@ -68,9 +73,9 @@ async fn a_snapshot_that_stands_still_delays_neither_heartbeats_nor_the_log() {
     waited.await.expect("the snapshot transfer stalls");
     let stalled_at = Instant::now();
     // A busy machine can make some measurement windows fail, so retry until one succeeds.
-    while let Err(why) = calm(&one, &three).await {
-        println!("{why}");
-        assert!(stalled_at.elapsed() < scaled(SOON), "{why}");
+    while let Err(reason) = check_stable(&one, &three).await {
+        println!("{reason}");
+        assert!(stalled_at.elapsed() < scaled(STEP_TIMEOUT), "{reason}");
     }
     assert!(three.state().config.zones.is_empty(), "the snapshot is not there yet");
     link.release();
@@ -80,7 +85,7 @@ async fn a_snapshot_that_stands_still_delays_neither_heartbeats_nor_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_gets_through_a_line_of_256_kib_a_second() {
+async fn snapshot_completes_over_slow_link() {
     let mut lab = TestCluster::new();
     // The reply to a keep-alive ping is queued behind snapshot data for seconds. That must not restart the transfer.
     let pace = Pace::BytesPerSecond(256 << 10);
@@ -93,7 +98,7 @@ async fn a_snapshot_gets_through_a_line_of_256_kib_a_second() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn more_commands_than_a_node_takes_at_once_are_refused_and_nothing_is_changed() {
+async fn excess_commands_are_refused_as_busy() {
     let lab = TestCluster::new();
     let held = Arc::new((Mutex::new(true), Condvar::new()));
     let hold = Arc::clone(&held);
@@ -111,16 +116,18 @@ async fn more_commands_than_a_node_takes_at_once_are_refused_and_nothing_is_chan
         origin.caller.proof = proof;
         let cluster = cluster.clone();
         let command = Command::PassTime(PassTime {});
-        tokio::spawn(async move { cluster.propose_within(command, origin, scaled(SOON)).await })
+        tokio::spawn(
+            async move { cluster.propose_within(command, origin, scaled(STEP_TIMEOUT)).await },
+        )
     };
     let operator = Proof::AdminCertificate;
     until(&one, "it leads", |s, _| s.role == Role::Leader).await;
     let waiting: Vec<_> = (0..PROPOSALS_MAX).map(|_| send(&one, operator)).collect();
-    let refused = tokio::time::timeout(scaled(SOON), async {
+    let refused = tokio::time::timeout(scaled(STEP_TIMEOUT), async {
         // Retry, because the commands spawned above may not have started yet.
         loop {
-            let asked = tokio::time::timeout(Duration::from_millis(100), send(&one, operator));
-            if let Ok(Ok(answer)) = asked.await {
+            let attempt = tokio::time::timeout(Duration::from_millis(100), send(&one, operator));
+            if let Ok(Ok(answer)) = attempt.await {
                 return answer;
             }
         }

@@ -18,8 +18,8 @@ use crate::raft::types::{
 pub(crate) struct WireError(String);
 
 impl WireError {
-    pub(super) fn new(why: impl fmt::Display) -> Self {
-        Self(why.to_string())
+    pub(super) fn new(reason: impl fmt::Display) -> Self {
+        Self(reason.to_string())
     }
 }
 
@@ -39,10 +39,10 @@ pub(crate) trait Wire: Sized {
     fn from_v1(v1: Self::V1) -> Result<Self, WireError>;
 
     fn encode(&self) -> Result<Vec<u8>, WireError> {
-        self.encode_behind(Vec::new())
+        self.encode_appending(Vec::new())
     }
 
-    fn encode_behind(&self, bytes: Vec<u8>) -> Result<Vec<u8>, WireError> {
+    fn encode_appending(&self, bytes: Vec<u8>) -> Result<Vec<u8>, WireError> {
         postcard::to_io(&self.to_v1(), bytes).map_err(WireError::new)
     }
 
@@ -164,9 +164,9 @@ impl Serialize for Body {
 
 impl<'de> Deserialize<'de> for Body {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Piece;
+        struct BodyVisitor;
 
-        impl Visitor<'_> for Piece {
+        impl Visitor<'_> for BodyVisitor {
             type Value = Body;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -178,7 +178,7 @@ impl<'de> Deserialize<'de> for Body {
             }
         }
 
-        deserializer.deserialize_bytes(Piece)
+        deserializer.deserialize_bytes(BodyVisitor)
     }
 }
 
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_of_entry_comes_back_as_it_was() {
+    fn every_entry_kind_round_trips() {
         let dial = Dial { raft: "a:1".to_owned(), data_uuid: "u".to_owned() };
         let members =
             Membership::new(vec![BTreeSet::from([1])], BTreeMap::from([(1, dial)])).unwrap();
@@ -258,13 +258,13 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_of_a_later_kind_is_an_error_and_never_a_blank() {
+    fn unknown_entry_kind_is_an_error() {
         let v1 = EntryV1 { log_id: log_id(1, 1, 1).to_v1(), kind: 3, body: Body(Arc::default()) };
         assert!(Entry::from_v1(v1).is_err());
     }
 
     #[test]
-    fn the_bytes_of_an_entry_are_the_ones_of_version_1() {
+    fn entry_encoding_is_stable() {
         let payload = EntryPayload::Normal(LogData(vec![7; 200].into()));
         let entry = Entry { log_id: log_id(3, 1, 9), payload };
         let bytes = entry.encode().unwrap();
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bytes_of_a_vote_are_the_ones_of_version_1() {
+    fn vote_encoding_is_stable() {
         let vote = Vote { leader_id: LeaderId { term: 300, node_id: 2 }, committed: true };
         assert_eq!(vote.encode().unwrap(), [0xac, 0x02, 0x02, 0x01]);
     }

@@ -16,10 +16,10 @@ impl State {
     ///
     /// # Errors
     /// Returns a message that explains how to get access if the caller has no role.
-    pub fn grant_of(&self, actor: &str, proof: Proof) -> Result<Grant, String> {
+    pub fn grant_for(&self, actor: &str, proof: Proof) -> Result<Grant, String> {
         let user = self.access.users.get(actor);
         match proof {
-            Proof::Node => Ok(Grant::of(Role::Admin)),
+            Proof::Node => Ok(Grant::new(Role::Admin)),
             Proof::Token => match self.access.tokens.get(actor) {
                 Some(token) => Ok(token.grant.clone()),
                 None => Err(worded!(
@@ -28,7 +28,7 @@ impl State {
                     "the token {actor} has ended or was removed"
                 )),
             },
-            Proof::AdminCertificate if user.is_none() => Ok(Grant::of(Role::Admin)),
+            Proof::AdminCertificate if user.is_none() => Ok(Grant::new(Role::Admin)),
             Proof::AdminCertificate | Proof::UserCertificate => {
                 user.and_then(|user| user.grant.clone()).ok_or_else(|| {
                     format!(
@@ -41,21 +41,21 @@ impl State {
     }
 
     /// Checks that `grant` permits the proposed command.
-    pub fn may(&self, who: &str, grant: &Grant, proposal: &Proposal) -> Result<(), Reply> {
+    pub fn authorize(&self, actor: &str, grant: &Grant, proposal: &Proposal) -> Result<(), Reply> {
         let command = &proposal.command;
         // An undo needs the same rights as the change that it resolves to. If it cannot be resolved, its own check
         // refuses it. A caller who may change the whole configuration can skip the cost of resolving a configuration
         // rollback.
-        if (!grant.is_for_all() || self.undoes_one_change(command))
-            && let Ok(Some(whole)) = self.resolved(proposal)
+        if (!grant.covers_whole_config() || self.undoes_one_change(command))
+            && let Ok(Some(resolved)) = self.resolved(proposal)
         {
-            return self.may(who, grant, &whole);
+            return self.authorize(actor, grant, &resolved);
         }
         let needed = if proposal.overrides_safety() { Role::Admin } else { command.rules().role };
         if grant.role < needed {
             refuse!(
                 Forbidden,
-                "{who} is {}; {} needs the role {needed}: gslbctl user list shows who has it",
+                "{actor} is {}; {} needs the role {needed}: gslbctl user list shows who has it",
                 grant.role,
                 proposal.summary_in(self.generation)
             );
@@ -63,14 +63,17 @@ impl State {
         if grant.role > Role::Operator || !grant.is_limited() {
             return Ok(());
         }
-        let Some(Lack { what, needs }) = grant.lacks(&command.scope(self)) else { return Ok(()) };
-        let what = what.unwrap_or_else(|| proposal.summary_in(self.generation));
+        let Some(OutOfScope { object, needs }) = grant.first_out_of_scope(&command.scope(self))
+        else {
+            return Ok(());
+        };
+        let object = object.unwrap_or_else(|| proposal.summary_in(self.generation));
         // The refusal is replicated, so all members must produce the same text.
         let remedy = match self.generation >= Generation::FOURTEENTH {
             true => format!("it needs the role operator {needs}"),
             false => "ask an admin".to_owned(),
         };
-        refuse!(Forbidden, "{who} is {grant}; {what} is outside of that: {remedy}")
+        refuse!(Forbidden, "{actor} is {grant}; {object} is outside of that: {remedy}")
     }
 
     /// Authorizes a logged command and returns the caller's role for the audit trail. The role is empty for commands
@@ -80,31 +83,33 @@ impl State {
         let Some(caller) = envelope.caller.as_ref().filter(|c| c.is_operator()) else {
             return Ok(String::new());
         };
-        let grant = match self.grant_of(&envelope.actor, caller.proof) {
+        let grant = match self.grant_for(&envelope.actor, caller.proof) {
             Ok(grant) => grant,
-            Err(why) => refuse!(Forbidden, why),
+            Err(reason) => refuse!(Forbidden, reason),
         };
-        self.may(&envelope.actor, &grant, &envelope.proposal)?;
+        self.authorize(&envelope.actor, &grant, &envelope.proposal)?;
         Ok(grant.to_string())
     }
 }
 
 /// An object outside the zones and regions that an operator is limited to.
-struct Lack {
+struct OutOfScope {
     /// Description of the object. `None` if the command affects the whole cluster.
-    what: Option<String>,
+    object: Option<String>,
     /// The role limit that would permit the change, such as `of region fra`.
     needs: String,
 }
 
 impl Grant {
     /// Returns the first object in `scope` that this grant does not cover.
-    fn lacks(&self, scope: &Scope) -> Option<Lack> {
+    fn first_out_of_scope(&self, scope: &Scope) -> Option<OutOfScope> {
         const UNLIMITED: &str = "without --zone or --region";
         let region = |id| {
-            let lack =
-                || Lack { what: Some(format!("region {id}")), needs: format!("of region {id}") };
-            (!self.regions.contains(id)).then(lack)
+            let out_of_scope = || OutOfScope {
+                object: Some(format!("region {id}")),
+                needs: format!("of region {id}"),
+            };
+            (!self.regions.contains(id)).then(out_of_scope)
         };
         match scope {
             Scope::Traffic(id, _) | Scope::Within(id, _) => region(id),
@@ -122,9 +127,9 @@ impl Grant {
                     }
                     ChangedObject::Name(_, None) | ChangedObject::Other(_) => UNLIMITED.to_owned(),
                 };
-                Some(Lack { what: Some(object.path()), needs })
+                Some(OutOfScope { object: Some(object.path()), needs })
             }
-            Scope::Cluster => Some(Lack { what: None, needs: UNLIMITED.to_owned() }),
+            Scope::Cluster => Some(OutOfScope { object: None, needs: UNLIMITED.to_owned() }),
         }
     }
 

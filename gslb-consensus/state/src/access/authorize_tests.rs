@@ -5,7 +5,7 @@ use crate::command::{
     PassTime, PutToken, PutUser, RemoveNode, RemoveToken, RemoveUser, SetDesiredRole,
     SetGeneration, SetOverride, SetWeight,
 };
-use crate::history::Past;
+use crate::history::RevertTarget;
 use crate::{
     Command, Envelope, Generation, Grant, OverrideKind, OverrideTarget, Proof, RefusalCode, Reply,
     Revert, Role, State,
@@ -59,19 +59,19 @@ fn drain(target: OverrideTarget, for_ms: Option<u64>) -> Command {
 }
 
 fn limited(zones: &[&str], regions: &[&str]) -> Grant {
-    let mut grant = Grant::of(Role::Operator);
+    let mut grant = Grant::new(Role::Operator);
     grant.zones.extend(zones.iter().map(|zone| zone.parse().unwrap()));
     grant.regions.extend(regions.iter().map(|region| region.parse().unwrap()));
     grant
 }
 
 fn token(name: &str, role: Role, for_ms: Option<u64>) -> Command {
-    let (grant, reason) = (Grant::of(role), String::new());
+    let (grant, reason) = (Grant::new(role), String::new());
     Command::PutToken(PutToken { name: name.into(), sha256: [1; 32], grant, for_ms, reason })
 }
 
 #[test]
-fn each_role_may_do_what_it_is_for_and_no_more() {
+fn each_role_permits_only_its_commands() {
     // A command, and whether a viewer, an operator and an admin may run it.
     type Case = (fn() -> Command, [bool; 3]);
     let cases: [Case; 6] = [
@@ -86,26 +86,26 @@ fn each_role_may_do_what_it_is_for_and_no_more() {
         for (role, allowed) in [Role::Viewer, Role::Operator, Role::Admin].into_iter().zip(allowed)
         {
             let mut bench = cluster();
-            bench.done(user("ann", Grant::of(role)));
-            let what = command().summary();
+            bench.done(user("ann", Grant::new(role)));
+            let label = command().summary();
             if allowed {
                 bench.done_as(Proof::UserCertificate, "ann", command());
             } else {
                 let (code, message) = bench.refused_as(Proof::UserCertificate, "ann", command());
-                assert_eq!(code, RefusalCode::Forbidden, "{what} by {role}");
+                assert_eq!(code, RefusalCode::Forbidden, "{label} by {role}");
                 assert!(message.starts_with(&format!("ann is {role}")), "{message}");
             }
         }
     }
     let mut bench = cluster();
-    bench.done(user("ann", Grant::of(Role::Operator)));
-    let new_admin = user("eve", Grant::of(Role::Admin));
+    bench.done(user("ann", Grant::new(Role::Operator)));
+    let new_admin = user("eve", Grant::new(Role::Admin));
     let (code, _) = bench.refused_as(Proof::UserCertificate, "ann", new_admin);
     assert_eq!(code, RefusalCode::Forbidden, "an operator must not create an admin");
 }
 
 #[test]
-fn a_users_certificate_alone_gives_no_rights_and_an_admins_gives_all_until_it_is_removed() {
+fn user_certificate_needs_role_and_admin_is_revocable() {
     let mut bench = cluster();
     for proof in [Proof::UserCertificate, Proof::Token] {
         assert_eq!(bench.refused_as(proof, "ann", weigh("fra", 1)).0, RefusalCode::Forbidden);
@@ -123,14 +123,18 @@ fn a_users_certificate_alone_gives_no_rights_and_an_admins_gives_all_until_it_is
         assert_eq!(code, RefusalCode::Forbidden);
         assert!(message.contains("gslbctl user add ann"), "{message}");
     }
-    bench.done(user("ann", Grant::of(Role::Operator)));
+    bench.done(user("ann", Grant::new(Role::Operator)));
     bench.done_as(Proof::AdminCertificate, "ann", weigh("fra", 2));
     let (code, _) = bench.refused_as(Proof::AdminCertificate, "ann", remove("root"));
-    assert_eq!(code, RefusalCode::Forbidden, "the stored role takes precedence over the certificate");
+    assert_eq!(
+        code,
+        RefusalCode::Forbidden,
+        "the stored role takes precedence over the certificate"
+    );
 }
 
 #[test]
-fn a_limited_operator_changes_only_what_touches_its_zones_and_regions() {
+fn limited_operator_is_confined_to_zones_and_regions() {
     let endpoint = |id: &str| OverrideTarget::Endpoint(id.parse().unwrap());
     let edit = |from: &'static str, to: &'static str| put(&DOCUMENT.replacen(from, to, 1));
     let fra_only = limited(&[], &["fra"]);
@@ -157,7 +161,7 @@ fn a_limited_operator_changes_only_what_touches_its_zones_and_regions() {
         ("everything gone", put("").into(), [false; 3]),
         ("a node", Command::RemoveNode(RemoveNode { id: 1 }).into(), [false; 3]),
     ];
-    for (what, command, allowed) in cases {
+    for (label, command, allowed) in cases {
         for (grant, allowed) in [&fra_only, &a_only, &both].into_iter().zip(allowed) {
             let mut bench = cluster();
             bench.done(user("ann", grant.clone()));
@@ -165,39 +169,39 @@ fn a_limited_operator_changes_only_what_touches_its_zones_and_regions() {
                 bench.done_as(Proof::UserCertificate, "ann", &command);
             } else {
                 let (code, message) = bench.refused_as(Proof::UserCertificate, "ann", &command);
-                assert_eq!(code, RefusalCode::Forbidden, "{what} by {grant}");
-                assert!(message.contains("ann is operator"), "{what}: {message}");
+                assert_eq!(code, RefusalCode::Forbidden, "{label} by {grant}");
+                assert!(message.contains("ann is operator"), "{label}: {message}");
             }
         }
     }
 }
 
 #[test]
-fn what_is_no_role_or_no_name_is_refused() {
+fn invalid_names_and_grants_are_refused() {
     let mut bench = cluster();
     let admin_of_fra = Grant { role: Role::Admin, ..limited(&[], &["fra"]) };
     let many: Vec<String> = (0..=gslb_model::limits::SCOPE_MAX).map(|n| format!("r{n}")).collect();
     let many: Vec<&str> = many.iter().map(String::as_str).collect();
     for (command, code) in [
-        (user("Ann", Grant::of(Role::Viewer)), RefusalCode::Invalid),
-        (user("", Grant::of(Role::Viewer)), RefusalCode::Invalid),
+        (user("Ann", Grant::new(Role::Viewer)), RefusalCode::Invalid),
+        (user("", Grant::new(Role::Viewer)), RefusalCode::Invalid),
         (user("ann", admin_of_fra), RefusalCode::Invalid),
         (user("ann", limited(&[], &many)), RefusalCode::Limit),
         (token("a b", Role::Viewer, None), RefusalCode::Invalid),
         (token("ci", Role::Viewer, Some(0)), RefusalCode::Invalid),
     ] {
-        let what = command.summary();
-        assert_eq!(bench.refused(command).0, code, "{what}");
+        let label = command.summary();
+        assert_eq!(bench.refused(command).0, code, "{label}");
     }
     bench.done(user("ann", limited(&[], &many[1..])));
 }
 
 #[test]
-fn a_user_that_changed_since_it_was_seen_is_not_changed_again() {
+fn user_change_with_stale_index_conflicts() {
     let mut bench = cluster();
     let put = |role, expect| {
         let (name, reason) = ("ann".to_owned(), String::new());
-        Command::PutUser(PutUser { name, grant: Grant::of(role), expect: Some(expect), reason })
+        Command::PutUser(PutUser { name, grant: Grant::new(role), expect: Some(expect), reason })
     };
     bench.done(put(Role::Viewer, 0));
     let seen = bench.state.index;
@@ -208,7 +212,7 @@ fn a_user_that_changed_since_it_was_seen_is_not_changed_again() {
 }
 
 #[test]
-fn a_token_acts_until_it_ends_by_agreed_time_or_is_removed() {
+fn token_is_valid_until_expiry_or_removal() {
     let mut bench = cluster();
     bench.done(token("ci", Role::Operator, Some(5_000)));
     bench.done(token("cd", Role::Operator, None));
@@ -222,7 +226,7 @@ fn a_token_acts_until_it_ends_by_agreed_time_or_is_removed() {
         panic!("the token has ended")
     };
     assert_eq!(code, RefusalCode::Forbidden);
-    let last = bench.audited();
+    let last = bench.last_audit_entry();
     assert_eq!((last.actor.as_str(), last.role.as_str()), ("cluster", ""));
     assert_eq!(last.change, "token ci has ended by time");
     bench.done_as(Proof::Token, "cd", weigh("fra", 6));
@@ -236,11 +240,11 @@ fn a_token_acts_until_it_ends_by_agreed_time_or_is_removed() {
 }
 
 #[test]
-fn every_accepted_change_is_told_with_who_from_where_why_before_and_after() {
+fn audit_records_caller_reason_before_and_after() {
     let mut bench = cluster();
     bench.done(user("ann", limited(&[], &["fra"])));
     bench.done_as(Proof::UserCertificate, "ann", weigh("fra", 5));
-    let last = bench.audited();
+    let last = bench.last_audit_entry();
     assert_eq!((last.actor.as_str(), last.role.as_str()), ("ann", "operator of region fra"));
     assert_eq!((last.change.as_str(), last.reason.as_str()), ("set-weight fra 5", "CHG-1"));
     assert_eq!((last.before.as_str(), last.after.as_str()), ("weight 100 as declared", "weight 5"));
@@ -259,40 +263,43 @@ fn every_accepted_change_is_told_with_who_from_where_why_before_and_after() {
         (Command::RemoveNode(RemoveNode { id: 1 }), "node 1 n1, raft a:1, api a:2", "none"),
         (token("ci", Role::Viewer, None), "none", "viewer until removed"),
     ] {
-        let what = command.summary();
+        let label = command.summary();
         bench.done(command);
-        let last = bench.audited();
-        assert_eq!((last.before.as_str(), last.after.as_str()), (before, after), "{what}");
+        let last = bench.last_audit_entry();
+        assert_eq!((last.before.as_str(), last.after.as_str()), (before, after), "{label}");
     }
     assert_eq!(bench.state.audit.verify(), Ok(()));
     assert_eq!(bench.state.audit.count, 9);
     let text = format!("{:?}", bench.state.audit);
-    assert!(!text.contains(&format!("{:?}", [1_u8; 32])), "the audit trail must not contain token hashes");
+    assert!(
+        !text.contains(&format!("{:?}", [1_u8; 32])),
+        "the audit trail must not contain token hashes"
+    );
 }
 
 #[test]
-fn an_end_by_time_is_told_and_what_nodes_report_is_not() {
+fn expiry_is_audited_but_node_reports_are_not() {
     let mut bench = cluster();
     bench.done(drain(region("fra"), Some(500)));
     let count = bench.state.audit.count;
     bench.pass(0);
     assert_eq!(bench.state.audit.count, count, "time alone is no change");
     bench.pass(500);
-    let last = bench.audited();
+    let last = bench.last_audit_entry();
     assert_eq!(last.change, "drain region fra has ended by time");
     assert_eq!(last.before, "drain until 1500 ms, by root: CHG-2");
     assert_eq!((last.number, last.after.as_str()), (count + 1, "none"));
 }
 
 #[test]
-fn entries_of_format_1_are_told_outside_of_the_chain() {
+fn format_1_entries_are_audited_outside_the_chain() {
     let mut bench = cluster();
     let (count, head) = (bench.state.audit.count, bench.state.audit.head);
     let index = bench.state.index + 1;
     let (client, seq, actor, proposal) = (8, 1, "old".to_owned(), weigh("fra", 9).into());
     let envelope = Envelope { client, seq, actor, caller: None, stamp_ms: 1, proposal };
     assert!(matches!(bench.state.apply(index, &envelope), Reply::Done { .. }));
-    let last = bench.audited();
+    let last = bench.last_audit_entry();
     assert_eq!((last.number, last.actor.as_str()), (0, "old"));
     assert_eq!((bench.state.audit.count, bench.state.audit.head), (count, head));
     assert_eq!(bench.state.audit.verify(), Ok(()));
@@ -322,7 +329,7 @@ fn full() -> Bench {
 }
 
 #[test]
-fn a_state_of_generation_1_has_the_golden_bytes_of_format_3() {
+fn generation_1_state_matches_golden_format_3() {
     let bench = full();
     let golden = include_bytes!("../snapshot/golden/state-3.bin");
     assert_eq!(bench.state.encode(), golden);
@@ -330,7 +337,7 @@ fn a_state_of_generation_1_has_the_golden_bytes_of_format_3() {
 }
 
 #[test]
-fn a_state_of_generation_2_has_the_golden_bytes_of_format_4() {
+fn generation_2_state_matches_golden_format_4() {
     let mut bench = full();
     let set = SetGeneration { to: Generation::SECOND };
     bench.done_as(Proof::Node, "leader", Command::SetGeneration(set));
@@ -340,26 +347,26 @@ fn a_state_of_generation_2_has_the_golden_bytes_of_format_4() {
 }
 
 #[test]
-fn the_generation_rises_is_told_and_never_falls() {
+fn generation_change_is_audited_and_only_increases() {
     let mut bench = cluster();
     let set = |to| Command::SetGeneration(SetGeneration { to });
     bench.done_as(Proof::Node, "leader", set(Generation::SECOND));
     assert_eq!(bench.state.generation, Generation::SECOND);
-    let told = bench.audited();
-    assert_eq!((told.actor.as_str(), told.change.as_str()), ("leader", "generation 2"));
-    assert_eq!((told.before.as_str(), told.after.as_str()), ("generation 1", "generation 2"));
+    let entry = bench.last_audit_entry();
+    assert_eq!((entry.actor.as_str(), entry.change.as_str()), ("leader", "generation 2"));
+    assert_eq!((entry.before.as_str(), entry.after.as_str()), ("generation 1", "generation 2"));
     for to in [Generation::FIRST, Generation::SECOND] {
         let (code, _) = bench.refused_as(Proof::Node, "leader", set(to));
         assert_eq!(code, RefusalCode::Conflict, "{to}");
     }
     // An operator must not be able to set the generation.
-    bench.done(user("bo", Grant::of(Role::Operator)));
+    bench.done(user("bo", Grant::new(Role::Operator)));
     let (code, _) = bench.refused_as(Proof::UserCertificate, "bo", set(Generation::SECOND));
     assert_eq!(code, RefusalCode::Forbidden);
 }
 
 #[test]
-fn a_state_of_a_later_generation_is_refused_with_what_to_do() {
+fn state_of_newer_generation_asks_for_upgrade() {
     let newest = Generation::NEWEST.number();
     let later: Generation = (newest + 1).to_string().parse().unwrap();
     let bytes = State { generation: later, ..full().state }.encode();
@@ -372,7 +379,7 @@ fn a_state_of_a_later_generation_is_refused_with_what_to_do() {
 }
 
 #[test]
-fn secret_headers_go_only_where_somebody_sends_them_who_may_change_the_monitor() {
+fn secret_headers_withheld_from_limited_operators_endpoints() {
     let with_secret = DOCUMENT.replace(
         "[[pools]]\nid = \"web\"\n",
         "[[monitors]]\nid = \"m\"\nkind = \"http\"\nhost = \"x\"\nheaders = [\"authorization: Basic YTpi\"]\n\
@@ -385,36 +392,37 @@ fn secret_headers_go_only_where_somebody_sends_them_who_may_change_the_monitor()
     bench.state.generation = Generation::NEWEST;
     bench.done(put(&with_secret));
     bench.done(user("bo", limited(&[], &["fra"])));
-    let lack = |bench: &Bench| -> Vec<String> {
+    let withheld = |bench: &Bench| -> Vec<String> {
         let all = ["f1", "f2", "i1"].map(|id| id.parse().unwrap());
-        let lack = all.iter().filter(|id| !bench.state.withheld_from(id).is_empty());
-        lack.map(ToString::to_string).collect()
+        let withheld = all.iter().filter(|id| !bench.state.withheld_from(id).is_empty());
+        withheld.map(ToString::to_string).collect()
     };
-    assert!(lack(&bench).is_empty(), "existing endpoints keep their secret headers");
+    assert!(withheld(&bench).is_empty(), "existing endpoints keep their secret headers");
 
     // A limited operator adds an endpoint, changes an address, and restores an endpoint by a rollback. The headers are
     // withheld each time.
     let bo = Proof::UserCertificate;
     bench.done_as(bo, "bo", put(&with(own)));
-    assert_eq!(lack(&bench), ["f2"]);
+    assert_eq!(withheld(&bench), ["f2"]);
     let at = bench.state.revision();
     bench.done_as(bo, "bo", put(&with(own).replace("192.0.2.1\"", "192.0.2.67\"")));
-    assert_eq!(lack(&bench), ["f1", "f2"]);
+    assert_eq!(withheld(&bench), ["f1", "f2"]);
     let restored = State::decode(&bench.state.encode()).unwrap();
     assert_eq!(restored, bench.state);
     bench.done(put(&with_secret));
-    assert!(lack(&bench).is_empty());
-    let back = Revert { to: Past::At(at), expect: None, reason: String::new(), overrules: false };
+    assert!(withheld(&bench).is_empty());
+    let back =
+        Revert { to: RevertTarget::At(at), expect: None, reason: String::new(), overrules: false };
     bench.done_as(bo, "bo", Command::Revert(back));
-    assert_eq!(lack(&bench), ["f2"]);
+    assert_eq!(withheld(&bench), ["f2"]);
 
     // A weight change does not count as an address change. An apply by a user who may change the monitor confirms all
     // endpoints.
     let heavier = with(own).replace("\"192.0.2.1\"", "\"192.0.2.1\", weight = 9");
     bench.done_as(bo, "bo", put(&heavier));
-    assert_eq!(lack(&bench), ["f2"]);
+    assert_eq!(withheld(&bench), ["f2"]);
     bench.done(put(&heavier));
-    assert!(lack(&bench).is_empty());
+    assert!(withheld(&bench).is_empty());
 
     // Headers are not withheld until every member supports the feature.
     bench.state.generation = Generation::THIRTEENTH;

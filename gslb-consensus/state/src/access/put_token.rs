@@ -1,7 +1,7 @@
 //! Adds a bearer token.
 
 use super::users::{Token, check_name};
-use crate::command::change::{Change, Sender, both};
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Generation, Grant, Reply, State};
 use gslb_model::limits::TOKENS_MAX;
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ impl Change for PutToken {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.token_told(&self.name))
+        describe_both(before, after, |state| state.describe_token(&self.name))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {

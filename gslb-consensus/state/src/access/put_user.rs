@@ -1,7 +1,7 @@
 //! Sets the role of a user.
 
 use super::users::{check_name, check_not_own};
-use crate::command::change::{Change, Sender, both};
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Command, Generation, Grant, Reply, Role, State};
 use gslb_model::limits::USERS_MAX;
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,7 @@ impl Change for PutUser {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.user_told(&self.name))
+        describe_both(before, after, |state| state.describe_user(&self.name))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {

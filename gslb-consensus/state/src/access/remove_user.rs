@@ -1,7 +1,7 @@
 //! Revokes all rights of a user.
 
 use super::users::{check_name, check_not_own};
-use crate::command::change::{Change, Sender, both};
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Command, Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +20,7 @@ impl Change for RemoveUser {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.user_told(&self.name))
+        describe_both(before, after, |state| state.describe_user(&self.name))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {

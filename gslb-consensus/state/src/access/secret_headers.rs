@@ -30,17 +30,17 @@ impl State {
 
     /// Returns a copy of the state with the configuration and withheld endpoints that `put` would produce for a caller
     /// with `grant`. No other field is updated.
-    pub fn put_by(&self, put: &PutConfig, grant: &Grant) -> Self {
-        let secrets_withheld = Arc::new(self.withheld_after(put, grant.is_for_all()));
+    pub fn with_config_put_by(&self, put: &PutConfig, grant: &Grant) -> Self {
+        let secrets_withheld = Arc::new(self.withheld_after(put, grant.covers_whole_config()));
         Self { config: Arc::clone(&put.config), secrets_withheld, ..self.clone() }
     }
 
     /// Updates the set of endpoints that were configured by a user who may not change their monitor. Call this before
     /// replacing the current configuration.
-    pub(crate) fn follow_withheld(&mut self, put: &PutConfig, by: Sender<'_>) {
+    pub(crate) fn update_withheld_secrets(&mut self, put: &PutConfig, by: Sender<'_>) {
         let caller = by.caller.filter(|caller| caller.is_operator());
         let is_for_all = caller.is_none_or(|caller| {
-            self.grant_of(by.name, caller.proof).is_ok_and(|grant| grant.is_for_all())
+            self.grant_for(by.name, caller.proof).is_ok_and(|grant| grant.covers_whole_config())
         });
         let withheld = self.withheld_after(put, is_for_all);
         if withheld != *self.secrets_withheld {
@@ -51,18 +51,18 @@ impl State {
     fn withheld_after(&self, put: &PutConfig, is_for_all: bool) -> BTreeSet<EndpointId> {
         // Applying a whole configuration confirms all its endpoints. An undo confirms only the endpoints that it
         // changes.
-        let is_said = is_for_all && put.past.is_none();
-        if is_said || self.generation < Generation::FOURTEENTH {
+        let confirms_all = is_for_all && put.past.is_none();
+        if confirms_all || self.generation < Generation::FOURTEENTH {
             return BTreeSet::new();
         }
-        let still = |id: &&EndpointId| put.config.endpoint(id).is_some();
+        let still_exists = |id: &&EndpointId| put.config.endpoint(id).is_some();
         let mut withheld: BTreeSet<EndpointId> =
-            self.secrets_withheld.iter().filter(still).cloned().collect();
+            self.secrets_withheld.iter().filter(still_exists).cloned().collect();
         for id in differing(&self.config.pools, &put.config.pools) {
             let Some(pool) = put.config.pools.get(id) else { continue };
             for endpoint in &pool.endpoints {
                 let before = self.config.endpoint(&endpoint.id).filter(|(was, _)| was.id == *id);
-                if before.is_some_and(|(_, before)| is_probed_alike(before, endpoint)) {
+                if before.is_some_and(|(_, before)| has_same_probe_target(before, endpoint)) {
                     continue;
                 }
                 if is_for_all {
@@ -76,6 +76,6 @@ impl State {
     }
 }
 
-fn is_probed_alike(one: &Endpoint, other: &Endpoint) -> bool {
+fn has_same_probe_target(one: &Endpoint, other: &Endpoint) -> bool {
     one.target == other.target && one.probe == other.probe
 }

@@ -2,7 +2,7 @@
 
 use super::{PutUser, RemoveUser};
 use crate::command::change::{Sender, or_none};
-use crate::expiry::Ended;
+use crate::expiry::Expired;
 use crate::{Command, Generation, Reply, State};
 use gslb_model::limits::SCOPE_MAX;
 use gslb_model::{DnsName, RegionId};
@@ -82,7 +82,7 @@ impl Role {
         if self == Self::Reporter { Generation::FOURTEENTH } else { Generation::FIRST }
     }
 
-    fn height(self) -> u8 {
+    fn rank(self) -> u8 {
         match self {
             Self::Reporter => 0,
             Self::Viewer => 1,
@@ -94,7 +94,7 @@ impl Role {
 
 impl Ord for Role {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.height().cmp(&other.height())
+        self.rank().cmp(&other.rank())
     }
 }
 
@@ -122,7 +122,7 @@ impl FromStr for Role {
 }
 
 impl Grant {
-    pub fn of(role: Role) -> Self {
+    pub fn new(role: Role) -> Self {
         Self { role, zones: BTreeSet::new(), regions: BTreeSet::new() }
     }
 
@@ -131,7 +131,7 @@ impl Grant {
     }
 
     /// Returns whether the grant allows changing the whole configuration, including monitors.
-    pub fn is_for_all(&self) -> bool {
+    pub fn covers_whole_config(&self) -> bool {
         self.role >= Role::Operator && !self.is_limited()
     }
 
@@ -200,7 +200,7 @@ impl State {
     }
 
     /// Describes a user's rights for the audit trail.
-    pub(super) fn user_told(&self, name: &str) -> String {
+    pub(super) fn describe_user(&self, name: &str) -> String {
         let grant = |user: &User| {
             user.grant.as_ref().map_or_else(|| "removed".to_owned(), ToString::to_string)
         };
@@ -208,12 +208,12 @@ impl State {
     }
 
     /// Describes a token for the audit trail, without its hash. Returns "none" if it does not exist.
-    pub(crate) fn token_told(&self, name: &str) -> String {
-        let told = |token: &Token| match token.expires_ms {
+    pub(crate) fn describe_token(&self, name: &str) -> String {
+        let describe = |token: &Token| match token.expires_ms {
             Some(at) => format!("{} until {at} ms", token.grant),
             None => format!("{} until removed", token.grant),
         };
-        or_none(self.access.tokens.get(name).map(told))
+        or_none(self.access.tokens.get(name).map(describe))
     }
 
     /// Refuses the change if the user has changed since log index `expect`. 0 means that the user must not exist.
@@ -235,16 +235,16 @@ impl State {
         }
     }
 
-    pub(crate) fn first_token_end(&self) -> Option<u64> {
+    pub(crate) fn next_token_expiry(&self) -> Option<u64> {
         self.access.tokens.values().filter_map(|token| token.expires_ms).min()
     }
 
-    pub(crate) fn end_tokens(&mut self) -> Vec<Ended> {
+    pub(crate) fn expire_tokens(&mut self) -> Vec<Expired> {
         let now = self.time_ms;
         let has_ended = |token: &Token| token.expires_ms.is_some_and(|at| at <= now);
         let ended = self.access.tokens.iter().filter(|(_, token)| has_ended(token));
-        let ended: Vec<Ended> =
-            ended.map(|(name, _)| (format!("token {name}"), self.token_told(name))).collect();
+        let ended: Vec<Expired> =
+            ended.map(|(name, _)| (format!("token {name}"), self.describe_token(name))).collect();
         if !ended.is_empty() {
             Arc::make_mut(&mut self.access).tokens.retain(|_, token| !has_ended(token));
         }

@@ -20,17 +20,18 @@ pub struct ReportAnnouncer {
 
 impl ReportAnnouncer {
     /// Returns whether the report differs from the replicated state. A different failure reason does not count.
-    pub fn is_news(&self, state: &State) -> bool {
-        let is_same = |of: &Condition| discriminant(of) == discriminant(&self.condition);
+    pub fn changes_state(&self, state: &State) -> bool {
+        let is_same =
+            |condition: &Condition| discriminant(condition) == discriminant(&self.condition);
         match state.anycast.announcers.get(&self.node) {
-            Some(of) => of.site != self.site || !is_same(&of.condition),
+            Some(announcer) => announcer.site != self.site || !is_same(&announcer.condition),
             None => !self.site.is_empty(),
         }
     }
 
     pub(crate) fn reason(&self) -> &str {
         match &self.condition {
-            Condition::Failing(why) => why,
+            Condition::Failing(reason) => reason,
             Condition::Well | Condition::Gone => "",
         }
     }
@@ -38,12 +39,12 @@ impl ReportAnnouncer {
 
 impl Change for ReportAnnouncer {
     fn summary(&self, _: Generation) -> String {
-        let word = match &self.condition {
+        let status = match &self.condition {
             Condition::Well => "answers",
             Condition::Failing(_) => "does not answer",
             Condition::Gone => "is not heard",
         };
-        format!("node {} {word} at the anycast addresses of {}", self.node, self.site)
+        format!("node {} {status} at the anycast addresses of {}", self.node, self.site)
     }
 
     fn before_and_after(&self, _: &State, _: &State) -> (String, String) {

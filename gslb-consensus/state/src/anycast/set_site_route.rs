@@ -1,7 +1,7 @@
 //! Drains or withdraws a site, or clears its override.
 
 use super::sites::{Route, SiteOverride, SiteOverrideKind};
-use crate::command::change::{Change, Sender, both, or_none};
+use crate::command::change::{Change, Sender, describe_both, or_none};
 use crate::drill::End;
 use crate::{Command, Generation, Reply, State};
 use gslb_model::limits::{OVERRIDE_MS_MAX, REASON_LEN_MAX};
@@ -24,9 +24,13 @@ impl Change for SetSiteRoute {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| {
-            let of = state.anycast.overrides.get(&self.site);
-            or_none(of.map(|of| format!("{}: {}", of.kind, of.reason)))
+        describe_both(before, after, |state| {
+            let site_override = state.anycast.overrides.get(&self.site);
+            or_none(
+                site_override.map(|site_override| {
+                    format!("{}: {}", site_override.kind, site_override.reason)
+                }),
+            )
         })
     }
 
@@ -38,12 +42,14 @@ impl Change for SetSiteRoute {
                 "--for is at most 72h; without it, the site is out until you announce it"
             );
         }
-        if let Some(drill) = state.site_drills.running.as_ref().filter(|of| of.site == self.site) {
-            let (id, why) = (drill.id, format!("by {}: {}", by.name, self.reason));
+        if let Some(drill) =
+            state.site_drills.running.as_ref().filter(|drill| drill.site == self.site)
+        {
+            let (id, reason) = (drill.id, format!("by {}: {}", by.name, self.reason));
             if self.kind.is_some() {
                 refuse!(Drill, "drill {id} is running on it: gslbctl drill stop {id}");
             }
-            state.end_site_drill(End::Stopped, why);
+            state.end_site_drill(End::Stopped, reason);
             return Ok(None);
         }
         let Some(kind) = self.kind else {
@@ -64,14 +70,16 @@ impl Change for SetSiteRoute {
 
 impl SetSiteRoute {
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
-        let was = before.anycast.overrides.get(&self.site);
-        let left =
-            |of: &SiteOverride| of.expires_ms.map(|at| at.saturating_sub(before.time_ms).max(1));
+        let previous = before.anycast.overrides.get(&self.site);
+        let remaining_ms = |site_override: &SiteOverride| {
+            site_override.expires_ms.map(|at| at.saturating_sub(before.time_ms).max(1))
+        };
         Some(Command::SetSiteRoute(Self {
             site: self.site.clone(),
-            kind: was.map(|of| of.kind),
-            for_ms: was.and_then(left),
-            reason: was.map_or_else(|| "undo".to_owned(), |of| of.reason.clone()),
+            kind: previous.map(|site_override| site_override.kind),
+            for_ms: previous.and_then(remaining_ms),
+            reason: previous
+                .map_or_else(|| "undo".to_owned(), |site_override| site_override.reason.clone()),
         }))
     }
 
@@ -90,14 +98,14 @@ impl State {
     /// Refuses an unknown site, or a reason that is missing or too long.
     pub(super) fn check_site(&self, site: &str, reason: &str) -> Result<(), Reply> {
         let anycast = &self.anycast;
-        let is_known = anycast.announcers.values().any(|of| of.site == *site);
+        let is_known = anycast.announcers.values().any(|announcer| announcer.site == *site);
         if !is_known && !anycast.overrides.contains_key(site) {
             let sites: Vec<&str> = anycast.sites.keys().map(String::as_str).collect();
-            let what = match sites.as_slice() {
+            let message = match sites.as_slice() {
                 [] => "no node announces anycast routes: add [anycast] to node.toml".to_owned(),
                 sites => format!("there is no site {site}, only {}", sites.join(", ")),
             };
-            refuse!(NotFound, what);
+            refuse!(NotFound, message);
         }
         if reason.trim().is_empty() || reason.len() > REASON_LEN_MAX {
             refuse!(Invalid, "a reason of 1 to {REASON_LEN_MAX} bytes is needed: --reason");
@@ -106,16 +114,20 @@ impl State {
     }
 
     /// Sets an override on a site. Refuses if too few other sites would remain announced.
-    pub(super) fn take_site_out(&mut self, site: &str, by: SiteOverride) -> Result<(), Reply> {
-        self.change_anycast(|anycast| anycast.overrides.insert(site.to_owned(), by));
+    pub(super) fn take_site_out(
+        &mut self,
+        site: &str,
+        site_override: SiteOverride,
+    ) -> Result<(), Reply> {
+        self.change_anycast(|anycast| anycast.overrides.insert(site.to_owned(), site_override));
         let anycast = &self.anycast;
-        if anycast.sites.get(site).is_none_or(|of| of.route != Route::Kept) {
+        if anycast.sites.get(site).is_none_or(|status| status.route != Route::Kept) {
             return Ok(());
         }
-        let (least, all) = (anycast.least(), anycast.sites.len());
+        let (required, all) = (anycast.required_sites(), anycast.sites.len());
         refuse!(
             SafetyRule,
-            "site {site} stays announced: at least {least} of {all} sites must be. Announce another one \
+            "site {site} stays announced: at least {required} of {all} sites must be. Announce another one \
              first, or lower the number: gslbctl anycast min-sites"
         )
     }

@@ -9,10 +9,10 @@
 //! A drill uses the same override as `SetSiteRoute`, so it expires on time even if the leader changes.
 
 use super::sites::{Route, SiteOverride, SiteOverrideKind};
-use crate::audit::{own_act, push_newest};
-use crate::command::change::{Change, Sender, both, or_none};
+use crate::audit::{cluster_action, push_newest};
+use crate::command::change::{Change, Sender, describe_both, or_none};
 use crate::command::codec::append;
-use crate::drill::record::seal;
+use crate::drill::record::hash_report;
 use crate::drill::{End, Ended};
 use crate::{AuditEntry, Command, Generation, Proposal, Reply, Revision, State};
 use gslb_model::limits::{DRILL_MS_MIN, DRILL_REPORTS_MAX, OVERRIDE_MS_MAX};
@@ -53,8 +53,8 @@ impl SiteDrill {
     }
 
     /// Returns the hash of this report as recorded in the audit trail, which reveals any later modification.
-    pub fn seal(&self) -> String {
-        seal(&append(&Self { record: 0, ..self.clone() }, b"gslb site drill 1".to_vec()))
+    pub fn report_hash(&self) -> String {
+        hash_report(&append(&Self { record: 0, ..self.clone() }, b"gslb site drill 1".to_vec()))
     }
 }
 
@@ -73,9 +73,9 @@ impl Change for StartSiteDrill {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| {
-            let of = state.anycast.sites.get(&self.site);
-            or_none(of.map(|of| of.route.to_string()))
+        describe_both(before, after, |state| {
+            let status = state.anycast.sites.get(&self.site);
+            or_none(status.map(|status| status.route.to_string()))
         })
     }
 
@@ -125,57 +125,63 @@ impl State {
     /// override this check.
     pub(crate) fn check_other_sites(&self, proposal: &Proposal) -> Result<(), Reply> {
         let Command::StartSiteDrill(start) = &proposal.command else { return Ok(()) };
-        let is_out = |(site, of): &(&String, &super::Site)| {
-            **site != start.site && of.route != Route::Announced
+        let is_out = |(site, status): &(&String, &super::Site)| {
+            **site != start.site && status.route != Route::Announced
         };
         let out = self.anycast.sites.iter().find(is_out).filter(|_| !proposal.overrides_safety());
-        let Some((site, of)) = out else { return Ok(()) };
+        let Some((site, status)) = out else { return Ok(()) };
         refuse!(
             Drill,
             "site {site} is {}: a drill starts only while all other sites are announced. An admin can start it \
              anyway with --override-safety",
-            of.route
+            status.route
         )
     }
 
     /// Ends the running site drill if its time is up, its override was changed, or another site has left service.
-    pub(crate) fn judge_site_drill(&mut self) {
+    pub(crate) fn evaluate_site_drill(&mut self) {
         let Some(drill) = &self.site_drills.running else { return };
         let is_drilled = self
             .anycast
             .overrides
             .get(&drill.site)
-            .is_some_and(|of| of.expires_ms == Some(drill.ends_ms()));
-        let has_left = |(site, of): &(&String, &super::Site)| {
-            **site != drill.site && of.route != Route::Announced && of.since_ms > drill.started_ms
+            .is_some_and(|site_override| site_override.expires_ms == Some(drill.ends_ms()));
+        let has_left = |(site, status): &(&String, &super::Site)| {
+            **site != drill.site
+                && status.route != Route::Announced
+                && status.since_ms > drill.started_ms
         };
-        let (how, why) = match self.anycast.sites.iter().find(has_left) {
+        let (how, reason) = match self.anycast.sites.iter().find(has_left) {
             _ if !is_drilled && self.time_ms >= drill.ends_ms() => {
                 (End::Completed, "as planned".to_owned())
             }
             _ if !is_drilled => (End::Stopped, "the site's route was changed".to_owned()),
-            Some((site, of)) => {
-                let is = of.route.in_words();
-                (End::Aborted, format!("site {site} is {is}"))
+            Some((site, status)) => {
+                let route = status.route.describe();
+                (End::Aborted, format!("site {site} is {route}"))
             }
             None => return,
         };
-        self.end_site_drill(how, why);
+        self.end_site_drill(how, reason);
     }
 
-    pub(crate) fn end_site_drill(&mut self, how: End, why: String) {
+    pub(crate) fn end_site_drill(&mut self, how: End, end_reason: String) {
         let (at_ms, revision) = (self.time_ms, self.revision());
         let Some(mut drill) = Arc::make_mut(&mut self.site_drills).running.take() else { return };
-        let is_own = |of: &SiteOverride| of.expires_ms == Some(drill.ends_ms());
+        let is_own =
+            |site_override: &SiteOverride| site_override.expires_ms == Some(drill.ends_ms());
         if self.anycast.overrides.get(&drill.site).is_some_and(is_own) {
             self.change_anycast(|anycast| anycast.overrides.remove(&drill.site));
         }
         let SiteDrill { id, site, owner, reason, .. } = &drill;
-        let change = format!("drill {id} on site {site} ended: {how}, {why}");
-        let was = format!("by {owner}: {reason}");
+        let change = format!("drill {id} on site {site} ended: {how}, {end_reason}");
+        let before = format!("by {owner}: {reason}");
         drill.record = self.audit.count + 1;
-        drill.ended = Some(Ended { how, why, at_ms, revision });
-        self.tell_act(AuditEntry { after: drill.seal(), ..own_act(change, was) });
+        drill.ended = Some(Ended { how, reason: end_reason, at_ms, revision });
+        self.audit_action(AuditEntry {
+            after: drill.report_hash(),
+            ..cluster_action(change, before)
+        });
         let ended = &mut Arc::make_mut(&mut self.site_drills).ended;
         push_newest(ended, Arc::new(drill), DRILL_REPORTS_MAX);
     }

@@ -1,7 +1,7 @@
 //! Anycast sites. The route of each site is derived from its nodes, its override and `min_sites`.
 
-use crate::audit::own_act;
-use crate::expiry::Ended;
+use crate::audit::cluster_action;
+use crate::expiry::Expired;
 use crate::{AuditEntry, State};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -98,7 +98,7 @@ impl fmt::Display for Route {
 
 impl Route {
     /// Describes the route for the audit trail.
-    pub(super) fn in_words(self) -> String {
+    pub(super) fn describe(self) -> String {
         match self {
             Self::Kept => "announced despite its failure: too few other sites are".to_owned(),
             _ => self.to_string(),
@@ -111,36 +111,39 @@ impl Route {
 }
 
 impl Announcer {
-    fn is_well(&self) -> bool {
+    fn is_healthy(&self) -> bool {
         self.condition == Condition::Well
     }
 }
 
 #[derive(Clone, Copy, Default)]
-struct Nodes {
-    answer: bool,
+struct SiteNodes {
+    any_healthy: bool,
     /// Whether at least one node of the site answers and is not drained.
-    stays: bool,
+    any_in_service: bool,
 }
 
 impl Anycast {
     /// Returns how many sites must stay announced. The default counts unreachable sites too, so that losing sites does
     /// not lower the minimum.
-    pub fn least(&self) -> usize {
-        let all: BTreeSet<&str> = self.announcers.values().map(|of| of.site.as_str()).collect();
-        let least = self.min_sites.map_or(all.len().div_ceil(2), usize::from);
-        least.min(self.by_site().len())
+    pub fn required_sites(&self) -> usize {
+        let all: BTreeSet<&str> =
+            self.announcers.values().map(|announcer| announcer.site.as_str()).collect();
+        let required = self.min_sites.map_or(all.len().div_ceil(2), usize::from);
+        required.min(self.by_site().len())
     }
 
     /// Returns the route state of a node, or `None` if the node has not reported yet or is gone.
     pub fn route_of(&self, node: u64) -> Option<Route> {
         let own = self.announcers.get(&node).filter(|own| own.condition != Condition::Gone)?;
         let site = self.sites.get(&own.site)?.route;
-        let there = self.by_site().get(own.site.as_str()).copied().unwrap_or_default();
+        let nodes = self.by_site().get(own.site.as_str()).copied().unwrap_or_default();
         Some(match site {
             // Other nodes at the site still answer, so only this node withdraws.
-            _ if there.answer && !own.is_well() => Route::Withdrawn,
-            Route::Announced | Route::Kept if there.stays && own.is_drained => Route::Drained,
+            _ if nodes.any_healthy && !own.is_healthy() => Route::Withdrawn,
+            Route::Announced | Route::Kept if nodes.any_in_service && own.is_drained => {
+                Route::Drained
+            }
             site => site,
         })
     }
@@ -148,14 +151,14 @@ impl Anycast {
     /// Returns a copy without owners and reasons, for sending to observers.
     pub fn without_reasons(&self) -> Self {
         let mut bare = self.clone();
-        for of in bare.announcers.values_mut() {
-            if let Condition::Failing(why) = &mut of.condition {
-                why.clear();
+        for announcer in bare.announcers.values_mut() {
+            if let Condition::Failing(reason) = &mut announcer.condition {
+                reason.clear();
             }
         }
-        for of in bare.overrides.values_mut() {
-            of.reason.clear();
-            of.owner.clear();
+        for site_override in bare.overrides.values_mut() {
+            site_override.reason.clear();
+            site_override.owner.clear();
         }
         bare
     }
@@ -165,17 +168,19 @@ impl Anycast {
     pub fn is_last_resort(&self, node: u64) -> bool {
         let is_announced = |id: &u64| self.route_of(*id).is_some_and(Route::is_announced);
         let announced = self.announcers.iter().filter(|(id, _)| is_announced(id));
-        let first = announced.min_by_key(|(id, of)| (of.site.as_str(), **id));
+        let first = announced.min_by_key(|(id, announcer)| (announcer.site.as_str(), **id));
         first.is_none_or(|(first, _)| *first == node)
     }
 
     /// Summarizes the nodes of each site, ignoring nodes that are gone.
-    fn by_site(&self) -> BTreeMap<&str, Nodes> {
-        let mut sites = BTreeMap::<&str, Nodes>::new();
-        for of in self.announcers.values().filter(|of| of.condition != Condition::Gone) {
-            let there = sites.entry(of.site.as_str()).or_default();
-            there.answer |= of.is_well();
-            there.stays |= of.is_well() && !of.is_drained;
+    fn by_site(&self) -> BTreeMap<&str, SiteNodes> {
+        let mut sites = BTreeMap::<&str, SiteNodes>::new();
+        for announcer in
+            self.announcers.values().filter(|announcer| announcer.condition != Condition::Gone)
+        {
+            let nodes = sites.entry(announcer.site.as_str()).or_default();
+            nodes.any_healthy |= announcer.is_healthy();
+            nodes.any_in_service |= announcer.is_healthy() && !announcer.is_drained;
         }
         sites
     }
@@ -184,24 +189,27 @@ impl Anycast {
     ///
     /// Sites that should be withdrawn stay announced as far as needed to reach `min_sites`. Sites that still answer are
     /// preferred, then sites that are currently announced.
-    pub(crate) fn decide(&mut self, now_ms: u64) {
-        let (sites, least) = (self.by_site(), self.least());
-        let is_out = |site: &str| self.sites.get(site).is_some_and(|of| !of.route.is_announced());
+    pub(crate) fn update_routes(&mut self, now_ms: u64) {
+        let (sites, required) = (self.by_site(), self.required_sites());
+        let is_out =
+            |site: &str| self.sites.get(site).is_some_and(|status| !status.route.is_announced());
         let has_override = |site: &str| self.overrides.contains_key(site);
-        let leaving = sites.iter().filter(|(site, there)| !there.stays || has_override(site));
+        let leaving =
+            sites.iter().filter(|(site, nodes)| !nodes.any_in_service || has_override(site));
         let mut leaving: Vec<(bool, bool, &str)> =
-            leaving.map(|(site, there)| (!there.answer, is_out(site), *site)).collect();
+            leaving.map(|(site, nodes)| (!nodes.any_healthy, is_out(site), *site)).collect();
         leaving.sort_unstable();
-        let kept = (least + leaving.len()).saturating_sub(sites.len());
-        let all = self.announcers.values().map(|of| of.site.as_str());
+        let keep_count = (required + leaving.len()).saturating_sub(sites.len());
+        let all = self.announcers.values().map(|announcer| announcer.site.as_str());
         let route = |site| if sites.contains_key(site) { Route::Announced } else { Route::Gone };
         let mut routes: BTreeMap<String, Route> =
             all.map(|site| (site.to_owned(), route(site))).collect();
-        for (place, (fails, _, site)) in leaving.into_iter().enumerate() {
+        for (position, (fails, _, site)) in leaving.into_iter().enumerate() {
             let set = self.overrides.get(site);
-            let drains = set.is_none_or(|of| of.kind == SiteOverrideKind::Drain);
+            let drains =
+                set.is_none_or(|site_override| site_override.kind == SiteOverrideKind::Drain);
             let route = match () {
-                () if place < kept => Route::Kept,
+                () if position < keep_count => Route::Kept,
                 () if drains && !fails => Route::Drained,
                 () => Route::Withdrawn,
             };
@@ -220,40 +228,47 @@ impl State {
     /// Applies `change` to the anycast state and recomputes which sites are announced.
     pub(crate) fn change_anycast<T>(&mut self, change: impl FnOnce(&mut Anycast) -> T) -> T {
         let anycast = Arc::make_mut(&mut self.anycast);
-        let done = change(anycast);
+        let result = change(anycast);
         for (id, announcer) in &mut anycast.announcers {
             announcer.is_drained = self.desired_roles.role(*id).drained;
         }
-        anycast.decide(self.time_ms);
-        done
+        anycast.update_routes(self.time_ms);
+        result
     }
 
     /// Adds an audit record for each site whose route changed automatically since `before`.
     pub(crate) fn record_routes(&mut self, before: &Anycast, reason: &str) {
         let now = Arc::clone(&self.anycast);
-        for (site, of) in &now.sites {
-            let was = before.sites.get(site).map(|of| of.route);
-            let Some(was) = was.filter(|was| *was != of.route) else { continue };
-            let [was, after] = [was, of.route].map(|route| route.in_words());
-            let act = own_act(format!("anycast site {site} is {after}"), was);
-            self.tell_act(AuditEntry { reason: reason.to_owned(), after, ..act });
+        for (site, status) in &now.sites {
+            let was = before.sites.get(site).map(|old| old.route);
+            let Some(was) = was.filter(|was| *was != status.route) else { continue };
+            let [was, after] = [was, status.route].map(|route| route.describe());
+            let act = cluster_action(format!("anycast site {site} is {after}"), was);
+            self.audit_action(AuditEntry { reason: reason.to_owned(), after, ..act });
         }
     }
 
-    pub(crate) fn first_site_override_end(&self) -> Option<u64> {
-        self.anycast.overrides.values().filter_map(|of| of.expires_ms).min()
+    pub(crate) fn next_site_override_expiry(&self) -> Option<u64> {
+        self.anycast.overrides.values().filter_map(|site_override| site_override.expires_ms).min()
     }
 
-    pub(crate) fn end_site_overrides(&mut self) -> Vec<Ended> {
+    pub(crate) fn expire_site_overrides(&mut self) -> Vec<Expired> {
         let now = self.time_ms;
-        let has_ended = |of: &SiteOverride| of.expires_ms.is_some_and(|at| at <= now);
-        let ended = self.anycast.overrides.iter().filter(|(_, of)| has_ended(of));
-        let told = |(site, of): (&String, &SiteOverride)| {
-            (format!("{} of site {site}", of.kind), format!("by {}: {}", of.owner, of.reason))
+        let has_ended =
+            |site_override: &SiteOverride| site_override.expires_ms.is_some_and(|at| at <= now);
+        let ended =
+            self.anycast.overrides.iter().filter(|(_, site_override)| has_ended(site_override));
+        let describe = |(site, site_override): (&String, &SiteOverride)| {
+            (
+                format!("{} of site {site}", site_override.kind),
+                format!("by {}: {}", site_override.owner, site_override.reason),
+            )
         };
-        let ended: Vec<Ended> = ended.map(told).collect();
+        let ended: Vec<Expired> = ended.map(describe).collect();
         if !ended.is_empty() {
-            self.change_anycast(|anycast| anycast.overrides.retain(|_, of| !has_ended(of)));
+            self.change_anycast(|anycast| {
+                anycast.overrides.retain(|_, site_override| !has_ended(site_override))
+            });
         }
         ended
     }

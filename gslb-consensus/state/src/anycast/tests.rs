@@ -38,7 +38,7 @@ impl Bench {
     /// Returns the outcome and reason of the last site drill.
     fn site_drill_ended(&self) -> (End, &str) {
         let ended = self.state.site_drills.ended.back().unwrap().ended.as_ref().unwrap();
-        (ended.how, &ended.why)
+        (ended.how, &ended.reason)
     }
 }
 
@@ -58,14 +58,14 @@ fn drill_site(site: &str) -> Command {
 }
 
 #[test]
-fn failing_sites_leave_until_half_of_them_are_left() {
+fn failing_sites_withdraw_until_half_remain() {
     let mut bench = cluster(3);
     assert_eq!(bench.routes(), "AAA");
     bench.announcer(2, failing());
     assert_eq!(bench.routes(), "AWA");
-    let told = bench.audited();
-    assert_eq!(told.change, "anycast site b is withdrawn");
-    assert_eq!((told.before.as_str(), told.reason.as_str()), ("announced", "no answer over UDP"));
+    let entry = bench.last_audit_entry();
+    assert_eq!(entry.change, "anycast site b is withdrawn");
+    assert_eq!((entry.before.as_str(), entry.reason.as_str()), ("announced", "no answer over UDP"));
     bench.announcer(1, failing());
     assert_eq!(bench.routes(), "KWA");
     bench.announcer(3, failing());
@@ -80,7 +80,7 @@ fn failing_sites_leave_until_half_of_them_are_left() {
     // A node whose configuration no longer enables anycast does not count as a site.
     bench.at_site("", 2, Condition::Gone);
     assert_eq!(bench.routes(), "KW");
-    assert_eq!(bench.audited().change, "anycast site c is withdrawn");
+    assert_eq!(bench.last_audit_entry().change, "anycast site c is withdrawn");
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn the_last_site_never_leaves() {
 }
 
 #[test]
-fn a_drained_site_comes_back_by_time_and_sooner_if_it_is_needed() {
+fn drained_site_returns_on_expiry_or_when_needed() {
     let mut bench = cluster(3);
     bench.done(set_site("b", Some(SiteOverrideKind::Drain)));
     assert_eq!(bench.routes(), "ADA");
@@ -108,13 +108,13 @@ fn a_drained_site_comes_back_by_time_and_sooner_if_it_is_needed() {
     assert_eq!(bench.routes(), "ADA");
     bench.pass(100_000);
     assert_eq!(bench.routes(), "AAA");
-    let told =
-        bench.state.audit.entries.iter().any(|of| of.change == "drain of site b has expired");
-    assert!(told, "{:?}", bench.state.audit);
+    let is_audited =
+        bench.state.audit.entries.iter().any(|entry| entry.change == "drain of site b has expired");
+    assert!(is_audited, "{:?}", bench.state.audit);
 }
 
 #[test]
-fn a_failing_node_leaves_alone_if_others_of_its_site_answer() {
+fn failing_node_withdraws_alone_from_healthy_site() {
     let mut bench = cluster(2);
     bench.at_site("a", 2, failing());
     assert_eq!(bench.routes(), "A");
@@ -126,9 +126,10 @@ fn a_failing_node_leaves_alone_if_others_of_its_site_answer() {
 }
 
 #[test]
-fn so_many_sites_stay_as_is_set_and_a_snapshot_keeps_it() {
+fn min_sites_is_enforced_and_survives_snapshot() {
     let mut bench = cluster(4);
-    let set = |least| Command::SetMinSites(SetMinSites { least, reason: "INC-1".to_owned() });
+    let set =
+        |min_sites| Command::SetMinSites(SetMinSites { min_sites, reason: "INC-1".to_owned() });
     bench.refused(set(Some(0)));
     bench.done(set(Some(1)));
     (1..=4).for_each(|node| bench.announcer(node, failing()));
@@ -141,7 +142,7 @@ fn so_many_sites_stay_as_is_set_and_a_snapshot_keeps_it() {
 }
 
 #[test]
-fn a_node_that_is_drained_takes_its_routes_with_it() {
+fn draining_a_node_drains_its_routes() {
     let mut bench = cluster(3);
     let drain = |drained| {
         let (learner, replaced_by, reason) = (None, None, "kernel".to_owned());
@@ -166,7 +167,7 @@ fn a_node_that_is_drained_takes_its_routes_with_it() {
 }
 
 #[test]
-fn a_drill_takes_a_site_out_for_a_time_and_is_given_up_for_another_site() {
+fn site_drill_completes_aborts_or_stops() {
     let mut bench = cluster(4);
     assert_eq!(bench.done(drill_site("b")), Some(1));
     assert_eq!(bench.routes(), "ADAA");
@@ -180,15 +181,16 @@ fn a_drill_takes_a_site_out_for_a_time_and_is_given_up_for_another_site() {
         ("AAAA".to_owned(), (End::Completed, "as planned"))
     );
     let report = bench.state.site_drills.ended.back().unwrap();
-    let told = bench.state.audit.entries.iter().find(|of| of.number == report.record).unwrap();
-    assert_eq!(told.after, report.seal());
+    let entry =
+        bench.state.audit.entries.iter().find(|entry| entry.number == report.record).unwrap();
+    assert_eq!(entry.after, report.report_hash());
 
     bench.done(drill_site("b"));
     bench.announcer(3, failing());
     assert_eq!((bench.routes(), bench.site_drill_ended().0), ("AAWA".to_owned(), End::Aborted));
     assert_eq!(bench.site_drill_ended().1, "site c is withdrawn");
-    let why = "a drill starts only while all other sites are announced";
-    bench.refused_because(drill_site("b"), RefusalCode::Drill, why);
+    let reason = "a drill starts only while all other sites are announced";
+    bench.refused_because(drill_site("b"), RefusalCode::Drill, reason);
     bench.announcer(3, Condition::Well);
 
     bench.done(drill_site("b"));
@@ -205,7 +207,7 @@ fn a_drill_takes_a_site_out_for_a_time_and_is_given_up_for_another_site() {
 }
 
 #[test]
-fn safety_rules_cover_sites_as_they_cover_regions() {
+fn safety_rules_apply_to_sites() {
     let mut bench = cluster(4);
     let drain = |site| set_site(site, Some(SiteOverrideKind::Drain));
     let by_rule = RefusalCode::SafetyRule;

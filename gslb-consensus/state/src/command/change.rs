@@ -74,13 +74,14 @@ impl Scope {
     pub(crate) fn pools<'c>(&self, config: &'c Config) -> Vec<&'c Arc<Pool>> {
         let one = match self {
             Self::Traffic(_, Some(one)) | Self::Within(_, Some(one)) => config.pools.get(one),
-            _ => return config.pools.values().filter(|pool| self.meets(pool)).collect(),
+            _ => return config.pools.values().filter(|pool| self.affects(pool)).collect(),
         };
-        one.into_iter().filter(|pool| self.meets(pool)).collect()
+        one.into_iter().filter(|pool| self.affects(pool)).collect()
     }
 
-    fn meets(&self, pool: &Pool) -> bool {
-        let has = |region: &RegionId| pool.endpoints.iter().any(|of| of.region == *region);
+    fn affects(&self, pool: &Pool) -> bool {
+        let has =
+            |region: &RegionId| pool.endpoints.iter().any(|endpoint| endpoint.region == *region);
         match self {
             Self::Traffic(region, one) | Self::Within(region, one) => {
                 one.as_ref().is_none_or(|one| *one == pool.id) && has(region)
@@ -99,7 +100,7 @@ pub(crate) struct Sender<'e> {
 }
 
 impl<'e> Sender<'e> {
-    pub(crate) fn of(envelope: &'e Envelope) -> Self {
+    pub(crate) fn from_envelope(envelope: &'e Envelope) -> Self {
         Self { name: &envelope.actor, caller: envelope.caller.as_ref() }
     }
 }
@@ -120,12 +121,12 @@ pub(crate) trait InLog: Serialize + DeserializeOwned {
     }
 }
 
-pub(crate) fn both(
+pub(crate) fn describe_both(
     before: &State,
     after: &State,
-    told: impl Fn(&State) -> String,
+    describe: impl Fn(&State) -> String,
 ) -> (String, String) {
-    (told(before), told(after))
+    (describe(before), describe(after))
 }
 
 /// Audit text for an object that does not exist.

@@ -7,12 +7,12 @@ use std::fmt;
 /// Error for data that this version cannot decode. The node must stop applying entries and report the error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownFormat {
-    pub what: String,
+    pub message: String,
 }
 
 impl fmt::Display for UnknownFormat {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}; this node must be upgraded before it can follow", self.what)
+        write!(f, "{}; this node must be upgraded before it can follow", self.message)
     }
 }
 
@@ -21,7 +21,7 @@ impl std::error::Error for UnknownFormat {}
 impl UnknownFormat {
     /// Builds the error for an unknown command kind.
     pub(super) fn of_kind(kind: u16) -> Self {
-        Self { what: format!("a log entry holds a command of kind {kind}") }
+        Self { message: format!("a log entry holds a command of kind {kind}") }
     }
 }
 
@@ -37,13 +37,13 @@ pub(crate) fn append<T: Serialize>(value: &T, bytes: Vec<u8>) -> Vec<u8> {
 /// Decodes a command body, refusing trailing bytes.
 pub(crate) fn from_bytes<T: DeserializeOwned>(kind: u16, body: &[u8]) -> Result<T, UnknownFormat> {
     let (value, rest) = postcard::take_from_bytes(body).map_err(|error| UnknownFormat {
-        what: format!("a command of kind {kind} cannot be read: {error}"),
+        message: format!("a command of kind {kind} cannot be read: {error}"),
     })?;
     if rest.is_empty() {
         Ok(value)
     } else {
         Err(UnknownFormat {
-            what: format!("a command of kind {kind} has {} bytes too many", rest.len()),
+            message: format!("a command of kind {kind} has {} bytes too many", rest.len()),
         })
     }
 }
@@ -52,7 +52,8 @@ pub(crate) fn from_bytes<T: DeserializeOwned>(kind: u16, body: &[u8]) -> Result<
 pub(super) fn with_command<T: DeserializeOwned>(
     body: &[u8],
 ) -> Result<(T, u16, &[u8]), UnknownFormat> {
-    let bad = |what: String| UnknownFormat { what: format!("a command around another {what}") };
+    let bad =
+        |problem: String| UnknownFormat { message: format!("a command around another {problem}") };
     let (value, rest) =
         postcard::take_from_bytes(body).map_err(|error| bad(format!("cannot be read: {error}")))?;
     let (kind, rest) = rest.split_first_chunk::<2>().ok_or_else(|| bad("ends early".to_owned()))?;

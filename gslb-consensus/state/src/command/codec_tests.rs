@@ -9,9 +9,9 @@ use crate::command::{
 use crate::{Command, Generation, Grant, LastChange, OverrideKind, Proposal, Role};
 
 #[test]
-fn the_bytes_of_the_commands_on_rights_are_golden() {
+fn access_commands_match_golden_bytes() {
     let regions = ["fra".parse().unwrap()].into();
-    let grant = Grant { regions, ..Grant::of(Role::Operator) };
+    let grant = Grant { regions, ..Grant::new(Role::Operator) };
     let (name, reason) = ("bo".to_owned(), "x".to_owned());
     let remove = RemoveToken { name: name.clone(), reason: reason.clone() };
     golden(Command::RemoveToken(remove), 24, b"\x02bo\x01x");
@@ -30,7 +30,7 @@ fn the_bytes_of_the_commands_on_rights_are_golden() {
 }
 
 #[test]
-fn the_bytes_of_what_is_staged_are_golden() {
+fn staging_commands_match_golden_bytes() {
     let stage = StageChunk { bytes: b"abc".as_slice().into() };
     golden(Command::StageChunk(stage), 40, b"\x03abc");
     let (expect, reason) = (Some(1), "x".to_owned());
@@ -40,7 +40,7 @@ fn the_bytes_of_what_is_staged_are_golden() {
 }
 
 #[test]
-fn a_traffic_dial_has_the_body_of_a_weight_and_a_kind_of_its_own() {
+fn dial_has_weight_body_and_own_kind() {
     let set = |dial, weight| {
         let (region, reason) = ("fra".parse().unwrap(), "x".to_owned());
         Command::SetWeight(SetWeight { region, pool: None, weight, reason, dial })
@@ -55,7 +55,7 @@ fn a_traffic_dial_has_the_body_of_a_weight_and_a_kind_of_its_own() {
 }
 
 #[test]
-fn the_bytes_of_overrides_on_a_pool_in_a_region_are_golden_and_of_generation_2() {
+fn pool_overrides_match_golden_bytes_of_generation_2() {
     let (target, reason) = (in_pool("web", "fra"), "x".to_owned());
     let ends = ClearOverride { target: target.clone(), reason: reason.clone() };
     let set = SetOverride { target, kind: OverrideKind::Drain, reason, for_ms: Some(5) };
@@ -71,18 +71,18 @@ fn the_bytes_of_overrides_on_a_pool_in_a_region_are_golden_and_of_generation_2()
 }
 
 #[test]
-fn the_bytes_of_what_is_said_of_probing_nodes_are_golden() {
+fn site_and_brake_commands_match_golden_bytes() {
     golden(Command::SetSite(SetSite { node: 3, site: "ams".to_owned() }), 71, b"\x03\x03ams");
     let accept = AcceptBrake { pool: "web".parse().unwrap(), reason: "x".to_owned() };
     golden(Command::AcceptBrake(accept), 72, b"\x03web\x01x");
 }
 
 #[test]
-fn the_bytes_of_a_configuration_beyond_the_old_layout_are_golden() {
+fn config_beyond_layout_1_matches_golden_bytes() {
     let text = "[[regions]]\nid = \"fra\"\n[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n";
     let command = Command::PutConfig(PutConfig::new(read(text)));
     let body = command.append_to(Vec::new());
-    let told = String::from_utf8_lossy(&body).into_owned();
+    let text = String::from_utf8_lossy(&body).into_owned();
     let regions = r#"{"fra":{"id":"fra","location":null,"weight":100,"bias":0}}"#;
     let monitors = concat!(
         r#"{"m":{"id":"m","check":"icmp","invert":false,"interval_ms":10000,"timeout_ms":3000,"#,
@@ -90,14 +90,14 @@ fn the_bytes_of_a_configuration_beyond_the_old_layout_are_golden() {
         r#""allow":[],"vantages":null,"#,
         r#""quorum":{"rule":"majority","min_vantages":1,"min_regions":1}}}"#,
     );
-    assert!(told.contains(regions) && told.contains(monitors), "{told}");
+    assert!(text.contains(regions) && text.contains(monitors), "{text}");
     assert_eq!(body.first(), Some(&0), "the packed zones come first");
-    assert!(body.ends_with(b"\x02{}\x02{}\x02{}\x02[]\x00\x00\x00"), "{told}");
+    assert!(body.ends_with(b"\x02{}\x02{}\x02{}\x02[]\x00\x00\x00"), "{text}");
     assert_eq!(Command::read(70, &body), Ok(command));
 }
 
 #[test]
-fn each_kind_has_the_generation_that_writes_it_a_guarded_one_that_of_its_change() {
+fn kind_determines_generation_even_with_precondition() {
     let first = Command::PassTime(PassTime {});
     assert_eq!(first.generation(), Generation::FIRST);
     let set = SetGeneration { to: Generation::NEWEST };
@@ -114,15 +114,15 @@ fn each_kind_has_the_generation_that_writes_it_a_guarded_one_that_of_its_change(
 }
 
 #[test]
-fn the_bytes_of_a_generation_are_golden_and_a_later_one_stops_here() {
+fn set_generation_is_golden_and_rejects_unknown() {
     let set = |to: &str| SetGeneration { to: to.parse().unwrap() };
     let known = Command::SetGeneration(set("2"));
     assert_eq!((known.kind(), known.append_to(Vec::new())), (60, vec![2]));
     assert_eq!(Command::read(60, &[2]), Ok(known));
     let newest = Generation::NEWEST.number();
     for body in [[0], [u8::try_from(newest).unwrap() + 1]] {
-        let why = Command::read(60, &body).unwrap_err().to_string();
+        let reason = Command::read(60, &body).unwrap_err().to_string();
         let wanted = format!("this version reads up to {newest}; this node must be upgraded");
-        assert!(why.contains(&wanted), "{why}");
+        assert!(reason.contains(&wanted), "{reason}");
     }
 }

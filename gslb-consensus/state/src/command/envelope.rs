@@ -63,12 +63,13 @@ impl Envelope {
     /// # Errors
     /// Fails if the format, kind or version is unknown, or if the bytes are malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, UnknownFormat> {
-        let unknown = |what: String| UnknownFormat { what };
+        let unknown = |message: String| UnknownFormat { message };
         let short = || unknown("a log entry ends early".to_owned());
         let (format, rest) = bytes.split_first().ok_or_else(short)?;
         if !(FORMAT_1..=FORMAT).contains(format) {
-            let what = format!("a log entry has format {format}, known are {FORMAT_1} to {FORMAT}");
-            return Err(unknown(what));
+            let message =
+                format!("a log entry has format {format}, known are {FORMAT_1} to {FORMAT}");
+            return Err(unknown(message));
         }
         let (kind, rest) = rest.split_first_chunk::<2>().ok_or_else(short)?;
         let (version, rest) = rest.split_first_chunk::<2>().ok_or_else(short)?;
@@ -119,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bytes_of_conditions_are_golden_and_each_stands_once() {
+    fn conditions_match_golden_bytes_and_cannot_repeat() {
         let mut envelope = sample();
         envelope.proposal.expect = Some(LastChange::At(Revision { history: 1, index: 300 }));
         let header = [8, 0, 0, 0, 1, 2, 3, b'a', b'n', b'n', 0xac, 2];
@@ -158,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_known_is_refused_and_never_skipped() {
+    fn unknown_or_truncated_entries_are_rejected() {
         let good = sample().encode();
         for (at, value) in [(0, 0), (0, 3), (1, 200), (3, 9)] {
             let mut bad = good.clone();

@@ -124,12 +124,12 @@ impl Proposal {
 
     pub(crate) fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         self.check_override(state.generation)?;
-        self.compare(state)?;
+        self.check_precondition(state)?;
         let id = self.command.change().apply(state, by)?;
         if let (Command::StartDrill(_), Some(id), Some(_)) =
             (&self.command, id, &self.override_safety)
         {
-            state.let_overrule(id);
+            state.mark_safety_override(id);
         }
         Ok(id)
     }
@@ -162,7 +162,7 @@ impl Proposal {
     }
 
     /// Refuses the change if its object has changed since the sender read it.
-    fn compare(&self, state: &State) -> Result<(), Reply> {
+    fn check_precondition(&self, state: &State) -> Result<(), Reply> {
         let Some(seen) = self.expect else { return Ok(()) };
         let (object, changed) = match &self.command {
             Command::SetWeight(set) => set.last_change(state),

@@ -26,7 +26,7 @@ impl Default for Sessions {
 }
 
 impl Sessions {
-    pub fn seen(&self, client: u128, seq: u64) -> Option<&Reply> {
+    pub fn cached_reply(&self, client: u128, seq: u64) -> Option<&Reply> {
         let session = self.0.get(shard(client))?.get(&client)?;
         (seq <= session.seq).then_some(&session.reply)
     }
@@ -57,7 +57,7 @@ mod tests {
     use crate::Revision;
 
     #[test]
-    fn the_limit_holds_and_the_quiet_are_forgotten_first() {
+    fn least_recent_sessions_are_evicted_at_limit() {
         let mut sessions = Sessions::default();
         let reply = |index| Reply::Done { revision: Revision { history: 0, index }, id: None };
         let count = 3 * SESSIONS_MAX as u64;
@@ -65,8 +65,8 @@ mod tests {
             sessions.store(u128::from(index), 1, index, reply(index));
         }
         assert!(sessions.0.iter().map(|part| part.len()).sum::<usize>() <= SESSIONS_MAX);
-        assert_eq!(sessions.seen(u128::from(count - 1), 1), Some(&reply(count - 1)));
-        assert_eq!(sessions.seen(u128::from(count - 1), 2), None);
-        assert_eq!(sessions.seen(0, 1), None);
+        assert_eq!(sessions.cached_reply(u128::from(count - 1), 1), Some(&reply(count - 1)));
+        assert_eq!(sessions.cached_reply(u128::from(count - 1), 2), None);
+        assert_eq!(sessions.cached_reply(0, 1), None);
     }
 }

@@ -185,7 +185,7 @@ impl Command {
     pub fn generation(&self) -> Generation {
         let of_kind = Generation::of_kind(self.kind());
         match self {
-            Self::PutConfig(put) => of_kind.max(Generation::of_config(&put.config)),
+            Self::PutConfig(put) => of_kind.max(Generation::for_config(&put.config)),
             Self::PutToken(put) => of_kind.max(put.grant.role.generation()),
             Self::PutUser(put) => of_kind.max(put.grant.role.generation()),
             _ => of_kind,

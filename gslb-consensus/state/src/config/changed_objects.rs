@@ -43,15 +43,17 @@ pub(crate) fn changed_objects(old: &Config, new: &Config) -> Vec<ChangedObject> 
         |kind: &str, id: &dyn std::fmt::Display| ChangedObject::Other(format!("{kind}[{id}]"));
     // A catalog can add any zone, so a role limited to some zones must not change it.
     let is_catalog = |apex: &&DnsName| {
-        [old, new].iter().any(|of| of.zones.get(*apex).is_some_and(|zone| zone.is_catalog()))
+        [old, new]
+            .iter()
+            .any(|config| config.zones.get(*apex).is_some_and(|zone| zone.is_catalog()))
     };
     let catalogs = differing(&old.zones, &new.zones).into_iter().filter(is_catalog);
     found.extend(catalogs.map(|apex| other("catalogs", apex)));
     found.extend(differing(&old.monitors, &new.monitors).iter().map(|id| other("monitors", id)));
     for id in differing(&old.pools, &new.pools) {
         found.push(match (old.pools.get(id), new.pools.get(id)) {
-            (Some(a), Some(b)) if bare(a) == bare(b) => {
-                ChangedObject::Endpoints(id.to_string(), endpoints(a, b))
+            (Some(a), Some(b)) if without_endpoints(a) == without_endpoints(b) => {
+                ChangedObject::Endpoints(id.to_string(), changed_endpoint_regions(a, b))
             }
             _ => other("pools", id),
         });
@@ -68,12 +70,12 @@ pub(crate) fn changed_objects(old: &Config, new: &Config) -> Vec<ChangedObject> 
 }
 
 /// Describes those of `objects` that exist in `state`, up to the length limit of audit texts.
-pub(super) fn objects_told(state: &State, objects: &[ChangedObject]) -> String {
+pub(super) fn describe_objects(state: &State, objects: &[ChangedObject]) -> String {
     let mut text = String::new();
     // Older members did not redact secrets, and all members must produce the same audit trail.
-    let hides = state.generation >= Generation::THIRTEENTH;
+    let redact = state.generation >= Generation::THIRTEENTH;
     for object in objects {
-        if let Some(one) = told(&state.config, object, hides) {
+        if let Some(one) = describe_object(&state.config, object, redact) {
             if !text.is_empty() {
                 text.push_str(" | ");
             }
@@ -87,12 +89,12 @@ pub(super) fn objects_told(state: &State, objects: &[ChangedObject]) -> String {
     or_none((!text.is_empty()).then_some(text))
 }
 
-fn bare(pool: &Pool) -> Pool {
+fn without_endpoints(pool: &Pool) -> Pool {
     Pool { endpoints: Vec::new(), ..pool.clone() }
 }
 
 /// Returns the old and new regions of the endpoints that differ.
-fn endpoints(old: &Pool, new: &Pool) -> BTreeSet<RegionId> {
+fn changed_endpoint_regions(old: &Pool, new: &Pool) -> BTreeSet<RegionId> {
     let by_id = |pool: &Pool| -> BTreeMap<String, Endpoint> {
         pool.endpoints.iter().map(|e| (e.id.to_string(), e.clone())).collect()
     };
@@ -105,12 +107,12 @@ fn endpoints(old: &Pool, new: &Pool) -> BTreeSet<RegionId> {
 }
 
 /// Pools with more endpoints than this are described only by their endpoint count.
-const ENDPOINTS_TOLD: usize = 50;
+const LISTED_ENDPOINTS_MAX: usize = 50;
 
 /// Describes an object of the configuration in one line. A zone is described by its record count.
 ///
 /// If `redact` is set, the secrets that probes send are hidden.
-fn told(config: &Config, object: &ChangedObject, hides: bool) -> Option<String> {
+fn describe_object(config: &Config, object: &ChangedObject, redact: bool) -> Option<String> {
     let (mut alone, path) = (Config::default(), object.path());
     /// Copies the object at `path` into an otherwise empty configuration.
     macro_rules! keep {
@@ -148,11 +150,11 @@ fn told(config: &Config, object: &ChangedObject, hides: bool) -> Option<String> 
         }
     }
     if let Some(pool) = alone.pools.values().next()
-        && pool.endpoints.len() > ENDPOINTS_TOLD
+        && pool.endpoints.len() > LISTED_ENDPOINTS_MAX
     {
         return Some(format!("{}: {} endpoints", object.path(), pool.endpoints.len()));
     }
-    if hides {
+    if redact {
         document::hide(&mut alone);
     }
     let text = document::write(&alone);

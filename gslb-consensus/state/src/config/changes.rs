@@ -41,7 +41,7 @@ impl Objects {
     }
 
     /// Returns a configuration that contains only these objects of `config`.
-    pub(crate) fn of(&self, config: &Config) -> Config {
+    pub(crate) fn extract_from(&self, config: &Config) -> Config {
         let mut alone = Config::default();
         self.copy(config, &mut alone);
         alone
@@ -79,7 +79,7 @@ impl Objects {
         found
     }
 
-    pub(crate) fn meets(&self, other: &Self) -> bool {
+    pub(crate) fn intersects(&self, other: &Self) -> bool {
         let mut meets = self.places && other.places;
         macro_rules! compare {
             ($kind:ident) => {
@@ -135,14 +135,14 @@ impl Changes {
     }
 
     pub(crate) fn touch(&self, objects: &Objects) -> bool {
-        self.all().into_iter().any(|these| these.meets(objects))
+        self.all().into_iter().any(|these| these.intersects(objects))
     }
 
     /// Returns the old versions of the changed and removed objects.
     pub(crate) fn old_objects(&self, old: &Config) -> Config {
-        let mut was = self.removed.of(old);
-        self.changed.copy(old, &mut was);
-        was
+        let mut previous = self.removed.extract_from(old);
+        self.changed.copy(old, &mut previous);
+        previous
     }
 
     /// Returns whether any monitor was changed or removed.

@@ -43,14 +43,14 @@ impl Serialize for ChunkBytes {
 
 impl<'de> Deserialize<'de> for ChunkBytes {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_bytes(Piece)
+        deserializer.deserialize_bytes(BytesVisitor)
     }
 }
 
 /// A serde visitor that reads the bytes as one slice instead of one by one.
-struct Piece;
+struct BytesVisitor;
 
-impl Visitor<'_> for Piece {
+impl Visitor<'_> for BytesVisitor {
     type Value = ChunkBytes;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -31,15 +31,15 @@ use std::sync::Arc;
 /// Tags of the item types.
 const REST: u8 = 1;
 const ZONE: u8 = 2;
-const GONE: u8 = 3;
+const ZONE_REMOVED: u8 = 3;
 const BY_OBJECT: u8 = 4;
 /// Tags of the part types within an object.
 const END: u8 = 0;
 const NEW: u8 = 1;
-const KEPT: u8 = 2;
+const COPY: u8 = 2;
 
 /// Chunk sizes for comparing an object with its previous version.
-const COMPARED: Chunker = Chunker { least: 512, every: 2048, most: 16 << 10 };
+const DIFF_CHUNKER: Chunker = Chunker { min_len: 512, average_gap: 2048, max_len: 16 << 10 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DeltaError(&'static str);
@@ -56,9 +56,9 @@ pub(crate) fn delta(base: &Config, next: &Config) -> Vec<u8> {
     let (old, new) = (without_zones(base), without_zones(next));
     if old != new {
         bytes.push(REST);
-        object(&append(&old, Vec::new()), &append(&new, Vec::new()), &mut bytes);
+        write_object(&append(&old, Vec::new()), &append(&new, Vec::new()), &mut bytes);
     }
-    zones(base, next, &mut bytes);
+    write_zones(base, next, &mut bytes);
     bytes
 }
 
@@ -71,23 +71,23 @@ pub(crate) fn delta_by_object(base: &Config, next: &Config) -> Vec<u8> {
         bytes.extend(number(difference.len()));
         bytes.extend(difference);
     }
-    zones(base, next, &mut bytes);
+    write_zones(base, next, &mut bytes);
     bytes
 }
 
-fn zones(base: &Config, next: &Config, bytes: &mut Vec<u8>) {
+fn write_zones(base: &Config, next: &Config, bytes: &mut Vec<u8>) {
     for (name, zone) in &next.zones {
         let before = base.zones.get(name);
         if before != Some(zone) {
             bytes.push(ZONE);
-            apex(name, bytes);
+            write_apex(name, bytes);
             let before = before.map_or(&[][..], |zone| zone.records.packed());
-            object(before, zone.records.packed(), bytes);
+            write_object(before, zone.records.packed(), bytes);
         }
     }
     for name in base.zones.keys().filter(|name| !next.zones.contains_key(*name)) {
-        bytes.push(GONE);
-        apex(name, bytes);
+        bytes.push(ZONE_REMOVED);
+        write_apex(name, bytes);
     }
 }
 
@@ -100,30 +100,30 @@ fn without_zones(config: &Config) -> Config {
     Config { zones: BTreeMap::new(), ..config.clone() }
 }
 
-fn apex(name: &DnsName, bytes: &mut Vec<u8>) {
+fn write_apex(name: &DnsName, bytes: &mut Vec<u8>) {
     // A name has at most 255 bytes.
     bytes.push(u8::try_from(name.wire().len()).unwrap_or(u8::MAX));
     bytes.extend_from_slice(name.wire());
 }
 
-fn object(before: &[u8], object: &[u8], bytes: &mut Vec<u8>) {
+fn write_object(before: &[u8], object: &[u8], bytes: &mut Vec<u8>) {
     let mut at = 0;
     let mut known: BTreeMap<&[u8], usize> = BTreeMap::new();
-    for piece in COMPARED.pieces(before) {
+    for piece in DIFF_CHUNKER.pieces(before) {
         known.insert(piece, at);
         at += piece.len();
     }
     let mut parts: Vec<Part> = Vec::new();
     at = 0;
-    for piece in COMPARED.pieces(object) {
+    for piece in DIFF_CHUNKER.pieces(object) {
         let part = match known.get(piece) {
-            Some(start) => Part::Kept(*start, piece.len()),
+            Some(start) => Part::Copied(*start, piece.len()),
             None => Part::New(at, piece.len()),
         };
         at += piece.len();
         match (parts.last_mut(), part) {
             (Some(Part::New(start, length)), Part::New(next, more))
-            | (Some(Part::Kept(start, length)), Part::Kept(next, more))
+            | (Some(Part::Copied(start, length)), Part::Copied(next, more))
                 if *start + *length == next =>
             {
                 *length += more;
@@ -138,8 +138,8 @@ fn object(before: &[u8], object: &[u8], bytes: &mut Vec<u8>) {
                 bytes.extend(number(length));
                 bytes.extend_from_slice(object.get(start..start + length).unwrap_or_default());
             }
-            Part::Kept(start, length) => {
-                bytes.push(KEPT);
+            Part::Copied(start, length) => {
+                bytes.push(COPY);
                 bytes.extend(number(start));
                 bytes.extend(number(length));
             }
@@ -152,18 +152,18 @@ fn object(before: &[u8], object: &[u8], bytes: &mut Vec<u8>) {
 /// Offset and length of a part, either in the new object or in its previous version.
 enum Part {
     New(usize, usize),
-    Kept(usize, usize),
+    Copied(usize, usize),
 }
 
 /// Applies a delta, given as consecutive pieces, to `base` and returns the resulting configuration.
 ///
 /// # Errors
 /// Fails if the delta is malformed or was computed from another base.
-pub(crate) fn restored<'d>(
+pub(crate) fn apply_delta<'d>(
     base: &Config,
     pieces: impl Iterator<Item = &'d [u8]>,
 ) -> Result<Config, DeltaError> {
-    let mut reader = Reader { piece: &[], pieces, left: CONFIG_BYTES_MAX };
+    let mut reader = Reader { piece: &[], pieces, remaining: CONFIG_BYTES_MAX };
     let mut next = base.clone();
     while let Some(item) = reader.item() {
         match item {
@@ -187,7 +187,7 @@ pub(crate) fn restored<'d>(
                 let Ok((difference, [])) = postcard::take_from_bytes::<Difference>(&bytes) else {
                     return Err(DeltaError("what changed beside the zones cannot be read"));
                 };
-                difference.carry_out(&mut next);
+                difference.apply_to(&mut next);
             }
             ZONE => {
                 let name = reader.apex()?;
@@ -196,7 +196,7 @@ pub(crate) fn restored<'d>(
                     .map_err(|_| DeltaError("the records of a zone cannot be read"))?;
                 next.zones.insert(name.clone(), Arc::new(Zone { name, records }));
             }
-            GONE => drop(next.zones.remove(&reader.apex()?)),
+            ZONE_REMOVED => drop(next.zones.remove(&reader.apex()?)),
             _ => return Err(DeltaError("it holds something that is not known")),
         }
     }
@@ -208,7 +208,7 @@ struct Reader<'d, I> {
     piece: &'d [u8],
     pieces: I,
     /// Remaining size allowance for decoded objects, in bytes.
-    left: usize,
+    remaining: usize,
 }
 
 impl<'d, I: Iterator<Item = &'d [u8]>> Reader<'d, I> {
@@ -270,26 +270,26 @@ impl<'d, I: Iterator<Item = &'d [u8]>> Reader<'d, I> {
                     self.spend(length)?;
                     self.take(length, &mut object)?;
                 }
-                KEPT => {
+                COPY => {
                     let (start, length) = (self.number()?, self.number()?);
                     self.spend(length)?;
-                    let kept = before.get(start..).and_then(|rest| rest.get(..length));
-                    object.extend_from_slice(kept.ok_or(OTHER)?);
+                    let copied = before.get(start..).and_then(|rest| rest.get(..length));
+                    object.extend_from_slice(copied.ok_or(WRONG_BASE)?);
                 }
                 _ => return Err(DeltaError("it holds something that is not known")),
             }
         }
-        if self.bytes::<32>()? == sha256(&object) { Ok(object) } else { Err(OTHER) }
+        if self.bytes::<32>()? == sha256(&object) { Ok(object) } else { Err(WRONG_BASE) }
     }
 
     fn spend(&mut self, bytes: usize) -> Result<(), DeltaError> {
-        let left = self.left.checked_sub(bytes);
-        self.left = left.ok_or(DeltaError("the configuration is too large"))?;
+        let left = self.remaining.checked_sub(bytes);
+        self.remaining = left.ok_or(DeltaError("the configuration is too large"))?;
         Ok(())
     }
 }
 
-const OTHER: DeltaError = DeltaError("it was made from another configuration");
+const WRONG_BASE: DeltaError = DeltaError("it was made from another configuration");
 
 #[cfg(test)]
 mod tests {
@@ -311,57 +311,60 @@ mod tests {
         config
     }
 
-    fn back(base: &Config, bytes: &[u8]) -> Result<Config, DeltaError> {
-        restored(base, bytes.chunks(7))
+    fn apply_in_pieces(base: &Config, bytes: &[u8]) -> Result<Config, DeltaError> {
+        apply_delta(base, bytes.chunks(7))
     }
 
     #[test]
-    fn what_was_there_is_named_and_only_the_rest_is_sent() {
+    fn delta_contains_only_changed_bytes() {
         let (nothing, base) = (Config::default(), config(0..5_000, "1"));
         let first = delta(&nothing, &base);
-        assert_eq!(back(&nothing, &first).unwrap(), base);
+        assert_eq!(apply_in_pieces(&nothing, &first).unwrap(), base);
         assert!(first.len() > 2 * 5_000 * 20, "{}", first.len());
         assert!(delta(&base, &base).is_empty());
-        assert_eq!(back(&base, &[]).unwrap(), base);
+        assert_eq!(apply_in_pieces(&base, &[]).unwrap(), base);
         // Add one record to each of the two zones, far from the unchanged SOA record.
         let next = config(0..5_001, "1");
         let small = delta(&base, &next);
         assert!(small.len() < 2 * 40_000, "{}", small.len());
-        assert_eq!(back(&base, &small).unwrap(), next);
+        assert_eq!(apply_in_pieces(&base, &small).unwrap(), next);
         let mut fewer = config(0..5_000, "2");
         fewer.zones.pop_first();
         let gone = delta(&base, &fewer);
         assert!(gone.len() < 200, "{}", gone.len());
-        let read = back(&base, &gone).unwrap();
+        let read = apply_in_pieces(&base, &gone).unwrap();
         assert_eq!(read, fewer);
         let name = read.zones.keys().next().unwrap();
         assert!(Arc::ptr_eq(&read.zones[name], &base.zones[name]), "a zone that stays is shared");
     }
 
     #[test]
-    fn bytes_that_are_no_delta_of_this_configuration_are_an_error() {
+    fn corrupt_or_mismatched_delta_is_rejected() {
         let (base, next) = (config(0..60, "1"), config(5..65, "2"));
         let good = delta(&base, &next);
-        assert_eq!(back(&base, &good).unwrap(), next);
+        assert_eq!(apply_in_pieces(&base, &good).unwrap(), next);
         for end in 1..good.len() {
             // A delta truncated between two items is valid but incomplete.
-            if let Ok(less) = back(&base, &good[..end]) {
+            if let Ok(less) = apply_in_pieces(&base, &good[..end]) {
                 assert_ne!(less, next, "cut at {end}");
             }
         }
-        let mut kept = good.clone();
+        let mut corrupted = good.clone();
         for at in 0..good.len() {
-            kept[at] ^= 0x41;
-            if let Ok(other) = back(&base, &kept) {
+            corrupted[at] ^= 0x41;
+            if let Ok(other) = apply_in_pieces(&base, &corrupted) {
                 assert_ne!(other, next, "byte {at}");
             }
-            kept[at] = good[at];
+            corrupted[at] = good[at];
         }
         let (many, more) = (config(0..900, "1"), config(0..901, "1"));
-        assert_eq!(back(&config(0..200, "1"), &delta(&many, &more)), Err(OTHER));
-        assert!(back(&base, &[9]).is_err());
-        let huge = [&[REST, KEPT, 0, 0, 0, 0][..], &[0xff; 4]].concat();
-        assert_eq!(back(&base, &huge), Err(DeltaError("the configuration is too large")));
+        assert_eq!(apply_in_pieces(&config(0..200, "1"), &delta(&many, &more)), Err(WRONG_BASE));
+        assert!(apply_in_pieces(&base, &[9]).is_err());
+        let huge = [&[REST, COPY, 0, 0, 0, 0][..], &[0xff; 4]].concat();
+        assert_eq!(
+            apply_in_pieces(&base, &huge),
+            Err(DeltaError("the configuration is too large"))
+        );
     }
 
     #[test]
@@ -379,6 +382,6 @@ mod tests {
         golden.extend(sha256(object));
         assert_eq!(delta(&base, &next), golden);
         assert_eq!(delta(&next, &base), b"\x03\x03\x01x\x00");
-        assert_eq!(back(&base, &golden).unwrap(), next);
+        assert_eq!(apply_in_pieces(&base, &golden).unwrap(), next);
     }
 }

@@ -24,14 +24,14 @@ impl Difference {
         if changes.all().into_iter().all(|objects| objects.len() == 0) {
             return None;
         }
-        let mut set = changes.added.of(new);
+        let mut set = changes.added.extract_from(new);
         changes.changed.copy(new, &mut set);
         let mut removed = changes.removed;
         removed.places = changes.changed.places;
         Some(Self { removed, set })
     }
 
-    pub(super) fn carry_out(self, config: &mut Config) {
+    pub(super) fn apply_to(self, config: &mut Config) {
         fn set<K: Ord, V>(set: BTreeMap<K, Arc<V>>, config: &mut BTreeMap<K, Arc<V>>) {
             set.into_iter().for_each(|(key, object)| drop(config.insert(key, object)));
         }
@@ -51,7 +51,7 @@ impl Difference {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::delta::{delta, delta_by_object, restored};
+    use crate::config::delta::{apply_delta, delta, delta_by_object};
     use gslb_model::document;
 
     /// Builds a configuration whose steered names all use one pool. `more` is inserted before the names.
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_changes_is_told_by_its_objects_alone() {
+    fn difference_contains_only_changed_objects() {
         let region = "[[regions]]\nid = \"iad\"\n";
         let monitor = "[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n";
         let policy = "[[policies]]\nid = \"p\"\nfilters = [{ kind = \"weighted\" }]\n";
@@ -84,10 +84,10 @@ mod tests {
         for old in &all {
             for new in &all {
                 let bytes = delta_by_object(old, new);
-                let read = restored(old, bytes.chunks(7)).unwrap();
+                let read = apply_delta(old, bytes.chunks(7)).unwrap();
                 assert_eq!(read, *new);
                 assert_eq!(bytes.is_empty(), old == new);
-                assert_eq!(restored(old, delta(old, new).chunks(7)).unwrap(), read);
+                assert_eq!(apply_delta(old, delta(old, new).chunks(7)).unwrap(), read);
                 let is_small = old.names.is_empty() || new.names.is_empty() || bytes.len() < 600;
                 assert!(is_small, "{} bytes", bytes.len());
             }

@@ -10,8 +10,8 @@ use gslb_model::monitor::{
 };
 use gslb_model::region_records::RegionRecords;
 use gslb_model::{
-    AllDown, Config, DnsName, Endpoint, Failover, Filter, Geo, GeoRule, MonitorId, PlacePatch,
-    Policy, PolicyId, Pool, PoolId, Region, RegionId, SteeredName, Zone,
+    AllDown, Config, DnsName, Endpoint, Failover, Filter, Geo, GeoRule, LocationOverride,
+    MonitorId, Policy, PolicyId, Pool, PoolId, Region, RegionId, SteeredName, Zone,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -26,9 +26,12 @@ pub(crate) struct PutConfigV1 {
 
 impl PutConfigV1 {
     /// Converts the command to layout 1, or returns `None` if the layout cannot represent it.
-    pub(crate) fn of(put: &PutConfig) -> Option<Self> {
+    pub(crate) fn from_current(put: &PutConfig) -> Option<Self> {
         let is_plain = put.reason.is_empty() && !put.overrules;
-        Some(Self { config: ConfigV1::of(&put.config).filter(|_| is_plain)?, expect: put.expect })
+        Some(Self {
+            config: ConfigV1::from_current(&put.config).filter(|_| is_plain)?,
+            expect: put.expect,
+        })
     }
 }
 
@@ -47,7 +50,7 @@ pub(crate) struct ConfigV1 {
     pools: BTreeMap<PoolId, PoolV1>,
     policies: BTreeMap<PolicyId, PolicyV1>,
     names: BTreeMap<DnsName, SteeredNameV1>,
-    places: Arc<Vec<PlacePatch>>,
+    places: Arc<Vec<LocationOverride>>,
 }
 
 /// A region's ID, location, weight and bias.
@@ -88,28 +91,31 @@ enum FilterV1 {
     Weighted,
 }
 
-fn new<K: Ord, Old, New>(old: BTreeMap<K, Old>, one: impl Fn(Old) -> New) -> BTreeMap<K, Arc<New>> {
-    old.into_iter().map(|(key, old)| (key, Arc::new(one(old)))).collect()
+fn upgrade_map<K: Ord, Old, New>(
+    old: BTreeMap<K, Old>,
+    convert: impl Fn(Old) -> New,
+) -> BTreeMap<K, Arc<New>> {
+    old.into_iter().map(|(key, old)| (key, Arc::new(convert(old)))).collect()
 }
 
 /// Converts a map of objects to layout 1, or returns `None` if any object cannot be converted.
-fn old<K: Ord + Clone, New, Old>(
+fn downgrade_map<K: Ord + Clone, New, Old>(
     new: &BTreeMap<K, Arc<New>>,
-    one: impl Fn(&New) -> Option<Old>,
+    convert: impl Fn(&New) -> Option<Old>,
 ) -> Option<BTreeMap<K, Old>> {
-    new.iter().map(|(key, new)| Some((key.clone(), one(new)?))).collect()
+    new.iter().map(|(key, new)| Some((key.clone(), convert(new)?))).collect()
 }
 
 impl From<ConfigV1> for Config {
     fn from(v1: ConfigV1) -> Self {
         let region = |(id, location, weight, bias)| {
-            let usual = Region::new(id, location);
-            Region { weight, bias, ..usual }
+            let defaults = Region::new(id, location);
+            Region { weight, bias, ..defaults }
         };
         let monitor = |(id, check, times, [rise, fall]): MonitorV1| {
             let [interval_ms, timeout_ms, recheck_ms] = times;
-            let usual = Monitor::new(id, check.into());
-            Monitor { interval_ms, timeout_ms, recheck_ms, rise, fall, ..usual }
+            let defaults = Monitor::new(id, check.into());
+            Monitor { interval_ms, timeout_ms, recheck_ms, rise, fall, ..defaults }
         };
         let pool = |(id, monitor, min_healthy, endpoints)| Pool {
             min_healthy,
@@ -129,11 +135,11 @@ impl From<ConfigV1> for Config {
         };
         Self {
             zones: v1.zones,
-            regions: new(v1.regions, region),
-            monitors: new(v1.monitors, monitor),
-            pools: new(v1.pools, pool).into(),
-            policies: new(v1.policies, policy),
-            names: new(v1.names, name).into(),
+            regions: upgrade_map(v1.regions, region),
+            monitors: upgrade_map(v1.monitors, monitor),
+            pools: upgrade_map(v1.pools, pool).into(),
+            policies: upgrade_map(v1.policies, policy),
+            names: upgrade_map(v1.names, name).into(),
             places: v1.places,
         }
     }
@@ -141,27 +147,43 @@ impl From<ConfigV1> for Config {
 
 impl ConfigV1 {
     /// Converts the configuration to layout 1, or returns `None` if the layout cannot represent it.
-    pub(crate) fn of(config: &Config) -> Option<Self> {
-        let monitor = |of: &Monitor| {
-            let times = [of.interval_ms, of.timeout_ms, of.recheck_ms];
-            Some((of.id.clone(), CheckV1::of(&of.check)?, times, [of.rise, of.fall]))
+    pub(crate) fn from_current(config: &Config) -> Option<Self> {
+        let monitor = |monitor: &Monitor| {
+            let times = [monitor.interval_ms, monitor.timeout_ms, monitor.recheck_ms];
+            Some((
+                monitor.id.clone(),
+                CheckV1::from_current(&monitor.check)?,
+                times,
+                [monitor.rise, monitor.fall],
+            ))
         };
-        let policy = |of: &Policy| {
-            let filters = of.filters.iter().map(FilterV1::of).collect::<Option<_>>()?;
-            Some((of.id.clone(), filters, of.max_answers))
+        let policy = |policy: &Policy| {
+            let filters =
+                policy.filters.iter().map(FilterV1::from_current).collect::<Option<_>>()?;
+            Some((policy.id.clone(), filters, policy.max_answers))
         };
         let v1 = Self {
             zones: config.zones.clone(),
-            regions: old(&config.regions, |of| {
-                Some((of.id.clone(), of.location, of.weight, of.bias))
+            regions: downgrade_map(&config.regions, |region| {
+                Some((region.id.clone(), region.location, region.weight, region.bias))
             })?,
-            monitors: old(&config.monitors, monitor)?,
-            pools: old(&config.pools, |of| {
-                Some((of.id.clone(), of.monitor.clone(), of.min_healthy, of.endpoints.clone()))
+            monitors: downgrade_map(&config.monitors, monitor)?,
+            pools: downgrade_map(&config.pools, |pool| {
+                Some((
+                    pool.id.clone(),
+                    pool.monitor.clone(),
+                    pool.min_healthy,
+                    pool.endpoints.clone(),
+                ))
             })?,
-            policies: old(&config.policies, policy)?,
-            names: old(&config.names, |of| {
-                Some((of.name.clone(), of.pool.clone(), of.policy.clone(), of.ttl))
+            policies: downgrade_map(&config.policies, policy)?,
+            names: downgrade_map(&config.names, |steered| {
+                Some((
+                    steered.name.clone(),
+                    steered.pool.clone(),
+                    steered.policy.clone(),
+                    steered.ttl,
+                ))
             })?,
             places: Arc::clone(&config.places),
         };
@@ -194,7 +216,7 @@ impl From<CheckV1> for Check {
 }
 
 impl CheckV1 {
-    fn of(check: &Check) -> Option<Self> {
+    fn from_current(check: &Check) -> Option<Self> {
         match check {
             Check::Tcp(tcp) => Some(Self::Tcp(tcp.port)),
             Check::Http(http) => Some(Self::Http(HttpCheckV1 {
@@ -226,7 +248,7 @@ impl From<FilterV1> for Filter {
 }
 
 impl FilterV1 {
-    fn of(filter: &Filter) -> Option<Self> {
+    fn from_current(filter: &Filter) -> Option<Self> {
         match filter {
             Filter::Geo(Geo { rules }) => {
                 let rules = rules.iter().map(|rule| (rule.places.clone(), rule.regions.clone()));

@@ -24,4 +24,4 @@ pub use prepared::{PreparedConfig, Replacement};
 pub use put_config::PutConfig;
 pub use put_staged::PutStaged;
 pub use stage_chunk::StageChunk;
-pub use staging::{CutConfig, Staged};
+pub use staging::{ChunkedConfig, Staged};

@@ -67,11 +67,11 @@ impl PreparedConfig {
             Command::PutStaged(put) => put.chunks.iter().all(|name| state.staged.contains(name)),
             _ => true,
         };
-        let holds = self.proposal == *proposal
+        let is_valid = self.proposal == *proposal
             && self.base == state.config_revision()
             && Arc::ptr_eq(&self.applied, &state.applied)
             && has_chunks;
-        holds.then(|| self.resolved.clone())
+        is_valid.then(|| self.resolved.clone())
     }
 }
 

@@ -1,14 +1,14 @@
 //! Replaces the whole configuration.
 
-use super::changed_objects::{changed_objects, objects_told};
+use super::changed_objects::{changed_objects, describe_objects};
 use super::layout_1::PutConfigV1;
 use super::prepared::Replacement;
-use super::serials::{keep_gone, next_serials};
-use crate::audit::own_act;
+use super::serials::{next_serials, retain_absent_zones};
+use crate::audit::cluster_action;
 use crate::command::change::{Change, InLog, Scope, Sender};
 use crate::command::codec::{append, from_bytes};
 use crate::command::proposal::overriding;
-use crate::history::Past;
+use crate::history::RevertTarget;
 use crate::{Generation, OverrideTarget, RefusalCode, Reply, Revision, State, UnknownFormat};
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_model::{Config, check};
@@ -29,7 +29,7 @@ pub struct PutConfig {
     /// The history entry that this configuration was restored from, if any. The log then holds a [`crate::Revert`]
     /// instead.
     #[serde(skip)]
-    pub past: Option<Past>,
+    pub past: Option<RevertTarget>,
     /// The result of [`State::prepare`], if this node has computed it in advance.
     #[serde(skip)]
     pub prepared: Option<Arc<Replacement>>,
@@ -55,11 +55,11 @@ const KIND_1: u16 = 1;
 
 impl InLog for PutConfig {
     fn kind(&self) -> u16 {
-        if PutConfigV1::of(self).is_some() { KIND_1 } else { KIND }
+        if PutConfigV1::from_current(self).is_some() { KIND_1 } else { KIND }
     }
 
     fn append_to(&self, bytes: Vec<u8>) -> Vec<u8> {
-        match PutConfigV1::of(self) {
+        match PutConfigV1::from_current(self) {
             Some(old) => append(&old, bytes),
             None => append(self, bytes),
         }
@@ -76,10 +76,10 @@ impl InLog for PutConfig {
 impl Change for PutConfig {
     fn summary(&self, generation: Generation) -> String {
         let Config { zones, regions, pools, policies, names, .. } = &*self.config;
-        let what = self.past.map_or_else(|| "apply".to_owned(), |past| past.to_string());
-        let is_plain = generation >= Generation::THIRTEENTH;
+        let action = self.past.map_or_else(|| "apply".to_owned(), |past| past.to_string());
+        let uses_singular = generation >= Generation::THIRTEENTH;
         let count = |(count, one, many): (usize, &str, &str)| match count {
-            1 if is_plain => format!("1 {one}"),
+            1 if uses_singular => format!("1 {one}"),
             _ => format!("{count} {many}"),
         };
         let counts = [
@@ -90,7 +90,7 @@ impl Change for PutConfig {
             (names.len(), "name", "names"),
         ];
         let counts = counts.map(count).join(", ");
-        let change = worded!(generation, "{what}: now {counts}", "{what}: {counts}");
+        let change = worded!(generation, "{action}: now {counts}", "{action}: {counts}");
         if self.overrules { overriding(generation, &change) } else { change }
     }
 
@@ -101,17 +101,17 @@ impl Change for PutConfig {
             Some(objects) => Cow::Borrowed(objects),
             None => Cow::Owned(changed_objects(&before.config, &after.config)),
         };
-        (objects_told(before, &objects), objects_told(after, &objects))
+        (describe_objects(before, &objects), describe_objects(after, &objects))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         let replacement = self.check(state)?;
-        state.follow_withheld(self, by);
+        state.update_withheld_secrets(self, by);
         if let Some(reverse) = &replacement.reverse {
             let before = state.clone();
             state.replace_config(&replacement);
-            state.give_back_ended(self.past);
-            state.keep_applied(&before, self, reverse, by.name);
+            state.restore_dropped_settings(self.past);
+            state.record_applied(&before, self, reverse, by.name);
         }
         Ok(None)
     }
@@ -144,13 +144,13 @@ impl PutConfig {
             prepared.unwrap_or_else(|| Arc::new(Replacement::new(&state.config, &self.config)));
         let mut faults = replacement.errors.clone();
         if state.generation < Generation::THIRTEENTH {
-            faults.extend(check::unknown_to(Generation::SECOND.number(), &self.config).0);
+            faults.extend(check::unsupported_by(Generation::SECOND.number(), &self.config).0);
         }
         if faults.is_empty() {
             return Ok(replacement);
         }
         let message = match self.past {
-            Some(Past::Undo(_)) => {
+            Some(RevertTarget::Undo(_)) => {
                 "what was applied since depends on what would be removed; nothing was changed"
             }
             _ => "the configuration is invalid; nothing was changed",
@@ -165,40 +165,41 @@ impl State {
         let (next, zones) = (Arc::clone(&replacement.next), &replacement.zones_with_other_names);
         let mut serials = next_serials(&self.config, &next, zones, &self.serials);
         if self.generation >= Generation::FOURTEENTH {
-            keep_gone(self, &mut serials);
+            retain_absent_zones(self, &mut serials);
         }
-        Arc::make_mut(&mut self.weights).follow(&next);
-        Arc::make_mut(&mut self.health).follow(&self.config, &next);
+        Arc::make_mut(&mut self.weights).reconcile(&next);
+        Arc::make_mut(&mut self.health).reconcile(&self.config, &next);
         self.serials = Arc::new(serials);
         let old = std::mem::replace(&mut self.config, next);
         self.config_index = self.index;
-        self.follow_secondary_zones(&old);
-        let touched = self.drop_unassigned(self.with_another_quorum(&old));
-        self.agree_on(&touched);
-        self.follow_brakes();
+        self.reconcile_secondary_zones(&old);
+        let touched = self.drop_unassigned(self.endpoints_with_changed_quorum(&old));
+        self.recompute_health(&touched);
+        self.reconcile_brakes();
         self.forget_load_shedding();
-        self.drop_left();
-        self.follow_disputes();
-        self.end_lost_overrides();
+        self.prune_awaiting_failback();
+        self.update_disputes();
+        self.remove_orphaned_overrides();
     }
 
     /// Removes and audits the overrides whose targets are no longer in the configuration.
-    fn end_lost_overrides(&mut self) {
-        let lost = |target: &OverrideTarget| !target.exists(&self.config);
-        let lost: Vec<OverrideTarget> =
-            self.overrides.keys().filter(|target| lost(target)).cloned().collect();
+    fn remove_orphaned_overrides(&mut self) {
+        let is_orphaned = |target: &OverrideTarget| !target.exists(&self.config);
+        let orphaned: Vec<OverrideTarget> =
+            self.overrides.keys().filter(|target| is_orphaned(target)).cloned().collect();
         // Members of generation 1 do not audit the removal, and all members must produce the same audit trail.
-        let is_told = self.generation > Generation::FIRST;
-        for target in lost {
-            let was = self.override_told(&target);
-            let kind = Arc::make_mut(&mut self.overrides).remove(&target).map(|of| of.kind);
-            if let Some(kind) = kind.filter(|_| is_told) {
+        let is_audited = self.generation > Generation::FIRST;
+        for target in orphaned {
+            let before = self.describe_override(&target);
+            let kind =
+                Arc::make_mut(&mut self.overrides).remove(&target).map(|removed| removed.kind);
+            if let Some(kind) = kind.filter(|_| is_audited) {
                 let change = worded!(
                     self.generation,
                     "{kind} {target} ended: it is no longer in the configuration",
                     "{kind} {target} has ended: it is no longer declared"
                 );
-                self.tell_act(own_act(change, was));
+                self.audit_action(cluster_action(change, before));
             }
         }
     }
@@ -210,14 +211,14 @@ mod tests {
     use crate::bench::read;
 
     #[test]
-    fn records_that_a_delegation_hides_are_kept_once_every_member_knows_them() {
+    fn occluded_records_require_generation_13() {
         let text = "[[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns host 1 2 3 4 5\n\
                     @ 60 NS ns\nns 60 A 192.0.2.53\nsub 60 NS ns\nsub 60 TXT x\n\"\"\"\n";
         let put = PutConfig::new(read(text));
         for (generation, is_kept) in [(Generation::SECOND, false), (Generation::THIRTEENTH, true)] {
             let mut state = State { generation, ..State::default() };
-            let done = put.apply(&mut state, Sender { name: "root", caller: None });
-            assert_eq!(done.is_ok(), is_kept, "{done:?}");
+            let result = put.apply(&mut state, Sender { name: "root", caller: None });
+            assert_eq!(result.is_ok(), is_kept, "{result:?}");
             assert_eq!(state.config == put.config, is_kept);
         }
     }

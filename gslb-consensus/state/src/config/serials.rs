@@ -42,7 +42,7 @@ pub(crate) fn next_serial(served: u32, declared: u32) -> u32 {
 
 /// Retains the serials of catalog member zones and of removed zones, so that a zone that is added again continues after
 /// its last serial.
-pub(super) fn keep_gone(old: &State, next: &mut SharedMap<DnsName, u32>) {
+pub(super) fn retain_absent_zones(old: &State, next: &mut SharedMap<DnsName, u32>) {
     for (zone, serial) in old.serials.iter() {
         let has_room = next.len() < 2 * ZONES_MAX || old.secondary_zones.contains_key(zone);
         if has_room && !next.contains_key(zone) {
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_serial_rises_when_names_come_or_go_and_not_when_they_are_answered_otherwise() {
+    fn serial_increases_only_when_names_are_added_or_removed() {
         let (zones, inner) =
             (["a.example", "b.example"], ["a.example", "b.example", "x.a.example"]);
         let names = [("w.a.example", 30), ("w.x.a.example", 30)];

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 /// Chunk sizes for staging a delta. A retry recognizes already staged chunks by their hashes.
 const CHUNKS: Chunker =
-    Chunker { least: CHUNK_BYTES_MAX / 2, every: 128 << 10, most: CHUNK_BYTES_MAX };
+    Chunker { min_len: CHUNK_BYTES_MAX / 2, average_gap: 128 << 10, max_len: CHUNK_BYTES_MAX };
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Staged(BTreeMap<ChunkName, StagedChunk>);
@@ -50,7 +50,7 @@ impl Staged {
     }
 
     /// Returns whether a chunk is staged and has more than half of its lifetime left.
-    pub fn holds(&self, name: &ChunkName, now_ms: u64) -> bool {
+    pub fn is_fresh(&self, name: &ChunkName, now_ms: u64) -> bool {
         self.0.get(name).is_some_and(|chunk| now_ms.saturating_sub(chunk.at_ms) < STAGED_MS / 2)
     }
 
@@ -67,7 +67,7 @@ impl Staged {
 
 /// A configuration split into the chunks to stage and the command that applies them.
 #[derive(Clone, Debug)]
-pub struct CutConfig {
+pub struct ChunkedConfig {
     /// The chunks, in order. The same chunk may occur more than once.
     pub chunks: Vec<ChunkBytes>,
     pub put: PutStaged,
@@ -75,7 +75,7 @@ pub struct CutConfig {
 
 impl State {
     /// Computes the delta from the current configuration to that of `put` and splits it into chunks.
-    pub fn cut(&self, put: &PutConfig) -> CutConfig {
+    pub fn chunk_config(&self, put: &PutConfig) -> ChunkedConfig {
         let bytes = if self.generation < Generation::THIRTEENTH {
             delta::delta(&self.config, &put.config)
         } else {
@@ -85,7 +85,7 @@ impl State {
         let names = chunks.iter().map(ChunkBytes::name).collect();
         let PutConfig { expect, reason, overrules, .. } = put.clone();
         let put = PutStaged { base: self.config_index, chunks: names, expect, reason, overrules };
-        CutConfig { chunks, put }
+        ChunkedConfig { chunks, put }
     }
 
     /// Stages a chunk. Staging it again extends its lifetime.
@@ -113,14 +113,14 @@ impl State {
         Ok(())
     }
 
-    pub(crate) fn put_together(&self, put: &PutStaged) -> Result<PutConfig, Reply> {
-        let config = Arc::new(self.unstaged(put)?);
+    pub(crate) fn resolve_staged(&self, put: &PutStaged) -> Result<PutConfig, Reply> {
+        let config = Arc::new(self.config_from_chunks(put)?);
         let (expect, reason, overrules) = (put.expect, put.reason.clone(), put.overrules);
         Ok(PutConfig { config, expect, reason, overrules, past: None, prepared: None })
     }
 
     /// Applies the delta in the staged chunks to the current configuration and returns the result.
-    fn unstaged(&self, put: &PutStaged) -> Result<Config, Reply> {
+    fn config_from_chunks(&self, put: &PutStaged) -> Result<Config, Reply> {
         if put.base != self.config_index {
             refuse!(
                 NotStaged,
@@ -137,20 +137,20 @@ impl State {
                 put.chunks.len()
             );
         };
-        match delta::restored(&self.config, pieces.into_iter()) {
+        match delta::apply_delta(&self.config, pieces.into_iter()) {
             Ok(config) => Ok(config),
-            Err(why) => refuse!(Invalid, "the staged configuration cannot be read: {why}"),
+            Err(reason) => refuse!(Invalid, "the staged configuration cannot be read: {reason}"),
         }
     }
 
     /// Releases the chunks of a command that was applied or permanently refused.
-    pub(crate) fn let_go(&mut self, chunks: &[ChunkName]) {
+    pub(crate) fn release_chunks(&mut self, chunks: &[ChunkName]) {
         let staged = Arc::make_mut(&mut self.staged);
         chunks.iter().for_each(|name| drop(staged.0.remove(name)));
     }
 
     /// Removes the staged chunks that have expired in cluster time.
-    pub(crate) fn end_staged(&mut self) {
+    pub(crate) fn expire_chunks(&mut self) {
         let now = self.time_ms;
         if self.staged.next_expiry().is_some_and(|at| at <= now) {
             let stays = |chunk: &StagedChunk| chunk.at_ms.saturating_add(STAGED_MS) > now;

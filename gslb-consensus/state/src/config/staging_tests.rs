@@ -2,10 +2,10 @@
 
 use crate::bench::{Bench, read, record};
 use crate::command::{PutConfig, PutStaged, StageChunk};
-use crate::history::{Past, Revert};
+use crate::history::{Revert, RevertTarget};
 use crate::{
-    Caller, ChunkBytes, Command, CutConfig, Envelope, Generation, Grant, PreparedConfig, Proof,
-    RefusalCode, Reply, RestoreAct, Role, State,
+    Caller, ChunkBytes, ChunkedConfig, Command, Envelope, Generation, Grant, PreparedConfig, Proof,
+    RefusalCode, Reply, RestoreDetails, Role, State,
 };
 use gslb_model::limits::{CHUNK_BYTES_MAX, STAGED_BYTES_MAX, STAGED_CHUNKS_MAX, STAGED_MS};
 use gslb_model::{Config, document};
@@ -23,7 +23,7 @@ fn at(generation: Generation) -> Bench {
 
 impl Bench {
     /// Applies a command and returns its refusal code, or `None` if it succeeded.
-    fn sent(&mut self, proof: Proof, seq: u64, command: Command) -> Option<RefusalCode> {
+    fn send_with_seq(&mut self, proof: Proof, seq: u64, command: Command) -> Option<RefusalCode> {
         let index = self.state.index + 1;
         let caller = Caller { proof, from: "192.0.2.9".to_owned(), ..Caller::default() };
         let envelope = Envelope {
@@ -41,25 +41,25 @@ impl Bench {
     }
 
     fn node(&mut self, command: Command) -> Option<RefusalCode> {
-        self.sent(Proof::Node, self.state.index + 1, command)
+        self.send_with_seq(Proof::Node, self.state.index + 1, command)
     }
 
     fn stage(&mut self, bytes: impl Into<ChunkBytes>) -> Option<RefusalCode> {
         self.node(Command::StageChunk(StageChunk { bytes: bytes.into() }))
     }
 
-    fn stage_all(&mut self, cut: &CutConfig) {
+    fn stage_all(&mut self, cut: &ChunkedConfig) {
         for chunk in &cut.chunks {
             assert_eq!(self.stage(chunk.as_slice()), None);
         }
     }
 
     fn admin(&mut self, command: Command) -> Option<RefusalCode> {
-        self.sent(Proof::AdminCertificate, self.state.index + 1, command)
+        self.send_with_seq(Proof::AdminCertificate, self.state.index + 1, command)
     }
 
-    fn cut(&self, config: &Arc<Config>) -> CutConfig {
-        self.state.cut(&put(config))
+    fn cut(&self, config: &Arc<Config>) -> ChunkedConfig {
+        self.state.chunk_config(&put(config))
     }
 }
 
@@ -82,13 +82,13 @@ fn config(records: u32, first: u8) -> Arc<Config> {
 }
 
 #[test]
-fn what_comes_in_chunks_is_the_same_as_what_comes_at_once() {
+fn staged_config_equals_direct_config() {
     for generation in [Generation::FIRST, Generation::NEWEST] {
-        comes_in_chunks_as_at_once(generation);
+        assert_staged_equals_direct(generation);
     }
 }
 
-fn comes_in_chunks_as_at_once(generation: Generation) {
+fn assert_staged_equals_direct(generation: Generation) {
     let (mut once, mut cut) = (at(generation), at(generation));
     for (records, first) in [(20_000, 1), (20_001, 1), (0, 1), (9_000, 2)] {
         let config = config(records, first);
@@ -106,10 +106,10 @@ fn comes_in_chunks_as_at_once(generation: Generation) {
 }
 
 #[test]
-fn a_second_edition_of_a_large_configuration_is_sent_by_its_differences() {
+fn changed_large_config_is_sent_as_delta() {
     let mut bench = cluster();
     let first = bench.cut(&config(20_000, 1));
-    let bytes = |cut: &CutConfig| cut.chunks.iter().map(|c| c.as_slice().len()).sum::<usize>();
+    let bytes = |cut: &ChunkedConfig| cut.chunks.iter().map(|c| c.as_slice().len()).sum::<usize>();
     assert!(first.chunks.len() > 4 && bytes(&first) > 2 * 400_000, "{}", bytes(&first));
     assert!(first.chunks.iter().all(|c| c.as_slice().len() <= CHUNK_BYTES_MAX));
     bench.stage_all(&first);
@@ -120,34 +120,34 @@ fn a_second_edition_of_a_large_configuration_is_sent_by_its_differences() {
 }
 
 #[test]
-fn what_is_not_all_staged_changes_nothing_and_may_be_sent_again_as_it_was() {
+fn missing_chunks_change_nothing_and_allow_retry() {
     let mut bench = cluster();
     let cut = bench.cut(&config(20_000, 1));
     let (last, rest) = cut.chunks.split_last().unwrap();
     rest.iter().for_each(|chunk| assert_eq!(bench.stage(chunk.as_slice()), None));
     let before = bench.state.clone();
     let put = Command::PutStaged(cut.put.clone());
-    let ask = |bench: &mut Bench| bench.sent(Proof::AdminCertificate, 900, put.clone());
-    assert_eq!(ask(&mut bench), Some(RefusalCode::NotStaged));
+    let send = |bench: &mut Bench| bench.send_with_seq(Proof::AdminCertificate, 900, put.clone());
+    assert_eq!(send(&mut bench), Some(RefusalCode::NotStaged));
     let now = State { index: before.index, ..bench.state.clone() };
     assert_eq!(now, before);
     assert_eq!(bench.stage(last.as_slice()), None);
-    assert_eq!(ask(&mut bench), None);
+    assert_eq!(send(&mut bench), None);
     assert_eq!(bench.state.config.zones.len(), 2);
     assert!(bench.state.staged.is_empty());
     let revision = bench.state.config_index;
-    assert_eq!(ask(&mut bench), None, "a retry is answered with the first reply");
+    assert_eq!(send(&mut bench), None, "a retry is answered with the first reply");
     assert_eq!(bench.state.config_index, revision);
     // The base configuration of this delta has been replaced.
     let old = PutStaged { expect: None, ..cut.put };
-    bench.stage_all(&CutConfig { put: old.clone(), ..cut });
-    let late = bench.sent(Proof::AdminCertificate, 901, Command::PutStaged(old));
+    bench.stage_all(&ChunkedConfig { put: old.clone(), ..cut });
+    let late = bench.send_with_seq(Proof::AdminCertificate, 901, Command::PutStaged(old));
     assert_eq!(late, Some(RefusalCode::NotStaged));
     assert_eq!(bench.state.config_index, revision);
 }
 
 #[test]
-fn what_stays_staged_ends_by_agreed_time_and_lives_longer_if_it_is_sent_again() {
+fn staged_chunks_expire_unless_restaged() {
     let mut bench = cluster();
     bench.stage(b"one".as_slice());
     bench.now_ms += 60_000;
@@ -156,19 +156,19 @@ fn what_stays_staged_ends_by_agreed_time_and_lives_longer_if_it_is_sent_again() 
     bench.stage(b"one".as_slice());
     assert_eq!((bench.state.staged.len(), bench.state.staged.bytes()), (2, 6));
     let name = ChunkBytes::from(b"one".as_slice()).name();
-    assert!(bench.state.staged.holds(&name, bench.now_ms + STAGED_MS / 2 - 1));
-    assert!(!bench.state.staged.holds(&name, bench.now_ms + STAGED_MS / 2));
+    assert!(bench.state.staged.is_fresh(&name, bench.now_ms + STAGED_MS / 2 - 1));
+    assert!(!bench.state.staged.is_fresh(&name, bench.now_ms + STAGED_MS / 2));
     bench.now_ms += STAGED_MS - 1;
     bench.stage(b"three".as_slice());
     assert_eq!(bench.state.staged.len(), 3);
     bench.now_ms += 1;
     bench.stage(b"four".as_slice());
     assert_eq!(bench.state.staged.len(), 2);
-    assert!(!bench.state.staged.holds(&name, bench.now_ms));
+    assert!(!bench.state.staged.is_fresh(&name, bench.now_ms));
 }
 
 #[test]
-fn the_bounds_of_what_is_staged_hold() {
+fn staging_limits_are_enforced() {
     let mut bench = cluster();
     assert_eq!(bench.stage(vec![0; CHUNK_BYTES_MAX + 1].as_slice()), Some(RefusalCode::Invalid));
     assert_eq!(bench.stage([].as_slice()), Some(RefusalCode::Invalid));
@@ -188,14 +188,14 @@ fn the_bounds_of_what_is_staged_hold() {
 }
 
 #[test]
-fn the_rights_are_those_of_the_caller_over_what_is_put() {
+fn staged_config_is_authorized_by_content() {
     let mut bench = cluster();
     let zones = ["a.example.".parse().unwrap()].into();
-    let grant = Grant { zones, ..Grant::of(Role::Operator) };
+    let grant = Grant { zones, ..Grant::new(Role::Operator) };
     assert_eq!(bench.admin(Command::PutConfig(put(&config(1, 1)))), None);
     assert_eq!(bench.node(crate::bench::user("bo", grant)), None);
     let user = |bench: &mut Bench, command| {
-        bench.sent(Proof::UserCertificate, bench.state.index + 100, command)
+        bench.send_with_seq(Proof::UserCertificate, bench.state.index + 100, command)
     };
     let chunk = StageChunk { bytes: b"x".as_slice().into() };
     let refused = user(&mut bench, Command::StageChunk(chunk));
@@ -209,13 +209,13 @@ fn the_rights_are_those_of_the_caller_over_what_is_put() {
     let cut = bench.cut(&Arc::new(theirs));
     bench.stage_all(&cut);
     assert_eq!(user(&mut bench, Command::PutStaged(cut.put)), None);
-    let told = bench.audited();
-    assert_eq!((told.actor.as_str(), &told.change[..14]), ("bo", "apply: 2 zones"));
-    assert_eq!(told.before, "zones[a.example.]: 4 records");
+    let entry = bench.last_audit_entry();
+    assert_eq!((entry.actor.as_str(), &entry.change[..14]), ("bo", "apply: 2 zones"));
+    assert_eq!(entry.before, "zones[a.example.]: 4 records");
 }
 
 #[test]
-fn a_snapshot_holds_what_is_staged_and_its_last_bytes_are_golden() {
+fn snapshot_stores_staged_chunks_with_golden_bytes() {
     let mut bench = cluster();
     bench.state.generation = Generation::SECOND;
     let chunk = ChunkBytes::from(b"abc".as_slice());
@@ -225,11 +225,11 @@ fn a_snapshot_holds_what_is_staged_and_its_last_bytes_are_golden() {
     let golden = [&[2, 0, 1][..], &chunk.name(), &[0xe8, 0x07, 3], b"abc", &[0; 14]].concat();
     assert_eq!(bytes[bytes.len() - golden.len()..], golden);
     assert_eq!(State::decode(&bytes), Ok(bench.state.clone()));
-    assert!(bench.state.restored(2, 1, record("n1"), RestoreAct::default()).staged.is_empty());
+    assert!(bench.state.restored(2, 1, record("n1"), RestoreDetails::default()).staged.is_empty());
 }
 
 #[test]
-fn a_delta_that_cannot_be_read_is_refused_for_good() {
+fn malformed_delta_is_refused_permanently() {
     let mut bench = cluster();
     let chunk = ChunkBytes::from(b"\x09".as_slice());
     bench.stage(chunk.as_slice());
@@ -275,7 +275,7 @@ fn prepared_apply_and_undo_give_the_same_state() {
         assert_eq!(bench.node(Command::AddNode(record(&format!("m{first}")))), None);
         assert_eq!(apply_both_ways(&mut bench, command, &prepared), (None, true));
     }
-    let to = Past::Undo(bench.state.revision());
+    let to = RevertTarget::Undo(bench.state.revision());
     let undo =
         Command::Revert(Revert { to, expect: None, reason: String::new(), overrules: false });
     let prepared = bench.state.prepare(&undo.clone().into()).unwrap();

@@ -23,7 +23,10 @@ impl Change for AllowDs {
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let now_ms = state.time_ms;
-        match state.signed_zone(&self.zone).filter(|signed| signed.forgotten_ms <= now_ms) {
+        match state
+            .signed_zone_mut(&self.zone)
+            .filter(|signed| signed.unsigned_cached_until_ms <= now_ms)
+        {
             Some(signed) => signed.ds_allowed = true,
             None => {
                 refuse!(Conflict, "{} is not signed, or not for long enough", self.zone);

@@ -10,22 +10,25 @@ use std::sync::Arc;
 impl State {
     /// Returns how long from now resolvers may cache the zone's current DNSKEY RRset, in ms.
     pub(super) fn keys_ttl_ms(&self, zone: &DnsName) -> u64 {
-        let kept_ms = self.kept_ms(zone, |config| {
+        let cached_ms = self.cache_lifetime_ms(zone, |config| {
             // The SOA record of a secondary zone is not in the configuration, so assume the maximum TTL.
-            let ttl = |of: &Arc<Zone>| of.soa().map_or(KEY_TTL, |soa| soa.ttl);
+            let ttl = |zone: &Arc<Zone>| zone.soa().map_or(KEY_TTL, |soa| soa.ttl);
             let soa = config.zones.get(zone).map_or(0, ttl);
             u64::from(soa.min(KEY_TTL)) * 1_000
         });
-        kept_ms.min(u64::from(KEY_TTL) * 1_000)
+        cached_ms.min(u64::from(KEY_TTL) * 1_000)
     }
 
     /// Returns how long from now resolvers may cache any answer of the zone, in ms. This is the zone's longest TTL.
     pub(super) fn longest_ttl_ms(&self, zone: &DnsName) -> u64 {
-        let own = self.single_records.at_and_below(zone, zone).flat_map(|(_, of)| of.iter());
-        let transferred = self.secondary_zones.get(zone).and_then(|of| of.zone.as_ref());
-        let own = own.chain(transferred.into_iter().flat_map(|of| of.records.iter()));
+        let own =
+            self.dynamic_records.at_and_below(zone, zone).flat_map(|(_, records)| records.iter());
+        let transferred =
+            self.secondary_zones.get(zone).and_then(|secondary| secondary.zone.as_ref());
+        let own = own.chain(transferred.into_iter().flat_map(|zone| zone.records.iter()));
         let own_ms = own.map(|record| u64::from(record.ttl) * 1_000).max().unwrap_or(0);
-        self.kept_ms(zone, |config| longest_ttl_ms(config, zone)).max(own_ms.min(CACHED_MS_MAX))
+        self.cache_lifetime_ms(zone, |config| longest_ttl_ms(config, zone))
+            .max(own_ms.min(CACHED_MS_MAX))
     }
 
     /// Records that resolvers may cache removed data of the zone for another `ttl` seconds.
@@ -34,7 +37,7 @@ impl State {
     }
 
     /// Returns the greater of the configured TTL and the remaining cache lifetime of recently replaced records, in ms.
-    fn kept_ms(&self, zone: &DnsName, ttl_ms: impl Fn(&Config) -> u64) -> u64 {
+    fn cache_lifetime_ms(&self, zone: &DnsName, ttl_ms: impl Fn(&Config) -> u64) -> u64 {
         let mut longest_ms = ttl_ms(&self.config);
         self.replaced_since(self.time_ms.saturating_sub(CACHED_MS_MAX), |at_ms, config| {
             let until_ms = at_ms.saturating_add(ttl_ms(config).min(CACHED_MS_MAX));
@@ -70,15 +73,16 @@ impl State {
 
 /// Records that caches may keep data of `zone` for `ttl` seconds from `now_ms`.
 fn extend_cached(until_ms: &mut SharedMap<DnsName, u64>, zone: &DnsName, now_ms: u64, ttl: u32) {
-    let kept_ms = (u64::from(ttl) * 1_000).min(CACHED_MS_MAX);
-    let known_ms = until_ms.get(zone).copied().unwrap_or(0);
-    until_ms.insert(zone.clone(), now_ms.saturating_add(kept_ms).max(known_ms));
+    let cached_ms = (u64::from(ttl) * 1_000).min(CACHED_MS_MAX);
+    let recorded_ms = until_ms.get(zone).copied().unwrap_or(0);
+    until_ms.insert(zone.clone(), now_ms.saturating_add(cached_ms).max(recorded_ms));
 }
 
 fn longest_ttl_ms(config: &Config, zone: &DnsName) -> u64 {
-    let own = |name: &DnsName| config.zone_of(name).is_some_and(|of| of.name == *zone);
-    let steered = config.names.values().filter(|of| own(&of.name)).map(|of| of.ttl);
-    let records = config.zones.get(zone).into_iter().flat_map(|of| of.records.iter());
+    let own = |name: &DnsName| config.zone_of(name).is_some_and(|parent| parent.name == *zone);
+    let steered =
+        config.names.values().filter(|steered| own(&steered.name)).map(|steered| steered.ttl);
+    let records = config.zones.get(zone).into_iter().flat_map(|zone| zone.records.iter());
     let longest = records.map(|record| record.ttl).chain(steered).max();
     u64::from(longest.unwrap_or(0)) * 1_000
 }

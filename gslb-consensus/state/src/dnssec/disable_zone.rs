@@ -70,7 +70,7 @@ impl KeyCommand for DisableZone {
     fn apply(&self, state: &mut State) -> Result<Option<u64>, Reply> {
         let (zone, now_ms) = (&self.zone, state.time_ms);
         let keys_ms = state.keys_ttl_ms(zone);
-        let Some(signed) = state.signed_zone(zone) else {
+        let Some(signed) = state.signed_zone_mut(zone) else {
             refuse!(NotFound, "{zone} is not signed");
         };
         let next = match (self.step, signed.disabling) {
@@ -81,13 +81,17 @@ impl KeyCommand for DisableZone {
             (_, None) => {
                 refuse!(Conflict, "{zone} is not being disabled");
             }
-            (DisableStep::DsRemoved { ttl_ms }, Some(of)) if of.until_ms.is_none() => {
+            (DisableStep::DsRemoved { ttl_ms }, Some(disabling))
+                if disabling.until_ms.is_none() =>
+            {
                 // A resolver may fetch the DNSKEY RRset just before its cached DS record expires, so add both TTLs.
-                let kept_ms = ttl_ms.min(CACHED_MS_MAX) + keys_ms;
-                Disabling { until_ms: Some(now_ms.saturating_add(kept_ms)), ..of }
+                let cached_ms = ttl_ms.min(CACHED_MS_MAX) + keys_ms;
+                Disabling { until_ms: Some(now_ms.saturating_add(cached_ms)), ..disabling }
             }
-            (DisableStep::DsBack, Some(of)) => Disabling { until_ms: None, ..of },
-            (DisableStep::End, Some(of)) if of.until_ms.is_some_and(|until| until <= now_ms) => {
+            (DisableStep::DsBack, Some(disabling)) => Disabling { until_ms: None, ..disabling },
+            (DisableStep::End, Some(disabling))
+                if disabling.until_ms.is_some_and(|until| until <= now_ms) =>
+            {
                 Arc::make_mut(&mut state.dnssec).remove(zone);
                 return Ok(None);
             }

@@ -1,12 +1,12 @@
 //! Switches a signed zone to NSEC3, so that its names cannot be listed.
 
-use crate::command::change::{Change, Sender, both};
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Command, Generation, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 
 /// Maximum length of the name of an NSEC3 zone, in bytes. It leaves room for the hash label below the apex.
-const ZONE_MAX: usize = 255 - 33;
+const ZONE_NAME_LEN_MAX: usize = 255 - 33;
 
 /// Switches a signed zone to NSEC3, which hides its names, or back to NSEC.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +23,7 @@ impl Change for HideNames {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| {
+        describe_both(before, after, |state| {
             if self.is_hidden(state) {
                 "names hidden (NSEC3)"
             } else {
@@ -35,11 +35,14 @@ impl Change for HideNames {
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let zone = &self.zone;
-        let Some(signed) = state.signed_zone(zone) else {
+        let Some(signed) = state.signed_zone_mut(zone) else {
             refuse!(NotFound, "{zone} is not signed: gslbctl dnssec enable {zone}");
         };
-        if self.hide && zone.wire().len() > ZONE_MAX {
-            refuse!(Invalid, "the name of the zone is too long: {ZONE_MAX} bytes are possible");
+        if self.hide && zone.wire().len() > ZONE_NAME_LEN_MAX {
+            refuse!(
+                Invalid,
+                "the name of the zone is too long: {ZONE_NAME_LEN_MAX} bytes are possible"
+            );
         }
         signed.hides_names = self.hide;
         Ok(None)
@@ -52,6 +55,6 @@ impl HideNames {
     }
 
     fn is_hidden(&self, state: &State) -> bool {
-        state.dnssec.get(&self.zone).is_some_and(|of| of.hides_names)
+        state.dnssec.get(&self.zone).is_some_and(|signed| signed.hides_names)
     }
 }

@@ -1,7 +1,7 @@
 //! Shared implementation of the commands that change the key of a signed zone.
 
-use super::sign_zone::told;
-use crate::command::change::{Change, Sender, both};
+use super::sign_zone::describe_signing;
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Generation, Reply, State};
 use gslb_model::DnsName;
 
@@ -20,7 +20,7 @@ impl<C: KeyCommand> Change for C {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| told(state, self.zone()))
+        describe_both(before, after, |state| describe_signing(state, self.zone()))
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {

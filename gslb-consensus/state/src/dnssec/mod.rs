@@ -44,4 +44,4 @@ pub use signed_zone::{SignedZone, SignedZones};
 pub use unsign_zone::UnsignZone;
 pub use zsk::set_zone_signing::SetZoneSigning;
 pub use zsk::step_zone_signing::StepZoneSigning;
-pub use zsk::zone_signing::{RecordKey, ZoneSigning};
+pub use zsk::zone_signing::{ZoneSigning, Zsk};

@@ -8,11 +8,11 @@ use std::sync::Arc;
 impl State {
     /// Returns the public key and the encrypted private key of every key of every signed zone.
     pub fn zone_secrets<'s>(&'s self) -> Vec<(&'s [u8], &'s [u8])> {
-        let keys = |of: &'s SignedZone| {
-            let second = of.rollover.iter().map(|of| (&of.public[..], &of.sealed[..]));
-            let records = of.zone_signing.iter().flat_map(|of| of.keys());
-            let records = records.map(|of| (&of.public[..], &of.sealed[..]));
-            std::iter::once((&of.public[..], &of.sealed[..])).chain(second).chain(records)
+        let keys = |signed: &'s SignedZone| {
+            let second = signed.rollover.iter().map(|key| (&key.public[..], &key.sealed[..]));
+            let zsks = signed.zone_signing.iter().flat_map(|signing| signing.keys());
+            let zsks = zsks.map(|key| (&key.public[..], &key.sealed[..]));
+            std::iter::once((&signed.public[..], &signed.sealed[..])).chain(second).chain(zsks)
         };
         self.dnssec.values().flat_map(keys).collect()
     }
@@ -23,22 +23,22 @@ impl State {
         &mut self,
         mut seal: impl FnMut(&[u8], &[u8]) -> Option<Vec<u8>>,
     ) -> Vec<DnsName> {
-        let mut lacking = Vec::new();
+        let mut failed_zones = Vec::new();
         let mut each =
             |zone: &DnsName, public: &[u8], sealed: &mut Vec<u8>| match seal(public, sealed) {
-                Some(anew) => *sealed = anew,
-                None if lacking.last() == Some(zone) => {}
-                None => lacking.push(zone.clone()),
+                Some(resealed) => *sealed = resealed,
+                None if failed_zones.last() == Some(zone) => {}
+                None => failed_zones.push(zone.clone()),
             };
-        for (zone, of) in Arc::make_mut(&mut self.dnssec) {
-            each(zone, &of.public, &mut of.sealed);
-            if let Some(of) = &mut of.rollover {
-                each(zone, &of.public, &mut of.sealed);
+        for (zone, signed) in Arc::make_mut(&mut self.dnssec) {
+            each(zone, &signed.public, &mut signed.sealed);
+            if let Some(rollover) = &mut signed.rollover {
+                each(zone, &rollover.public, &mut rollover.sealed);
             }
-            for of in of.zone_signing.iter_mut().flat_map(|of| of.keys_mut()) {
-                each(zone, &of.public, &mut of.sealed);
+            for key in signed.zone_signing.iter_mut().flat_map(|signing| signing.keys_mut()) {
+                each(zone, &key.public, &mut key.sealed);
             }
         }
-        lacking
+        failed_zones
     }
 }

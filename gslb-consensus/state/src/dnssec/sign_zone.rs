@@ -9,7 +9,7 @@ use gslb_model::{DnsName, SigningAlgorithm};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-const PUBLIC_MAX: usize = 64;
+const PUBLIC_KEY_LEN_MAX: usize = 64;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignZone {
@@ -22,13 +22,13 @@ pub struct SignZone {
     pub reason: String,
 }
 
-pub(super) fn told(state: &State, zone: &DnsName) -> String {
+pub(super) fn describe_signing(state: &State, zone: &DnsName) -> String {
     or_none(state.dnssec.get(zone).map(|signed| {
-        if let Some(of) = signed.disabling {
-            let until = if of.until_ms.is_some() { "caches have" } else { "the parent has" };
+        if let Some(disabling) = signed.disabling {
+            let until = if disabling.until_ms.is_some() { "caches have" } else { "the parent has" };
             return format!("signed until {until} no DS record any more");
         }
-        match signed.rollover.as_ref().map(|of| of.stage) {
+        match signed.rollover.as_ref().map(|rollover| rollover.stage) {
             None => format!("signed with {}", signed.algorithm),
             Some(Stage::Next) => "signed; a new key is published".to_owned(),
             Some(Stage::Previous) => {
@@ -42,8 +42,8 @@ pub(super) fn told(state: &State, zone: &DnsName) -> String {
 }
 
 pub(super) fn check_key(public: &[u8], sealed: &[u8]) -> Result<(), Reply> {
-    let fits = |bytes: &[u8], most: usize| (1..=most).contains(&bytes.len());
-    if fits(public, PUBLIC_MAX) && fits(sealed, SEALED_LEN_MAX) {
+    let fits = |bytes: &[u8], max_len: usize| (1..=max_len).contains(&bytes.len());
+    if fits(public, PUBLIC_KEY_LEN_MAX) && fits(sealed, SEALED_LEN_MAX) {
         return Ok(());
     }
     refuse!(Invalid, "this is no key")
@@ -73,7 +73,7 @@ impl KeyCommand for SignZone {
             sealed: self.sealed.clone(),
             since_ms,
             // Unsigned answers stay cached until their TTL expires. For negative answers, the SOA record sets that TTL.
-            forgotten_ms: since_ms.saturating_add(state.longest_ttl_ms(&self.zone)),
+            unsigned_cached_until_ms: since_ms.saturating_add(state.longest_ttl_ms(&self.zone)),
             ..SignedZone::default()
         };
         Arc::make_mut(&mut state.dnssec).insert(self.zone.clone(), signed);

@@ -19,7 +19,7 @@ pub struct SignedZone {
     pub sealed: Vec<u8>,
     pub since_ms: u64,
     /// Time at which all unsigned answers have expired from caches, in ms of cluster time.
-    pub forgotten_ms: u64,
+    pub unsigned_cached_until_ms: u64,
     /// Whether the parent may publish the DS record, because every node has served signatures for long enough.
     pub ds_allowed: bool,
 
@@ -50,7 +50,7 @@ impl SignedZone {
             algorithm: self.algorithm,
             public: self.public.clone(),
             since_ms: self.since_ms,
-            forgotten_ms: self.forgotten_ms,
+            unsigned_cached_until_ms: self.unsigned_cached_until_ms,
             ds_allowed: self.ds_allowed,
             ..Self::default()
         }
@@ -58,7 +58,7 @@ impl SignedZone {
 }
 
 impl State {
-    pub(super) fn signed_zone(&mut self, zone: &DnsName) -> Option<&mut SignedZone> {
+    pub(super) fn signed_zone_mut(&mut self, zone: &DnsName) -> Option<&mut SignedZone> {
         Arc::make_mut(&mut self.dnssec).get_mut(zone)
     }
 }

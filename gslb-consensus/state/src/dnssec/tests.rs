@@ -81,7 +81,7 @@ fn sign(zone: &str) -> Command {
 }
 
 #[test]
-fn a_zone_is_signed_once_and_its_ds_waits_for_the_caches() {
+fn ds_is_allowed_after_unsigned_answers_expire() {
     let mut state = state();
     assert_eq!(send(&mut state, 1_000, sign("other.example")), Err(RefusalCode::NotFound));
     assert_eq!(send(&mut state, 1_000, sign("shop.example")), Ok(()));
@@ -100,19 +100,19 @@ fn a_zone_is_signed_once_and_its_ds_waits_for_the_caches() {
 }
 
 #[test]
-fn a_ttl_that_was_lowered_lately_is_waited_for() {
+fn signing_waits_for_recently_lowered_ttl() {
     let (mut state, zone) = (state(), zone());
     assert_eq!(send(&mut state, 1_000_000, put(60)), Ok(()));
     // Half an hour after the TTL was lowered, old answers may stay cached for another half hour.
     assert_eq!(send(&mut state, 2_800_000, sign("shop.example")), Ok(()));
-    assert_eq!(state.dnssec[&zone].forgotten_ms, 4_600_000);
+    assert_eq!(state.dnssec[&zone].unsigned_cached_until_ms, 4_600_000);
     assert_eq!(send(&mut state, 5_000_000, unsign()), Ok(()));
     assert_eq!(send(&mut state, 5_000_000, sign("shop.example")), Ok(()));
-    assert_eq!(state.dnssec[&zone].forgotten_ms, 5_060_000);
+    assert_eq!(state.dnssec[&zone].unsigned_cached_until_ms, 5_060_000);
 }
 
 #[test]
-fn the_names_of_a_signed_zone_are_hidden_until_it_is_signed_no_more() {
+fn nsec3_setting_is_cleared_by_unsigning() {
     let (mut state, zone) = (state(), zone());
     let hide =
         |hide| Command::HideNames(HideNames { zone: zone.clone(), hide, reason: String::new() });
@@ -122,26 +122,27 @@ fn the_names_of_a_signed_zone_are_hidden_until_it_is_signed_no_more() {
     assert!(state.dnssec[&zone].hides_names);
     assert_eq!(State::decode(&state.encode()).unwrap(), state);
     assert_eq!(send(&mut state, 1_000, hide(false)), Ok(()));
-    assert!(state.dnssec.get(&zone).is_none_or(|of| !of.hides_names));
+    assert!(state.dnssec.get(&zone).is_none_or(|signed| !signed.hides_names));
     assert_eq!(send(&mut state, 1_000, hide(true)), Ok(()));
     assert_eq!(send(&mut state, 1_000, unsign()), Ok(()));
-    assert!(state.dnssec.get(&zone).is_none_or(|of| !of.hides_names));
+    assert!(state.dnssec.get(&zone).is_none_or(|signed| !signed.hides_names));
     assert_eq!((hide(true).kind(), hide(true).generation()), (150, Generation::THIRTEENTH));
 }
 
 #[test]
-fn a_zone_signing_key_is_replaced_once_caches_are_ready_and_goes_in_the_same_way() {
+fn zsk_rollover_and_removal_wait_for_caches() {
     let (mut state, zone) = (state(), zone());
     let set = |key: Option<u8>| {
-        let key = key.map(|byte| RecordKey { public: vec![byte; 32], sealed: vec![byte] });
+        let key = key.map(|byte| Zsk { public: vec![byte; 32], sealed: vec![byte] });
         let (every_ms, reason) = (key.as_ref().map(|_| 86_400_000), String::new());
         Command::SetZoneSigning(SetZoneSigning { zone: zone.clone(), key, every_ms, reason })
     };
     let step = || Command::StepZoneSigning(StepZoneSigning { zone: zone.clone() });
     // Returns the first byte of the current, next and previous ZSK, or 0 for a missing key.
     let keys = |state: &State| {
-        let of = state.dnssec[&zone].zone_signing.clone().unwrap_or_default();
-        [of.current, of.next, of.previous].map(|key| key.map_or(0, |key| key.public[0]))
+        let signing = state.dnssec[&zone].zone_signing.clone().unwrap_or_default();
+        [signing.current, signing.next, signing.previous]
+            .map(|key| key.map_or(0, |key| key.public[0]))
     };
     assert_eq!(send(&mut state, 1_000, set(Some(1))), Err(RefusalCode::NotFound));
     assert_eq!(send(&mut state, 1_000, sign("shop.example")), Ok(()));
@@ -167,13 +168,16 @@ fn a_zone_signing_key_is_replaced_once_caches_are_ready_and_goes_in_the_same_way
 }
 
 #[test]
-fn a_key_of_another_algorithm_signs_all_for_as_long_as_caches_know_it() {
+fn algorithm_rollover_signs_while_key_is_cached() {
     let (mut state, zone) = (signed(1_000), zone());
     let change = || Command::ChangeAlgorithm(ChangeAlgorithm(start(vec![8; 64])));
     // Returns the rollover stage, whether the second key is published, and the zone's algorithm number.
     let now = |state: &State| {
         let other = state.dnssec[&zone].rollover.as_ref();
-        (other.map(|of| (of.stage, of.is_published())), state.dnssec[&zone].algorithm.number())
+        (
+            other.map(|rollover| (rollover.stage, rollover.is_published())),
+            state.dnssec[&zone].algorithm.number(),
+        )
     };
     assert_eq!(send(&mut state, 1_000, change()), Err(RefusalCode::Conflict), "the DS is not due");
     assert_eq!(send(&mut state, 4_000_000, allow()), Ok(()));
@@ -210,9 +214,9 @@ fn a_key_of_another_algorithm_signs_all_for_as_long_as_caches_know_it() {
 }
 
 #[test]
-fn all_private_keys_are_sealed_anew_or_none() {
+fn resealing_requires_all_private_keys() {
     let mut state = signed(1_000);
-    let key = Some(RecordKey { public: vec![1; 32], sealed: vec![1] });
+    let key = Some(Zsk { public: vec![1; 32], sealed: vec![1] });
     let set = SetZoneSigning { zone: zone(), key, every_ms: None, reason: String::new() };
     assert_eq!(send(&mut state, 1_000, Command::SetZoneSigning(set)), Ok(()));
     let seal = |publics: &[u8]| {
@@ -226,7 +230,7 @@ fn all_private_keys_are_sealed_anew_or_none() {
 }
 
 #[test]
-fn the_commands_come_back_from_their_bytes() {
+fn dnssec_commands_round_trip() {
     for (command, kind) in [sign("shop.example"), unsign(), allow()].into_iter().zip(130..) {
         let bytes = command.append_to(Vec::new());
         assert_eq!((command.kind(), command.generation()), (kind, Generation::THIRTEENTH));
@@ -235,7 +239,7 @@ fn the_commands_come_back_from_their_bytes() {
 }
 
 #[test]
-fn a_key_is_replaced_in_steps_that_caches_and_the_parent_can_follow() {
+fn ksk_rollover_waits_for_caches_and_parent() {
     let mut state = state();
     let zone = zone();
     let start = || Command::StartRollover(start(vec![8; 32]));
@@ -248,7 +252,7 @@ fn a_key_is_replaced_in_steps_that_caches_and_the_parent_can_follow() {
 
     let keys = |state: &State| {
         let second = state.dnssec[&zone].rollover.as_ref();
-        (state.dnssec[&zone].public[0], second.map(|of| (of.public[0], of.stage)))
+        (state.dnssec[&zone].public[0], second.map(|rollover| (rollover.public[0], rollover.stage)))
     };
     assert_eq!(send(&mut state, HOUR, start()), Ok(()));
     assert_eq!(send(&mut state, HOUR, start()), conflict);
@@ -278,7 +282,7 @@ fn a_key_is_replaced_in_steps_that_caches_and_the_parent_can_follow() {
 }
 
 #[test]
-fn a_key_is_replaced_as_often_as_planned_and_a_rollover_by_hand_counts() {
+fn manual_rollover_restarts_the_schedule() {
     let mut state = state();
     let zone = zone();
     let day = |days: u64| days * 24 * HOUR;
@@ -305,16 +309,19 @@ fn a_key_is_replaced_as_often_as_planned_and_a_rollover_by_hand_counts() {
 }
 
 #[test]
-fn a_lowered_ttl_is_waited_for_however_many_files_were_applied_since() {
+fn lowered_ttl_outlives_config_history() {
     let (mut state, zone) = (state(), zone());
     let mut apply = |at_ms, ttl| assert_eq!(send(&mut state, at_ms, put(ttl)), Ok(()));
     apply(1_000_000, 60);
     (0..2 * gslb_model::limits::APPLIED_MAX as u64).for_each(|at| {
         apply(1_000_000 + at * 1_000, if at % 2 == 0 { 61 } else { 60 });
     });
-    assert!(state.applied.iter().all(|of| of.at_ms > 1_000_000), "the history is shorter");
+    assert!(
+        state.applied.iter().all(|applied| applied.at_ms > 1_000_000),
+        "the history is shorter"
+    );
     assert_eq!(send(&mut state, 2_000_000, sign("shop.example")), Ok(()));
-    assert_eq!(state.dnssec[&zone].forgotten_ms, 4_600_000);
+    assert_eq!(state.dnssec[&zone].unsigned_cached_until_ms, 4_600_000);
     assert_eq!(State::decode(&state.encode()).unwrap(), state);
     // The state drops the old TTL once it has expired from caches.
     assert_eq!(send(&mut state, 4_600_000, put(5)), Ok(()));
@@ -322,7 +329,7 @@ fn a_lowered_ttl_is_waited_for_however_many_files_were_applied_since() {
 }
 
 #[test]
-fn a_zone_is_signed_until_caches_have_forgotten_its_ds_record_and_keys() {
+fn disabling_waits_for_ds_and_dnskey_expiry() {
     let (mut state, zone) = (state(), zone());
     let step = |step| {
         let (zone, reason) = (zone.clone(), String::new());
@@ -337,7 +344,8 @@ fn a_zone_is_signed_until_caches_have_forgotten_its_ds_record_and_keys() {
     for early in [&end, &cancel, &removed, &back] {
         assert_eq!(send(&mut state, 0, early.clone()), conflict, "{}", early.summary());
     }
-    let until = |state: &State| state.dnssec.get(&zone)?.disabling.map(|of| of.until_ms);
+    let until =
+        |state: &State| state.dnssec.get(&zone)?.disabling.map(|disabling| disabling.until_ms);
     assert_eq!(send(&mut state, HOUR, begin.clone()), Ok(()));
     assert_eq!(send(&mut state, HOUR, begin.clone()), conflict);
     assert_eq!((until(&state), send(&mut state, 99 * HOUR, end.clone())), (Some(None), conflict));
@@ -350,10 +358,10 @@ fn a_zone_is_signed_until_caches_have_forgotten_its_ds_record_and_keys() {
     assert_eq!(send(&mut state, 110 * HOUR, removed), Ok(()));
     assert_eq!(State::decode(&state.encode()).unwrap(), state);
     assert_eq!(send(&mut state, 135 * HOUR - 1, end.clone()), conflict);
-    let mut kept = state.clone();
-    assert_eq!(send(&mut kept, 120 * HOUR, cancel), Ok(()));
-    assert_eq!(send(&mut kept, 135 * HOUR, end.clone()), conflict, "it stays signed");
-    assert_eq!((kept.dnssec.len(), until(&kept)), (1, None));
+    let mut cancelled = state.clone();
+    assert_eq!(send(&mut cancelled, 120 * HOUR, cancel), Ok(()));
+    assert_eq!(send(&mut cancelled, 135 * HOUR, end.clone()), conflict, "it stays signed");
+    assert_eq!((cancelled.dnssec.len(), until(&cancelled)), (1, None));
     assert_eq!(send(&mut state, 135 * HOUR, end), Ok(()));
     assert!(state.dnssec.is_empty());
 }

@@ -10,12 +10,12 @@ pub struct AbortDrill {
     /// Number of steps that the drill had taken when the leader evaluated it. The abort is refused if the drill has
     /// advanced since.
     pub taken: u32,
-    pub why: String,
+    pub reason: String,
 }
 
 impl Change for AbortDrill {
     fn summary(&self, _: Generation) -> String {
-        format!("drill {} aborted: {}", self.id, self.why)
+        format!("drill {} aborted: {}", self.id, self.reason)
     }
 
     fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
@@ -27,7 +27,7 @@ impl Change for AbortDrill {
         if drill.taken.len() != self.taken as usize {
             refuse!(Conflict, "drill {} has gone on since", self.id);
         }
-        state.end_drill(self.id, &self.why);
+        state.end_drill(self.id, &self.reason);
         Ok(None)
     }
 }

@@ -59,18 +59,18 @@ impl FromStr for Test {
     fn from_str(text: &str) -> Result<Self, String> {
         let packed: String = text.chars().filter(|c| !c.is_whitespace()).collect();
         let expected = || format!("{text:?}: {EXPECTED}");
-        let (word, rest) = packed.split_once('(').ok_or_else(expected)?;
-        let word = word.to_ascii_lowercase();
+        let (metric, rest) = packed.split_once('(').ok_or_else(expected)?;
+        let metric = metric.to_ascii_lowercase();
         let (region, rest) = rest.split_once(')').ok_or_else(expected)?;
         let region = region.parse().map_err(|error| format!("{text:?}: {error}"))?;
-        let sign = match word.as_str() {
+        let sign = match metric.as_str() {
             "share" => '>',
             "healthy" => '<',
             _ => return Err(expected()),
         };
         let percent = percent(rest.strip_prefix(sign).ok_or_else(expected)?);
         let percent = percent.map_err(|error| format!("{text:?}: {error}; {EXPECTED}"))?;
-        match (word.as_str(), percent) {
+        match (metric.as_str(), percent) {
             ("share", 0..=99) => Ok(Self::Share(region, percent)),
             ("healthy", 1..=100) => Ok(Self::Healthy(region, percent)),
             ("share", _) => Err(format!("{text:?}: no share is more than 100 %, so 0 to 99")),
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn conditions_go_there_and_back_and_mistakes_say_what_was_expected() {
+    fn conditions_round_trip_and_errors_explain_syntax() {
         for text in ["share(us-east)>60%", "healthy(iad)<50%", "share(a)>0% or healthy(b)<100%"] {
             assert_eq!(text.parse::<Condition>().unwrap().to_string(), text);
         }
@@ -105,7 +105,7 @@ mod tests {
         for text in ["share(fra)>60", "Share(FRA) > 0.6", "SHARE(fra)>60 %"] {
             assert_eq!(text.parse::<Condition>().unwrap().to_string(), "share(fra)>60%");
         }
-        for (text, why) in [
+        for (text, reason) in [
             ("", "expected share(REGION)>N%"),
             ("share(fra)<60%", "expected share(REGION)>N%"),
             ("share(fra)>1", "1 could mean 1% or all of it"),
@@ -118,7 +118,7 @@ mod tests {
             ("share(fra)>60% and share(iad)>60%", "expected share(REGION)>N%"),
         ] {
             let error = text.parse::<Condition>().unwrap_err();
-            assert!(error.contains(why), "{text:?}: {error}");
+            assert!(error.contains(reason), "{text:?}: {error}");
         }
         let many = |count| vec!["share(fra)>60%"; count].join(" or ").parse::<Condition>();
         assert!(many(DRILL_TESTS_MAX).is_ok() && many(DRILL_TESTS_MAX + 1).is_err());

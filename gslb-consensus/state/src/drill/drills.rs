@@ -34,7 +34,7 @@ impl State {
     /// Returns the drill that reduces the traffic of `region` in `pool`. There is at most one, and none if the pool has
     /// no other region.
     pub fn drill_on(&self, pool: &PoolId, region: &RegionId) -> Option<&Drill> {
-        let drill = self.drills.running.values().find(|drill| drill.is_about(pool, region))?;
+        let drill = self.drills.running.values().find(|drill| drill.applies_to(pool, region))?;
         (!self.is_spared_by_drills(pool)).then_some(drill)
     }
 }

@@ -36,7 +36,7 @@ pub use drills::Drills;
 pub use note_drill::NoteDrill;
 pub use plan::PlannedStep;
 pub use record::{Drill, End, Ended, Note, Phase, Refusal, TakenStep};
-pub use schedule::{Came, Plan, Schedule};
+pub use schedule::{Plan, Schedule, ScheduleOutcome};
 pub use set_schedule::SetSchedule;
 pub use skip_schedule::SkipSchedule;
 pub use start::StartDrill;

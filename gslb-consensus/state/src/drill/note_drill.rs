@@ -44,7 +44,7 @@ impl Change for NoteDrill {
         if drill.ended.is_some() {
             drill.record = state.audit.count + 1;
             let report = drill.clone();
-            state.tell_report(&report, false);
+            state.audit_report(&report, false);
         }
         Ok(None)
     }

@@ -1,7 +1,7 @@
 //! The plan, progress and outcome of one drill. After the drill ends, the same value serves as its report.
 
 use super::condition::Condition;
-use super::plan::{PlannedStep, WHOLE, way_back};
+use super::plan::{FULL_SHARE, PlannedStep, ramp_back};
 use crate::Revision;
 use crate::command::codec::append;
 use aws_lc_rs::digest::{SHA256, digest};
@@ -32,7 +32,7 @@ pub struct Drill {
     /// Share of its traffic that the region currently keeps, per mille.
     pub keep: u16,
     /// Whether traffic is ramping back up.
-    pub turned: bool,
+    pub is_returning: bool,
     /// The actor and reason, if the drill was stopped.
     pub stopped: Option<String>,
     pub ahead: Vec<PlannedStep>,
@@ -76,13 +76,13 @@ pub struct Refusal {
     pub at_ms: u64,
     pub actor: String,
     pub change: String,
-    pub why: String,
+    pub reason: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ended {
     pub how: End,
-    pub why: String,
+    pub reason: String,
     /// End of the drill in cluster time (ms since 1970).
     pub at_ms: u64,
     pub revision: Revision,
@@ -139,7 +139,7 @@ impl fmt::Display for End {
 
 impl Drill {
     /// Builds a drill with only the fields that affect answers, as observers receive it.
-    pub fn seen(id: u64, region: RegionId, pool: Option<PoolId>, keep: u16) -> Self {
+    pub fn minimal(id: u64, region: RegionId, pool: Option<PoolId>, keep: u16) -> Self {
         Self {
             id,
             region,
@@ -153,7 +153,7 @@ impl Drill {
             abort_if: None,
             started_ms: 0,
             started: Revision::default(),
-            turned: false,
+            is_returning: false,
             stopped: None,
             ahead: Vec::new(),
             taken: Vec::new(),
@@ -167,7 +167,7 @@ impl Drill {
     }
 
     pub fn phase(&self) -> Phase {
-        match (&self.ended, self.turned, self.keep) {
+        match (&self.ended, self.is_returning, self.keep) {
             (Some(_), ..) => Phase::Ended,
             (None, true, _) => Phase::Returning,
             (None, false, 0) => Phase::Holding,
@@ -176,7 +176,7 @@ impl Drill {
     }
 
     /// Returns whether the drill applies to `region` in `pool`.
-    pub fn is_about(&self, pool: &PoolId, region: &RegionId) -> bool {
+    pub fn applies_to(&self, pool: &PoolId, region: &RegionId) -> bool {
         self.region == *region && self.pool.as_ref().is_none_or(|own| own == pool)
     }
 
@@ -201,31 +201,31 @@ impl Drill {
     pub(super) fn advance(&mut self, now_ms: u64, revision: Revision) {
         let due = self.ahead.iter().take_while(|step| step.at_ms <= now_ms).count();
         let Some(step) = self.ahead.drain(..due).next_back() else { return };
-        self.turned |= step.keep > self.keep;
+        self.is_returning |= step.keep > self.keep;
         self.take(step.keep, now_ms, revision);
         if self.ahead.is_empty() {
-            let (how, why) = match self.stopped.clone() {
-                Some(why) => (End::Stopped, why),
+            let (how, reason) = match self.stopped.clone() {
+                Some(reason) => (End::Stopped, reason),
                 None => (End::Completed, "as planned".to_owned()),
             };
-            self.ended = Some(Ended { how, why, at_ms: now_ms, revision });
+            self.ended = Some(Ended { how, reason, at_ms: now_ms, revision });
         }
     }
 
     /// Stops the drill by ramping traffic back up.
-    pub(super) fn turn_back(&mut self, why: String, now_ms: u64) {
-        self.ahead = way_back(now_ms, self.keep, self.ramp_ms);
-        self.turned = true;
-        self.stopped = Some(why);
+    pub(super) fn turn_back(&mut self, reason: String, now_ms: u64) {
+        self.ahead = ramp_back(now_ms, self.keep, self.ramp_ms);
+        self.is_returning = true;
+        self.stopped = Some(reason);
     }
 
     /// Ends the drill immediately and restores the region's full traffic from `revision` on.
-    pub(super) fn end(&mut self, how: End, why: String, now_ms: u64, revision: Revision) {
+    pub(super) fn end(&mut self, how: End, reason: String, now_ms: u64, revision: Revision) {
         self.ahead.clear();
-        if self.keep != WHOLE {
-            self.take(WHOLE, now_ms, revision);
+        if self.keep != FULL_SHARE {
+            self.take(FULL_SHARE, now_ms, revision);
         }
-        self.ended = Some(Ended { how, why, at_ms: now_ms, revision });
+        self.ended = Some(Ended { how, reason, at_ms: now_ms, revision });
     }
 
     fn take(&mut self, keep: u16, at_ms: u64, revision: Revision) {
@@ -243,14 +243,14 @@ impl Drill {
     }
 
     /// Returns the hash of this report as recorded in the audit trail, which reveals any later modification.
-    pub fn seal(&self) -> String {
+    pub fn report_hash(&self) -> String {
         let unsealed = Self { record: 0, ..self.clone() };
-        seal(&append(&unsealed, b"gslb drill 1".to_vec()))
+        hash_report(&append(&unsealed, b"gslb drill 1".to_vec()))
     }
 }
 
 /// Formats the SHA-256 hash of an encoded report for the audit trail.
-pub(crate) fn seal(report: &[u8]) -> String {
+pub(crate) fn hash_report(report: &[u8]) -> String {
     let hash = digest(&SHA256, report);
     let hex: String = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
     format!("report sha256 {hex}")

@@ -2,7 +2,7 @@
 
 use super::condition::{Condition, Test};
 use super::record::{Drill, End, Refusal};
-use crate::audit::{own_act, push_newest};
+use crate::audit::{cluster_action, push_newest};
 use crate::command::change::{Scope, or_none};
 use crate::{AuditEntry, Command, Generation, Proposal, Reply, State};
 use gslb_model::RegionId;
@@ -21,36 +21,37 @@ impl State {
     }
 
     /// Aborts the drills that have become unsafe or invalid through a change of health, overrides or configuration.
-    pub(crate) fn judge_drills(&mut self) {
-        self.judge_site_drill();
+    pub(crate) fn evaluate_drills(&mut self) {
+        self.evaluate_site_drill();
         if self.drills.running.is_empty() {
             return;
         }
         self.forget_recovered();
-        let wrong = |drill: &Drill| Some((drill.id, self.unhealthy(drill)?));
-        let given_up: Vec<(u64, String)> = self.drills.running.values().filter_map(wrong).collect();
-        if given_up.is_empty() {
+        let abort_reason = |drill: &Drill| Some((drill.id, self.drill_abort_reason(drill)?));
+        let aborted: Vec<(u64, String)> =
+            self.drills.running.values().filter_map(abort_reason).collect();
+        if aborted.is_empty() {
             return;
         }
         let (now, at) = (self.time_ms, self.revision());
         self.change_drills(|drill| {
-            if let Some((_, why)) = given_up.iter().find(|(id, _)| *id == drill.id) {
-                drill.end(End::Aborted, why.clone(), now, at);
+            if let Some((_, reason)) = aborted.iter().find(|(id, _)| *id == drill.id) {
+                drill.end(End::Aborted, reason.clone(), now, at);
             }
         });
     }
 
     /// Removes recovered regions from `down_before`, so that a new outage of such a region aborts the drill.
     fn forget_recovered(&mut self) {
-        let mut back = Vec::new();
+        let mut recovered = Vec::new();
         for drill in self.drills.running.values().filter(|drill| !drill.down_before.is_empty()) {
             let down: BTreeSet<_> =
-                self.out_elsewhere(&drill.region, drill.pool.as_ref()).collect();
+                self.other_regions_out(&drill.region, drill.pool.as_ref()).collect();
             if !drill.down_before.is_subset(&down) {
-                back.push((drill.id, down));
+                recovered.push((drill.id, down));
             }
         }
-        for (id, down) in back {
+        for (id, down) in recovered {
             if let Some(drill) = Arc::make_mut(&mut self.drills).running.get_mut(&id) {
                 drill.down_before.retain(|one| down.contains(one));
             }
@@ -58,23 +59,23 @@ impl State {
     }
 
     /// Returns the reason to abort a drill, considering only the replicated state.
-    pub(super) fn unhealthy(&self, drill: &Drill) -> Option<String> {
+    pub(super) fn drill_abort_reason(&self, drill: &Drill) -> Option<String> {
         let config = &self.config;
-        let is_there = match &drill.pool {
+        let exists = match &drill.pool {
             Some(pool) => config.pool_reaches(pool, &drill.region),
             None => config.regions.contains_key(&drill.region),
         };
-        if !is_there {
+        if !exists {
             return Some(format!("{} is no longer declared", drill.scope()));
         }
         let known = &drill.down_before;
-        let mut out = self.out_elsewhere(&drill.region, drill.pool.as_ref());
+        let mut out = self.other_regions_out(&drill.region, drill.pool.as_ref());
         if let Some(other) = out.find(|one| !known.contains(one)) {
-            return Some(self.why_out(&other));
+            return Some(self.describe_outage(&other));
         }
         // After a change of overrides or configuration, no other region may be left to take the traffic.
-        if let Some(why) = self.nothing_else_up(&drill.region, drill.pool.as_ref()) {
-            return Some(why);
+        if let Some(reason) = self.no_alternative_reason(&drill.region, drill.pool.as_ref()) {
+            return Some(reason);
         }
         let tests = drill.abort_if.as_ref().map_or(&[][..], Condition::tests);
         tests.iter().find_map(|test| {
@@ -95,14 +96,14 @@ impl State {
     /// Applies `change` to all running drills, audits the effects and moves ended drills to the reports.
     pub(super) fn change_drills(&mut self, mut change: impl FnMut(&mut Drill)) {
         let generation = self.generation;
-        let mut acts = Vec::new();
+        let mut actions = Vec::new();
         let mut ended = Vec::new();
         for drill in Arc::make_mut(&mut self.drills).running.values_mut() {
             let before = (drill.keep, drill.ended.is_some());
             change(drill);
             if drill.keep != before.0 {
                 let (id, scope) = (drill.id, drill.scope());
-                let words = |keep: u16| {
+                let describe = |keep: u16| {
                     let (whole, tenth) = (keep / 10, keep % 10);
                     worded!(
                         generation,
@@ -110,26 +111,27 @@ impl State {
                         "{whole}.{tenth} % of its answers"
                     )
                 };
-                let kept = words(drill.keep);
+                let kept = describe(drill.keep);
                 let change = worded!(
                     generation,
                     "drill {id}: {scope} gets {kept}",
                     "drill {id}: {scope} keeps {kept}"
                 );
-                acts.push(AuditEntry { after: kept, ..own_act(change, words(before.0)) });
+                actions
+                    .push(AuditEntry { after: kept, ..cluster_action(change, describe(before.0)) });
             }
             if drill.ended.is_some() && !before.1 {
                 ended.push(drill.id);
             }
         }
-        let has_moved = !acts.is_empty();
+        let has_moved = !actions.is_empty();
         // Audit the traffic changes before the reports, so that they get the lower record numbers.
-        acts.into_iter().for_each(|act| self.tell_act(act));
+        actions.into_iter().for_each(|act| self.audit_action(act));
         for id in ended {
             self.file_report(id);
         }
         if has_moved {
-            self.follow(&Scope::Cluster);
+            self.reconcile_pools(&Scope::Cluster);
         }
     }
 
@@ -138,29 +140,29 @@ impl State {
         let drills = Arc::make_mut(&mut self.drills);
         let Some(mut drill) = drills.running.remove(&id) else { return };
         drill.record = self.audit.count + 1;
-        self.tell_report(&drill, true);
+        self.audit_report(&drill, true);
         let ended = &mut Arc::make_mut(&mut self.drills).ended;
         push_newest(ended, Arc::new(drill), DRILL_REPORTS_MAX);
     }
 
     /// Adds the hash of a report to the chain of the audit trail.
-    pub(super) fn tell_report(&mut self, drill: &Drill, is_first: bool) {
+    pub(super) fn audit_report(&mut self, drill: &Drill, is_first: bool) {
         let ended =
-            drill.ended.as_ref().map_or_else(String::new, |e| format!("{}, {}", e.how, e.why));
+            drill.ended.as_ref().map_or_else(String::new, |e| format!("{}, {}", e.how, e.reason));
         let change = if is_first || self.generation < Generation::FOURTEENTH {
             format!("drill {} on {} ended: {ended}", drill.id, drill.scope())
         } else {
             format!("report of drill {} on {}: its last step was added", drill.id, drill.scope())
         };
-        let act = own_act(change, format!("by {}: {}", drill.owner, drill.reason));
-        self.tell_act(AuditEntry { after: drill.seal(), ..act });
+        let act = cluster_action(change, format!("by {}: {}", drill.owner, drill.reason));
+        self.audit_action(AuditEntry { after: drill.report_hash(), ..act });
     }
 
-    pub(super) fn end_drill(&mut self, id: u64, why: &str) {
+    pub(super) fn end_drill(&mut self, id: u64, reason: &str) {
         let (now, at) = (self.time_ms, self.revision());
         self.change_drills(|drill| {
             if drill.id == id {
-                drill.end(End::Aborted, why.to_owned(), now, at);
+                drill.end(End::Aborted, reason.to_owned(), now, at);
             }
         });
     }
@@ -178,7 +180,7 @@ impl State {
     }
 
     /// Adds a refusal caused by a drill or a safety rule to the reports of all running drills.
-    pub(crate) fn note_refusal(&mut self, actor: &str, proposal: &Proposal, why: &str) {
+    pub(crate) fn note_refusal(&mut self, actor: &str, proposal: &Proposal, reason: &str) {
         if self.drills.running.is_empty() {
             return;
         }
@@ -186,50 +188,50 @@ impl State {
             at_ms: self.time_ms,
             actor: actor.to_owned(),
             change: proposal.summary_in(self.generation),
-            why: why.to_owned(),
+            reason: reason.to_owned(),
         };
-        crate::audit::cut(&mut refusal.why, REASON_LEN_MAX);
+        crate::audit::truncate_text(&mut refusal.reason, REASON_LEN_MAX);
         for drill in Arc::make_mut(&mut self.drills).running.values_mut() {
             drill.note_refusal(refusal.clone());
         }
     }
 
-    pub(crate) fn overrule_drill(&mut self, command: &Command, actor: &str) {
-        if let Some(id) = self.disturbed_drill(command).map(|drill| drill.id) {
+    pub(crate) fn abort_conflicting_drill(&mut self, command: &Command, actor: &str) {
+        if let Some(id) = self.conflicting_drill(command).map(|drill| drill.id) {
             let change = command.summary_in(self.generation);
-            let why = worded!(
+            let reason = worded!(
                 self.generation,
                 "overridden by {actor}: {change}",
                 "overruled by {actor}: {change}"
             );
-            self.end_drill(id, &why);
+            self.end_drill(id, &reason);
         }
     }
 
     /// Returns the running drill that conflicts with `command`. A drill has exclusive control of its region's traffic,
     /// but overrides of individual endpoints remain allowed.
-    pub(crate) fn disturbed_drill(&self, command: &Command) -> Option<&Drill> {
+    pub(crate) fn conflicting_drill(&self, command: &Command) -> Option<&Drill> {
         if self.drills.running.is_empty() {
             return None;
         }
         let Scope::Traffic(region, pool) = command.scope(self) else { return None };
-        let meets = |drill: &&Drill| {
+        let conflicts = |drill: &&Drill| {
             let same_pool = pool.is_none() || drill.pool.is_none() || pool == drill.pool;
             drill.region == region && same_pool
         };
-        self.drills.running.values().find(meets)
+        self.drills.running.values().find(conflicts)
     }
 
     /// Describes a drill for the audit trail. Returns "none" if it does not exist.
-    pub(super) fn drill_told(&self, id: u64) -> String {
-        let told = |drill: &Drill| {
+    pub(super) fn describe_drill(&self, id: u64) -> String {
+        let describe = |drill: &Drill| {
             let end = match (&drill.ended, drill.ends_ms()) {
-                (Some(ended), _) => format!("{}, {}", ended.how, ended.why),
+                (Some(ended), _) => format!("{}, {}", ended.how, ended.reason),
                 (None, Some(at)) => format!("until {at} ms"),
                 (None, None) => String::new(),
             };
             format!("drill {id} on {}: {}, {end}", drill.scope(), drill.phase())
         };
-        or_none(self.drills.find(id).map(told))
+        or_none(self.drills.find(id).map(describe))
     }
 }

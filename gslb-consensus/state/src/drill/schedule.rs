@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// Maximum start delay of a scheduled drill without windows, in ms.
-const LATE_MS: u64 = 600_000;
+const START_DELAY_MS_MAX: u64 = 600_000;
 
 /// The parameters of a weekly drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,11 +44,11 @@ pub struct Schedule {
     pub owner: String,
     /// Due time of the last drill that was started or skipped, in cluster time (ms since 1970).
     pub done_ms: u64,
-    pub came: Option<Came>,
+    pub last_outcome: Option<ScheduleOutcome>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Came {
+pub enum ScheduleOutcome {
     /// The drill was started with this ID.
     Started(u64),
     Skipped(String),
@@ -78,27 +78,27 @@ impl Plan {
     /// delay instead.
     pub(super) fn fits(&self, due_ms: u64, now_ms: u64) -> bool {
         if self.windows.is_empty() {
-            return now_ms.saturating_sub(due_ms) <= LATE_MS;
+            return now_ms.saturating_sub(due_ms) <= START_DELAY_MS_MAX;
         }
-        self.windows.iter().any(|window| window.holds(now_ms, self.for_ms, self.offset))
+        self.windows.iter().any(|window| window.contains(now_ms, self.for_ms, self.offset))
     }
 }
 
 impl State {
     /// Records the outcome of a weekly drill. Refuses if the drill has been handled already or is not due in cluster
     /// time.
-    pub(super) fn settle_schedule(
+    pub(super) fn record_schedule_outcome(
         &mut self,
         name: &str,
         due_ms: u64,
-        came: Came,
+        outcome: ScheduleOutcome,
     ) -> Result<(), Reply> {
         let now_ms = self.time_ms;
         let schedule = Arc::make_mut(&mut self.drills).schedules.get_mut(name);
-        match schedule.filter(|of| of.due_ms(now_ms) == Some(due_ms)) {
+        match schedule.filter(|schedule| schedule.due_ms(now_ms) == Some(due_ms)) {
             Some(schedule) => {
                 schedule.done_ms = due_ms;
-                schedule.came = Some(came);
+                schedule.last_outcome = Some(outcome);
                 Ok(())
             }
             None => {
@@ -108,12 +108,12 @@ impl State {
     }
 
     /// Describes a drill schedule for the audit trail. Returns "none" if it does not exist.
-    pub(super) fn schedule_told(&self, name: &str) -> String {
-        let told = |of: &Schedule| {
-            let Plan { at, offset, region, .. } = &of.plan;
-            let (owner, done_ms) = (&of.owner, of.done_ms);
+    pub(super) fn describe_schedule(&self, name: &str) -> String {
+        let describe = |schedule: &Schedule| {
+            let Plan { at, offset, region, .. } = &schedule.plan;
+            let (owner, done_ms) = (&schedule.owner, schedule.done_ms);
             format!("{at} {offset}, region {region}, by {owner}, dealt with up to {done_ms} ms")
         };
-        or_none(self.drills.schedules.get(name).map(told))
+        or_none(self.drills.schedules.get(name).map(describe))
     }
 }

@@ -1,7 +1,7 @@
 //! Tests for weekly drill schedules.
 
 use super::tests::cluster;
-use super::{Came, Plan, SetSchedule, SkipSchedule};
+use super::{Plan, ScheduleOutcome, SetSchedule, SkipSchedule};
 use crate::bench::{Bench, drain, golden, region};
 use crate::{Command, RefusalCode, Reply};
 
@@ -27,7 +27,7 @@ fn schedule(change: impl FnOnce(&mut Plan)) -> Command {
 }
 
 #[test]
-fn a_weekly_drill_is_started_once_when_it_is_due() {
+fn weekly_drill_starts_once_when_due() {
     let mut bench = cluster();
     bench.now_ms = TUESDAY - 60_000;
     bench.done(schedule(|_| {}));
@@ -39,30 +39,33 @@ fn a_weekly_drill_is_started_once_when_it_is_due() {
     let early = start(&bench, TUESDAY);
     assert_eq!(bench.refused(early.clone()).0, RefusalCode::Conflict);
     assert!(bench.state.drills.running.is_empty());
-    bench.at(TUESDAY);
+    bench.advance_to(TUESDAY);
     assert_eq!(due(&bench), Some(TUESDAY));
     bench.done(early.clone());
     assert_eq!(bench.state.drills.running[&1].owner, "ann");
     assert_eq!(bench.state.drills.running[&1].schedule.as_deref(), Some("w"));
-    bench.at(TUESDAY + 20_000);
+    bench.advance_to(TUESDAY + 20_000);
     // A late or duplicate start for the same week is refused.
     assert_eq!((due(&bench), bench.refused(early).0), (None, RefusalCode::Conflict));
-    bench.at(TUESDAY + WEEK + 5);
+    bench.advance_to(TUESDAY + WEEK + 5);
     assert_eq!(due(&bench), Some(TUESDAY + WEEK));
     bench.done(drain(region("fra")));
-    let stands = start(&bench, TUESDAY + WEEK);
-    assert_eq!(bench.refused(stands).0, RefusalCode::Drill);
+    let blocked = start(&bench, TUESDAY + WEEK);
+    assert_eq!(bench.refused(blocked).0, RefusalCode::Drill);
     assert_eq!(due(&bench), Some(TUESDAY + WEEK), "a refused drill remains due");
-    let (name, why) = ("w".to_owned(), "a drain stands".to_owned());
-    let skip = Command::SkipSchedule(SkipSchedule { name, due_ms: TUESDAY + WEEK, why });
+    let (name, reason) = ("w".to_owned(), "a drain stands".to_owned());
+    let skip = Command::SkipSchedule(SkipSchedule { name, due_ms: TUESDAY + WEEK, reason });
     bench.done(skip.clone());
     assert_eq!(bench.refused(skip).0, RefusalCode::Conflict);
-    let came = bench.state.drills.schedules["w"].came.clone();
-    assert_eq!((due(&bench), came), (None, Some(Came::Skipped("a drain stands".into()))));
+    let outcome = bench.state.drills.schedules["w"].last_outcome.clone();
+    assert_eq!(
+        (due(&bench), outcome),
+        (None, Some(ScheduleOutcome::Skipped("a drain stands".into())))
+    );
 }
 
 #[test]
-fn a_weekly_drill_lies_in_its_windows_and_is_not_late() {
+fn weekly_drill_respects_windows_and_start_delay() {
     let mut bench = cluster();
     bench.now_ms = TUESDAY - 60_000;
     let windows = |text: &str| vec![text.parse().unwrap()];
@@ -83,8 +86,8 @@ fn a_weekly_drill_lies_in_its_windows_and_is_not_late() {
     assert!(in_time(&bench, 3_589_999) && !in_time(&bench, 3_590_000));
     bench.done(schedule(|_| {}));
     assert!(in_time(&bench, 600_000) && !in_time(&bench, 600_001));
-    let ill = schedule(|plan| plan.ramp_ms = 6_000);
-    assert_eq!(bench.refused(ill).0, RefusalCode::Invalid);
+    let invalid = schedule(|plan| plan.ramp_ms = 6_000);
+    assert_eq!(bench.refused(invalid).0, RefusalCode::Invalid);
     let nowhere = schedule(|plan| plan.region = "nowhere".parse().unwrap());
     assert_eq!(bench.refused(nowhere).0, RefusalCode::NotFound);
     let remove = |name: &str| {
@@ -97,7 +100,7 @@ fn a_weekly_drill_lies_in_its_windows_and_is_not_late() {
 }
 
 #[test]
-fn there_are_so_many_schedules_with_so_many_windows_and_no_more() {
+fn schedule_and_window_limits_are_enforced() {
     use gslb_model::limits::{SCHEDULES_MAX, WINDOWS_MAX};
     let mut bench = cluster();
     let with =
@@ -117,7 +120,7 @@ fn there_are_so_many_schedules_with_so_many_windows_and_no_more() {
 
 #[test]
 fn the_bytes_of_the_commands_are_golden() {
-    let skip = SkipSchedule { name: "w".into(), due_ms: 5, why: "y".into() };
+    let skip = SkipSchedule { name: "w".into(), due_ms: 5, reason: "y".into() };
     golden(Command::SkipSchedule(skip), 88, b"\x01w\x05\x01y");
     let weekly = b"\x01w\x01\x80\xda\xae\x3a\0\0\x03fra\0\x90\x4e\xb8\x17\0\x06weekly\0";
     golden(schedule(|_| {}), 87, weekly);

@@ -2,7 +2,7 @@
 
 use super::schedule::{Plan, Schedule};
 use super::start::check_times;
-use crate::command::change::{Change, Scope, Sender, both};
+use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::{Command, Generation, Reply, State};
 use gslb_model::limits::{ID_LEN_MAX, REASON_LEN_MAX, SCHEDULES_MAX, WINDOWS_MAX};
 use serde::{Deserialize, Serialize};
@@ -27,7 +27,7 @@ impl Change for SetSchedule {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.schedule_told(&self.name))
+        describe_both(before, after, |state| state.describe_schedule(&self.name))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -45,8 +45,12 @@ impl Change for SetSchedule {
             };
         };
         let last = plan.at.last_before(state.time_ms, plan.offset);
-        let schedule =
-            Schedule { plan: plan.clone(), owner: by.name.to_owned(), done_ms: last, came: None };
+        let schedule = Schedule {
+            plan: plan.clone(),
+            owner: by.name.to_owned(),
+            done_ms: last,
+            last_outcome: None,
+        };
         let start = schedule.start(name, last);
         check_times(&start, state.generation)?;
         state.check_drill_names(&start)?;
@@ -73,13 +77,13 @@ impl Change for SetSchedule {
 
 impl SetSchedule {
     pub(crate) fn scope(&self, state: &State) -> Scope {
-        let old = state.drills.schedules.get(&self.name).map(|of| &of.plan);
+        let old = state.drills.schedules.get(&self.name).map(|schedule| &schedule.plan);
         let plans = self.plan.as_ref().into_iter().chain(old);
         Scope::Regions(plans.map(|plan| plan.region.clone()).collect())
     }
 
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
-        let plan = before.drills.schedules.get(&self.name).map(|of| of.plan.clone());
+        let plan = before.drills.schedules.get(&self.name).map(|schedule| schedule.plan.clone());
         Some(Command::SetSchedule(Self { name: self.name.clone(), plan, reason: String::new() }))
     }
 }

@@ -1,12 +1,12 @@
 //! Starts a drill, if its checks pass.
 
 use super::condition::Condition;
-use super::plan::{WHOLE, plan};
+use super::plan::{FULL_SHARE, plan};
 use super::record::Drill;
-use super::schedule::Came;
-use crate::command::change::{Change, Scope, Sender, both};
+use super::schedule::ScheduleOutcome;
+use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::safety::Remaining;
-use crate::traffic::WhyOut;
+use crate::traffic::OutReason;
 use crate::{Command, Generation, OverrideTarget, Proposal, Reply, State};
 use gslb_model::limits::{DRILL_MS_MIN, DRILLS_MAX, OVERRIDE_MS_MAX, REASON_LEN_MAX};
 use gslb_model::{Config, Pool, PoolId, RegionId};
@@ -36,7 +36,7 @@ impl Change for StartDrill {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.drill_told(after.drills.last_id))
+        describe_both(before, after, |state| state.describe_drill(after.drills.last_id))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -44,8 +44,8 @@ impl Change for StartDrill {
         state.check_drill_names(self)?;
         state.check_other_drills(self)?;
         state.check_drill_overrides(self)?;
-        if let Some(why) = state.nothing_else_up(&self.region, self.pool.as_ref()) {
-            refuse!(Drill, why);
+        if let Some(reason) = state.no_alternative_reason(&self.region, self.pool.as_ref()) {
+            refuse!(Drill, reason);
         }
         let id = state.drills.last_id + 1;
         let (region, pool) = (self.region.clone(), self.pool.clone());
@@ -59,19 +59,19 @@ impl Change for StartDrill {
             started_ms: state.time_ms,
             started: state.revision(),
             ahead: plan(state.time_ms, self.for_ms, self.ramp_ms),
-            down_before: state.out_elsewhere(&self.region, self.pool.as_ref()).collect(),
-            ..Drill::seen(id, region, pool, WHOLE)
+            down_before: state.other_regions_out(&self.region, self.pool.as_ref()).collect(),
+            ..Drill::minimal(id, region, pool, FULL_SHARE)
         };
-        if let Some(why) = state.unhealthy(&drill) {
+        if let Some(reason) = state.drill_abort_reason(&drill) {
             refuse!(
                 Drill,
                 state.generation,
-                "the drill would be aborted at once: {why}",
-                "the drill would be given up at once: {why}"
+                "the drill would be aborted at once: {reason}",
+                "the drill would be given up at once: {reason}"
             );
         }
         if let Some((name, due_ms)) = &self.due {
-            state.settle_schedule(name, *due_ms, Came::Started(id))?;
+            state.record_schedule_outcome(name, *due_ms, ScheduleOutcome::Started(id))?;
         }
         let drills = Arc::make_mut(&mut state.drills);
         drills.last_id = id;
@@ -88,7 +88,7 @@ impl StartDrill {
 
 impl State {
     /// Records that an admin started the drill with a safety override.
-    pub(crate) fn let_overrule(&mut self, id: u64) {
+    pub(crate) fn mark_safety_override(&mut self, id: u64) {
         if let Some(drill) = Arc::make_mut(&mut self.drills).running.get_mut(&id) {
             drill.overrules = true;
         }
@@ -148,17 +148,18 @@ impl State {
 
     /// Refuses a drill on a region that has an override, which would either outlast the drill or counteract it.
     fn check_drill_overrides(&self, start: &StartDrill) -> Result<(), Reply> {
-        let stands = |target: &&OverrideTarget| match target {
+        let conflicts = |target: &&OverrideTarget| match target {
             OverrideTarget::Region(region) => *region == start.region,
             OverrideTarget::Pool(pool, region) => {
                 *region == start.region && start.pool.as_ref().is_none_or(|own| own == pool)
             }
             OverrideTarget::Endpoint(_) => false,
         };
-        let Some((target, of)) = self.overrides.iter().find(|(target, _)| stands(target)) else {
+        let Some((target, existing)) = self.overrides.iter().find(|(target, _)| conflicts(target))
+        else {
             return Ok(());
         };
-        let (kind, owner) = (of.kind, &of.owner);
+        let (kind, owner) = (existing.kind, &existing.owner);
         refuse!(
             Drill,
             self.generation,
@@ -169,39 +170,40 @@ impl State {
 
     /// Refuses a drill while another region of its pools is down or taken out by an operator, because it could cause a
     /// real outage. An admin may override this check.
-    pub(crate) fn check_others_are_in(&self, proposal: &Proposal) -> Result<(), Reply> {
+    pub(crate) fn check_other_regions(&self, proposal: &Proposal) -> Result<(), Reply> {
         let Command::StartDrill(start) = &proposal.command else { return Ok(()) };
         if proposal.overrides_safety() {
             return Ok(());
         }
-        let Some(out) = self.out_elsewhere(&start.region, start.pool.as_ref()).next() else {
+        let Some(out) = self.other_regions_out(&start.region, start.pool.as_ref()).next() else {
             return Ok(());
         };
-        let why = self.why_out(&out);
+        let reason = self.describe_outage(&out);
         refuse!(
             Drill,
             self.generation,
-            "{why}: a drill starts only while all other regions take traffic. An admin can start it anyway with \
+            "{reason}: a drill starts only while all other regions take traffic. An admin can start it anyway with \
              --override-safety",
-            "{why}: a drill takes place while all other regions are in. If it is to take place all the same, an \
+            "{reason}: a drill takes place while all other regions are in. If it is to take place all the same, an \
              admin starts it with --override-safety"
         )
     }
 
     /// Returns an error message if a drilled pool currently has no other region that is up and receives traffic.
-    pub(super) fn nothing_else_up(
+    pub(super) fn no_alternative_reason(
         &self,
         region: &RegionId,
         pool: Option<&PoolId>,
     ) -> Option<String> {
-        let lacks = |pool: &&Arc<Pool>| match self.remaining(pool, Some(region), None) {
+        let has_no_alternative = |pool: &&Arc<Pool>| match self.remaining(pool, Some(region), None)
+        {
             Remaining::Region => false,
             // An operator set the other regions' weights to zero. They count as out only if the drilled region has a
             // weight itself.
             Remaining::WithoutWeight => self.share(pool, region) > 0,
             Remaining::Down | Remaining::Nothing => true,
         };
-        let lacking = self.drilled_pools(region, pool).into_iter().find(lacks)?;
+        let lacking = self.drilled_pools(region, pool).into_iter().find(has_no_alternative)?;
         let lacking = &lacking.id;
         Some(worded!(
             self.generation,
@@ -210,14 +212,15 @@ impl State {
         ))
     }
 
-    pub(super) fn why_out(&self, (pool, region): &(PoolId, RegionId)) -> String {
-        let why = self.config.pools.get(pool).map(|of| self.region_in(of, region).why_out());
-        match why.unwrap_or(Some(WhyOut::Down)) {
-            Some(WhyOut::Down) => format!("region {region} is down in pool {pool}"),
-            None | Some(WhyOut::TakenOut) => {
+    pub(super) fn describe_outage(&self, (pool, region): &(PoolId, RegionId)) -> String {
+        let reason =
+            self.config.pools.get(pool).map(|config| self.region_in(config, region).out_reason());
+        match reason.unwrap_or(Some(OutReason::Down)) {
+            Some(OutReason::Down) => format!("region {region} is down in pool {pool}"),
+            None | Some(OutReason::TakenOut) => {
                 format!("region {region} was taken out of pool {pool}")
             }
-            Some(WhyOut::AwaitsFailback) => {
+            Some(OutReason::AwaitsFailback) => {
                 worded!(
                     self.generation,
                     "region {region} waits for failback in pool {pool} (gslbctl resume {region})",
@@ -228,17 +231,17 @@ impl State {
     }
 
     /// Returns the other regions of the drilled pools that are down or taken out by an operator.
-    pub(super) fn out_elsewhere(
+    pub(super) fn other_regions_out(
         &self,
         region: &RegionId,
         pool: Option<&PoolId>,
     ) -> impl Iterator<Item = (PoolId, RegionId)> {
-        let of_pool = move |pool: &Arc<Pool>| {
+        let out_in_pool = move |pool: &Arc<Pool>| {
             let others = self.regions_in(pool).into_iter().filter(|(id, _)| *id != region);
-            let out = others.filter(|(_, of)| of.why_out().is_some());
+            let out = others.filter(|(_, status)| status.out_reason().is_some());
             out.map(|(id, _)| (pool.id.clone(), id.clone())).collect::<Vec<_>>()
         };
-        pools_of(&self.config, region, pool).flat_map(of_pool)
+        pools_of(&self.config, region, pool).flat_map(out_in_pool)
     }
 }
 
@@ -266,8 +269,9 @@ pub(crate) fn pools_of<'c>(
     region: &RegionId,
     pool: Option<&PoolId>,
 ) -> impl Iterator<Item = &'c Arc<Pool>> {
-    config.pools.values().filter(move |of| {
-        pool.is_none_or(|own| *own == of.id) && of.endpoints.iter().any(|e| e.region == *region)
+    config.pools.values().filter(move |candidate| {
+        pool.is_none_or(|own| *own == candidate.id)
+            && candidate.endpoints.iter().any(|e| e.region == *region)
     })
 }
 

@@ -1,7 +1,7 @@
 //! Stops a drill early.
 
 use super::record::End;
-use crate::command::change::{Change, Scope, Sender, both};
+use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::{Generation, Reply, State};
 use gslb_model::limits::REASON_LEN_MAX;
 use serde::{Deserialize, Serialize};
@@ -20,29 +20,29 @@ impl Change for StopDrill {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.drill_told(self.id))
+        describe_both(before, after, |state| state.describe_drill(self.id))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         if self.reason.len() > REASON_LEN_MAX {
             refuse!(Invalid, "a reason is at most {REASON_LEN_MAX} bytes");
         }
-        let why = match self.reason.trim() {
+        let end_reason = match self.reason.trim() {
             "" => format!("by {}", by.name),
             reason => format!("by {}: {reason}", by.name),
         };
-        if state.site_drills.running.as_ref().is_some_and(|of| of.id == self.id) {
-            state.end_site_drill(End::Stopped, why);
+        if state.site_drills.running.as_ref().is_some_and(|drill| drill.id == self.id) {
+            state.end_site_drill(End::Stopped, end_reason);
             return Ok(None);
         }
         state.running_drill(self.id)?;
         let (now, at) = (state.time_ms, state.revision());
         state.change_drills(|drill| {
             if drill.id == self.id {
-                if self.ramp && drill.keep < super::plan::WHOLE {
-                    drill.turn_back(why.clone(), now);
+                if self.ramp && drill.keep < super::plan::FULL_SHARE {
+                    drill.turn_back(end_reason.clone(), now);
                 } else {
-                    drill.end(End::Stopped, why.clone(), now, at);
+                    drill.end(End::Stopped, end_reason.clone(), now, at);
                 }
             }
         });

@@ -3,11 +3,12 @@
 use super::record::{Drill, End, Phase};
 use super::{AbortDrill, NoteDrill, StartDrill, StopDrill};
 use crate::bench::{
-    Bench, drain, drill, endpoint, golden, in_pool, overriding, region, say, weigh,
+    Bench, drain, drill, endpoint, golden, in_pool, overriding, region, set_override, weigh,
 };
 use crate::command::PassTime;
 use crate::{
-    Command, EndpointState, Envelope, Generation, OverrideKind, RefusalCode, Revision, State, Why,
+    Command, EndpointState, Envelope, Generation, OverrideKind, RefusalCode, Revision, State,
+    StateSource,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -42,9 +43,9 @@ pub(super) fn cluster() -> Bench {
 
 impl Bench {
     /// Advances cluster time to `now_ms` and returns the share of traffic that region fra keeps.
-    pub(super) fn at(&mut self, now_ms: u64) -> u16 {
+    pub(super) fn advance_to(&mut self, now_ms: u64) -> u16 {
         self.pass(now_ms - self.now_ms);
-        self.kept("fra")
+        self.kept_share("fra")
     }
 
     fn drill_report(&self) -> &Drill {
@@ -53,7 +54,7 @@ impl Bench {
 
     fn drill_ended(&self) -> (End, &str) {
         let ended = self.drill_report().ended.as_ref().unwrap();
-        (ended.how, &ended.why)
+        (ended.how, &ended.reason)
     }
 }
 
@@ -65,7 +66,7 @@ fn in_phase(phase: Phase) -> Drill {
     let at = Revision::default();
     let region = "fra".parse().unwrap();
     let ahead = super::plan::plan(0, 10_000, 2_000);
-    let mut drill = Drill { ahead, ramp_ms: 2_000, ..Drill::seen(1, region, None, 1_000) };
+    let mut drill = Drill { ahead, ramp_ms: 2_000, ..Drill::minimal(1, region, None, 1_000) };
     let now_ms = match phase {
         Phase::RampingDown => 1_000,
         Phase::Holding => 2_000,
@@ -80,7 +81,7 @@ fn in_phase(phase: Phase) -> Drill {
 }
 
 #[test]
-fn every_event_in_every_phase_leads_where_the_diagram_says() {
+fn drill_phase_transitions_match_diagram() {
     use Phase::{Ended, Holding, RampingDown, Returning};
     let at = Revision::default();
     let early = |drill: &mut Drill| drill.advance(drill.next_ms().unwrap_or(9) - 1, at);
@@ -114,53 +115,56 @@ fn every_event_in_every_phase_leads_where_the_diagram_says() {
 }
 
 #[test]
-fn a_drill_goes_down_holds_and_comes_back_by_agreed_time_alone() {
+fn drill_advances_with_cluster_time() {
     let mut bench = cluster();
     assert_eq!(bench.done(start()), Some(1));
     for (now_ms, kept) in
         [(1_999, 1_000), (2_000, 667), (3_000, 334), (3_999, 334), (4_000, 0), (8_999, 0)]
     {
-        assert_eq!(bench.at(now_ms), kept, "at {now_ms}");
+        assert_eq!(bench.advance_to(now_ms), kept, "at {now_ms}");
     }
-    assert_eq!(bench.state_of("f1"), (EndpointState::Drained, Why::Drill));
+    assert_eq!(bench.state_of("f1"), (EndpointState::Drained, StateSource::Drill));
     assert_eq!(bench.state_of("i1").0, EndpointState::Up);
     assert_eq!(bench.state.next_expiry(), Some(9_000));
     // A duplicate or late `PassTime` does not take an extra step.
-    assert_eq!((bench.at(9_000), bench.at(9_000), bench.at(10_999)), (333, 333, 666));
-    assert_eq!(bench.at(11_000), 1_000);
+    assert_eq!(
+        (bench.advance_to(9_000), bench.advance_to(9_000), bench.advance_to(10_999)),
+        (333, 333, 666)
+    );
+    assert_eq!(bench.advance_to(11_000), 1_000);
     assert_eq!(bench.drill_ended(), (End::Completed, "as planned"));
     assert!(bench.state.drills.running.is_empty());
-    assert_eq!(bench.state_of("f1"), (EndpointState::Up, Why::NoVerdictYet));
+    assert_eq!(bench.state_of("f1"), (EndpointState::Up, StateSource::NoVerdictYet));
     assert_eq!(bench.state.next_expiry(), None);
     let steps: Vec<u16> = bench.drill_report().taken.iter().map(|step| step.keep).collect();
     assert_eq!(steps, [667, 334, 0, 333, 666, 1_000]);
-    let told: Vec<&str> = bench.state.audit.entries.iter().map(|e| e.change.as_str()).collect();
+    let changes: Vec<&str> = bench.state.audit.entries.iter().map(|e| e.change.as_str()).collect();
     for wanted in [
         "drill start fra",
         "drill 1: region fra gets 66.7 % of its traffic",
         "drill 1: region fra gets 0.0 % of its traffic",
         "drill 1 on region fra ended: completed, as planned",
     ] {
-        assert!(told.contains(&wanted), "{wanted}: {told:?}");
+        assert!(changes.contains(&wanted), "{wanted}: {changes:?}");
     }
 }
 
 #[test]
-fn whoever_slept_through_all_of_it_finds_the_region_back() {
+fn overdue_drill_completes_after_restart() {
     let mut bench = cluster();
     bench.done(Command::StartDrill(StartDrill { ramp_ms: 0, ..drill("fra") }));
-    assert_eq!(bench.kept("fra"), 0, "without a ramp it is out at once");
+    assert_eq!(bench.kept_share("fra"), 0, "without a ramp it is out at once");
     // All nodes were stopped, and the next log entry arrives long after the end of the drill.
     let bytes = bench.state.encode();
     bench.state = State::decode(&bytes).unwrap();
     bench.now_ms = 3_600_000;
     bench.done(weigh("iad", 5));
-    assert_eq!(bench.kept("fra"), 1_000);
+    assert_eq!(bench.kept_share("fra"), 1_000);
     assert_eq!(bench.drill_ended().0, End::Completed);
 }
 
 #[test]
-fn a_drill_that_cannot_be_is_refused_and_nothing_is_half_done() {
+fn invalid_drill_is_refused_without_side_effects() {
     let mut bench = cluster();
     let with = |change: &dyn Fn(&mut StartDrill)| {
         let mut start = drill("fra");
@@ -186,17 +190,21 @@ fn a_drill_that_cannot_be_is_refused_and_nothing_is_half_done() {
         // Pool mail would have only sin left, which is drained.
         (&|s| s.region = "iad".parse().unwrap(), RefusalCode::Drill, "no region of pool mail"),
     ];
-    for (change, code, why) in cases {
-        bench.refused_because(with(change), code, why);
+    for (change, code, reason) in cases {
+        bench.refused_because(with(change), code, reason);
         assert_eq!(bench.state.drills.last_id, 0);
     }
     bench.vote(1, false, &["m1"]);
-    let ill = with(&|s| s.abort_if = Some("healthy(iad)<90%".parse().unwrap()));
-    bench.refused_because(ill, RefusalCode::Drill, "aborted at once: healthy(iad)<90%: it is 50%");
+    let unhealthy = with(&|s| s.abort_if = Some("healthy(iad)<90%".parse().unwrap()));
+    bench.refused_because(
+        unhealthy,
+        RefusalCode::Drill,
+        "aborted at once: healthy(iad)<90%: it is 50%",
+    );
 }
 
 #[test]
-fn a_region_that_gets_nothing_needs_no_other_for_its_drill() {
+fn drilling_zero_weight_region_needs_no_alternative() {
     let pool = Some("mail".parse().unwrap());
     let drill = Command::StartDrill(StartDrill { pool, ..drill("iad") });
     let with_weights = |weights: &str| {
@@ -210,7 +218,7 @@ fn a_region_that_gets_nothing_needs_no_other_for_its_drill() {
 }
 
 #[test]
-fn a_second_drill_whose_traffic_meets_the_first_is_refused_and_told_in_its_report() {
+fn overlapping_drill_is_refused_and_reported() {
     let mut bench = cluster();
     bench.done(start());
     // Pool mail has no endpoints in fra, but iad belongs to the pools of both drills.
@@ -218,73 +226,73 @@ fn a_second_drill_whose_traffic_meets_the_first_is_refused_and_told_in_its_repor
     let second = Command::StartDrill(StartDrill { pool: mail, ..drill("iad") });
     bench.refused_because(second, RefusalCode::Drill, "drill 1 is running on region fra");
     assert_eq!(bench.state.drills.running.len(), 1);
-    bench.at(20_000);
+    bench.advance_to(20_000);
     let [refused] = &bench.drill_report().refused[..] else { panic!() };
-    let told = (refused.actor.as_str(), refused.change.as_str());
-    assert_eq!(told, ("ann", "drill start iad for pool mail"));
+    let refusal = (refused.actor.as_str(), refused.change.as_str());
+    assert_eq!(refusal, ("ann", "drill start iad for pool mail"));
 }
 
 #[test]
-fn what_would_disturb_a_drill_is_refused_and_ends_it_if_an_admin_overrules() {
+fn conflicting_change_is_refused_or_aborts_drill() {
     let mut bench = cluster();
     bench.done(start());
-    bench.at(4_000);
+    bench.advance_to(4_000);
     for disturbing in [weigh("fra", 5), drain(region("fra")), drain(in_pool("web", "fra"))] {
         bench.refused_because(disturbing, RefusalCode::Drill, "gslbctl drill stop 1");
     }
     // Changes to other regions and overrides of endpoints are allowed, but forcing an endpoint up does not return it to
     // the answers.
     bench.done(weigh("iad", 5));
-    let force = |kind| say(endpoint("f1"), kind, None);
+    let force = |kind| set_override(endpoint("f1"), kind, None);
     bench.done(force(OverrideKind::ForceUp));
-    assert_eq!(bench.state_of("f1"), (EndpointState::Drained, Why::Drill));
+    assert_eq!(bench.state_of("f1"), (EndpointState::Drained, StateSource::Drill));
     bench.done(force(OverrideKind::ForceDown));
-    assert_eq!(bench.state_of("f1"), (EndpointState::ForcedDown, Why::OwnOverride));
+    assert_eq!(bench.state_of("f1"), (EndpointState::ForcedDown, StateSource::OwnOverride));
     assert_eq!(bench.refused(overriding("", drain(region("fra")))).0, RefusalCode::Invalid);
-    assert_eq!(bench.kept("fra"), 0, "the refused change ended nothing");
+    assert_eq!(bench.kept_share("fra"), 0, "the refused change ended nothing");
     bench.done(overriding("INC-1", drain(region("fra"))));
     assert_eq!(bench.drill_ended(), (End::Aborted, "overridden by ann: drain region fra"));
-    assert_eq!(bench.kept("fra"), 1_000, "never both a drill and an override");
-    assert_eq!(bench.state_of("f2"), (EndpointState::Drained, Why::RegionOverride));
+    assert_eq!(bench.kept_share("fra"), 1_000, "never both a drill and an override");
+    assert_eq!(bench.state_of("f2"), (EndpointState::Drained, StateSource::RegionOverride));
     assert_eq!(bench.drill_report().refused.len(), 3);
 }
 
 #[test]
-fn an_unhealthy_region_elsewhere_gives_a_drill_up_at_once_if_it_was_well_when_it_began() {
+fn new_outage_elsewhere_aborts_drill() {
     let mut bench = cluster();
-    let start_all_the_same = || overriding("INC-1", start());
+    let force_start = || overriding("INC-1", start());
     bench.vote(1, false, &["s1"]);
     bench.refused_because(start(), RefusalCode::Drill, "region sin is down in pool web: ");
-    bench.done(start_all_the_same());
-    bench.at(4_000);
+    bench.done(force_start());
+    bench.advance_to(4_000);
     // Failures in the drilled region, in a region that was already down or in another pool do not abort the drill.
     for endpoint in ["f1", "f2", "m1", "m2"] {
         bench.vote(1, false, &[endpoint]);
     }
-    assert_eq!(bench.kept("fra"), 0);
+    assert_eq!(bench.kept_share("fra"), 0);
     bench.vote(1, false, &["i1"]);
-    assert_eq!(bench.kept("fra"), 1_000);
+    assert_eq!(bench.kept_share("fra"), 1_000);
     assert_eq!(bench.drill_ended(), (End::Aborted, "region iad is down in pool web"));
     let last = bench.drill_report().taken.last().unwrap();
     assert_eq!((last.keep, last.revision), (1_000, bench.state.revision()));
     // A region that was down at the start and has recovered aborts the drill if it fails again.
     bench.vote(1, true, &["i1"]);
-    bench.done(start_all_the_same());
-    bench.at(bench.now_ms + 4_000);
+    bench.done(force_start());
+    bench.advance_to(bench.now_ms + 4_000);
     bench.vote(1, true, &["s1"]);
-    assert_eq!(bench.kept("fra"), 0);
+    assert_eq!(bench.kept_share("fra"), 0);
     bench.vote(1, false, &["s1"]);
     assert_eq!(bench.drill_ended(), (End::Aborted, "region sin is down in pool web"));
     // Draining another region also aborts the drill.
     bench.vote(1, true, &["s1"]);
     bench.done(start());
-    bench.at(bench.now_ms + 4_000);
-    bench.done(say(region("iad"), OverrideKind::Drain, None));
+    bench.advance_to(bench.now_ms + 4_000);
+    bench.done(set_override(region("iad"), OverrideKind::Drain, None));
     assert_eq!(bench.drill_ended(), (End::Aborted, "region iad was taken out of pool web"));
 }
 
 #[test]
-fn a_drill_needs_another_region_that_is_up_by_the_threshold_of_its_pool_as_long_as_it_runs() {
+fn drill_requires_another_region_above_min_healthy() {
     let halves =
         DOCUMENT.replacen("monitor = \"m\"\n", "monitor = \"m\"\nmin_healthy = \"100%\"\n", 1);
     let halves = halves.replace("id = \"i1\", region = \"iad\"", "id = \"i1\", region = \"sin\"");
@@ -292,31 +300,31 @@ fn a_drill_needs_another_region_that_is_up_by_the_threshold_of_its_pool_as_long_
         let mut bench = cluster();
         bench.put(&halves);
         bench.done(start());
-        bench.at(4_000);
+        bench.advance_to(4_000);
         bench
     };
     // With `min_healthy` at 100 %, the loss of one of two endpoints takes the region down.
     let mut bench = started();
     bench.vote(1, false, &["i1"]);
     assert_eq!(bench.drill_ended(), (End::Aborted, "region sin is down in pool web"));
-    let why = "without region fra, no region of pool web is up";
-    assert_eq!(bench.refused(start()), (RefusalCode::Drill, why.to_owned()));
+    let reason = "without region fra, no region of pool web is up";
+    assert_eq!(bench.refused(start()), (RefusalCode::Drill, reason.to_owned()));
     // The other region is up only because of an override, which then expires.
-    bench.done(say(endpoint("i1"), OverrideKind::ForceUp, 5_000));
+    bench.done(set_override(endpoint("i1"), OverrideKind::ForceUp, 5_000));
     bench.done(start());
-    let why = "region sin is down in pool web";
-    assert_eq!(bench.at(bench.now_ms + 4_999), 0);
+    let reason = "region sin is down in pool web";
+    assert_eq!(bench.advance_to(bench.now_ms + 4_999), 0);
     // A retry of an already applied command advances cluster time to the expiry.
     let (seq, stamp_ms) = (bench.state.index, bench.now_ms + 1);
     let (actor, proposal) = (String::new(), Command::PassTime(PassTime {}).into());
     let again = Envelope { client: 7, seq, actor, caller: None, stamp_ms, proposal };
     bench.state.apply(seq + 1, &again);
-    assert_eq!(bench.kept("fra"), 1_000);
-    assert_eq!(bench.drill_ended(), (End::Aborted, why));
+    assert_eq!(bench.kept_share("fra"), 1_000);
+    assert_eq!(bench.drill_ended(), (End::Aborted, reason));
 }
 
 #[test]
-fn a_drill_gives_up_by_its_own_condition_and_when_its_region_is_no_longer_declared() {
+fn drill_aborts_on_condition_or_region_removal() {
     let mut bench = cluster();
     let abort_if = Some("healthy(sin)<100%".parse().unwrap());
     bench.done(Command::StartDrill(StartDrill { abort_if, ..drill("fra") }));
@@ -329,39 +337,45 @@ fn a_drill_gives_up_by_its_own_condition_and_when_its_region_is_no_longer_declar
 }
 
 #[test]
-fn a_drill_is_stopped_at_once_or_by_its_ramp() {
+fn drill_stops_immediately_or_by_ramp() {
     let mut bench = cluster();
     let stop = |id, ramp| Command::StopDrill(StopDrill { id, ramp, reason: "enough".into() });
     bench.done(start());
-    bench.at(4_000);
+    bench.advance_to(4_000);
     bench.done(stop(1, false));
-    assert_eq!((bench.kept("fra"), bench.drill_ended()), (1_000, (End::Stopped, "by ann: enough")));
+    assert_eq!(
+        (bench.kept_share("fra"), bench.drill_ended()),
+        (1_000, (End::Stopped, "by ann: enough"))
+    );
     assert_eq!(bench.refused(stop(1, false)).0, RefusalCode::NotFound);
     bench.done(start());
-    bench.at(7_000);
-    assert_eq!(bench.kept("fra"), 0);
+    bench.advance_to(7_000);
+    assert_eq!(bench.kept_share("fra"), 0);
     bench.done(stop(2, true));
-    assert_eq!((bench.kept("fra"), bench.at(8_000), bench.at(9_000)), (0, 333, 666));
-    assert_eq!(bench.at(10_000), 1_000);
+    assert_eq!(
+        (bench.kept_share("fra"), bench.advance_to(8_000), bench.advance_to(9_000)),
+        (0, 333, 666)
+    );
+    assert_eq!(bench.advance_to(10_000), 1_000);
     assert_eq!(bench.drill_ended(), (End::Stopped, "by ann: enough"));
     assert_eq!(bench.state.drills.ended.len(), 2);
 }
 
 #[test]
-fn what_the_leader_saw_is_void_once_the_drill_has_gone_on() {
+fn stale_abort_is_refused() {
     let mut bench = cluster();
     bench.done(start());
-    bench.at(2_000);
-    let abort = |taken| Command::AbortDrill(AbortDrill { id: 1, taken, why: "too much".into() });
+    bench.advance_to(2_000);
+    let abort = |taken| Command::AbortDrill(AbortDrill { id: 1, taken, reason: "too much".into() });
     assert_eq!(bench.refused(abort(0)).0, RefusalCode::Conflict);
-    assert_eq!(bench.kept("fra"), 667);
+    assert_eq!(bench.kept_share("fra"), 667);
     bench.done(abort(1));
     assert_eq!(bench.drill_ended(), (End::Aborted, "too much"));
     assert_eq!(bench.refused(abort(1)).0, RefusalCode::NotFound);
 }
 
 #[test]
-fn a_report_is_sealed_in_the_audit_trail_and_a_changed_one_betrayed() {
+fn audit_hash_detects_modified_report() {
     let mut bench = cluster();
     bench.done(Command::StartDrill(StartDrill { ramp_ms: 0, ..drill("fra") }));
     let note = |step| {
@@ -370,17 +384,17 @@ fn a_report_is_sealed_in_the_audit_trail_and_a_changed_one_betrayed() {
     };
     bench.done(note(0));
     assert_eq!(bench.refused(note(0)).0, RefusalCode::Conflict, "noted once");
-    bench.at(20_000);
-    let sealed = |bench: &Bench| {
+    bench.advance_to(20_000);
+    let hash_matches = |bench: &Bench| {
         let report = bench.drill_report();
-        let held = bench.state.audit.entries.iter().find(|e| e.number == report.record).unwrap();
-        held.after == report.seal()
+        let entry = bench.state.audit.entries.iter().find(|e| e.number == report.record).unwrap();
+        entry.after == report.report_hash()
     };
-    assert!(sealed(&bench));
+    assert!(hash_matches(&bench));
     // A note added after the end writes a new report hash to the audit trail.
     let first = bench.drill_report().record;
     bench.done(note(1));
-    assert!(sealed(&bench) && bench.drill_report().record > first);
+    assert!(hash_matches(&bench) && bench.drill_report().record > first);
     let ended = bench.state.audit.entries.iter().filter(|e| e.change.contains(" ended: "));
     assert_eq!(ended.count(), 1, "it ends once, whatever is noted later");
     assert_eq!(bench.refused(note(2)).0, RefusalCode::Conflict);
@@ -395,7 +409,7 @@ fn a_report_is_sealed_in_the_audit_trail_and_a_changed_one_betrayed() {
         let mut forged = Bench { state: bench.state.clone(), ..Bench::empty(Generation::NEWEST) };
         let drills = Arc::make_mut(&mut forged.state.drills);
         change(Arc::make_mut(drills.ended.back_mut().unwrap()));
-        assert!(!sealed(&forged));
+        assert!(!hash_matches(&forged));
     }
 }
 
@@ -405,7 +419,7 @@ fn only_the_last_reports_are_kept() {
     let mut bench = cluster();
     for number in 0..=DRILL_REPORTS_MAX as u64 {
         bench.done(start());
-        bench.at(1_000 + (number + 1) * 20_000);
+        bench.advance_to(1_000 + (number + 1) * 20_000);
     }
     let ids: Vec<u64> = bench.state.drills.ended.iter().map(|drill| drill.id).collect();
     assert_eq!(ids, (2..=DRILL_REPORTS_MAX as u64 + 1).collect::<Vec<_>>());
@@ -429,7 +443,7 @@ fn the_bytes_of_the_commands_are_golden() {
     let stop = StopDrill { id: 3, ramp: true, reason: "r".to_owned() };
     golden(Command::StopDrill(stop), 84, b"\x03\x01\x01r");
     golden(
-        Command::AbortDrill(AbortDrill { id: 3, taken: 2, why: "w".into() }),
+        Command::AbortDrill(AbortDrill { id: 3, taken: 2, reason: "w".into() }),
         85,
         b"\x03\x02\x01w",
     );

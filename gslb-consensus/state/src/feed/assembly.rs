@@ -1,6 +1,6 @@
 //! Assembles received frames into a serving state on the follower.
 
-use super::frame::{Beat, Frame, Hello, Mark, Places};
+use super::frame::{FeedHeartbeat, Frame, GeoIpEdition, Hello, Mark};
 use super::serving::Serving;
 use super::sum::Sum;
 use crate::{Revision, State};
@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 /// An error in the feed. The follower recovers by requesting all objects again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum FeedFault {
+pub enum FeedError {
     /// The checksum of the received objects differs from the sender's checksum.
     Differs {
         revision: Revision,
@@ -32,7 +32,7 @@ pub enum FeedFault {
     Order(&'static str),
 }
 
-impl fmt::Display for FeedFault {
+impl fmt::Display for FeedError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Differs { revision, theirs, ours } => {
@@ -47,22 +47,22 @@ impl fmt::Display for FeedFault {
             Self::Older { theirs, ours } => {
                 write!(f, "it is behind: it is at {theirs}, this node at {ours}")
             }
-            Self::Order(what) => f.write_str(what),
+            Self::Order(message) => f.write_str(message),
         }
     }
 }
 
-impl std::error::Error for FeedFault {}
+impl std::error::Error for FeedError {}
 
 #[derive(Clone, Debug)]
-pub enum Got {
+pub enum FeedEvent {
     Nothing,
     Hello(Hello),
     State(Arc<State>),
     /// A heartbeat from the sender.
-    Beat(Beat),
+    Beat(FeedHeartbeat),
     /// The GeoIP database that the sender uses.
-    Places(Places),
+    Places(GeoIpEdition),
     /// The sender's local probe results, as far as they affect its answers.
     Probes(BTreeMap<EndpointId, bool>),
 }
@@ -73,7 +73,7 @@ pub enum Got {
 /// any error, the previous complete state stays in place.
 #[derive(Clone, Debug, Default)]
 pub struct Assembly {
-    done: Option<Serving>,
+    complete: Option<Serving>,
     pending: Option<Serving>,
     skips_large: bool,
 }
@@ -81,15 +81,15 @@ pub struct Assembly {
 impl Assembly {
     /// Resumes from a stored serving state.
     pub fn from(serving: Serving) -> Self {
-        Self { done: Some(serving), pending: None, skips_large: false }
+        Self { complete: Some(serving), pending: None, skips_large: false }
     }
 
     pub fn mark(&self) -> Option<Mark> {
-        self.done.as_ref().map(Serving::mark)
+        self.complete.as_ref().map(Serving::mark)
     }
 
     pub fn serving(&self) -> Option<&Serving> {
-        self.done.as_ref()
+        self.complete.as_ref()
     }
 
     /// Discards the incomplete state, as needed when a new stream begins.
@@ -102,70 +102,70 @@ impl Assembly {
         self.skips_large = skips_large;
     }
 
-    pub fn take(&mut self, frame: Frame) -> Result<Got, FeedFault> {
+    pub fn take(&mut self, frame: Frame) -> Result<FeedEvent, FeedError> {
         match frame {
-            Frame::Hello(hello) => Ok(Got::Hello(hello)),
-            Frame::Places(places) => Ok(Got::Places(places)),
-            Frame::Probes(probes) => Ok(Got::Probes(probes)),
-            Frame::Begin { from } => self.begin(from).map(|()| Got::Nothing),
+            Frame::Hello(hello) => Ok(FeedEvent::Hello(hello)),
+            Frame::Places(places) => Ok(FeedEvent::Places(places)),
+            Frame::Probes(probes) => Ok(FeedEvent::Probes(probes)),
+            Frame::Begin { from } => self.begin(from).map(|()| FeedEvent::Nothing),
             Frame::Objects { gone, put } => {
                 let pending = self.pending.as_mut();
                 let pending =
-                    pending.ok_or(FeedFault::Order("received objects before their header"))?;
-                gone.iter().for_each(|key| pending.take(key));
+                    pending.ok_or(FeedError::Order("received objects before their header"))?;
+                gone.iter().for_each(|key| pending.remove(key));
                 put.into_iter().for_each(|object| pending.put(object));
-                Ok(Got::Nothing)
+                Ok(FeedEvent::Nothing)
             }
-            Frame::Commit(mark) => self.commit(mark).map(Got::State),
-            Frame::Beat(beat) => self.check(&beat.mark).map(|()| Got::Beat(beat)),
+            Frame::Commit(mark) => self.commit(mark).map(FeedEvent::State),
+            Frame::Beat(beat) => self.check(&beat.mark).map(|()| FeedEvent::Beat(beat)),
         }
     }
 
-    fn begin(&mut self, from: Option<Revision>) -> Result<(), FeedFault> {
+    fn begin(&mut self, from: Option<Revision>) -> Result<(), FeedError> {
         let ours = self.mark().map(|mark| mark.revision);
         self.pending = Some(match from {
             None => Serving::empty(self.skips_large),
-            Some(from) if ours == Some(from) => self.done.clone().unwrap_or_default(),
-            Some(from) => return Err(FeedFault::Gap { from, ours }),
+            Some(from) if ours == Some(from) => self.complete.clone().unwrap_or_default(),
+            Some(from) => return Err(FeedError::Gap { from, ours }),
         });
         Ok(())
     }
 
-    fn commit(&mut self, theirs: Mark) -> Result<Arc<State>, FeedFault> {
+    fn commit(&mut self, theirs: Mark) -> Result<Arc<State>, FeedError> {
         let pending = self.pending.take();
         let mut serving =
-            pending.ok_or(FeedFault::Order("received an end marker before its header"))?;
+            pending.ok_or(FeedError::Order("received an end marker before its header"))?;
         let before = self.mark().map_or_else(Revision::default, |mark| mark.revision);
         if theirs.revision < before {
-            return Err(FeedFault::Older { theirs: theirs.revision, ours: before });
+            return Err(FeedError::Older { theirs: theirs.revision, ours: before });
         }
-        serving.stand_at(&theirs);
+        serving.set_mark(&theirs);
         let ours = serving.mark();
         if ours != theirs {
             return Err(differs(&theirs, &ours));
         }
         let state = Arc::new(serving.state().clone());
-        self.done = Some(serving);
+        self.complete = Some(serving);
         Ok(state)
     }
 
     /// Checks that a heartbeat reports the same revision and checksum as the local state.
-    fn check(&self, theirs: &Mark) -> Result<(), FeedFault> {
+    fn check(&self, theirs: &Mark) -> Result<(), FeedError> {
         match self.mark() {
             _ if self.pending.is_some() => Ok(()),
             Some(ours) if ours.revision != theirs.revision => {
-                Err(FeedFault::Gap { from: theirs.revision, ours: Some(ours.revision) })
+                Err(FeedError::Gap { from: theirs.revision, ours: Some(ours.revision) })
             }
             Some(ours) if ours != *theirs => Err(differs(theirs, &ours)),
             Some(_) => Ok(()),
             // The sender has no state yet either.
             None if theirs.revision == Revision::default() => Ok(()),
-            None => Err(FeedFault::Gap { from: theirs.revision, ours: None }),
+            None => Err(FeedError::Gap { from: theirs.revision, ours: None }),
         }
     }
 }
 
 /// Builds the error for two states that have the same revision but different checksums.
-fn differs(theirs: &Mark, ours: &Mark) -> FeedFault {
-    FeedFault::Differs { revision: theirs.revision, theirs: theirs.sum, ours: ours.sum }
+fn differs(theirs: &Mark, ours: &Mark) -> FeedError {
+    FeedError::Differs { revision: theirs.revision, theirs: theirs.sum, ours: ours.sum }
 }

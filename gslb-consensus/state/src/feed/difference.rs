@@ -1,9 +1,9 @@
 //! Computes the changes between two states that affect DNS answers.
 
 use super::frame::{Frame, Mark};
-use super::object::{Kept, Key, Object, Said, Weight};
+use super::object::{DrillEffect, Key, Object, OverrideEffect, Weight};
 use super::sum::Sum;
-use crate::traffic::weights::Weighed;
+use crate::traffic::weights::WeightKey;
 use crate::{Differing, Health, OverrideTarget, SharedMap, SlowStart, State, Weights};
 use gslb_model::zone::Records;
 use gslb_model::{DnsName, EndpointId, PoolId, RegionId};
@@ -27,7 +27,7 @@ impl Difference {
     /// Parts that both states share are skipped, and a shared object costs one comparison.
     pub fn between(old: &State, new: &State, sum: &mut Sum) -> Self {
         let mut found = Self::default();
-        let mut tell = |before: Option<Object>, after: Option<Object>| {
+        let mut emit = |before: Option<Object>, after: Option<Object>| {
             if before == after {
                 return;
             }
@@ -43,8 +43,8 @@ impl Difference {
                 (None, None) => {}
             }
         };
-        config(old, new, &mut tell);
-        runtime(old, new, &mut tell);
+        diff_config(old, new, &mut emit);
+        diff_runtime(old, new, &mut emit);
         found
     }
 
@@ -76,121 +76,130 @@ impl Difference {
     }
 }
 
-type Tell<'a> = dyn FnMut(Option<Object>, Option<Object>) + 'a;
+type Emit<'a> = dyn FnMut(Option<Object>, Option<Object>) + 'a;
 
-fn config(old: &State, new: &State, tell: &mut Tell<'_>) {
+fn diff_config(old: &State, new: &State, emit: &mut Emit<'_>) {
     if Arc::ptr_eq(&old.config, &new.config) {
         return;
     }
     let (old, new) = (&old.config, &new.config);
-    walk(&old.zones, &new.zones, |_, one| Object::Zone(Arc::clone(one)), tell);
-    walk(&old.regions, &new.regions, |_, one| Object::Region(Arc::clone(one)), tell);
-    walk(&old.pools, &new.pools, |_, one| Object::Pool(Arc::clone(one)), tell);
-    walk(&old.policies, &new.policies, |_, one| Object::Policy(Arc::clone(one)), tell);
-    walk(&old.names, &new.names, |_, one| Object::Name(Arc::clone(one)), tell);
-    let places = |of: &Arc<Vec<_>>| (!of.is_empty()).then(|| Object::Places(Arc::clone(of)));
-    tell(places(&old.places), places(&new.places));
+    diff_maps(&old.zones, &new.zones, |_, one| Object::Zone(Arc::clone(one)), emit);
+    diff_maps(&old.regions, &new.regions, |_, one| Object::Region(Arc::clone(one)), emit);
+    diff_maps(&old.pools, &new.pools, |_, one| Object::Pool(Arc::clone(one)), emit);
+    diff_maps(&old.policies, &new.policies, |_, one| Object::Policy(Arc::clone(one)), emit);
+    diff_maps(&old.names, &new.names, |_, one| Object::Name(Arc::clone(one)), emit);
+    let places =
+        |value: &Arc<Vec<_>>| (!value.is_empty()).then(|| Object::Places(Arc::clone(value)));
+    emit(places(&old.places), places(&new.places));
 }
 
 /// Emits the changes outside the configuration.
-fn runtime(old: &State, new: &State, tell: &mut Tell<'_>) {
-    changed(&old.serials, &new.serials, |zone, of| Object::Serial(zone.clone(), *of), tell);
+fn diff_runtime(old: &State, new: &State, emit: &mut Emit<'_>) {
+    diff_shared_maps(
+        &old.serials,
+        &new.serials,
+        |zone, value| Object::Serial(zone.clone(), *value),
+        emit,
+    );
     if !Arc::ptr_eq(&old.weights, &new.weights) {
-        weights(&old.weights, &new.weights, tell);
+        diff_weights(&old.weights, &new.weights, emit);
     }
-    let set = |target: &OverrideTarget, of: &_| Object::Override(target.clone(), Said::from(of));
-    shared(&old.overrides, &new.overrides, set, tell);
+    let set = |target: &OverrideTarget, value: &_| {
+        Object::Override(target.clone(), OverrideEffect::from(value))
+    };
+    diff_arc_maps(&old.overrides, &new.overrides, set, emit);
     if !Arc::ptr_eq(&old.health, &new.health) {
-        let health = |id: &EndpointId, of: &Health| Object::Health(id.clone(), of.clone());
-        walk(&old.health.agreed, &new.health.agreed, health, tell);
+        let health = |id: &EndpointId, value: &Health| Object::Health(id.clone(), value.clone());
+        diff_maps(&old.health.agreed, &new.health.agreed, health, emit);
     }
-    shared(&old.nodes, &new.nodes, |id, of| Object::Member(*id, of.clone()), tell);
-    let drill = |id: &u64, of: &_| Object::Drill(*id, Kept::from(of));
-    walk(&old.drills.running, &new.drills.running, drill, tell);
+    diff_arc_maps(&old.nodes, &new.nodes, |id, value| Object::Member(*id, value.clone()), emit);
+    let drill = |id: &u64, value: &_| Object::Drill(*id, DrillEffect::from(value));
+    diff_maps(&old.drills.running, &new.drills.running, drill, emit);
     let kept = |region: &RegionId, kept: &u16| Object::LoadShedding(region.clone(), *kept);
-    shared(&old.load_shedding, &new.load_shedding, kept, tell);
-    let left = |(pool, region): &(PoolId, RegionId), at: &u64| {
+    diff_arc_maps(&old.load_shedding, &new.load_shedding, kept, emit);
+    let awaiting = |(pool, region): &(PoolId, RegionId), at: &u64| {
         Object::AwaitingFailback(pool.clone(), region.clone(), *at)
     };
-    shared(&old.awaiting_failback, &new.awaiting_failback, left, tell);
+    diff_arc_maps(&old.awaiting_failback, &new.awaiting_failback, awaiting, emit);
     let start = |(pool, region): &(PoolId, RegionId), start: &SlowStart| {
         Object::SlowStart(pool.clone(), region.clone(), start.keep)
     };
-    shared(&old.slow_starts, &new.slow_starts, start, tell);
+    diff_arc_maps(&old.slow_starts, &new.slow_starts, start, emit);
     if !Arc::ptr_eq(&old.disputed, &new.disputed) {
-        members(&old.disputed, &new.disputed, |id| Object::Disputed(id.clone()), tell);
+        diff_sets(&old.disputed, &new.disputed, |id| Object::Disputed(id.clone()), emit);
     }
     if !Arc::ptr_eq(&old.anycast, &new.anycast) {
-        tell(Object::anycast(old), Object::anycast(new));
+        emit(Object::anycast(old), Object::anycast(new));
     }
-    shared(&old.dnssec, &new.dnssec, Object::signed_zone, tell);
+    diff_arc_maps(&old.dnssec, &new.dnssec, Object::signed_zone, emit);
     if !Arc::ptr_eq(&old.latency.measured, &new.latency.measured) {
-        tell(Object::measured(old), Object::measured(new));
+        emit(Object::measured(old), Object::measured(new));
     }
-    let host = |name: &DnsName, of: &Vec<IpAddr>| Object::Host(name.clone(), of.clone());
-    shared(&old.hosts, &new.hosts, host, tell);
-    let share = |id: &EndpointId, of: &u8| Object::ServerShare(id.clone(), *of);
-    shared(&old.server_shares, &new.server_shares, share, tell);
-    let records = |(zone, name): &(DnsName, DnsName), of: &Arc<Records>| {
-        Object::SingleRecords(zone.clone(), name.clone(), Arc::clone(of))
+    let host = |name: &DnsName, value: &Vec<IpAddr>| Object::Host(name.clone(), value.clone());
+    diff_arc_maps(&old.hosts, &new.hosts, host, emit);
+    let share = |id: &EndpointId, value: &u8| Object::ServerShare(id.clone(), *value);
+    diff_arc_maps(&old.server_shares, &new.server_shares, share, emit);
+    let records = |(zone, name): &(DnsName, DnsName), value: &Arc<Records>| {
+        Object::SingleRecords(zone.clone(), name.clone(), Arc::clone(value))
     };
-    changed(&old.single_records, &new.single_records, records, tell);
-    changed(&old.secondary_zones, &new.secondary_zones, Object::secondary_zone, tell);
-    shared(&old.observers, &new.observers, |id, _| Object::Observer(*id), tell);
+    diff_shared_maps(&old.dynamic_records, &new.dynamic_records, records, emit);
+    diff_shared_maps(&old.secondary_zones, &new.secondary_zones, Object::secondary_zone, emit);
+    diff_arc_maps(&old.observers, &new.observers, |id, _| Object::Observer(*id), emit);
 }
 
-fn weights(old: &Weights, new: &Weights, tell: &mut Tell<'_>) {
-    let of_region = |id: &RegionId, of: &_| Object::Weight(id.clone(), None, Weight::from(of));
-    walk(&old.regions, &new.regions, of_region, tell);
-    let of_pool = |(pool, region): &(PoolId, RegionId), of: &_| {
-        Object::Weight(region.clone(), Some(pool.clone()), Weight::from(of))
+fn diff_weights(old: &Weights, new: &Weights, emit: &mut Emit<'_>) {
+    let of_region =
+        |id: &RegionId, value: &_| Object::Weight(id.clone(), None, Weight::from(value));
+    diff_maps(&old.regions, &new.regions, of_region, emit);
+    let of_pool = |(pool, region): &(PoolId, RegionId), value: &_| {
+        Object::Weight(region.clone(), Some(pool.clone()), Weight::from(value))
     };
-    walk(&old.pools, &new.pools, of_pool, tell);
-    let dial = |(pool, region): &Weighed| Object::Dial(region.clone(), pool.clone());
-    members(&old.dials, &new.dials, dial, tell);
+    diff_maps(&old.pools, &new.pools, of_pool, emit);
+    let dial = |(pool, region): &WeightKey| Object::Dial(region.clone(), pool.clone());
+    diff_sets(&old.dials, &new.dials, dial, emit);
 }
 
 /// Emits each element that is in only one of two sets.
-fn members<K: Ord>(
+fn diff_sets<K: Ord>(
     old: &BTreeSet<K>,
     new: &BTreeSet<K>,
     object: impl Fn(&K) -> Object,
-    tell: &mut Tell<'_>,
+    emit: &mut Emit<'_>,
 ) {
-    old.difference(new).for_each(|key| tell(Some(object(key)), None));
-    new.difference(old).for_each(|key| tell(None, Some(object(key))));
+    old.difference(new).for_each(|key| emit(Some(object(key)), None));
+    new.difference(old).for_each(|key| emit(None, Some(object(key))));
 }
 
 /// Reports each entry that differs between two maps, skipping the parts that they share.
-fn changed<K: Ord, V: PartialEq>(
+fn diff_shared_maps<K: Ord, V: PartialEq>(
     old: &SharedMap<K, V>,
     new: &SharedMap<K, V>,
     object: impl Fn(&K, &V) -> Object,
-    tell: &mut Tell<'_>,
+    emit: &mut Emit<'_>,
 ) {
     for Differing { key, old, new } in old.differing(new) {
-        tell(old.map(|value| object(key, value)), new.map(|value| object(key, value)));
+        emit(old.map(|value| object(key, value)), new.map(|value| object(key, value)));
     }
 }
 
 /// Emits the differences between two maps, unless both point to the same allocation.
-fn shared<K: Ord, V: PartialEq>(
+fn diff_arc_maps<K: Ord, V: PartialEq>(
     old: &Arc<BTreeMap<K, V>>,
     new: &Arc<BTreeMap<K, V>>,
     object: impl Fn(&K, &V) -> Object,
-    tell: &mut Tell<'_>,
+    emit: &mut Emit<'_>,
 ) {
     if !Arc::ptr_eq(old, new) {
-        walk(old, new, object, tell);
+        diff_maps(old, new, object, emit);
     }
 }
 
 /// Iterates over two maps in parallel and emits each key whose values differ.
-fn walk<K: Ord, V: PartialEq>(
+fn diff_maps<K: Ord, V: PartialEq>(
     old: &BTreeMap<K, V>,
     new: &BTreeMap<K, V>,
     object: impl Fn(&K, &V) -> Object,
-    tell: &mut Tell<'_>,
+    emit: &mut Emit<'_>,
 ) {
     let (mut old, mut new) = (old.iter().peekable(), new.iter().peekable());
     loop {
@@ -203,7 +212,7 @@ fn walk<K: Ord, V: PartialEq>(
         let before = if order.is_le() { old.next() } else { None };
         let after = if order.is_ge() { new.next() } else { None };
         if before.map(|(_, value)| value) != after.map(|(_, value)| value) {
-            tell(before.map(|(k, v)| object(k, v)), after.map(|(k, v)| object(k, v)));
+            emit(before.map(|(k, v)| object(k, v)), after.map(|(k, v)| object(k, v)));
         }
     }
 }

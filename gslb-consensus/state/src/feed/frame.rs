@@ -39,9 +39,9 @@ pub enum Frame {
     /// Ends a transfer with the resulting revision and checksum.
     Commit(Mark),
     /// A heartbeat, sent every second.
-    Beat(Beat),
+    Beat(FeedHeartbeat),
     /// The GeoIP database that the sender uses. Sent whenever it changes.
-    Places(Places),
+    Places(GeoIpEdition),
     /// The sender's local probe results (up or down), which it answers by while it has no quorum. Sent whenever they
     /// change. Requires feed version 5.
     Probes(BTreeMap<EndpointId, bool>),
@@ -56,32 +56,32 @@ pub struct Hello {
 
 /// A heartbeat with the sender's position, sent every second.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Beat {
+pub struct FeedHeartbeat {
     pub mark: Mark,
     /// Time since the sender last knew of a quorum, in ms. `None` if it has seen none since it started.
     pub quorum_age_ms: Option<u64>,
     /// The nodes that relayed the feed, from a cluster member to the sender.
-    pub path: Vec<Station>,
+    pub path: Vec<FeedHop>,
 }
 
 /// A node that relayed the feed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Station {
+pub struct FeedHop {
     pub id: u64,
     pub name: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Places {
+pub struct GeoIpEdition {
     pub edition: String,
     pub label: String,
     /// The database files, in order. Empty for the built-in table.
-    pub files: Vec<PlaceFile>,
+    pub files: Vec<GeoIpFileInfo>,
 }
 
 /// A GeoIP database file, identified by its content hash.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct PlaceFile {
+pub struct GeoIpFileInfo {
     /// SHA-256 hash of the file's content.
     pub sha256: [u8; 32],
     pub bytes: u64,
@@ -112,7 +112,7 @@ impl Frame {
 
 /// Splits a byte stream into frames.
 #[derive(Debug, Default)]
-pub struct Frames {
+pub struct FrameDecoder {
     bytes: Vec<u8>,
     /// Number of bytes at the front of the buffer that are already decoded.
     read: usize,
@@ -121,7 +121,7 @@ pub struct Frames {
     to_discard: usize,
 }
 
-impl Frames {
+impl FrameDecoder {
     /// Returns a decoder that discards very large objects as they arrive, except for pools.
     pub fn skipping_large() -> Self {
         Self { skips_large: true, ..Self::default() }
@@ -142,7 +142,7 @@ impl Frames {
     ///
     /// # Errors
     /// Fails if the frame exceeds the size limit or cannot be decoded by this version.
-    pub fn cut(&mut self) -> Result<Option<Frame>, String> {
+    pub fn next_frame(&mut self) -> Result<Option<Frame>, String> {
         let Some(rest) = self.bytes.get(self.read..) else { return Ok(None) };
         let Some((head, rest)) = rest.split_first_chunk::<4>() else { return Ok(None) };
         let length = u32::from_le_bytes(*head) as usize;
@@ -175,9 +175,9 @@ fn all_but_last(head: &[u8]) -> Option<Vec<Object>> {
         postcard::take_from_bytes::<u32>(head.strip_prefix(&PUT_PREFIX)?).ok()?;
     let mut put = Vec::new();
     for _ in 1..count {
-        let (object, behind) = postcard::take_from_bytes::<Object>(rest).ok()?;
+        let (object, tail) = postcard::take_from_bytes::<Object>(rest).ok()?;
         put.push(object);
-        rest = behind;
+        rest = tail;
     }
     (*rest.first()? != POOL_TAG).then_some(put)
 }

@@ -22,9 +22,11 @@ mod serving;
 mod sum;
 mod version;
 
-pub use assembly::{Assembly, FeedFault, Got};
+pub use assembly::{Assembly, FeedError, FeedEvent};
 pub use difference::Difference;
-pub use frame::{Beat, Frame, Frames, Hello, Mark, PlaceFile, Places, Station};
+pub use frame::{
+    FeedHeartbeat, FeedHop, Frame, FrameDecoder, GeoIpEdition, GeoIpFileInfo, Hello, Mark,
+};
 pub use object::{Key, Object};
 pub use serving::Serving;
 pub use sum::Sum;

@@ -11,8 +11,8 @@ use gslb_model::latency::Measured;
 use gslb_model::stored;
 use gslb_model::zone::Records;
 use gslb_model::{
-    Config, DnsName, EndpointId, PlacePatch, Policy, PolicyId, Pool, PoolId, Region, RegionId,
-    SteeredName, Zone,
+    Config, DnsName, EndpointId, LocationOverride, Policy, PolicyId, Pool, PoolId, Region,
+    RegionId, SteeredName, Zone,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -30,17 +30,17 @@ pub enum Object {
     Policy(#[serde(with = "stored")] Arc<Policy>),
     Name(#[serde(with = "stored")] Arc<SteeredName>),
     /// All custom prefixes, which override the GeoIP database.
-    Places(#[serde(with = "stored")] Arc<Vec<PlacePatch>>),
+    Places(#[serde(with = "stored")] Arc<Vec<LocationOverride>>),
     /// A region's runtime weight, either in one pool or in all pools that have no runtime weight of their own.
     Weight(RegionId, Option<PoolId>, Weight),
-    Override(OverrideTarget, Said),
+    Override(OverrideTarget, OverrideEffect),
     Health(EndpointId, Health),
     /// A cluster member, which observers can follow and forward changes to.
     Member(u64, NodeRecord),
     /// The ID of an observer that is allowed to follow the feed.
     Observer(u64),
     /// A running drill: its ID and the share of traffic that the region keeps.
-    Drill(u64, Kept),
+    Drill(u64, DrillEffect),
     /// The share of its traffic that an overloaded region keeps, per mille.
     LoadShedding(RegionId, u16),
     /// A region of a pool that waits for a manual failback, and the time of the failover.
@@ -97,7 +97,7 @@ pub enum Key {
 
 /// The effect of a drill on a region, without the owner and reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Kept {
+pub struct DrillEffect {
     region: RegionId,
     pool: Option<PoolId>,
     per_mille: u16,
@@ -114,43 +114,43 @@ pub struct Weight {
 
 /// An override without its owner and reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Said {
+pub struct OverrideEffect {
     kind: OverrideKind,
     since_ms: u64,
     expires_ms: Option<u64>,
     changed: Revision,
 }
 
-impl From<&Drill> for Kept {
-    fn from(of: &Drill) -> Self {
-        Self { region: of.region.clone(), pool: of.pool.clone(), per_mille: of.keep }
+impl From<&Drill> for DrillEffect {
+    fn from(drill: &Drill) -> Self {
+        Self { region: drill.region.clone(), pool: drill.pool.clone(), per_mille: drill.keep }
     }
 }
 
 impl From<&RuntimeWeight> for Weight {
-    fn from(of: &RuntimeWeight) -> Self {
-        let RuntimeWeight { weight, declared, at_ms, changed, .. } = *of;
+    fn from(value: &RuntimeWeight) -> Self {
+        let RuntimeWeight { weight, declared, at_ms, changed, .. } = *value;
         Self { weight, declared, at_ms, changed }
     }
 }
 
 impl From<Weight> for RuntimeWeight {
-    fn from(of: Weight) -> Self {
-        let Weight { weight, declared, at_ms, changed } = of;
+    fn from(value: Weight) -> Self {
+        let Weight { weight, declared, at_ms, changed } = value;
         Self { weight, declared, actor: String::new(), at_ms, changed }
     }
 }
 
-impl From<&Override> for Said {
-    fn from(of: &Override) -> Self {
-        let Override { kind, since_ms, expires_ms, changed, .. } = *of;
+impl From<&Override> for OverrideEffect {
+    fn from(value: &Override) -> Self {
+        let Override { kind, since_ms, expires_ms, changed, .. } = *value;
         Self { kind, since_ms, expires_ms, changed }
     }
 }
 
-impl From<Said> for Override {
-    fn from(of: Said) -> Self {
-        let Said { kind, since_ms, expires_ms, changed } = of;
+impl From<OverrideEffect> for Override {
+    fn from(value: OverrideEffect) -> Self {
+        let OverrideEffect { kind, since_ms, expires_ms, changed } = value;
         let (reason, owner) = (String::new(), String::new());
         Self { kind, reason, owner, since_ms, expires_ms, changed }
     }
@@ -224,8 +224,8 @@ impl Object {
         Self::SignedZone(zone.clone(), Box::new(signed.for_observers()))
     }
 
-    pub(super) fn secondary_zone(apex: &DnsName, of: &SecondaryZone) -> Self {
-        Self::SecondaryZone(apex.clone(), of.zone.clone())
+    pub(super) fn secondary_zone(apex: &DnsName, secondary: &SecondaryZone) -> Self {
+        Self::SecondaryZone(apex.clone(), secondary.zone.clone())
     }
 
     pub(super) fn find(state: &State, key: &Key) -> Option<Self> {
@@ -246,7 +246,7 @@ impl Object {
             }
             Key::Override(target) => {
                 let found = state.overrides.get(target);
-                found.map(|said| Self::Override(target.clone(), said.into()))
+                found.map(|entry| Self::Override(target.clone(), entry.into()))
             }
             Key::Health(id) => {
                 state.health.agreed.get(id).map(|h| Self::Health(id.clone(), h.clone()))
@@ -273,16 +273,19 @@ impl Object {
             Key::Anycast => Self::anycast(state),
             Key::Measured => Self::measured(state),
             Key::ServerShare(id) => {
-                state.server_shares.get(id).map(|of| Self::ServerShare(id.clone(), *of))
+                state.server_shares.get(id).map(|share| Self::ServerShare(id.clone(), *share))
             }
             Key::SingleRecords(zone, name) => {
-                let records = state.single_records.get(&(zone.clone(), name.clone()))?;
+                let records = state.dynamic_records.get(&(zone.clone(), name.clone()))?;
                 Some(Self::SingleRecords(zone.clone(), name.clone(), Arc::clone(records)))
             }
-            Key::SecondaryZone(apex) => {
-                state.secondary_zones.get(apex).map(|of| Self::secondary_zone(apex, of))
+            Key::SecondaryZone(apex) => state
+                .secondary_zones
+                .get(apex)
+                .map(|secondary| Self::secondary_zone(apex, secondary)),
+            Key::Host(name) => {
+                state.hosts.get(name).map(|addresses| Self::Host(name.clone(), addresses.clone()))
             }
-            Key::Host(name) => state.hosts.get(name).map(|of| Self::Host(name.clone(), of.clone())),
             Key::SignedZone(zone) => {
                 state.dnssec.get(zone).map(|signed| Self::signed_zone(zone, signed))
             }
@@ -307,14 +310,14 @@ impl Object {
             Self::Weight(region, pool, weight) => {
                 Arc::make_mut(&mut state.weights).put((pool, region), Some(weight.into()));
             }
-            Self::Override(target, said) => put(&mut state.overrides, target, said.into()),
+            Self::Override(target, effect) => put(&mut state.overrides, target, effect.into()),
             Self::Health(id, health) => {
                 Arc::make_mut(&mut state.health).agreed.insert(id, health);
             }
             Self::Member(id, record) => put(&mut state.nodes, id, record),
             Self::Observer(id) => put(&mut state.observers, id, ObserverRecord::default()),
-            Self::Drill(id, Kept { region, pool, per_mille }) => {
-                let drill = Drill::seen(id, region, pool, per_mille);
+            Self::Drill(id, DrillEffect { region, pool, per_mille }) => {
+                let drill = Drill::minimal(id, region, pool, per_mille);
                 Arc::make_mut(&mut state.drills).running.insert(id, drill);
             }
             Self::LoadShedding(region, kept) => put(&mut state.load_shedding, region, kept),
@@ -338,13 +341,13 @@ impl Object {
             Self::Host(name, addresses) => put(&mut state.hosts, name, addresses),
             Self::ServerShare(id, share) => put(&mut state.server_shares, id, share),
             Self::SingleRecords(zone, name, records) => {
-                Arc::make_mut(&mut state.single_records).insert((zone, name), records);
+                Arc::make_mut(&mut state.dynamic_records).insert((zone, name), records);
             }
         }
     }
 
-    pub(super) fn take(state: &mut State, key: &Key) {
-        fn take<K: Ord + Clone, V: Clone>(map: &mut Arc<BTreeMap<K, V>>, key: &K) {
+    pub(super) fn remove(state: &mut State, key: &Key) {
+        fn remove<K: Ord + Clone, V: Clone>(map: &mut Arc<BTreeMap<K, V>>, key: &K) {
             Arc::make_mut(map).remove(key);
         }
         match key {
@@ -360,18 +363,18 @@ impl Object {
             Key::Weight(region, pool) => {
                 Arc::make_mut(&mut state.weights).put((pool.clone(), region.clone()), None);
             }
-            Key::Override(target) => take(&mut state.overrides, target),
+            Key::Override(target) => remove(&mut state.overrides, target),
             Key::Health(id) => drop(Arc::make_mut(&mut state.health).agreed.remove(id)),
             Key::SecondaryZone(apex) => Arc::make_mut(&mut state.secondary_zones).remove(apex),
-            Key::Member(id) => take(&mut state.nodes, id),
-            Key::Observer(id) => take(&mut state.observers, id),
+            Key::Member(id) => remove(&mut state.nodes, id),
+            Key::Observer(id) => remove(&mut state.observers, id),
             Key::Drill(id) => drop(Arc::make_mut(&mut state.drills).running.remove(id)),
-            Key::LoadShedding(region) => take(&mut state.load_shedding, region),
+            Key::LoadShedding(region) => remove(&mut state.load_shedding, region),
             Key::AwaitingFailback(pool, region) => {
-                take(&mut state.awaiting_failback, &(pool.clone(), region.clone()));
+                remove(&mut state.awaiting_failback, &(pool.clone(), region.clone()));
             }
             Key::SlowStart(pool, region) => {
-                take(&mut state.slow_starts, &(pool.clone(), region.clone()));
+                remove(&mut state.slow_starts, &(pool.clone(), region.clone()));
             }
             Key::Disputed(id) => drop(Arc::make_mut(&mut state.disputed).remove(id)),
             Key::Dial(region, pool) => {
@@ -379,12 +382,12 @@ impl Object {
                 Arc::make_mut(&mut state.weights).dials.remove(&key);
             }
             Key::Anycast => state.anycast = Arc::default(),
-            Key::SignedZone(zone) => take(&mut state.dnssec, zone),
+            Key::SignedZone(zone) => remove(&mut state.dnssec, zone),
             Key::Measured => state.latency = Arc::default(),
-            Key::Host(name) => take(&mut state.hosts, name),
-            Key::ServerShare(id) => take(&mut state.server_shares, id),
+            Key::Host(name) => remove(&mut state.hosts, name),
+            Key::ServerShare(id) => remove(&mut state.server_shares, id),
             Key::SingleRecords(zone, name) => {
-                Arc::make_mut(&mut state.single_records).remove(&(zone.clone(), name.clone()));
+                Arc::make_mut(&mut state.dynamic_records).remove(&(zone.clone(), name.clone()));
             }
         }
     }

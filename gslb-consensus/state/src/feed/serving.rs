@@ -18,14 +18,14 @@ pub struct Serving {
 
 impl Serving {
     /// Extracts the serving part of a member's state.
-    pub fn of(state: &State) -> Self {
+    pub fn from_state(state: &State) -> Self {
         let mut serving = Self::default();
-        for frame in all_of(state, Mark::default()) {
+        for frame in full_transfer(state, Mark::default()) {
             if let Frame::Objects { put, .. } = frame {
                 put.into_iter().for_each(|object| serving.put(object));
             }
         }
-        serving.stand_at(&serving.mark_at(state));
+        serving.set_mark(&serving.mark_at(state));
         serving
     }
 
@@ -34,7 +34,7 @@ impl Serving {
     }
 
     pub fn frames(&self) -> Vec<Frame> {
-        all_of(&self.state, self.mark())
+        full_transfer(&self.state, self.mark())
     }
 
     pub fn state(&self) -> &State {
@@ -65,15 +65,15 @@ impl Serving {
         object.put(&mut self.state);
     }
 
-    pub(super) fn take(&mut self, key: &Key) {
+    pub(super) fn remove(&mut self, key: &Key) {
         if let Some(before) = Object::find(&self.state, key) {
             self.sum.remove(&before);
-            Object::take(&mut self.state, key);
+            Object::remove(&mut self.state, key);
         }
     }
 
     /// Adopts the revision and time that the sender reported for the received objects.
-    pub(super) fn stand_at(&mut self, mark: &Mark) {
+    pub(super) fn set_mark(&mut self, mark: &Mark) {
         self.state.history = mark.revision.history;
         self.state.index = mark.revision.index;
         self.state.config_index = mark.config_index;
@@ -85,7 +85,7 @@ impl Serving {
     }
 }
 
-fn all_of(state: &State, mark: Mark) -> Vec<Frame> {
+fn full_transfer(state: &State, mark: Mark) -> Vec<Frame> {
     let all = Difference::between(&State::default(), state, &mut Sum::default());
     all.frames(Frame::Begin { from: None }, mark)
 }

@@ -2,7 +2,7 @@
 
 use super::frame::FRAME_MAX;
 use super::*;
-use crate::bench::{Bench, drain, endpoint, region, say};
+use crate::bench::{Bench, drain, endpoint, region, set_override};
 use crate::{
     Drill, EndpointState, Generation, Grant, Health, NodeRecord, Override, OverrideKind, Revision,
     Role, RuntimeWeight, State, User,
@@ -20,14 +20,14 @@ fn state(index: u64, members: &[u64]) -> State {
 
 fn full(state: &State) -> Vec<Frame> {
     let all = Difference::between(&State::default(), state, &mut Sum::default());
-    all.frames(Frame::Begin { from: None }, Serving::of(state).mark())
+    all.frames(Frame::Begin { from: None }, Serving::from_state(state).mark())
 }
 
 fn delta(old: &State, new: &State) -> Vec<Frame> {
-    let mut sum = Serving::of(old).mark().sum;
+    let mut sum = Serving::from_state(old).mark().sum;
     let change = Difference::between(old, new, &mut sum);
-    assert_eq!(sum, Serving::of(new).mark().sum, "the sum moves with what changed");
-    change.frames(Frame::Begin { from: Some(old.revision()) }, Serving::of(new).mark())
+    assert_eq!(sum, Serving::from_state(new).mark().sum, "the sum moves with what changed");
+    change.frames(Frame::Begin { from: Some(old.revision()) }, Serving::from_state(new).mark())
 }
 
 fn weight(weight: u16, declared: u16) -> RuntimeWeight {
@@ -45,10 +45,10 @@ fn followed(old: &State, new: &State) -> Arc<State> {
     take_all(&mut assembly, frames).unwrap().unwrap()
 }
 
-fn take_all(assembly: &mut Assembly, frames: Vec<Frame>) -> Result<Option<Arc<State>>, FeedFault> {
+fn take_all(assembly: &mut Assembly, frames: Vec<Frame>) -> Result<Option<Arc<State>>, FeedError> {
     let mut last = None;
     for frame in frames {
-        if let Got::State(state) = assembly.take(frame)? {
+        if let FeedEvent::State(state) = assembly.take(frame)? {
             last = Some(state);
         }
     }
@@ -56,7 +56,7 @@ fn take_all(assembly: &mut Assembly, frames: Vec<Frame>) -> Result<Option<Arc<St
 }
 
 #[test]
-fn a_full_and_the_deltas_after_it_lead_to_the_sender_s_state() {
+fn full_and_deltas_reproduce_sender_state() {
     let (one, two, three) = (state(1, &[1, 2]), state(2, &[2, 3]), state(3, &[2, 3]));
     let mut assembly = Assembly::default();
     take_all(&mut assembly, full(&one)).unwrap().unwrap();
@@ -64,40 +64,41 @@ fn a_full_and_the_deltas_after_it_lead_to_the_sender_s_state() {
     // Nothing changed but the revision.
     assert_eq!(delta(&two, &three).len(), 2);
     let got = take_all(&mut assembly, delta(&two, &three)).unwrap().unwrap();
-    assert_eq!(*got, *Serving::of(&three).state());
+    assert_eq!(*got, *Serving::from_state(&three).state());
     assert_eq!(*got.nodes, *three.nodes);
-    let beat = Beat { mark: Serving::of(&three).mark(), ..Beat::default() };
-    assert!(matches!(assembly.take(Frame::Beat(beat)), Ok(Got::Beat(_))));
+    let beat =
+        FeedHeartbeat { mark: Serving::from_state(&three).mark(), ..FeedHeartbeat::default() };
+    assert!(matches!(assembly.take(Frame::Beat(beat)), Ok(FeedEvent::Beat(_))));
 }
 
 #[test]
-fn what_is_forged_missing_or_out_of_place_is_found_and_the_last_state_stays() {
+fn feed_errors_are_detected_and_keep_last_state() {
     let (one, two) = (state(1, &[1]), state(2, &[1, 2]));
     let mut assembly = Assembly::default();
     assert!(matches!(
         take_all(&mut assembly, delta(&one, &two)),
-        Err(FeedFault::Gap { ours: None, .. })
+        Err(FeedError::Gap { ours: None, .. })
     ));
     take_all(&mut assembly, full(&one)).unwrap().unwrap();
     let before = assembly.mark();
 
     let mut forged = delta(&one, &two);
     forged[1] = Frame::Objects { gone: Vec::new(), put: vec![Object::Member(2, member(7))] };
-    assert!(matches!(take_all(&mut assembly, forged), Err(FeedFault::Differs { .. })));
+    assert!(matches!(take_all(&mut assembly, forged), Err(FeedError::Differs { .. })));
     let mut cut = delta(&one, &two);
     cut.remove(1);
-    assert!(matches!(take_all(&mut assembly, cut), Err(FeedFault::Differs { .. })));
+    assert!(matches!(take_all(&mut assembly, cut), Err(FeedError::Differs { .. })));
     let later = state(5, &[1]);
     let gap = take_all(&mut assembly, delta(&later, &state(6, &[])));
-    assert!(matches!(gap, Err(FeedFault::Gap { .. })), "{gap:?}");
+    assert!(matches!(gap, Err(FeedError::Gap { .. })), "{gap:?}");
     let objects = Frame::Objects { gone: Vec::new(), put: Vec::new() };
-    assert!(matches!(assembly.take(objects), Err(FeedFault::Order(_))));
-    let mark = Serving::of(&one).mark();
-    assert!(matches!(assembly.take(Frame::Commit(mark)), Err(FeedFault::Order(_))));
+    assert!(matches!(assembly.take(objects), Err(FeedError::Order(_))));
+    let mark = Serving::from_state(&one).mark();
+    assert!(matches!(assembly.take(Frame::Commit(mark)), Err(FeedError::Order(_))));
     let older = take_all(&mut assembly, full(&state(0, &[1])));
-    assert!(matches!(older, Err(FeedFault::Older { .. })), "{older:?}");
-    for mark in [Serving::of(&later).mark(), Mark { sum: Sum::default(), ..mark }] {
-        assembly.take(Frame::Beat(Beat { mark, ..Beat::default() })).unwrap_err();
+    assert!(matches!(older, Err(FeedError::Older { .. })), "{older:?}");
+    for mark in [Serving::from_state(&later).mark(), Mark { sum: Sum::default(), ..mark }] {
+        assembly.take(Frame::Beat(FeedHeartbeat { mark, ..FeedHeartbeat::default() })).unwrap_err();
     }
     assert_eq!(assembly.mark(), before);
     // A full transfer recovers from all these errors.
@@ -105,7 +106,7 @@ fn what_is_forged_missing_or_out_of_place_is_found_and_the_last_state_stays() {
 }
 
 #[test]
-fn what_answers_do_not_follow_from_is_not_told() {
+fn feed_omits_data_that_answers_do_not_need() {
     let mut state = state(1, &[1]);
     let vote = crate::ProbingNode { incarnation: 1, seq: 1, live: true };
     Arc::make_mut(&mut state.health).probing_nodes.insert(1, vote);
@@ -121,19 +122,19 @@ fn what_answers_do_not_follow_from_is_not_told() {
     };
     Arc::make_mut(&mut state.overrides).insert(region("eu"), over);
     Arc::make_mut(&mut state.weights).regions.insert("eu".parse().unwrap(), weight(7, 9));
-    let (grant, by) = (Some(Grant::of(Role::Admin)), "secret by".to_owned());
+    let (grant, by) = (Some(Grant::new(Role::Admin)), "secret by".to_owned());
     let user = User { grant, changed: 1, by, at_ms: 0 };
     Arc::make_mut(&mut state.access).users.insert("secret user".to_owned(), user);
     let bytes = Frame::encode_all(&full(&state));
     let text = String::from_utf8_lossy(&bytes);
     assert!(text.contains("web-1") && !text.contains("secret"), "{text:?}");
-    assert!(Serving::of(&state).state().health.probing_nodes.is_empty());
+    assert!(Serving::from_state(&state).state().health.probing_nodes.is_empty());
 }
 
 #[test]
-fn a_drill_is_told_by_what_its_region_keeps_and_nothing_else_of_it() {
+fn feed_carries_only_the_drill_share() {
     let drill = |kept| {
-        let mut drill = Drill::seen(4, "eu".parse().unwrap(), None, kept);
+        let mut drill = Drill::minimal(4, "eu".parse().unwrap(), None, kept);
         drill.reason = "secret reason".to_owned();
         drill
     };
@@ -144,7 +145,7 @@ fn a_drill_is_told_by_what_its_region_keeps_and_nothing_else_of_it() {
         state
     };
     let (none, half, out) = (with(1, None), with(2, Some(drill(500))), with(3, Some(drill(0))));
-    let kept = |state: &State| state.kept(&"web".parse().unwrap(), &"eu".parse().unwrap());
+    let kept = |state: &State| state.kept_share(&"web".parse().unwrap(), &"eu".parse().unwrap());
     for (old, new, expected) in [(&none, &half, 500), (&half, &out, 0), (&out, &none, 1_000)] {
         let new = &State { index: old.index + 1, ..new.clone() };
         assert_eq!(kept(&followed(old, new)), expected);
@@ -170,14 +171,14 @@ fn a_dial_reaches_an_observer_and_needs_version_4() {
     for (old, new, expected) in [(&plain, &turned, 200_000), (&turned, &back, 1_000_000)] {
         assert_eq!((dial(&followed(old, new)), dial(new)), (expected, expected));
     }
-    assert!(Versions::of(&plain).hold(1) && Versions::of(&plain).hold(4));
-    assert!(!Versions::of(&turned).hold(1) && Versions::of(&turned).hold(4));
-    let refused = Versions::of(&turned).agree(Versions { min: 1, max: 1 }).unwrap_err();
+    assert!(Versions::for_state(&plain).contains(1) && Versions::for_state(&plain).contains(4));
+    assert!(!Versions::for_state(&turned).contains(1) && Versions::for_state(&turned).contains(4));
+    let refused = Versions::for_state(&turned).negotiate(Versions { min: 1, max: 1 }).unwrap_err();
     assert!(refused.contains("upgrade the follower"), "{refused}");
 }
 
 #[test]
-fn observers_are_told_which_sites_announce_but_not_who_said_so() {
+fn anycast_feed_omits_owners_and_reasons() {
     use crate::anycast::{Announcer, Condition, SiteOverride, SiteOverrideKind};
     let with = |index| {
         let mut state = state(index, &[1]);
@@ -188,21 +189,21 @@ fn observers_are_told_which_sites_announce_but_not_who_said_so() {
         anycast.announcers.insert(7, announcer);
         let (reason, owner) = ("secret reason".to_owned(), "secret owner".to_owned());
         let kind = SiteOverrideKind::Drain;
-        let of = SiteOverride { kind, reason, owner, since_ms: 1, expires_ms: None };
-        anycast.overrides.insert("fra".to_owned(), of);
+        let site_override = SiteOverride { kind, reason, owner, since_ms: 1, expires_ms: None };
+        anycast.overrides.insert("fra".to_owned(), site_override);
         state
     };
     let (early, now) = (state(1, &[1]), with(2));
-    assert!(Versions::of(&early).hold(1) && !Versions::of(&now).hold(1));
+    assert!(Versions::for_state(&early).contains(1) && !Versions::for_state(&now).contains(1));
     let got = followed(&early, &now);
     assert_eq!(*got.anycast, now.anycast.without_reasons());
     // A relaying observer computes the same checksum.
-    assert_eq!(Serving::of(&got).mark().sum, Serving::of(&now).mark().sum);
+    assert_eq!(Serving::from_state(&got).mark().sum, Serving::from_state(&now).mark().sum);
     assert!(followed(&now, &state(3, &[1])).anycast.announcers.is_empty());
 }
 
 #[test]
-fn an_observer_knows_which_zones_are_signed_but_not_their_private_keys() {
+fn signed_zone_feed_omits_private_keys() {
     let zone: gslb_model::DnsName = "shop.example".parse().unwrap();
     let with = |index, is_signed: bool| {
         let signed = crate::dnssec::SignedZone {
@@ -210,7 +211,7 @@ fn an_observer_knows_which_zones_are_signed_but_not_their_private_keys() {
             public: vec![7; 32],
             sealed: b"secret key".to_vec(),
             since_ms: 1,
-            forgotten_ms: 2,
+            unsigned_cached_until_ms: 2,
             ds_allowed: true,
             ..Default::default()
         };
@@ -221,40 +222,40 @@ fn an_observer_knows_which_zones_are_signed_but_not_their_private_keys() {
     let got = followed(&plain, &signed);
     assert_eq!(got.dnssec[&zone].dnskey(), signed.dnssec[&zone].dnskey());
     // Like a member, a relaying observer refuses followers whose feed version lacks signed zones.
-    assert!(!Versions::of(&got).hold(3) && Versions::of(&got).hold(4));
+    assert!(!Versions::for_state(&got).contains(3) && Versions::for_state(&got).contains(4));
     assert!(followed(&signed, &back).dnssec.is_empty());
 }
 
 #[test]
-fn an_observer_goes_by_the_same_override_as_a_member() {
+fn observer_applies_same_override_as_member() {
     let text = "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\nendpoints = [\n\
                 { id = \"f1\", region = \"fra\", address = \"192.0.2.1\" },\n]\n";
     let mut bench = Bench::new(Generation::NEWEST, 1, text);
     bench.done(drain(region("fra")));
-    bench.done(say(endpoint("f1"), OverrideKind::ForceUp, None));
+    bench.done(set_override(endpoint("f1"), OverrideKind::ForceUp, None));
     assert_eq!(bench.state_of("f1").0, EndpointState::Drained);
-    bench.state = State::clone(Serving::of(&bench.state).state());
+    bench.state = State::clone(Serving::from_state(&bench.state).state());
     assert_eq!(bench.state_of("f1").0, EndpointState::Drained);
 }
 
 #[test]
-fn bytes_in_any_pieces_give_the_frames_and_what_is_none_is_refused() {
+fn decoder_handles_split_input_and_rejects_garbage() {
     let frames = full(&state(1, &[1, 2, 3]));
     let bytes = Frame::encode_all(&frames);
     for piece in [1, 3, 7, bytes.len()] {
-        let (mut cutter, mut got) = (Frames::default(), Vec::new());
+        let (mut decoder, mut got) = (FrameDecoder::default(), Vec::new());
         for bytes in bytes.chunks(piece) {
-            cutter.feed(bytes);
-            while let Some(frame) = cutter.cut().unwrap() {
+            decoder.feed(bytes);
+            while let Some(frame) = decoder.next_frame().unwrap() {
                 got.push(frame);
             }
         }
         assert_eq!(got, frames, "pieces of {piece}");
     }
     let refused = |bytes: &[u8]| {
-        let mut cutter = Frames::default();
-        cutter.feed(bytes);
-        cutter.cut().unwrap_err()
+        let mut decoder = FrameDecoder::default();
+        decoder.feed(bytes);
+        decoder.next_frame().unwrap_err()
     };
     refused(&[1, 0, 0, 0, 99]);
     refused(&u32::try_from(FRAME_MAX + 1).unwrap().to_le_bytes());
@@ -271,10 +272,10 @@ fn the_bytes_of_version_1_are_golden() {
     let frames = [
         Frame::Begin { from: Some(Revision { history: 1, index: 2 }) },
         Frame::Objects { gone: vec![Key::Member(9)], put: vec![Object::Member(1, member(1))] },
-        Frame::Beat(Beat {
+        Frame::Beat(FeedHeartbeat {
             mark,
             quorum_age_ms: Some(4),
-            path: vec![Station { id: 1, name: "n1".to_owned() }],
+            path: vec![FeedHop { id: 1, name: "n1".to_owned() }],
         }),
     ];
     let hex: String = Frame::encode_all(&frames).iter().map(|b| format!("{b:02x}")).collect();
@@ -285,7 +286,7 @@ fn the_bytes_of_version_1_are_golden() {
 }
 
 #[test]
-fn the_newest_version_in_common_is_spoken() {
+fn newest_common_version_is_negotiated() {
     let v = |min, max| Versions { min, max };
     let table = [
         (v(1, 1), v(1, 1), Some(1)),
@@ -295,11 +296,11 @@ fn the_newest_version_in_common_is_spoken() {
         (v(1, 2), v(3, 3), None),
     ];
     for (ours, theirs, wanted) in table {
-        let agreed = ours.agree(theirs);
+        let agreed = ours.negotiate(theirs);
         assert_eq!(agreed.as_ref().ok(), wanted.as_ref(), "{ours} {theirs}");
     }
-    assert!(v(3, 3).agree(v(1, 2)).unwrap_err().contains("upgrade the follower"));
-    assert!(v(1, 2).agree(v(3, 3)).unwrap_err().contains("upgrade the node that it follows"));
+    assert!(v(3, 3).negotiate(v(1, 2)).unwrap_err().contains("upgrade the follower"));
+    assert!(v(1, 2).negotiate(v(3, 3)).unwrap_err().contains("upgrade the node that it follows"));
     assert_eq!("1-3".parse(), Ok(v(1, 3)));
     for bad in ["", "1", "3-1", "a-b", "1-70000"] {
         assert!(bad.parse::<Versions>().is_err(), "{bad}");
@@ -310,7 +311,7 @@ fn the_newest_version_in_common_is_spoken() {
 }
 
 #[test]
-fn a_partial_state_follows_drains_and_skips_a_large_zone_as_it_arrives() {
+fn partial_state_tracks_drains_and_skips_large_zones() {
     let text = r#"
         regions = [{ id = "fra" }]
         pools = [{ id = "web", endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }] }]
@@ -330,11 +331,14 @@ $GENERATE 1-40000 host-$ 60 A 192.0.2.1
 
     let put = vec![pool.clone(), zone];
     let bytes = Frame::encode_all(&[Frame::Objects { gone: Vec::new(), put }]);
-    let (mut cutter, (head, tail)) = (Frames::skipping_large(), bytes.split_at(600 << 10));
-    cutter.feed(head);
-    assert_eq!(cutter.cut(), Ok(Some(Frame::Objects { gone: Vec::new(), put: vec![pool] })));
-    cutter.feed(&[tail, Frame::encode_all(&full(&sender)).as_slice()].concat());
-    let frames = std::iter::from_fn(|| cutter.cut().unwrap()).collect();
+    let (mut decoder, (head, tail)) = (FrameDecoder::skipping_large(), bytes.split_at(600 << 10));
+    decoder.feed(head);
+    assert_eq!(
+        decoder.next_frame(),
+        Ok(Some(Frame::Objects { gone: Vec::new(), put: vec![pool] }))
+    );
+    decoder.feed(&[tail, Frame::encode_all(&full(&sender)).as_slice()].concat());
+    let frames = std::iter::from_fn(|| decoder.next_frame().unwrap()).collect();
     let mut assembly = Assembly::default();
     assembly.skip_large(true);
     let partial = take_all(&mut assembly, frames).unwrap().unwrap();
@@ -352,5 +356,5 @@ $GENERATE 1-40000 host-$ 60 A 192.0.2.1
 
     assembly.skip_large(false);
     let complete = take_all(&mut assembly, full(&sender)).unwrap().unwrap();
-    assert_eq!(&*complete, Serving::of(&sender).state());
+    assert_eq!(&*complete, Serving::from_state(&sender).state());
 }

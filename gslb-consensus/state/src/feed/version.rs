@@ -30,24 +30,24 @@ pub struct Versions {
 
 impl Versions {
     /// Returns the versions that can represent `state`.
-    pub fn of(state: &State) -> Self {
+    pub fn for_state(state: &State) -> Self {
         let is_old = state.dnssec.is_empty()
             && state.anycast.announcers.is_empty()
             && state.weights.dials.is_empty();
         let min = match is_old {
-            _ if has_newest(state) => MEASURED,
+            _ if needs_newest(state) => MEASURED,
             true => VERSIONS.min,
             false => SIGNED,
         };
         Self { min, ..VERSIONS }
     }
 
-    pub fn hold(self, version: u16) -> bool {
+    pub fn contains(self, version: u16) -> bool {
         (self.min..=self.max).contains(&version)
     }
 
     /// Returns the newest version that both sides support.
-    pub fn agree(self, theirs: Self) -> Result<u16, String> {
+    pub fn negotiate(self, theirs: Self) -> Result<u16, String> {
         let newest = self.max.min(theirs.max);
         if newest >= self.min.max(theirs.min) {
             return Ok(newest);
@@ -60,12 +60,12 @@ impl Versions {
 }
 
 /// Returns whether the state contains data that only the newest version can carry.
-fn has_newest(state: &State) -> bool {
+fn needs_newest(state: &State) -> bool {
     !(state.latency.measured.is_empty()
         && state.hosts.is_empty()
         && state.server_shares.is_empty()
         && state.secondary_zones.is_empty()
-        && state.single_records.is_empty())
+        && state.dynamic_records.is_empty())
 }
 
 impl fmt::Display for Versions {

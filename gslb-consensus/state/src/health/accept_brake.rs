@@ -1,7 +1,7 @@
 //! Applies probe results that the mass-failure brake has frozen.
 
 use super::Brake;
-use crate::command::change::{Change, Sender, both};
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Generation, Reply, State};
 use gslb_model::{Monitor, Pool, PoolId};
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ impl Change for AcceptBrake {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let told = |state: &State| match state.brakes.since(&self.pool) {
+        let describe = |state: &State| match state.brakes.since(&self.pool) {
             Some(at) => worded!(
                 state.generation,
                 "health check results frozen since {at} ms",
@@ -32,7 +32,7 @@ impl Change for AcceptBrake {
             ),
             None => worded!(state.generation, "health check results applied", "verdicts followed"),
         };
-        both(before, after, told)
+        describe_both(before, after, describe)
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -42,9 +42,9 @@ impl Change for AcceptBrake {
             refuse!(NotFound, "the verdicts of pool {id} are not frozen: see gslbctl health");
         }
         if let Some(monitor) = pool.monitor.as_ref().and_then(|id| config.monitors.get(id)) {
-            state.follow_votes(pool, monitor);
-            state.leave(pool);
-            state.follow_starts(pool);
+            state.accept_votes(pool, monitor);
+            state.update_failback(pool);
+            state.update_slow_starts(pool);
         }
         Ok(None)
     }
@@ -52,17 +52,17 @@ impl Change for AcceptBrake {
 
 impl State {
     /// Applies the votes for a pool and suspends its mass-failure brake for a while.
-    pub(super) fn follow_votes(&mut self, pool: &Pool, monitor: &Monitor) {
+    pub(super) fn accept_votes(&mut self, pool: &Pool, monitor: &Monitor) {
         let now_ms = self.time_ms;
         let brakes = &mut Arc::make_mut(&mut self.brakes).pools;
         let since_ms = brakes.get(&pool.id).map_or(now_ms, |brake| brake.since_ms);
         let brake = Brake { since_ms, accepted_ms: Some(now_ms), ends_ms: None };
         brakes.insert(pool.id.clone(), brake);
-        for (endpoint, up) in self.all_due(pool, monitor) {
+        for (endpoint, up) in self.voted_changes(pool, monitor) {
             self.set_agreed_health(&endpoint, up, monitor);
         }
         // A later brake must not revert the failures accepted here.
-        let fallen = &mut Arc::make_mut(&mut self.brakes).fallen;
+        let fallen = &mut Arc::make_mut(&mut self.brakes).recent_failures;
         for endpoint in &pool.endpoints {
             fallen.remove(&endpoint.id);
         }

@@ -45,7 +45,7 @@ pub struct Brakes {
     /// Brakes of the pools whose health is frozen or was recently accepted.
     pub pools: BTreeMap<PoolId, Brake>,
     /// Times of recent endpoint failures, in cluster time (ms since 1970).
-    pub(crate) fallen: BTreeMap<EndpointId, u64>,
+    pub(crate) recent_failures: BTreeMap<EndpointId, u64>,
 }
 
 impl Brakes {
@@ -66,15 +66,20 @@ enum Outage {
 }
 
 /// An endpoint and the health that the votes call for (`true` for up).
-pub(crate) type Due = (EndpointId, bool);
+pub(crate) type HealthChange = (EndpointId, bool);
 
 /// Allowance for reporting delays that are unrelated to the endpoints, in ms.
-const REPORT_MS: u64 = 1_000;
+const REPORT_DELAY_MS: u64 = 1_000;
 
 impl State {
     /// Filters the health changes in `due` through the pool's brake. Returns the changes to apply, including any that
     /// the brake adds.
-    pub(crate) fn brake(&mut self, pool: &Pool, monitor: &Monitor, due: Vec<Due>) -> Vec<Due> {
+    pub(crate) fn apply_brake(
+        &mut self,
+        pool: &Pool,
+        monitor: &Monitor,
+        due: Vec<HealthChange>,
+    ) -> Vec<HealthChange> {
         let mut is_braked = false;
         if let Some(brake) = self.brakes.pools.get(&pool.id) {
             match brake.accepted_ms {
@@ -83,47 +88,47 @@ impl State {
                 None => is_braked = true,
             }
         }
-        if !is_braked && !due.iter().any(|(id, up)| !*up && self.is_agreed(id, true)) {
+        if !is_braked && !due.iter().any(|(id, up)| !*up && self.has_health(id, true)) {
             return due;
         }
-        self.let_old_falls_go();
+        self.prune_recent_failures();
         let since_ms = self.time_ms.saturating_sub(self.window_ms(monitor));
         let outage = self.outage(pool, monitor, since_ms);
         if outage == Outage::Confirmed && self.config.has_fallback(&pool.id) {
-            self.follow_votes(pool, monitor);
+            self.accept_votes(pool, monitor);
             return Vec::new();
         }
         match (is_braked, outage != Outage::Partial) {
             (false, false) => due,
-            (false, true) => self.pull(pool, due, since_ms),
-            (true, false) if self.has_passed(pool, monitor) => {
+            (false, true) => self.engage_brake(pool, due, since_ms),
+            (true, false) if self.can_release_brake(pool, monitor) => {
                 Arc::make_mut(&mut self.brakes).pools.remove(&pool.id);
-                self.all_due(pool, monitor)
+                self.voted_changes(pool, monitor)
             }
-            (true, falls) => {
-                if falls {
-                    self.set_end(&pool.id, None);
+            (true, is_failing) => {
+                if is_failing {
+                    self.set_brake_release(&pool.id, None);
                 }
-                due.into_iter().filter(|(id, up)| *up || !self.is_good(id, since_ms)).collect()
+                due.into_iter().filter(|(id, up)| *up || !self.was_up_since(id, since_ms)).collect()
             }
         }
     }
 
     /// Returns whether a brake can be released after failures have dropped below the threshold. It can if no endpoint
     /// is still failing, or if all endpoints have had time to recover.
-    fn has_passed(&mut self, pool: &Pool, monitor: &Monitor) -> bool {
-        if self.falling(pool, monitor).next().is_none() {
+    fn can_release_brake(&mut self, pool: &Pool, monitor: &Monitor) -> bool {
+        if self.failing_by_vote(pool, monitor).next().is_none() {
             return true;
         }
         let known = self.brakes.pools.get(&pool.id).and_then(|brake| brake.ends_ms);
         // Endpoints in cooldown are probed at the normal interval, so allow one more interval.
         let takes_ms = self.window_ms(monitor).saturating_add(monitor.interval_ms);
         let ends_ms = known.unwrap_or(self.time_ms.saturating_add(takes_ms));
-        self.set_end(&pool.id, Some(ends_ms));
+        self.set_brake_release(&pool.id, Some(ends_ms));
         ends_ms <= self.time_ms
     }
 
-    fn set_end(&mut self, pool: &PoolId, ends_ms: Option<u64>) {
+    fn set_brake_release(&mut self, pool: &PoolId, ends_ms: Option<u64>) {
         if self.brakes.pools.get(pool).is_some_and(|brake| brake.ends_ms != ends_ms)
             && let Some(brake) = Arc::make_mut(&mut self.brakes).pools.get_mut(pool)
         {
@@ -143,7 +148,7 @@ impl State {
         let due = self.brakes.pools.iter().filter(|(_, brake)| is_due(brake));
         let due: Vec<PoolId> = due.map(|(pool, _)| pool.clone()).collect();
         for pool in due.iter().filter_map(|id| config.pools.get(id)) {
-            self.settle_pool(pool, Vec::new());
+            self.recompute_pool_health(pool, Vec::new());
         }
     }
 
@@ -152,47 +157,54 @@ impl State {
         let slowest = match &monitor.check {
             Check::Calculated(calculated) => {
                 let probes = calculated.of.iter().filter_map(|id| self.config.monitors.get(id));
-                probes.map(|probe| probe.apart_ms()).max().unwrap_or_default()
+                probes.map(|probe| probe.verdict_spread_ms()).max().unwrap_or_default()
             }
-            _ => monitor.apart_ms(),
+            _ => monitor.verdict_spread_ms(),
         };
-        slowest.saturating_add(REPORT_MS).min(BRAKE_WINDOW_MS_MAX)
+        slowest.saturating_add(REPORT_DELAY_MS).min(BRAKE_WINDOW_MS_MAX)
     }
 
     /// Engages a pool's brake. Endpoints that failed since `since_ms` are set up again, and further failures are
     /// ignored.
-    fn pull(&mut self, pool: &Pool, due: Vec<Due>, since_ms: u64) -> Vec<Due> {
+    fn engage_brake(
+        &mut self,
+        pool: &Pool,
+        due: Vec<HealthChange>,
+        since_ms: u64,
+    ) -> Vec<HealthChange> {
         let brake = Brake { since_ms: self.time_ms, accepted_ms: None, ends_ms: None };
-        let mut follows: Vec<Due> =
-            due.into_iter().filter(|(id, up)| *up || !self.is_good(id, since_ms)).collect();
+        let mut changes: Vec<HealthChange> =
+            due.into_iter().filter(|(id, up)| *up || !self.was_up_since(id, since_ms)).collect();
         let ids = pool.endpoints.iter().map(|endpoint| &endpoint.id);
-        let fell = ids.filter(|id| self.is_agreed(id, false) && self.is_good(id, since_ms));
-        let known: BTreeSet<&EndpointId> = follows.iter().map(|(id, _)| id).collect();
-        let back = fell.filter(|id| !known.contains(id)).map(|id| (id.clone(), true));
-        let back: Vec<Due> = back.collect();
-        follows.extend(back);
+        let failed = ids.filter(|id| self.has_health(id, false) && self.was_up_since(id, since_ms));
+        let known: BTreeSet<&EndpointId> = changes.iter().map(|(id, _)| id).collect();
+        let restored = failed.filter(|id| !known.contains(id)).map(|id| (id.clone(), true));
+        let restored: Vec<HealthChange> = restored.collect();
+        changes.extend(restored);
         Arc::make_mut(&mut self.brakes).pools.insert(pool.id.clone(), brake);
         self.forget_outages(&pool.id);
-        self.forget_left(&pool.id, since_ms);
-        follows
+        self.cancel_failovers_since(&pool.id, since_ms);
+        changes
     }
 
     /// Classifies an outage by whether the endpoints that are failing, or failed since `since_ms`, exceed the pool's
     /// threshold in every region.
     fn outage(&self, pool: &Pool, monitor: &Monitor, since_ms: u64) -> Outage {
         let mut regions: BTreeMap<&RegionId, [u32; 3]> = BTreeMap::new();
-        for endpoint in pool.endpoints.iter().filter(|e| self.is_good(&e.id, since_ms)) {
-            let [good, falls, doubtful] = regions.entry(&endpoint.region).or_default();
+        for endpoint in pool.endpoints.iter().filter(|e| self.was_up_since(&e.id, since_ms)) {
+            let [good, failing, doubtful] = regions.entry(&endpoint.region).or_default();
             *good += 1;
-            let is_down = self.is_agreed(&endpoint.id, false);
-            if is_down || self.wanted(&endpoint.id, monitor) == Some(false) {
-                *falls += 1;
+            let is_down = self.has_health(&endpoint.id, false);
+            if is_down || self.voted_health(&endpoint.id, monitor) == Some(false) {
+                *failing += 1;
                 *doubtful += u32::from(!self.is_confirmed(&endpoint.id));
             }
         }
         let share = u32::from(pool.brake.percent());
         let is_beyond = |part: u32, good: u32| part * 100 > good * share;
-        if regions.len() < 2 || !regions.values().all(|[good, falls, _]| is_beyond(*falls, *good)) {
+        if regions.len() < 2
+            || !regions.values().all(|[good, failing, _]| is_beyond(*failing, *good))
+        {
             Outage::Partial
         } else if regions.values().any(|[good, _, doubtful]| is_beyond(*doubtful, *good)) {
             Outage::Doubtful
@@ -208,18 +220,18 @@ impl State {
         let sites: BTreeSet<&str> =
             self.health.probing_nodes.keys().map(|node| site(*node)).collect();
         let (confirmed, others): (Vec<_>, Vec<_>) =
-            self.counted(id).partition(|(_, vote)| vote.is_confirmed);
+            self.live_votes(id).partition(|(_, vote)| vote.is_confirmed);
         let confirming: BTreeSet<&str> = confirmed.iter().map(|(node, _)| site(*node)).collect();
         confirming.len() > 1 || (sites.len() == 1 && others.is_empty() && !confirmed.is_empty())
     }
 
     /// Returns whether an endpoint is up now or was still up at `since_ms`.
-    fn is_good(&self, id: &EndpointId, since_ms: u64) -> bool {
-        let fell = self.brakes.fallen.get(id);
-        self.is_agreed(id, true) || fell.is_some_and(|at_ms| *at_ms >= since_ms)
+    fn was_up_since(&self, id: &EndpointId, since_ms: u64) -> bool {
+        let failed_at = self.brakes.recent_failures.get(id);
+        self.has_health(id, true) || failed_at.is_some_and(|at_ms| *at_ms >= since_ms)
     }
 
-    fn is_agreed(&self, id: &EndpointId, up: bool) -> bool {
+    fn has_health(&self, id: &EndpointId, up: bool) -> bool {
         self.health.agreed.get(id).is_some_and(|health| health.up == up)
     }
 
@@ -228,34 +240,34 @@ impl State {
         let Some(pool) = self.config.pools.get(id) else { return Vec::new() };
         let monitor = pool.monitor.as_ref().and_then(|monitor| self.config.monitors.get(monitor));
         let (Some(monitor), Some(_)) = (monitor, self.brakes.since(id)) else { return Vec::new() };
-        self.falling(pool, monitor).collect()
+        self.failing_by_vote(pool, monitor).collect()
     }
 
     /// Returns the endpoints of a pool whose committed health is up but whose votes are down.
-    fn falling<'p>(
+    fn failing_by_vote<'p>(
         &self,
         pool: &'p Pool,
         monitor: &Monitor,
     ) -> impl Iterator<Item = &'p EndpointId> {
         let ids = pool.endpoints.iter().map(|endpoint| &endpoint.id);
-        ids.filter(|id| self.is_agreed(id, true) && self.wanted(id, monitor) == Some(false))
+        ids.filter(|id| self.has_health(id, true) && self.voted_health(id, monitor) == Some(false))
     }
 
     /// Returns the health that the votes call for, for each endpoint of a pool with a decisive vote.
-    pub(super) fn all_due(&self, pool: &Pool, monitor: &Monitor) -> Vec<Due> {
+    pub(super) fn voted_changes(&self, pool: &Pool, monitor: &Monitor) -> Vec<HealthChange> {
         let ids = pool.endpoints.iter().map(|endpoint| &endpoint.id);
-        ids.filter_map(|id| Some((id.clone(), self.wanted(id, monitor)?))).collect()
+        ids.filter_map(|id| Some((id.clone(), self.voted_health(id, monitor)?))).collect()
     }
 
-    fn let_old_falls_go(&mut self) {
+    fn prune_recent_failures(&mut self) {
         let since = self.time_ms.saturating_sub(BRAKE_WINDOW_MS_MAX);
-        if self.brakes.fallen.values().any(|at| *at < since) {
-            Arc::make_mut(&mut self.brakes).fallen.retain(|_, at| *at >= since);
+        if self.brakes.recent_failures.values().any(|at| *at < since) {
+            Arc::make_mut(&mut self.brakes).recent_failures.retain(|_, at| *at >= since);
         }
     }
 
     /// After a configuration change, drops the brakes of removed or unmonitored pools and re-evaluates the others.
-    pub(crate) fn follow_brakes(&mut self) {
+    pub(crate) fn reconcile_brakes(&mut self) {
         if self.generation == Generation::FIRST || self.brakes.pools.is_empty() {
             return;
         }
@@ -272,7 +284,7 @@ impl State {
         }
         let braked: Vec<PoolId> = self.brakes.pools.keys().cloned().collect();
         for pool in braked.iter().filter_map(|id| config.pools.get(id)) {
-            self.settle_pool(pool, Vec::new());
+            self.recompute_pool_health(pool, Vec::new());
         }
     }
 }

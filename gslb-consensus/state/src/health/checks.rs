@@ -24,7 +24,7 @@ pub struct Checks {
 
 impl Checks {
     /// Returns the committed results, including failures that the brake suppresses.
-    pub fn agreed(state: &State) -> Self {
+    pub fn from_state(state: &State) -> Self {
         let up = |up| {
             move |(id, health): (&EndpointId, &crate::Health)| (health.up == up).then(|| id.clone())
         };
@@ -40,7 +40,7 @@ impl Checks {
     }
 
     /// Overlays one node's local results, which may be newer than the committed results.
-    pub fn seen_by(mut self, own: &BTreeMap<EndpointId, bool>) -> Self {
+    pub fn with_local(mut self, own: &BTreeMap<EndpointId, bool>) -> Self {
         self.note(own.iter().map(|(id, up)| (id, *up)));
         self
     }

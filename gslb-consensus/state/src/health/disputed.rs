@@ -1,7 +1,7 @@
 //! Detects health that may change soon, so that answers can use a shorter TTL in the meantime.
 
-use crate::drill::plan::WHOLE;
-use crate::{Generation, State, Why};
+use crate::drill::plan::FULL_SHARE;
+use crate::{Generation, State, StateSource};
 use gslb_model::{EndpointId, Pool, PoolId, RegionId};
 use std::fmt;
 use std::sync::Arc;
@@ -29,12 +29,12 @@ impl fmt::Display for Unsettled {
 impl State {
     /// Returns why a pool's answers may change soon, or `None` if they are stable.
     pub fn unsettled(&self, pool: &Pool) -> Option<Unsettled> {
-        let is_partial = |keep: u16| (1..WHOLE).contains(&keep);
+        let is_partial = |keep: u16| (1..FULL_SHARE).contains(&keep);
         if !(self.slow_starts.is_empty() && self.drills.running.is_empty()) {
             let ramps = |region: &&RegionId| {
                 let drill = self.drill_on(&pool.id, region);
                 drill.is_some_and(|drill| is_partial(drill.keep))
-                    || is_partial(self.started(&pool.id, region))
+                    || is_partial(self.slow_start_share(&pool.id, region))
             };
             if let Some(region) = pool.regions().into_iter().find(ramps) {
                 return Some(Unsettled::Ramping(region.clone()));
@@ -52,19 +52,20 @@ impl State {
     pub fn disputes<'s>(&'s self, pool: &'s Pool) -> impl Iterator<Item = &'s EndpointId> {
         let endpoints = if self.disputed.is_empty() { &[] } else { &*pool.endpoints };
         // An override takes precedence over probes, so a dispute about an overridden endpoint is irrelevant.
-        let by_probes = |why: Why| matches!(why, Why::Probes | Why::NoVerdictYet);
+        let by_probes =
+            |source: StateSource| matches!(source, StateSource::Probes | StateSource::NoVerdictYet);
         let disputed = endpoints.iter().filter(|e| self.disputed.contains(&e.id));
         disputed.filter(move |e| by_probes(self.endpoint_state(pool, e).1)).map(|e| &e.id)
     }
 
     /// Records whether any probing node's vote on an endpoint differs from its committed health.
-    pub(crate) fn follow_dispute(&mut self, endpoint: &EndpointId) {
+    pub(crate) fn update_dispute(&mut self, endpoint: &EndpointId) {
         // Members of generation 1 do not track disputes, and all members must reach the same state.
         if self.generation == Generation::FIRST {
             return;
         }
         let up = self.health.is_up(endpoint);
-        let is_disputed = self.counted(endpoint).any(|(_, vote)| vote.up != up);
+        let is_disputed = self.live_votes(endpoint).any(|(_, vote)| vote.up != up);
         if is_disputed == self.disputed.contains(endpoint) {
             return;
         }
@@ -77,8 +78,8 @@ impl State {
     }
 
     /// Re-evaluates all disputed endpoints after a configuration change.
-    pub(crate) fn follow_disputes(&mut self) {
+    pub(crate) fn update_disputes(&mut self) {
         let known = Arc::clone(&self.disputed);
-        known.iter().for_each(|endpoint| self.follow_dispute(endpoint));
+        known.iter().for_each(|endpoint| self.update_dispute(endpoint));
     }
 }

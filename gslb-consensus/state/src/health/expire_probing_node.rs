@@ -24,16 +24,16 @@ impl Change for ExpireProbingNode {
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        let stands =
+        let is_unchanged =
             |v: &ProbingNode| v.live && v.incarnation == self.incarnation && v.seq == self.seq;
-        if state.health.probing_nodes.get(&self.node).is_some_and(stands) {
+        if state.health.probing_nodes.get(&self.node).is_some_and(is_unchanged) {
             let table = Arc::make_mut(&mut state.health);
             if let Some(probing_node) = table.probing_nodes.get_mut(&self.node) {
                 probing_node.live = false;
             }
             let lost = table.drop_votes(self.node);
             let touched = state.drop_unassigned(lost);
-            state.agree_on(&touched);
+            state.recompute_health(&touched);
         }
         Ok(None)
     }

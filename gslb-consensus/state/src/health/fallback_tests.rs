@@ -44,7 +44,7 @@ fn fails(bench: &mut Bench, node: u64, confirmed: &[&str]) {
 }
 
 #[test]
-fn nodes_of_two_sites_or_all_of_one_confirm_that_every_region_is_down() {
+fn confirmation_needs_two_sites_or_all_nodes() {
     let none: &[&str] = &[];
     let halves: &[&str] = &["fra-1", "iad-2", "sin-1"];
     for (sites, confirmed, is_down_after) in [
@@ -70,7 +70,7 @@ fn nodes_of_two_sites_or_all_of_one_confirm_that_every_region_is_down() {
 }
 
 #[test]
-fn what_is_confirmed_later_ends_the_brake_and_what_fails_on_the_way_back_begins_none() {
+fn late_confirmation_releases_brake_without_relapse() {
     let mut bench = all_up(["a", "b", "c"], FALLBACK);
     (1..=3).for_each(|node| bench.vote(node, false, &ALL));
     let pool = "web".parse().unwrap();

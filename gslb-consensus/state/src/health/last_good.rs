@@ -18,14 +18,14 @@ impl State {
         if regions.values().any(|region| region.is_up()) {
             return None;
         }
-        let fallen = pool.endpoints.iter().zip(&mut states).filter_map(|(endpoint, state)| {
+        let failed = pool.endpoints.iter().zip(&mut states).filter_map(|(endpoint, state)| {
             let health = self.health.agreed.get(&endpoint.id)?;
             (*state == EndpointState::Sick).then_some((health.since_ms, endpoint, state))
         });
-        let mut fallen: Vec<_> = fallen.collect();
-        fallen.sort_by_key(|(since_ms, ..)| std::cmp::Reverse(*since_ms));
+        let mut failed: Vec<_> = failed.collect();
+        failed.sort_by_key(|(since_ms, ..)| std::cmp::Reverse(*since_ms));
         // Endpoints that failed at the same moment are restored together.
-        for together in fallen.chunk_by_mut(|(one, ..), (other, ..)| one == other) {
+        for together in failed.chunk_by_mut(|(one, ..), (other, ..)| one == other) {
             let mut is_enough = false;
             for (_, endpoint, state) in together {
                 **state = EndpointState::Up;
@@ -64,14 +64,14 @@ mod tests {
     }
 
     /// Returns the last good endpoints, given the failure time of each endpoint in `fell`.
-    fn told(pool: &Pool, fell: &[(&str, u64)], drained: &[&str]) -> Option<String> {
+    fn last_good_endpoints(pool: &Pool, fell: &[(&str, u64)], drained: &[&str]) -> Option<String> {
         let mut state = State::default();
         let agreed = &mut Arc::make_mut(&mut state.health).agreed;
         for (id, since_ms) in fell {
             agreed.insert(id.parse().unwrap(), Health { up: false, since_ms: *since_ms });
         }
         for id in drained {
-            let said = Override {
+            let drain = Override {
                 kind: OverrideKind::Drain,
                 reason: String::new(),
                 owner: String::new(),
@@ -80,7 +80,7 @@ mod tests {
                 changed: Revision::default(),
             };
             let target = OverrideTarget::Endpoint(id.parse().unwrap());
-            Arc::make_mut(&mut state.overrides).insert(target, said);
+            Arc::make_mut(&mut state.overrides).insert(target, drain);
         }
         let states = state.last_good(pool)?;
         let up = pool.endpoints.iter().zip(&states).filter(|(_, s)| **s == EndpointState::Up);
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn what_fell_last_is_what_was_good_last() {
+    fn last_good_has_most_recently_failed_endpoints() {
         let fell = |at: [u64; 5]| ["a1", "a2", "a3", "b1", "b2"].into_iter().zip(at).collect();
         for (needs, at, last) in [
             // Region b was up last, and its most recently failed endpoint is the last good one.
@@ -102,17 +102,21 @@ mod tests {
             (2, [7, 8, 9, 4, 5], "a2 a3"),
         ] {
             let fell: Vec<(&str, u64)> = fell(at);
-            assert_eq!(told(&pool(needs), &fell, &[]).as_deref(), Some(last), "{needs} {at:?}");
+            assert_eq!(
+                last_good_endpoints(&pool(needs), &fell, &[]).as_deref(),
+                Some(last),
+                "{needs} {at:?}"
+            );
         }
     }
 
     #[test]
-    fn there_is_none_while_a_region_is_up_and_what_operators_took_out_stays_out() {
+    fn last_good_needs_outage_and_excludes_drained() {
         let all = [("a1", 1), ("a2", 2), ("a3", 3), ("b1", 4), ("b2", 5)];
-        assert_eq!(told(&pool(1), &all[..4], &[]), None);
-        assert_eq!(told(&pool(2), &all[1..4], &[]).as_deref(), Some("a1 b1 b2"));
-        assert_eq!(told(&pool(1), &all, &["b1", "b2"]).as_deref(), Some("a3"));
-        assert_eq!(told(&pool(1), &all[..3], &["b1", "b2"]).as_deref(), Some("a3"));
-        assert_eq!(told(&pool(1), &[], &["a1", "a2", "a3", "b1", "b2"]), None);
+        assert_eq!(last_good_endpoints(&pool(1), &all[..4], &[]), None);
+        assert_eq!(last_good_endpoints(&pool(2), &all[1..4], &[]).as_deref(), Some("a1 b1 b2"));
+        assert_eq!(last_good_endpoints(&pool(1), &all, &["b1", "b2"]).as_deref(), Some("a3"));
+        assert_eq!(last_good_endpoints(&pool(1), &all[..3], &["b1", "b2"]).as_deref(), Some("a3"));
+        assert_eq!(last_good_endpoints(&pool(1), &[], &["a1", "a2", "a3", "b1", "b2"]), None);
     }
 }

@@ -1,7 +1,7 @@
 //! Pauses the health checks of a region: its endpoints keep their last verdicts.
 
-use crate::command::change::{Change, Scope, Sender, both, or_none};
-use crate::expiry::Ended;
+use crate::command::change::{Change, Scope, Sender, describe_both, or_none};
+use crate::expiry::Expired;
 use crate::{Command, Generation, Reply, State};
 use gslb_model::limits::{OVERRIDE_MS_MAX, REASON_LEN_MAX};
 use gslb_model::{EndpointId, RegionId};
@@ -26,12 +26,12 @@ pub struct ProbePause {
 
 impl Change for PauseProbes {
     fn summary(&self, _: Generation) -> String {
-        let word = if self.for_ms.is_some() { "pause" } else { "resume" };
-        format!("{word} probes of region {}", self.region)
+        let action = if self.for_ms.is_some() { "pause" } else { "resume" };
+        format!("{action} probes of region {}", self.region)
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.probe_pause_told(&self.region))
+        describe_both(before, after, |state| state.describe_probe_pause(&self.region))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -43,7 +43,7 @@ impl Change for PauseProbes {
             if Arc::make_mut(&mut state.probe_pauses).remove(region).is_none() {
                 refuse!(NotFound, "the probes of region {region} are not paused");
             }
-            state.follow_probes_of(region);
+            state.apply_region_votes(region);
             return Ok(None);
         };
         let has_reason = (1..=REASON_LEN_MAX).contains(&self.reason.trim().len());
@@ -72,9 +72,9 @@ impl PauseProbes {
     }
 
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
-        let was = before.probe_pauses.get(&self.region);
-        let for_ms = was.map(|was| was.ends_ms.saturating_sub(before.time_ms));
-        let reason = was.map_or_else(String::new, |was| was.reason.clone());
+        let previous = before.probe_pauses.get(&self.region);
+        let for_ms = previous.map(|previous| previous.ends_ms.saturating_sub(before.time_ms));
+        let reason = previous.map_or_else(String::new, |previous| previous.reason.clone());
         Some(Command::PauseProbes(Self { region: self.region.clone(), for_ms, reason }))
     }
 }
@@ -84,35 +84,40 @@ impl State {
     pub fn is_probe_paused(&self, endpoint: &EndpointId) -> bool {
         let is_paused = |region| self.probe_pauses.contains_key(region);
         !self.probe_pauses.is_empty()
-            && self.config.endpoint(endpoint).is_some_and(|(_, of)| is_paused(&of.region))
+            && self
+                .config
+                .endpoint(endpoint)
+                .is_some_and(|(_, endpoint)| is_paused(&endpoint.region))
     }
 
-    pub(crate) fn first_probe_pause_end(&self) -> Option<u64> {
+    pub(crate) fn next_probe_pause_expiry(&self) -> Option<u64> {
         self.probe_pauses.values().map(|pause| pause.ends_ms).min()
     }
 
-    pub(crate) fn end_probe_pauses(&mut self) -> Vec<Ended> {
+    pub(crate) fn expire_probe_pauses(&mut self) -> Vec<Expired> {
         let ended = self.probe_pauses.iter().filter(|(_, pause)| pause.ends_ms <= self.time_ms);
         let ended: Vec<RegionId> = ended.map(|(region, _)| region.clone()).collect();
         let end = |region: RegionId| {
-            let was = self.probe_pause_told(&region);
+            let previous = self.describe_probe_pause(&region);
             Arc::make_mut(&mut self.probe_pauses).remove(&region);
-            self.follow_probes_of(&region);
-            (format!("pause of the probes of region {region}"), was)
+            self.apply_region_votes(&region);
+            (format!("pause of the probes of region {region}"), previous)
         };
         ended.into_iter().map(end).collect()
     }
 
     /// Applies the results of probes that were in flight when the pause began.
-    fn follow_probes_of(&mut self, region: &RegionId) {
+    fn apply_region_votes(&mut self, region: &RegionId) {
         let own = self.config.endpoints().filter(|(_, endpoint)| endpoint.region == *region);
         let own: BTreeSet<EndpointId> = own.map(|(_, endpoint)| endpoint.id.clone()).collect();
-        self.agree_on(&own);
+        self.recompute_health(&own);
     }
 
-    fn probe_pause_told(&self, region: &RegionId) -> String {
+    fn describe_probe_pause(&self, region: &RegionId) -> String {
         let pause = self.probe_pauses.get(region);
-        or_none(pause.map(|of| format!("until {} ms, by {}: {}", of.ends_ms, of.owner, of.reason)))
+        or_none(pause.map(|pause| {
+            format!("until {} ms, by {}: {}", pause.ends_ms, pause.owner, pause.reason)
+        }))
     }
 }
 
@@ -122,7 +127,7 @@ mod tests {
     use crate::health::verdict_tests::cluster;
 
     #[test]
-    fn while_the_probes_of_a_region_are_paused_its_endpoints_stay_as_they_are() {
+    fn paused_probes_freeze_region_health() {
         let mut bench = cluster(3, "", "");
         let pause = |for_ms: Option<u64>, reason: &str| {
             let (region, reason) = ("fra".parse().unwrap(), reason.to_owned());

@@ -19,7 +19,7 @@ pub struct ProbingNodes(BTreeMap<u64, String>);
 
 impl ProbingNodes {
     /// Returns the members that are reporting. A newly added member may not be running yet.
-    pub fn of(state: &State) -> Self {
+    pub fn from_state(state: &State) -> Self {
         let reports = |id: &u64| {
             state.health.probing_nodes.get(id).is_some_and(|probing_node| probing_node.live)
         };
@@ -82,7 +82,7 @@ impl State {
         if config.monitors.values().all(|monitor| monitor.vantages.is_none()) {
             return lost;
         }
-        let probing_nodes = ProbingNodes::of(self);
+        let probing_nodes = ProbingNodes::from_state(self);
         let health = Arc::make_mut(&mut self.health);
         for (pool, endpoint) in config.endpoints() {
             let monitor = pool.monitor.as_ref().and_then(|id| config.monitors.get(id));
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn all_probe_unless_a_number_is_given_that_leaves_some_out() {
+    fn all_nodes_probe_unless_vantages_is_lower() {
         let three = probing_nodes(&[(1, ""), (2, ""), (3, "")]);
         assert_eq!(three.assigned(&endpoint(1), &monitor(None)), None);
         assert_eq!(three.assigned(&endpoint(1), &monitor(Some(3))), None);
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sites_are_covered_before_one_of_them_has_two() {
+    fn assignment_covers_all_sites_first() {
         let spread = probing_nodes(&[(1, "a"), (2, "a"), (3, "a"), (4, "b"), (5, "c")]);
         for number in 0..200 {
             let three = spread.assigned(&endpoint(number), &monitor(Some(3))).unwrap();
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn each_node_has_its_share_and_a_loss_moves_only_what_the_lost_one_had() {
+    fn assignment_is_balanced_and_stable_on_node_loss() {
         let all: Vec<(u64, &str)> = (1..=5).map(|node| (node, "")).collect();
         let (five, four) = (probing_nodes(&all), probing_nodes(&all[..4]));
         let two = monitor(Some(2));

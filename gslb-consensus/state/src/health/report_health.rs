@@ -62,8 +62,8 @@ impl State {
             ProbingNode { incarnation: report.incarnation, seq: report.seq, live: true };
         let was_live =
             table.probing_nodes.insert(report.node, probing_node).is_some_and(|v| v.live);
-        let among = ProbingNodes::of(self);
-        let is_asked = |endpoint: &EndpointId| {
+        let among = ProbingNodes::from_state(self);
+        let is_assigned = |endpoint: &EndpointId| {
             let monitor = config.endpoint(endpoint).and_then(|(pool, _)| pool.monitor.as_ref());
             let monitor = monitor.and_then(|id| config.monitors.get(id));
             monitor.is_some_and(|monitor| among.probes(report.node, endpoint, monitor))
@@ -72,7 +72,7 @@ impl State {
         let mut touched: BTreeSet<EndpointId> = BTreeSet::new();
         for (endpoint, up, reason) in &report.changes {
             // Skip endpoints that were removed from the configuration or reassigned to other nodes.
-            if !is_asked(endpoint) {
+            if !is_assigned(endpoint) {
                 continue;
             }
             let votes = table.votes.entry(endpoint.clone()).or_default();
@@ -92,7 +92,7 @@ impl State {
             );
             touched.extend(self.drop_unassigned(BTreeSet::new()));
         }
-        self.agree_on(&touched);
+        self.recompute_health(&touched);
         Ok(())
     }
 }

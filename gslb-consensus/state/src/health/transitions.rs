@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_are_let_go() {
+    fn oldest_transitions_are_evicted() {
         let mut transitions = HealthTransitions::default();
         for index in 0..=HEALTH_TRANSITIONS_MAX as u64 {
             let (endpoint, reason) = ("e".parse().unwrap(), String::new());

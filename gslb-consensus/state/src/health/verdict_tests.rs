@@ -50,7 +50,7 @@ impl Bench {
 
     /// Returns the nodes assigned to an endpoint.
     fn assigned(&self, endpoint: &str) -> Vec<u64> {
-        let probing_nodes = crate::ProbingNodes::of(&self.state);
+        let probing_nodes = crate::ProbingNodes::from_state(&self.state);
         let monitor = &self.state.config.monitors["m"];
         let all = || self.state.nodes.keys().copied();
         let id: EndpointId = endpoint.parse().unwrap();
@@ -68,7 +68,7 @@ impl Bench {
 pub(crate) const ALL: [&str; 6] = ["fra-1", "fra-2", "iad-1", "iad-2", "sin-1", "sin-2"];
 
 #[test]
-fn every_rule_decides_over_one_two_three_and_five_probing_nodes_and_one_site() {
+fn quorum_rules_decide_for_each_cluster_size() {
     // Each row has the monitor settings, the node count, the number of down votes, and whether the endpoint ends up
     // down. All nodes vote up first.
     let table: &[(&str, u64, u64, bool)] = &[
@@ -111,7 +111,7 @@ fn every_rule_decides_over_one_two_three_and_five_probing_nodes_and_one_site() {
 }
 
 #[test]
-fn verdicts_from_several_sites_are_enough_only_if_they_are_of_several_sites() {
+fn min_regions_requires_votes_from_distinct_sites() {
     let mut bench = cluster(3, "min_regions = 2", "");
     bench.site(1, "ams");
     bench.site(2, "ams");
@@ -134,7 +134,7 @@ fn verdicts_from_several_sites_are_enough_only_if_they_are_of_several_sites() {
 }
 
 #[test]
-fn only_the_votes_of_assigned_nodes_count_and_another_takes_the_place_of_a_silent_one() {
+fn only_assigned_nodes_vote_and_silent_are_replaced() {
     let mut bench = cluster(5, "vantages = 2", "");
     let id: EndpointId = "fra-1".parse().unwrap();
     (1..=5).for_each(|node| bench.vote(node, true, &[]));
@@ -149,7 +149,11 @@ fn only_the_votes_of_assigned_nodes_count_and_another_takes_the_place_of_a_silen
     bench.vote(b, true, &["fra-1"]);
     assert_eq!(bench.down(), ["fra-1"], "a tie keeps the previous health");
     bench.expire(a);
-    assert_eq!(bench.down(), ["fra-1"], "health is unchanged until the replacement node has probed");
+    assert_eq!(
+        bench.down(),
+        ["fra-1"],
+        "health is unchanged until the replacement node has probed"
+    );
     let now = assigned(&bench);
     assert!(now.len() == 2 && now.contains(&b) && !now.contains(&a), "{now:?}");
     let votes = &bench.state.health.votes[&id];
@@ -166,7 +170,7 @@ fn only_the_votes_of_assigned_nodes_count_and_another_takes_the_place_of_a_silen
 }
 
 #[test]
-fn with_fewer_that_are_asked_those_that_are_left_decide_at_once() {
+fn lowering_vantages_recomputes_health_immediately() {
     let mut bench = cluster(3, "vantages = 1", "");
     (1..=3).for_each(|node| bench.vote(node, true, &[]));
     let left = bench.assigned("fra-1")[0];
@@ -178,7 +182,7 @@ fn with_fewer_that_are_asked_those_that_are_left_decide_at_once() {
 }
 
 #[test]
-fn another_quorum_is_drawn_from_the_votes_that_there_are() {
+fn quorum_change_reevaluates_existing_votes() {
     let mut bench = cluster(3, "", "");
     (1..=3).for_each(|node| bench.vote(node, node != 1, &["fra-1"]));
     assert!(bench.down().is_empty());
@@ -189,7 +193,7 @@ fn another_quorum_is_drawn_from_the_votes_that_there_are() {
 }
 
 #[test]
-fn a_node_takes_over_once_it_is_there_and_what_was_agreed_stands_until_it_has_looked() {
+fn new_node_takes_over_after_first_report() {
     let mut bench = cluster(2, "vantages = 2", "");
     bench.vote(1, true, &ALL);
     bench.vote(2, false, &ALL);
@@ -220,35 +224,35 @@ fn all_up(pool: &str) -> Bench {
 }
 
 /// Sends the same verdict from two of the three nodes, which is a majority.
-fn agreed(bench: &mut Bench, up: bool, endpoints: &[&str]) {
+fn vote_by_majority(bench: &mut Bench, up: bool, endpoints: &[&str]) {
     bench.vote(1, up, endpoints);
     bench.vote(2, up, endpoints);
 }
 
 #[test]
-fn a_region_that_dies_and_all_but_one_that_die_are_followed_at_once() {
+fn brake_ignores_failure_of_all_but_one_region() {
     let mut bench = all_up("");
-    agreed(&mut bench, false, &ALL[..2]);
+    vote_by_majority(&mut bench, false, &ALL[..2]);
     assert_eq!(bench.down(), ALL[..2]);
-    agreed(&mut bench, false, &ALL[2..4]);
+    vote_by_majority(&mut bench, false, &ALL[2..4]);
     assert_eq!(bench.down(), ALL[..4]);
     // The failure of exactly half of the last region does not exceed the threshold.
-    agreed(&mut bench, false, &ALL[4..5]);
+    vote_by_majority(&mut bench, false, &ALL[4..5]);
     assert_eq!(bench.down(), ALL[..5]);
     assert!(bench.state.brakes.pools.is_empty());
 }
 
 #[test]
-fn what_falls_in_every_region_at_once_is_held_until_it_is_over() {
+fn brake_holds_simultaneous_failures_until_recovery() {
     for one_by_one in [false, true] {
         let mut bench = all_up("");
         if one_by_one {
             for endpoint in ALL {
-                agreed(&mut bench, false, &[endpoint]);
+                vote_by_majority(&mut bench, false, &[endpoint]);
                 bench.now_ms += 3_000;
             }
         } else {
-            agreed(&mut bench, false, &ALL);
+            vote_by_majority(&mut bench, false, &ALL);
         }
         assert!(bench.down().is_empty(), "{one_by_one}: {:?}", bench.down());
         let pool = "web".parse().unwrap();
@@ -259,74 +263,74 @@ fn what_falls_in_every_region_at_once_is_held_until_it_is_over() {
         bench.vote(3, false, &ALL);
         assert!(bench.down().is_empty());
         // One region recovers. If the other two do not follow within 30 s, their failures are applied.
-        agreed(&mut bench, true, &ALL[4..]);
+        vote_by_majority(&mut bench, true, &ALL[4..]);
         bench.pass(29_999);
         assert!(bench.down().is_empty());
         assert_eq!(bench.state.next_expiry(), Some(bench.now_ms + 1));
         bench.pass(1);
         assert_eq!(bench.down(), ALL[..4], "{one_by_one}");
         assert_eq!(bench.state.brakes.since(&pool), None);
-        agreed(&mut bench, true, &ALL);
+        vote_by_majority(&mut bench, true, &ALL);
         assert!(bench.down().is_empty());
     }
 }
 
 #[test]
-fn what_breaks_under_the_load_of_a_region_that_died_brings_the_dead_one_not_back() {
+fn later_overload_does_not_revive_failed_regions() {
     // With this monitor's timing, verdicts with a common cause are at most 20 s apart.
     for (later_ms, is_held) in [(20_000, true), (20_001, false)] {
         let mut bench = all_up("");
-        agreed(&mut bench, false, &ALL[..4]);
+        vote_by_majority(&mut bench, false, &ALL[..4]);
         bench.now_ms += later_ms;
-        agreed(&mut bench, false, &ALL[4..]);
+        vote_by_majority(&mut bench, false, &ALL[4..]);
         assert_eq!(bench.down().is_empty(), is_held, "{later_ms}");
     }
 }
 
 #[test]
-fn an_operator_accepts_what_is_held_and_what_falls_right_after() {
+fn accepting_brake_applies_held_and_following_failures() {
     let mut bench = all_up("");
     let (pool, reason) = ("web".parse().unwrap(), "INC-1".to_owned());
     let accept = Command::AcceptBrake(AcceptBrake { pool, reason });
     assert_eq!(bench.refused(&accept).0, RefusalCode::NotFound);
-    agreed(&mut bench, false, &ALL[..5]);
+    vote_by_majority(&mut bench, false, &ALL[..5]);
     // The last region has lost only half of its endpoints, which does not exceed the threshold.
     assert_eq!(bench.down(), ALL[..5]);
-    agreed(&mut bench, false, &ALL[5..]);
+    vote_by_majority(&mut bench, false, &ALL[5..]);
     assert!(bench.down().is_empty());
     bench.done(accept);
     assert_eq!(bench.down(), ALL);
-    agreed(&mut bench, true, &["fra-1"]);
+    vote_by_majority(&mut bench, true, &["fra-1"]);
     assert_eq!(bench.down(), ALL[1..]);
-    agreed(&mut bench, false, &["fra-1"]);
+    vote_by_majority(&mut bench, false, &["fra-1"]);
     assert_eq!(bench.down(), ALL, "still accepted");
     // The acceptance expires, so a later mass failure engages the brake again.
-    agreed(&mut bench, true, &ALL);
+    vote_by_majority(&mut bench, true, &ALL);
     bench.now_ms += 3_600_000;
-    agreed(&mut bench, false, &ALL);
+    vote_by_majority(&mut bench, false, &ALL);
     assert!(bench.down().is_empty());
 }
 
 #[test]
-fn verdicts_that_are_the_first_are_no_fall_and_one_region_has_no_brake() {
+fn brake_ignores_first_verdicts_and_single_region() {
     let mut bench = cluster(3, "", "");
-    agreed(&mut bench, false, &ALL);
+    vote_by_majority(&mut bench, false, &ALL);
     assert_eq!(bench.down(), ALL, "the endpoints were never up");
     let mut bench = all_up("");
-    agreed(&mut bench, false, &ALL[..4]);
+    vote_by_majority(&mut bench, false, &ALL[..4]);
     bench.now_ms += 3_600_000;
-    agreed(&mut bench, false, &ALL[4..]);
+    vote_by_majority(&mut bench, false, &ALL[4..]);
     assert_eq!(bench.down(), ALL, "the last region failed long after the others");
 }
 
 #[test]
-fn the_share_of_the_brake_is_declared_and_off_is_off() {
+fn brake_threshold_is_configurable() {
     let mut bench = all_up("brake = \"off\"");
-    agreed(&mut bench, false, &ALL);
+    vote_by_majority(&mut bench, false, &ALL);
     assert_eq!(bench.down(), ALL);
     // One of two endpoints in each region exceeds a threshold of 25 %.
     let mut bench = all_up("brake = \"25%\"");
-    agreed(&mut bench, false, &["fra-1", "iad-1", "sin-1"]);
+    vote_by_majority(&mut bench, false, &["fra-1", "iad-1", "sin-1"]);
     assert!(bench.down().is_empty());
     // Disabling the brake applies the failures that it held back.
     bench.put(&traffic("", "brake = \"off\""));
@@ -334,7 +338,7 @@ fn the_share_of_the_brake_is_declared_and_off_is_off() {
 }
 
 #[test]
-fn while_the_upgrade_is_not_finished_there_is_no_brake_and_no_history() {
+fn generation_1_has_no_brake_or_transitions() {
     let mut bench = Bench::new(Generation::FIRST, 1, &traffic("", ""));
     bench.vote(1, true, &ALL);
     bench.vote(1, false, &ALL);
@@ -346,15 +350,18 @@ fn while_the_upgrade_is_not_finished_there_is_no_brake_and_no_history() {
 #[test]
 fn a_transition_has_its_votes_and_its_reason() {
     let mut bench = all_up("");
-    agreed(&mut bench, false, &["fra-1"]);
+    vote_by_majority(&mut bench, false, &["fra-1"]);
     let newest = bench.state.health_transitions.newest().next().unwrap();
     assert_eq!((newest.endpoint.as_str(), newest.up, newest.votes), ("fra-1", false, (1, 2)));
     assert_eq!(newest.reason, "refused");
-    assert_eq!(bench.state.health_transitions.newest().filter(|of| of.up).count(), 6);
+    assert_eq!(
+        bench.state.health_transitions.newest().filter(|transition| transition.up).count(),
+        6
+    );
 }
 
 #[test]
-fn a_configuration_is_written_as_before_unless_that_cannot_hold_it() {
+fn config_uses_layout_1_when_possible() {
     let read = |monitor, pool| read(&traffic(monitor, pool));
     let kind = |config: &Arc<gslb_model::Config>| {
         let put = PutConfig { expect: Some(3), ..PutConfig::new(Arc::clone(config)) };

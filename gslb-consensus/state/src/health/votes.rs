@@ -80,9 +80,9 @@ impl HealthTable {
 
     /// Drops the votes and health of endpoints that a new configuration no longer probes. An endpoint whose probe
     /// changed loses its votes but keeps its last health.
-    pub(crate) fn follow(&mut self, old: &Config, new: &Config) {
+    pub(crate) fn reconcile(&mut self, old: &Config, new: &Config) {
         // Returns whether a pool's monitor uses pushed heartbeats, alone or together with probes.
-        let listens = |config: &Config, pool: &Pool| {
+        let uses_push = |config: &Config, pool: &Pool| {
             let monitor = pool.monitor.as_ref().and_then(|id| config.monitors.get(id));
             let mut probes = monitor.into_iter().flat_map(|monitor| config.leaves(monitor));
             probes.any(|monitor| monitor.check == Check::Push)
@@ -94,14 +94,14 @@ impl HealthTable {
                 old_endpoint.target == new_endpoint.target
                     && old_endpoint.probe == new_endpoint.probe
                     && old_pool.monitor == new_pool.monitor
-                    && listens(old, old_pool) == listens(new, new_pool)
+                    && uses_push(old, old_pool) == uses_push(new, new_pool)
             }
             _ => false,
         };
         // Missing heartbeats count only after an endpoint's first heartbeat, so clear the up state of a newly
         // push-monitored endpoint.
         let waits = |id: &EndpointId| {
-            new.endpoint(id).is_some_and(|(pool, _)| listens(new, pool)) && !same(id)
+            new.endpoint(id).is_some_and(|(pool, _)| uses_push(new, pool)) && !same(id)
         };
         self.agreed.retain(|id, health| probed(id) && !(health.up && waits(id)));
         self.votes.retain(|id, _| probed(id) && same(id));
@@ -114,7 +114,7 @@ impl State {
         table.probing_nodes.remove(&node);
         let lost = table.drop_votes(node);
         let touched = self.drop_unassigned(lost);
-        self.agree_on(&touched);
+        self.recompute_health(&touched);
     }
 
     /// Returns the endpoints whose quorum rule differs from that in `old`, so that the same votes may give another
@@ -122,7 +122,7 @@ impl State {
     ///
     /// The result is empty in generation 1, which supports only one quorum rule and whose members never recompute
     /// health.
-    pub(crate) fn with_another_quorum(&self, old: &Config) -> BTreeSet<EndpointId> {
+    pub(crate) fn endpoints_with_changed_quorum(&self, old: &Config) -> BTreeSet<EndpointId> {
         let is_other = |pool: &&Arc<Pool>| {
             let known = pool.monitor.as_ref().and_then(|id| old.monitors.get(id));
             let now = pool.monitor.as_ref().and_then(|id| self.config.monitors.get(id));
@@ -133,7 +133,7 @@ impl State {
     }
 
     /// Recomputes the committed health of the given endpoints from their votes, pool by pool.
-    pub(crate) fn agree_on(&mut self, touched: &BTreeSet<EndpointId>) {
+    pub(crate) fn recompute_health(&mut self, touched: &BTreeSet<EndpointId>) {
         let config = Arc::clone(&self.config);
         let mut by_pool: BTreeMap<&PoolId, (&Pool, Vec<EndpointId>)> = BTreeMap::new();
         for id in touched {
@@ -142,37 +142,37 @@ impl State {
             }
         }
         for (pool, endpoints) in by_pool.into_values() {
-            self.settle_pool(pool, endpoints);
+            self.recompute_pool_health(pool, endpoints);
         }
     }
 
     /// Recomputes the committed health of the given endpoints of one pool from their votes.
-    pub(crate) fn settle_pool(&mut self, pool: &Pool, endpoints: Vec<EndpointId>) {
+    pub(crate) fn recompute_pool_health(&mut self, pool: &Pool, endpoints: Vec<EndpointId>) {
         let config = Arc::clone(&self.config);
         let monitor = pool.monitor.as_ref().and_then(|id| config.monitors.get(id));
         let Some(monitor) = monitor else { return };
         let due = endpoints.iter().cloned();
         let mut due: Vec<(EndpointId, bool)> =
-            due.filter_map(|id| self.wanted(&id, monitor).map(|up| (id, up))).collect();
+            due.filter_map(|id| self.voted_health(&id, monitor).map(|up| (id, up))).collect();
         // Members of generation 1 have no brake, and all members must reach the same state.
         if self.generation > Generation::FIRST {
-            due = self.brake(pool, monitor, due);
+            due = self.apply_brake(pool, monitor, due);
         }
         for (endpoint, up) in due {
             self.set_agreed_health(&endpoint, up, monitor);
         }
-        endpoints.iter().for_each(|endpoint| self.follow_dispute(endpoint));
-        self.leave(pool);
-        self.follow_starts(pool);
+        endpoints.iter().for_each(|endpoint| self.update_dispute(endpoint));
+        self.update_failback(pool);
+        self.update_slow_starts(pool);
     }
 
     /// Returns whether the live votes put an endpoint up or down, or `None` if its committed health stays unchanged.
-    pub(crate) fn wanted(&self, endpoint: &EndpointId, monitor: &Monitor) -> Option<bool> {
+    pub(crate) fn voted_health(&self, endpoint: &EndpointId, monitor: &Monitor) -> Option<bool> {
         if self.is_probe_paused(endpoint) {
             return None;
         }
         let (mut ups, mut downs, mut sites) = (0, 0, BTreeSet::new());
-        for (node, vote) in self.counted(endpoint) {
+        for (node, vote) in self.live_votes(endpoint) {
             *(if vote.up { &mut ups } else { &mut downs }) += 1;
             sites.insert(self.sites.get(&node).map_or("", String::as_str));
         }
@@ -180,7 +180,7 @@ impl State {
     }
 
     /// Returns the votes of live probing nodes on an endpoint. Only assigned nodes have a vote.
-    pub fn counted(&self, endpoint: &EndpointId) -> impl Iterator<Item = (u64, &Vote)> {
+    pub fn live_votes(&self, endpoint: &EndpointId) -> impl Iterator<Item = (u64, &Vote)> {
         let votes = self.health.votes.get(endpoint).into_iter().flatten();
         let live = |node: &u64| self.health.probing_nodes.get(node).is_some_and(|v| v.live);
         votes.filter(move |(node, _)| live(node)).map(|(node, vote)| (*node, vote))
@@ -198,21 +198,21 @@ impl State {
             let transition = self.transition(endpoint, up, monitor);
             Arc::make_mut(&mut self.health_transitions).add(transition);
             if before == Some(true) {
-                let fallen = &mut Arc::make_mut(&mut self.brakes).fallen;
+                let fallen = &mut Arc::make_mut(&mut self.brakes).recent_failures;
                 fallen.insert(endpoint.clone(), since_ms);
             }
         }
         let agreed = &mut Arc::make_mut(&mut self.health).agreed;
         agreed.insert(endpoint.clone(), Health { up, since_ms });
-        self.follow_dispute(endpoint);
+        self.update_dispute(endpoint);
     }
 
     fn transition(&self, endpoint: &EndpointId, up: bool, monitor: &Monitor) -> HealthTransition {
-        let counted: Vec<(u64, &Vote)> = self.counted(endpoint).collect();
+        let counted: Vec<(u64, &Vote)> = self.live_votes(endpoint).collect();
         // Only the brake changes health against the votes.
-        let is_against = self.wanted(endpoint, monitor) == Some(!up);
-        let for_it = counted.iter().filter(|(_, vote)| vote.up == up && !is_against);
-        let newest = for_it.max_by_key(|(node, vote)| (vote.since_ms, *node));
+        let is_against = self.voted_health(endpoint, monitor) == Some(!up);
+        let supporting = counted.iter().filter(|(_, vote)| vote.up == up && !is_against);
+        let newest = supporting.max_by_key(|(node, vote)| (vote.since_ms, *node));
         let reason = newest.map_or_else(
             || {
                 worded!(

@@ -1,7 +1,7 @@
 //! The history of applied configurations.
 
-use super::back::{Back, ReverseDelta};
-use super::revert::Past;
+use super::back::{ReverseDelta, UndoRecord};
+use super::revert::RevertTarget;
 use crate::command::PutConfig;
 use crate::config::changes::Objects;
 use crate::{ChunkBytes, Generation, Revision, State};
@@ -18,7 +18,7 @@ pub struct AppliedConfig {
     pub actor: String,
     pub reason: String,
     /// The undo or rollback that produced this configuration. `None` if it came from a file.
-    pub past: Option<Past>,
+    pub past: Option<RevertTarget>,
     pub added: u32,
     pub changed: u32,
     pub removed: u32,
@@ -28,11 +28,12 @@ pub struct AppliedConfig {
 impl AppliedConfig {
     /// Describes the overrides and runtime weights that this configuration removed.
     pub fn ended(&self) -> Vec<String> {
-        self.back().map(|back| back.ended.told()).unwrap_or_default()
+        self.undo_record().map(|record| record.ended.describe()).unwrap_or_default()
     }
 
-    pub(super) fn back(&self) -> Result<Back, String> {
-        Back::unpack(&self.back).map_err(|why| format!("what {} changed: {why}", self.revision))
+    pub(super) fn undo_record(&self) -> Result<UndoRecord, String> {
+        UndoRecord::unpack(&self.back)
+            .map_err(|reason| format!("what {} changed: {reason}", self.revision))
     }
 }
 
@@ -65,23 +66,23 @@ impl AppliedConfigs {
     }
 
     /// Returns the newest entry that is not an undo and has not been undone.
-    pub fn newest_standing(&self) -> Option<&AppliedConfig> {
-        let mut taken_back = Vec::new();
+    pub fn newest_in_effect(&self) -> Option<&AppliedConfig> {
+        let mut undone = Vec::new();
         self.iter().rev().find(|applied| {
-            let stands = !taken_back.contains(&applied.revision);
+            let is_in_effect = !undone.contains(&applied.revision);
             match applied.past {
-                Some(Past::Undo(other)) => {
-                    taken_back.extend(stands.then_some(other));
+                Some(RevertTarget::Undo(other)) => {
+                    undone.extend(is_in_effect.then_some(other));
                     false
                 }
-                Some(Past::At(_)) | None => stands,
+                Some(RevertTarget::At(_)) | None => is_in_effect,
             }
         })
     }
 
     /// Returns the entry that undid `revision`, unless that undo was itself undone.
     pub fn undone_by(&self, revision: Revision) -> Option<&AppliedConfig> {
-        let undo = self.iter().rev().find(|by| by.past == Some(Past::Undo(revision)))?;
+        let undo = self.iter().rev().find(|by| by.past == Some(RevertTarget::Undo(revision)))?;
         self.undone_by(undo.revision).is_none().then_some(undo)
     }
 
@@ -94,7 +95,7 @@ impl AppliedConfigs {
     /// apply can be undone.
     fn push(&mut self, applied: AppliedConfig) {
         self.entries.push_back(Arc::new(applied));
-        let mut bytes: usize = self.iter().map(|of| of.back.as_slice().len()).sum();
+        let mut bytes: usize = self.iter().map(|entry| entry.back.as_slice().len()).sum();
         while self.entries.len() > APPLIED_MAX
             || (bytes > APPLIED_BYTES_MAX && self.entries.len() > 1)
         {
@@ -112,7 +113,7 @@ impl State {
     }
 
     /// Adds a history entry for a configuration that replaced the one in `before`.
-    pub(crate) fn keep_applied(
+    pub(crate) fn record_applied(
         &mut self,
         before: &Self,
         put: &PutConfig,
@@ -136,11 +137,11 @@ impl State {
             back: reverse.pack(before, self),
         };
         self.note_replaced(&before.config, &reverse.changes);
-        let applies = Arc::make_mut(&mut self.applied);
-        if applies.entries.is_empty() {
-            applies.since = Revision { history: self.history, index: before.config_index };
+        let history = Arc::make_mut(&mut self.applied);
+        if history.entries.is_empty() {
+            history.since = Revision { history: self.history, index: before.config_index };
         }
-        applies.push(applied);
+        history.push(applied);
     }
 
     pub fn config_at(&self, revision: Revision) -> Result<Config, String> {
@@ -163,29 +164,29 @@ impl State {
 
     /// Calls `visit` with each configuration that was replaced since `at_ms` and the time of its replacement, newest
     /// first.
-    pub(crate) fn replaced_since(&self, at_ms: u64, mut show: impl FnMut(u64, &Config)) {
+    pub(crate) fn replaced_since(&self, at_ms: u64, mut visit: impl FnMut(u64, &Config)) {
         let mut config = (*self.config).clone();
-        for applied in self.applied.iter().rev().take_while(|of| of.at_ms >= at_ms) {
-            if applied.back().and_then(|back| back.step(&mut config)).is_err() {
+        for applied in self.applied.iter().rev().take_while(|entry| entry.at_ms >= at_ms) {
+            if applied.undo_record().and_then(|back| back.revert(&mut config)).is_err() {
                 return;
             }
-            show(applied.at_ms, &config);
+            visit(applied.at_ms, &config);
         }
     }
 
     /// Returns whether any monitor of an earlier configuration in the history satisfies `predicate`.
-    pub fn had_monitor(&self, is_one: impl Fn(&Monitor) -> bool) -> bool {
-        let backs: Result<Vec<Back>, String> =
-            self.applied.iter().rev().map(AppliedConfig::back).collect();
+    pub fn had_monitor(&self, predicate: impl Fn(&Monitor) -> bool) -> bool {
+        let records: Result<Vec<UndoRecord>, String> =
+            self.applied.iter().rev().map(AppliedConfig::undo_record).collect();
         // An unreadable entry could contain a matching monitor.
-        let Ok(backs) = backs else { return true };
-        let Some(last) = backs.iter().rposition(|back| back.changes.has_old_monitors()) else {
+        let Ok(records) = records else { return true };
+        let Some(last) = records.iter().rposition(|back| back.changes.has_old_monitors()) else {
             return false;
         };
         let mut config = (*self.config).clone();
-        backs.iter().take(last + 1).any(|back| {
-            back.step(&mut config).is_err()
-                || config.monitors.values().any(|monitor| is_one(monitor))
+        records.iter().take(last + 1).any(|back| {
+            back.revert(&mut config).is_err()
+                || config.monitors.values().any(|monitor| predicate(monitor))
         })
     }
 
@@ -193,7 +194,7 @@ impl State {
     pub(super) fn walked_back_to(&self, revision: Revision) -> Result<Config, String> {
         let mut config = (*self.config).clone();
         for applied in self.applied.after(revision) {
-            applied.back()?.step(&mut config)?;
+            applied.undo_record()?.revert(&mut config)?;
         }
         Ok(config)
     }
@@ -204,8 +205,8 @@ mod tests {
     use super::*;
 
     /// Adds an entry of `bytes` bytes. Returns the retained log indexes and the oldest index that can be reconstructed.
-    fn push(applies: &mut AppliedConfigs, index: u64, bytes: usize) -> (Vec<u64>, u64) {
-        applies.push(AppliedConfig {
+    fn push(history: &mut AppliedConfigs, index: u64, bytes: usize) -> (Vec<u64>, u64) {
+        history.push(AppliedConfig {
             revision: Revision { history: 0, index },
             at_ms: 0,
             actor: String::new(),
@@ -216,17 +217,17 @@ mod tests {
             removed: 0,
             back: vec![0; bytes].as_slice().into(),
         });
-        (applies.iter().map(|of| of.revision.index).collect(), applies.since.index)
+        (history.iter().map(|entry| entry.revision.index).collect(), history.since.index)
     }
 
     #[test]
-    fn the_bytes_are_bounded_and_the_newest_is_kept_whatever_it_takes() {
-        let mut applies = AppliedConfigs::default();
+    fn history_size_is_bounded_but_keeps_newest() {
+        let mut history = AppliedConfigs::default();
         let half = APPLIED_BYTES_MAX / 2;
-        assert_eq!(push(&mut applies, 1, half), (vec![1], 0));
-        assert_eq!(push(&mut applies, 2, half), (vec![1, 2], 0));
-        assert_eq!(push(&mut applies, 3, 1), (vec![2, 3], 1));
-        assert_eq!(push(&mut applies, 4, APPLIED_BYTES_MAX + 1), (vec![4], 3));
-        assert_eq!(push(&mut applies, 5, 0), (vec![5], 4));
+        assert_eq!(push(&mut history, 1, half), (vec![1], 0));
+        assert_eq!(push(&mut history, 2, half), (vec![1, 2], 0));
+        assert_eq!(push(&mut history, 3, 1), (vec![2, 3], 1));
+        assert_eq!(push(&mut history, 4, APPLIED_BYTES_MAX + 1), (vec![4], 3));
+        assert_eq!(push(&mut history, 5, 0), (vec![5], 4));
     }
 }

@@ -3,7 +3,7 @@
 use crate::command::codec::append;
 use crate::config::changes::Changes;
 use crate::config::delta;
-use crate::traffic::weights::Weighed;
+use crate::traffic::weights::WeightKey;
 use crate::{ChunkBytes, Override, OverrideTarget, RuntimeWeight, State, Weights};
 use gslb_model::Config;
 use serde::{Deserialize, Serialize};
@@ -12,9 +12,9 @@ use std::collections::BTreeMap;
 /// The data needed to undo one applied configuration. Its encoding is part of the replicated state and may change only
 /// with a new generation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Back {
+pub(super) struct UndoRecord {
     pub(super) changes: Changes,
-    pub(super) ended: Ended,
+    pub(super) ended: DroppedSettings,
     /// Delta from the new versions of the changed objects to the old versions of the changed and removed objects.
     delta: ChunkBytes,
 }
@@ -30,73 +30,73 @@ pub(crate) struct ReverseDelta {
 impl ReverseDelta {
     pub(crate) fn new(old: &Config, new: &Config) -> Self {
         let changes = Changes::new(old, new);
-        let delta = delta::delta(&changes.changed.of(new), &changes.old_objects(old));
+        let delta = delta::delta(&changes.changed.extract_from(new), &changes.old_objects(old));
         let packed_changes = append(&changes, Vec::new());
         Self { changes, packed_changes, delta: delta.as_slice().into() }
     }
 
     /// Returns the encoded [`UndoRecord`] that reverts `after` to `before`.
     pub(super) fn pack(&self, before: &State, after: &State) -> ChunkBytes {
-        let rest = (Ended::new(before, after), &self.delta);
+        let rest = (DroppedSettings::new(before, after), &self.delta);
         append(&rest, self.packed_changes.clone()).as_slice().into()
     }
 }
 
 /// The overrides and runtime weights that a new configuration dropped, because it changed or removed their targets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Ended {
+pub(super) struct DroppedSettings {
     /// The dropped overrides, with their original expiry.
     pub(super) overrides: BTreeMap<OverrideTarget, Override>,
-    pub(super) weights: BTreeMap<Weighed, (RuntimeWeight, bool)>,
+    pub(super) weights: BTreeMap<WeightKey, (RuntimeWeight, bool)>,
 }
 
-pub(super) fn weight_told((pool, region): &Weighed, weight: u16) -> String {
+pub(super) fn describe_weight((pool, region): &WeightKey, weight: u16) -> String {
     let pool = pool.as_ref().map_or_else(String::new, |pool| format!(" in pool {pool}"));
     format!("weight {weight} of region {region}{pool}")
 }
 
-impl Ended {
+impl DroppedSettings {
     /// Collects the overrides and runtime weights that exist in `before` but not in `after`.
     fn new(before: &State, after: &State) -> Self {
         let mut overrides = (*before.overrides).clone();
         overrides.retain(|target, _| !after.overrides.contains_key(target));
         let Weights { regions, pools, dials } = &*before.weights;
-        let regions = regions.iter().map(|(region, of)| ((None, region.clone()), of));
+        let regions = regions.iter().map(|(region, runtime)| ((None, region.clone()), runtime));
         let pools = pools.iter();
-        let pools = pools.map(|((pool, region), of)| ((Some(pool.clone()), region.clone()), of));
-        let with_dial = |(about, of): (Weighed, &RuntimeWeight)| {
-            let is_dial = dials.contains(&about);
-            (about, (of.clone(), is_dial))
+        let pools =
+            pools.map(|((pool, region), runtime)| ((Some(pool.clone()), region.clone()), runtime));
+        let with_dial = |(key, runtime): (WeightKey, &RuntimeWeight)| {
+            let is_dial = dials.contains(&key);
+            (key, (runtime.clone(), is_dial))
         };
         let mut weights: BTreeMap<_, _> = regions.chain(pools).map(with_dial).collect();
-        weights.retain(|about, _| after.weights.get(about).is_none());
+        weights.retain(|key, _| after.weights.get(key).is_none());
         Self { overrides, weights }
     }
 
-    pub(super) fn told(&self) -> Vec<String> {
-        let overrides = self.overrides.iter().map(|(target, of)| {
-            format!("the {} on {target} (by {}: {})", of.kind, of.owner, of.reason)
+    pub(super) fn describe(&self) -> Vec<String> {
+        let overrides = self.overrides.iter().map(|(target, entry)| {
+            format!("the {} on {target} (by {}: {})", entry.kind, entry.owner, entry.reason)
         });
-        let weights = self
-            .weights
-            .iter()
-            .map(|(key, (of, _))| format!("the {} (by {})", weight_told(key, of.weight), of.actor));
+        let weights = self.weights.iter().map(|(key, (runtime, _))| {
+            format!("the {} (by {})", describe_weight(key, runtime.weight), runtime.actor)
+        });
         overrides.chain(weights).collect()
     }
 }
 
-impl Back {
+impl UndoRecord {
     /// Reads the result of [`ReverseDelta::pack`].
     pub(super) fn unpack(bytes: &ChunkBytes) -> Result<Self, String> {
         postcard::from_bytes(bytes.as_slice()).map_err(|error| error.to_string())
     }
 
     /// Reverts `config` to its predecessor. `config` must be exactly the configuration that was applied.
-    pub(super) fn step(&self, config: &mut Config) -> Result<(), String> {
-        let changed = self.changes.changed.of(config);
+    pub(super) fn revert(&self, config: &mut Config) -> Result<(), String> {
+        let changed = self.changes.changed.extract_from(config);
         let delta = std::iter::once(self.delta.as_slice());
-        let was = delta::restored(&changed, delta).map_err(|error| error.to_string())?;
-        self.changes.all().into_iter().for_each(|objects| objects.copy(&was, config));
+        let previous = delta::apply_delta(&changed, delta).map_err(|error| error.to_string())?;
+        self.changes.all().into_iter().for_each(|objects| objects.copy(&previous, config));
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! Inverse commands for changes other than configurations, such as weights, overrides, rules, schedules and users.
 
-use super::revert::{Past, Revert};
+use super::revert::{Revert, RevertTarget};
 use crate::tsig::KEY_ACTOR;
 use crate::{ChunkBytes, Command, Generation, Proposal, Reply, Revision, State, UnknownFormat};
 use gslb_model::limits::{
@@ -17,7 +17,7 @@ pub struct Inverse {
     pub actor: String,
     pub change: String,
     /// Description of the affected object after the change.
-    left: String,
+    after: String,
     /// The encoded command that restores the previous state: its kind, then its body.
     command: ChunkBytes,
 }
@@ -33,16 +33,16 @@ impl Inverses {
     }
 
     pub fn at(&self, revision: Revision) -> Option<&Inverse> {
-        self.iter().find(|of| of.revision == revision)
+        self.iter().find(|entry| entry.revision == revision)
     }
 
     /// Adds an inverse. DNS updates can be very frequent, so they have a separate limit and never evict the changes of
     /// operators.
     fn push(&mut self, inverse: Inverse) {
-        let is_update = inverse.is_of_update();
-        let most = if is_update { UPDATE_INVERSES_MAX } else { INVERSES_MAX };
-        let is_alike = |of: &Arc<Inverse>| of.is_of_update() == is_update;
-        if self.0.iter().filter(|of| is_alike(of)).count() >= most
+        let is_update = inverse.is_dns_update();
+        let limit = if is_update { UPDATE_INVERSES_MAX } else { INVERSES_MAX };
+        let is_alike = |entry: &Arc<Inverse>| entry.is_dns_update() == is_update;
+        if self.0.iter().filter(|entry| is_alike(entry)).count() >= limit
             && let Some(oldest) = self.0.iter().position(is_alike)
         {
             self.0.remove(oldest);
@@ -52,12 +52,12 @@ impl Inverses {
 }
 
 impl Inverse {
-    fn is_of_update(&self) -> bool {
+    fn is_dns_update(&self) -> bool {
         self.actor.starts_with(KEY_ACTOR)
     }
 
     fn command(&self) -> Result<Command, UnknownFormat> {
-        let short = || UnknownFormat { what: "what undoes a change ends early".to_owned() };
+        let short = || UnknownFormat { message: "what undoes a change ends early".to_owned() };
         let (kind, body) = self.command.as_slice().split_first_chunk::<2>().ok_or_else(short)?;
         Command::read(u16::from_le_bytes(*kind), body)
     }
@@ -65,23 +65,24 @@ impl Inverse {
 
 impl State {
     /// Records the inverse of a change to the state `before`, if the change can be undone.
-    pub(crate) fn keep_inverse(&mut self, before: &Self, proposal: &Proposal, actor: &str) {
+    pub(crate) fn record_inverse(&mut self, before: &Self, proposal: &Proposal, actor: &str) {
         // Members older than generation 13 do not record inverses.
         if self.generation < Generation::THIRTEENTH {
             return;
         }
         let Some(inverse) = proposal.command.inverse(before) else { return };
-        let (_, left) = proposal.command.before_and_after(before, self);
+        let (_, after) = proposal.command.before_and_after(before, self);
         let bytes = inverse.append_to(inverse.kind().to_le_bytes().to_vec());
         let inverse = Inverse {
             revision: self.revision(),
             at_ms: self.time_ms,
             actor: actor.to_owned(),
             change: proposal.summary_in(self.generation),
-            left,
+            after,
             command: bytes.as_slice().into(),
         };
-        if !inverse.is_of_update() || bytes.len() + inverse.left.len() <= UPDATE_INVERSE_BYTES_MAX {
+        if !inverse.is_dns_update() || bytes.len() + inverse.after.len() <= UPDATE_INVERSE_BYTES_MAX
+        {
             Arc::make_mut(&mut self.inverses).push(inverse);
         }
     }
@@ -97,26 +98,30 @@ impl State {
 
     /// Returns whether a command undoes a change other than a configuration.
     pub fn undoes_one_change(&self, command: &Command) -> bool {
-        let Command::Revert(Revert { to: Past::Undo(revision), .. }) = command else {
+        let Command::Revert(Revert { to: RevertTarget::Undo(revision), .. }) = command else {
             return false;
         };
         self.inverses.at(*revision).is_some()
     }
 
     /// Returns the proposal that undoes a change. Refuses if the object has changed again since.
-    pub(super) fn undone(&self, inverse: &Inverse, revert: &Revert) -> Result<Proposal, Reply> {
+    pub(super) fn resolve_inverse(
+        &self,
+        inverse: &Inverse,
+        revert: &Revert,
+    ) -> Result<Proposal, Reply> {
         let command = match inverse.command() {
             Ok(command) => command.later_by(self.time_ms.saturating_sub(inverse.at_ms)),
             Err(error) => refuse!(Invalid, error.to_string()),
         };
         let (now, _) = command.change().before_and_after(self, self);
-        if now != inverse.left {
+        if now != inverse.after {
             refuse!(
                 Conflict,
                 "{} ({}) was changed since, or undone: it is now {now}, not {}",
                 inverse.revision,
                 inverse.change,
-                inverse.left
+                inverse.after
             );
         }
         if let Command::ClearOverride(clear) = &command

@@ -25,4 +25,4 @@ mod tests;
 pub use applied::{AppliedConfig, AppliedConfigs};
 pub(crate) use back::ReverseDelta;
 pub use inverse::{Inverse, Inverses};
-pub use revert::{Past, Revert};
+pub use revert::{Revert, RevertTarget};

@@ -1,11 +1,11 @@
 //! Undoes one applied configuration, or restores an earlier one.
 
-use super::back::{Back, weight_told};
+use super::back::{UndoRecord, describe_weight};
 use crate::Generation;
-use crate::audit::own_act;
+use crate::audit::cluster_action;
 use crate::command::PutConfig;
 use crate::command::change::{Change, NONE, Scope, Sender};
-use crate::traffic::weights::Weighed;
+use crate::traffic::weights::WeightKey;
 use crate::{
     AuditEntry, Command, Override, OverrideTarget, Proposal, RefusalCode, Reply, Revision,
     RuntimeWeight, State,
@@ -17,14 +17,14 @@ use std::fmt;
 use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Past {
+pub enum RevertTarget {
     /// The current state without the change made at this revision.
     Undo(Revision),
     /// The whole configuration as it was at this revision.
     At(Revision),
 }
 
-impl fmt::Display for Past {
+impl fmt::Display for RevertTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Undo(revision) => write!(f, "undo {revision}"),
@@ -36,7 +36,7 @@ impl fmt::Display for Past {
 /// Undoes an earlier change, or replaces the configuration with an earlier one from the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Revert {
-    pub to: Past,
+    pub to: RevertTarget,
     /// If set, the command is refused unless the configuration last changed at this log index.
     pub expect: Option<u64>,
     /// The reason for the audit trail. Empty if none was given.
@@ -69,21 +69,21 @@ impl Revert {
 impl State {
     /// Returns whether a [`Revert`] restores a configuration, as opposed to undoing a weight or an override.
     pub fn is_config_rollback(&self, revert: &Revert) -> bool {
-        !matches!(revert.to, Past::Undo(revision) if self.inverses.at(revision).is_some())
+        !matches!(revert.to, RevertTarget::Undo(revision) if self.inverses.at(revision).is_some())
     }
 
     /// Resolves a [`Revert`] to the proposal that it stands for in this state.
-    pub(crate) fn reverted(&self, revert: &Revert) -> Result<Proposal, Reply> {
-        if let Past::Undo(revision) = revert.to
+    pub(crate) fn resolve_revert(&self, revert: &Revert) -> Result<Proposal, Reply> {
+        if let RevertTarget::Undo(revision) = revert.to
             && let Some(inverse) = self.inverses.at(revision)
         {
-            return self.undone(inverse, revert);
+            return self.resolve_inverse(inverse, revert);
         }
         let config = match revert.to {
-            Past::Undo(revision) => self.without(revision)?,
-            Past::At(revision) => match self.config_at(revision) {
+            RevertTarget::Undo(revision) => self.config_without(revision)?,
+            RevertTarget::At(revision) => match self.config_at(revision) {
                 Ok(config) => config,
-                Err(why) => refuse!(NotFound, why),
+                Err(reason) => refuse!(NotFound, reason),
             },
         };
         let Revert { to, expect, reason, overrules } = revert.clone();
@@ -93,8 +93,8 @@ impl State {
     }
 
     /// Returns the current configuration with the objects changed at `revision` reset to their previous values.
-    fn without(&self, revision: Revision) -> Result<Config, Reply> {
-        let unreadable = |why| Reply::refused(RefusalCode::Invalid, why);
+    fn config_without(&self, revision: Revision) -> Result<Config, Reply> {
+        let unreadable = |reason| Reply::refused(RefusalCode::Invalid, reason);
         let Some(applied) = self.applied.at(revision) else {
             refuse!(NotFound, "{revision} cannot be undone: gslbctl history lists what can");
         };
@@ -102,26 +102,32 @@ impl State {
             let (at, actor) = (by.revision, &by.actor);
             refuse!(Conflict, "{revision} was undone already, at {at} by {actor}");
         }
-        let back = applied.back().map_err(unreadable)?;
+        let back = applied.undo_record().map_err(unreadable)?;
         let then = self.walked_back_to(revision).map_err(unreadable)?;
         self.check_untouched(revision, &back, &then)?;
         let (mut before, mut next) = (then, (*self.config).clone());
-        back.step(&mut before).map_err(unreadable)?;
+        back.revert(&mut before).map_err(unreadable)?;
         back.changes.all().into_iter().for_each(|objects| objects.copy(&before, &mut next));
         Ok(next)
     }
 
     /// Refuses an undo if any of its objects has changed since, and names the later change.
-    fn check_untouched(&self, revision: Revision, back: &Back, then: &Config) -> Result<(), Reply> {
+    fn check_untouched(
+        &self,
+        revision: Revision,
+        back: &UndoRecord,
+        then: &Config,
+    ) -> Result<(), Reply> {
         for objects in back.changes.all() {
             let others = objects.differing(then, &self.config);
             let Some(path) = others.first() else { continue };
             let mut later = self.applied.after(revision);
-            let by = later.find(|of| of.back().is_ok_and(|back| back.changes.touch(&others)));
+            let by = later
+                .find(|entry| entry.undo_record().is_ok_and(|back| back.changes.touch(&others)));
             let by = by.map_or_else(String::new, |by| {
-                let why = if by.reason.is_empty() { String::new() } else { format!(": {}", by.reason) };
+                let reason = if by.reason.is_empty() { String::new() } else { format!(": {}", by.reason) };
                 let (at, actor, before) = (by.revision, &by.actor, self.applied.before(revision));
-                format!(" at {at} by {actor}{why}. Undo that first (gslbctl undo {at}), or restore the whole \
+                format!(" at {at} by {actor}{reason}. Undo that first (gslbctl undo {at}), or restore the whole \
                      configuration as it was before (gslbctl apply --from-revision {before})")
             });
             refuse!(Conflict, "{revision} cannot be undone alone: {path} was changed since{by}");
@@ -131,47 +137,49 @@ impl State {
 
     /// When a configuration is undone, restores the overrides and weights that it dropped, unless they have been set
     /// again.
-    pub(crate) fn give_back_ended(&mut self, past: Option<Past>) {
-        let Some(Past::Undo(revision)) = past else { return };
+    pub(crate) fn restore_dropped_settings(&mut self, past: Option<RevertTarget>) {
+        let Some(RevertTarget::Undo(revision)) = past else { return };
         let Some(applied) = self.applied.at(revision) else { return };
-        let (Ok(back), at_ms) = (applied.back(), applied.at_ms) else { return };
-        for (target, of) in back.ended.overrides {
-            self.give_back_override(target, of, at_ms);
+        let (Ok(back), at_ms) = (applied.undo_record(), applied.at_ms) else { return };
+        for (target, dropped) in back.ended.overrides {
+            self.restore_override(target, dropped, at_ms);
         }
         for (key, (weight, is_dial)) in back.ended.weights {
-            self.give_back_weight(key, weight, is_dial);
+            self.restore_weight(key, weight, is_dial);
         }
     }
 
     /// Restores a runtime weight if the configured weight is the same as when it was set.
-    fn give_back_weight(&mut self, key: Weighed, of: RuntimeWeight, is_dial: bool) {
+    fn restore_weight(&mut self, key: WeightKey, runtime: RuntimeWeight, is_dial: bool) {
         let (pool, region) = &key;
-        let is_same = self.config.regions.get(region).is_some_and(|now| now.weight == of.declared);
+        let is_same =
+            self.config.regions.get(region).is_some_and(|now| now.weight == runtime.declared);
         let exists = pool.as_ref().is_none_or(|pool| self.config.pool_reaches(pool, region));
         if !is_same || !exists || self.weights.get(&key).is_some() {
             return;
         }
-        let change = format!("{} is back in effect", weight_told(&key, of.weight));
-        let after = format!("weight {}", of.weight);
-        self.tell_act(AuditEntry { after, ..own_act(change, NONE.to_owned()) });
-        let of = RuntimeWeight { changed: self.revision(), ..of };
+        let change = format!("{} is back in effect", describe_weight(&key, runtime.weight));
+        let after = format!("weight {}", runtime.weight);
+        self.audit_action(AuditEntry { after, ..cluster_action(change, NONE.to_owned()) });
+        let runtime = RuntimeWeight { changed: self.revision(), ..runtime };
         let weights = Arc::make_mut(&mut self.weights);
         weights.dials.extend(is_dial.then(|| key.clone()));
-        weights.put(key, Some(of));
+        weights.put(key, Some(runtime));
     }
 
     /// Restores an override for the duration that remained at `ended_ms`.
-    fn give_back_override(&mut self, target: OverrideTarget, of: Override, ended_ms: u64) {
+    fn restore_override(&mut self, target: OverrideTarget, dropped: Override, ended_ms: u64) {
         let is_free = !self.overrides.contains_key(&target) && self.overrides.len() < OVERRIDES_MAX;
         if !is_free || !target.exists(&self.config) {
             return;
         }
-        let left = |ends_ms: u64| self.time_ms.saturating_add(ends_ms.saturating_sub(ended_ms));
-        let (expires_ms, changed) = (of.expires_ms.map(left), self.revision());
-        let change = format!("{} {target} is back in effect", of.kind);
+        let shift_expiry =
+            |ends_ms: u64| self.time_ms.saturating_add(ends_ms.saturating_sub(ended_ms));
+        let (expires_ms, changed) = (dropped.expires_ms.map(shift_expiry), self.revision());
+        let change = format!("{} {target} is back in effect", dropped.kind);
         Arc::make_mut(&mut self.overrides)
-            .insert(target.clone(), Override { expires_ms, changed, ..of });
-        let after = self.override_told(&target);
-        self.tell_act(AuditEntry { after, ..own_act(change, NONE.to_owned()) });
+            .insert(target.clone(), Override { expires_ms, changed, ..dropped });
+        let after = self.describe_override(&target);
+        self.audit_action(AuditEntry { after, ..cluster_action(change, NONE.to_owned()) });
     }
 }

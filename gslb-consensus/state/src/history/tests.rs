@@ -1,6 +1,6 @@
 //! Tests for undo, rollback and the history that supports them.
 
-use super::{Past, Revert};
+use super::{Revert, RevertTarget};
 use crate::bench::{Bench, clear, endpoint, golden, put, read, record, region, rule, user};
 use crate::command::{SetOverride, SetWeight};
 use crate::safety::SetRule;
@@ -52,34 +52,37 @@ fn cluster(generation: Generation) -> Bench {
 
 impl Bench {
     /// Applies a command and returns its revision.
-    fn made(&mut self, command: Command) -> Revision {
+    fn commit(&mut self, command: Command) -> Revision {
         self.done(command);
         self.state.revision()
     }
 
     fn put_at(&mut self, text: &str) -> Revision {
-        self.made(put(text))
+        self.commit(put(text))
     }
 
-    fn told(&self) -> Vec<String> {
-        let of = |of: &super::AppliedConfig| {
-            let past = of.past.map_or_else(|| "file".to_owned(), |past| past.to_string());
-            format!("{} {past} +{} ~{} -{}", of.revision, of.added, of.changed, of.removed)
+    fn history_lines(&self) -> Vec<String> {
+        let describe = |entry: &super::AppliedConfig| {
+            let past = entry.past.map_or_else(|| "file".to_owned(), |past| past.to_string());
+            format!(
+                "{} {past} +{} ~{} -{}",
+                entry.revision, entry.added, entry.changed, entry.removed
+            )
         };
-        self.state.applied.iter().map(of).collect()
+        self.state.applied.iter().map(describe).collect()
     }
 }
 
-fn revert(to: Past) -> Revert {
+fn revert(to: RevertTarget) -> Revert {
     Revert { to, expect: None, reason: String::new(), overrules: false }
 }
 
 fn undo(revision: Revision) -> Command {
-    Command::Revert(revert(Past::Undo(revision)))
+    Command::Revert(revert(RevertTarget::Undo(revision)))
 }
 
 fn at(revision: Revision) -> Command {
-    Command::Revert(revert(Past::At(revision)))
+    Command::Revert(revert(RevertTarget::At(revision)))
 }
 
 fn weigh(region: &str, pool: Option<&str>, weight: u16) -> Command {
@@ -94,7 +97,7 @@ fn drain(target: OverrideTarget, for_ms: Option<u64>) -> Command {
 }
 
 #[test]
-fn a_file_of_another_team_is_taken_back_with_all_that_it_ended() {
+fn undo_restores_config_overrides_and_weights() {
     let mut bench = cluster(Generation::NEWEST);
     bench.put(SHOP);
     let endpoint = endpoint("f1");
@@ -107,19 +110,25 @@ fn a_file_of_another_team_is_taken_back_with_all_that_it_ended() {
     let mistake = bench.put_at(OTHER);
     assert!(bench.state.overrides.is_empty() && bench.state.weights.regions.is_empty());
     bench.now_ms += 500_000;
-    let back = bench.made(undo(mistake));
+    let back = bench.commit(undo(mistake));
     assert_eq!(bench.state.config, before.config);
-    assert_eq!(bench.told()[1..], ["0.7 file +1 ~2 -4", "0.8 undo 0.7 +4 ~2 -1"]);
+    assert_eq!(bench.history_lines()[1..], ["0.7 file +1 ~2 -4", "0.8 undo 0.7 +4 ~2 -1"]);
     // The remaining duration counts from the undo, and the override gets a new revision for preconditions.
     let drained = &bench.state.overrides[&region("fra")];
     assert_eq!((drained.expires_ms, drained.changed), (Some(bench.now_ms + 50_000), back));
     assert_eq!((drained.owner.as_str(), drained.since_ms), ("ann", 1_000_000));
     assert_eq!(bench.state.overrides[&endpoint].expires_ms, None);
-    assert_eq!(bench.state.weights.regions.values().map(|of| of.weight).collect::<Vec<_>>(), [20]);
-    assert_eq!(bench.state.weights.pools.values().map(|of| of.weight).collect::<Vec<_>>(), [30]);
+    assert_eq!(
+        bench.state.weights.regions.values().map(|runtime| runtime.weight).collect::<Vec<_>>(),
+        [20]
+    );
+    assert_eq!(
+        bench.state.weights.pools.values().map(|runtime| runtime.weight).collect::<Vec<_>>(),
+        [30]
+    );
     assert_eq!(bench.state.weights.dials, before.weights.dials);
     let trail: Vec<&str> =
-        bench.state.audit.entries.iter().rev().take(5).map(|of| of.change.as_str()).collect();
+        bench.state.audit.entries.iter().rev().take(5).map(|entry| entry.change.as_str()).collect();
     assert!(trail[0].starts_with("undo 0.7: now 1 zone, 2 regions"), "{trail:?}");
     assert!(trail.contains(&"drain region fra is back in effect"), "{trail:?}");
     assert!(trail.contains(&"weight 30 of region iad in pool web is back in effect"), "{trail:?}");
@@ -127,7 +136,7 @@ fn a_file_of_another_team_is_taken_back_with_all_that_it_ended() {
 }
 
 #[test]
-fn what_was_set_since_stays() {
+fn undo_keeps_overrides_and_restores_dropped_weight() {
     let mut bench = cluster(Generation::NEWEST);
     bench.put(SHOP);
     bench.done(drain(region("iad"), Some(60_000)));
@@ -142,7 +151,7 @@ fn what_was_set_since_stays() {
 }
 
 #[test]
-fn one_apply_is_taken_back_from_under_later_ones_unless_they_touched_the_same() {
+fn undo_skips_over_unrelated_later_applies() {
     let mut bench = cluster(Generation::NEWEST);
     let first = bench.put_at(SHOP);
     let heavier = SHOP.replace("id = \"fra\" }", "id = \"fra\", weight = 9 }");
@@ -150,11 +159,11 @@ fn one_apply_is_taken_back_from_under_later_ones_unless_they_touched_the_same() 
     let address = bench.put_at(&heavier.replace("192.0.2.2", "192.0.2.3"));
     bench.done(undo(weight));
     assert_eq!(bench.state.config, read(&SHOP.replace("192.0.2.2", "192.0.2.3")));
-    let why = "was undone already, at 0.5 by ann";
-    bench.refused_because(undo(weight), RefusalCode::Conflict, why);
+    let reason = "was undone already, at 0.5 by ann";
+    bench.refused_because(undo(weight), RefusalCode::Conflict, reason);
     let again = bench.put_at(&SHOP.replace("192.0.2.2", "192.0.2.4"));
-    let why = format!("pools[web] was changed since at {again} by ann");
-    bench.refused_because(undo(address), RefusalCode::Conflict, &why);
+    let reason = format!("pools[web] was changed since at {again} by ann");
+    bench.refused_because(undo(address), RefusalCode::Conflict, &reason);
     bench.done(undo(again));
     bench.done(undo(address));
     assert_eq!(bench.state.config, read(SHOP));
@@ -167,26 +176,26 @@ fn one_apply_is_taken_back_from_under_later_ones_unless_they_touched_the_same() 
 }
 
 #[test]
-fn the_newest_that_stands_goes_first_and_an_undo_is_taken_back_by_its_name() {
+fn undo_order_and_redo_by_revision() {
     let mut bench = cluster(Generation::NEWEST);
-    let newest = |bench: &Bench| bench.state.applied.newest_standing().map(|of| of.revision);
+    let newest = |bench: &Bench| bench.state.applied.newest_in_effect().map(|entry| entry.revision);
     assert_eq!(newest(&bench), None);
     let (first, second) = (bench.put_at(SHOP), bench.put_at(OTHER));
     assert_eq!(newest(&bench), Some(second));
-    let back = bench.made(undo(second));
+    let back = bench.commit(undo(second));
     assert_eq!(newest(&bench), Some(first));
-    let redone = bench.made(undo(back));
+    let redone = bench.commit(undo(back));
     assert_eq!((&*bench.state.config, newest(&bench)), (&*read(OTHER), Some(second)));
     bench.done(undo(redone));
     assert_eq!((&*bench.state.config, newest(&bench)), (&*read(SHOP), Some(first)));
     bench.done(undo(first));
     assert_eq!((&*bench.state.config, newest(&bench)), (&Config::default(), None));
-    let all = bench.made(at(second));
+    let all = bench.commit(at(second));
     assert_eq!((&*bench.state.config, newest(&bench)), (&*read(OTHER), Some(all)));
 }
 
 #[test]
-fn all_is_restored_as_it_was_at_any_revision_since_the_oldest() {
+fn rollback_restores_any_retained_revision() {
     let mut bench = cluster(Generation::NEWEST);
     let (first, _) = (bench.put_at(SHOP), bench.done(weigh("fra", None, 3)));
     let between = bench.state.revision();
@@ -196,9 +205,10 @@ fn all_is_restored_as_it_was_at_any_revision_since_the_oldest() {
         assert_eq!(bench.state.config, read(text), "{revision}");
     }
     let other = |history, index| at(Revision { history, index });
-    for (command, why) in [(other(0, 999), "there is no revision 0.999 yet"), (other(1, 1), "yet")]
+    for (command, reason) in
+        [(other(0, 999), "there is no revision 0.999 yet"), (other(1, 1), "yet")]
     {
-        bench.refused_because(command, RefusalCode::NotFound, why);
+        bench.refused_because(command, RefusalCode::NotFound, reason);
     }
     // After a restore from a backup, only listed revisions of an earlier history can be resolved.
     bench.state.history = 2;
@@ -207,27 +217,31 @@ fn all_is_restored_as_it_was_at_any_revision_since_the_oldest() {
 }
 
 #[test]
-fn the_newest_are_kept_and_the_configuration_before_the_oldest_is_known() {
+fn history_evicts_oldest_but_keeps_its_predecessor() {
     let mut bench = cluster(Generation::NEWEST);
     let weight = |weight: usize| format!("[[regions]]\nid = \"fra\"\nweight = {weight}\n");
     let all: Vec<Revision> = (0..APPLIED_MAX + 3).map(|n| bench.put_at(&weight(n))).collect();
     assert_eq!(bench.state.applied.iter().count(), APPLIED_MAX);
     assert_eq!(bench.state.applied.since(), all[2]);
     bench.put(&weight(APPLIED_MAX + 2));
-    assert_eq!(bench.state.applied.iter().count(), APPLIED_MAX, "an unchanged configuration adds no entry");
+    assert_eq!(
+        bench.state.applied.iter().count(),
+        APPLIED_MAX,
+        "an unchanged configuration adds no entry"
+    );
     assert_eq!(bench.state.config_at(all[2]), Ok((*read(&weight(2))).clone()));
     assert!(bench.state.config_at(all[1]).is_err());
 }
 
 #[test]
-fn every_node_comes_to_the_same_whatever_way_the_state_came_to_it() {
+fn history_is_identical_after_snapshot() {
     let (mut one, mut other) = (cluster(Generation::NEWEST), cluster(Generation::NEWEST));
     let steps: [fn(&mut Bench) -> Revision; 5] = [
         |bench| bench.put_at(SHOP),
-        |bench| bench.made(drain(region("fra"), Some(60_000))),
+        |bench| bench.commit(drain(region("fra"), Some(60_000))),
         |bench| bench.put_at(OTHER),
-        |bench| bench.made(undo(Revision { history: 0, index: 4 })),
-        |bench| bench.made(at(Revision { history: 0, index: 4 })),
+        |bench| bench.commit(undo(Revision { history: 0, index: 4 })),
+        |bench| bench.commit(at(Revision { history: 0, index: 4 })),
     ];
     for step in steps {
         assert_eq!(step(&mut one), step(&mut other));
@@ -239,7 +253,7 @@ fn every_node_comes_to_the_same_whatever_way_the_state_came_to_it() {
 }
 
 #[test]
-fn below_generation_3_nothing_is_kept() {
+fn no_history_before_generation_13() {
     for generation in ["1", "2"] {
         let mut bench = cluster(generation.parse().unwrap());
         bench.put(SHOP);
@@ -251,23 +265,23 @@ fn below_generation_3_nothing_is_kept() {
 }
 
 #[test]
-fn it_is_judged_as_the_file_that_it_comes_to() {
+fn undo_is_checked_like_the_resulting_config() {
     let mut bench = cluster(Generation::NEWEST);
     bench.put(SHOP);
     let zones = ["shop.example.".parse().unwrap()].into();
-    bench.done(user("bo", Grant { zones, ..Grant::of(Role::Operator) }));
+    bench.done(user("bo", Grant { zones, ..Grant::new(Role::Operator) }));
     let ours = bench.put_at(&SHOP.replace("ns1 60 A", "ns1 61 A"));
     let theirs = bench.put_at(&SHOP.replace("192.0.2.2", "192.0.2.3"));
     let bo = Proof::UserCertificate;
-    let (code, why) = bench.refused_as(bo, "bo", undo(theirs));
-    assert!(code == RefusalCode::Forbidden && why.contains("pools[web]"), "{why}");
+    let (code, reason) = bench.refused_as(bo, "bo", undo(theirs));
+    assert!(code == RefusalCode::Forbidden && reason.contains("pools[web]"), "{reason}");
     bench.done(undo(theirs));
     bench.done_as(bo, "bo", undo(ours));
     let half = bench.put_at(&SHOP.replace("region = \"iad\"", "region = \"fra\""));
     bench.done(undo(half));
     bench.done(rule("two", Some("at-least 2 of fra,iad")));
     bench.refused_because(at(half), RefusalCode::SafetyRule, "safety rule two");
-    let to = Past::At(half);
+    let to = RevertTarget::At(half);
     let meant = Revert { reason: "INC-1".to_owned(), overrules: true, ..revert(to) };
     bench.done(Command::Revert(meant));
     let stale = Command::Revert(Revert { expect: Some(1), ..revert(to) });
@@ -277,9 +291,10 @@ fn it_is_judged_as_the_file_that_it_comes_to() {
 #[test]
 fn the_bytes_of_the_commands_are_golden() {
     let revision = Revision { history: 1, index: 300 };
-    let undo = Revert { reason: "x".to_owned(), overrules: true, ..revert(Past::Undo(revision)) };
+    let undo =
+        Revert { reason: "x".to_owned(), overrules: true, ..revert(RevertTarget::Undo(revision)) };
     golden(Command::Revert(undo), 111, b"\x00\x01\xac\x02\x00\x01x\x01");
-    let restore = Revert { expect: Some(7), ..revert(Past::At(revision)) };
+    let restore = Revert { expect: Some(7), ..revert(RevertTarget::At(revision)) };
     golden(Command::Revert(restore), 111, b"\x01\x01\xac\x02\x01\x07\x00\x00");
     let (name, reason) = ("r".to_owned(), "x".to_owned());
     let rule = SetRule { name, rule: Some("max-removal".parse().unwrap()), reason };
@@ -289,7 +304,7 @@ fn the_bytes_of_the_commands_are_golden() {
 /// Every node computes the reverse delta itself, so different chunk boundaries would make nodes of two versions
 /// diverge.
 #[test]
-fn what_is_kept_of_an_apply_is_golden() {
+fn history_entry_bytes_are_golden() {
     let mut bench = cluster(Generation::NEWEST);
     let large = |first: u8| {
         let records: String =
@@ -308,11 +323,12 @@ fn what_is_kept_of_an_apply_is_golden() {
 }
 
 #[test]
-fn a_monitor_of_the_past_is_found_although_it_is_gone() {
+fn removed_monitor_is_found_in_history() {
     let mut bench = cluster(Generation::NEWEST);
     let with =
         |kind: &str| format!("{SHOP}\n[[monitors]]\nid = \"m\"\nkind = \"{kind}\"\nport = 1\n");
-    let had = |bench: &Bench| bench.state.had_monitor(|of| matches!(of.check, Check::Tcp(_)));
+    let had =
+        |bench: &Bench| bench.state.had_monitor(|monitor| matches!(monitor.check, Check::Tcp(_)));
     bench.put(&with("tcp"));
     assert!(!had(&bench), "the monitor exists only in the current configuration");
     bench.put(&with("http"));
@@ -321,55 +337,56 @@ fn a_monitor_of_the_past_is_found_although_it_is_gone() {
 }
 
 #[test]
-fn weights_overrides_and_rules_are_undone_unless_they_were_changed_since() {
+fn inverse_undoes_change_unless_changed_since() {
     let mut bench = cluster(Generation::NEWEST);
     bench.put(SHOP);
-    let first = bench.made(weigh("fra", None, 20));
-    let second = bench.made(weigh("fra", None, 50));
+    let first = bench.commit(weigh("fra", None, 20));
+    let second = bench.commit(weigh("fra", None, 50));
     bench.refused_because(undo(first), RefusalCode::Conflict, "now weight 50");
-    let weight = |bench: &Bench| bench.state.weights.regions.get("fra").map(|of| of.weight);
-    let undone = bench.made(undo(second));
+    let weight =
+        |bench: &Bench| bench.state.weights.regions.get("fra").map(|runtime| runtime.weight);
+    let undone = bench.commit(undo(second));
     assert_eq!(weight(&bench), Some(20));
     assert_eq!(bench.state.weights.dials.len(), 1);
     bench.done(undo(undone));
     assert_eq!(weight(&bench), Some(50), "an undo is undone like any change");
-    assert_eq!(bench.audited().change, format!("undo {undone}: set-weight fra 50"));
+    assert_eq!(bench.last_audit_entry().change, format!("undo {undone}: set-weight fra 50"));
 
     // A restored timed override keeps its original expiry.
     bench.done(drain(region("fra"), Some(60_000)));
-    let cleared = bench.made(clear(region("fra")));
+    let cleared = bench.commit(clear(region("fra")));
     let ends_ms = bench.now_ms + 60_000;
     bench.now_ms += 10_000;
     bench.done(undo(cleared));
     assert_eq!(bench.state.overrides[&region("fra")].expires_ms, Some(ends_ms));
-    let cleared = bench.made(clear(region("fra")));
+    let cleared = bench.commit(clear(region("fra")));
     bench.now_ms = ends_ms;
     let refused = bench.refused(undo(cleared));
     assert!(refused.1.contains("would have expired by now"), "{refused:?}");
 
     bench.done(rule("two", Some("at-least 1 of fra,iad")));
     let remove = SetRule { name: "two".to_owned(), rule: None, reason: "no need".to_owned() };
-    let removed = bench.made(Command::SetRule(remove));
+    let removed = bench.commit(Command::SetRule(remove));
     bench.done(undo(removed));
     assert_eq!(bench.state.rules["two"].reason, "CHG-1");
     assert_eq!(State::decode(&bench.state.encode()), Ok(bench.state.clone()));
     // An undo requires the same rights as the original change.
-    bench.done(user("bob", Grant::of(Role::Operator)));
-    let ruled = bench.made(rule("two", None));
+    bench.done(user("bob", Grant::new(Role::Operator)));
+    let ruled = bench.commit(rule("two", None));
     let (code, _) = bench.refused_as(Proof::UserCertificate, "bob", undo(ruled));
     assert_eq!(code, RefusalCode::Forbidden);
 }
 
 #[test]
-fn an_undo_shuts_nobody_out() {
+fn undo_never_locks_out_a_certificate_admin() {
     let mut bench = cluster(Generation::NEWEST);
     // An admin who has only a certificate has no user entry in the state.
-    let put = |role| user("bob", Grant::of(role));
-    assert!(bench.state.grant_of("bob", Proof::AdminCertificate).is_ok());
-    let first = bench.made(put(Role::Viewer));
+    let put = |role| user("bob", Grant::new(role));
+    assert!(bench.state.grant_for("bob", Proof::AdminCertificate).is_ok());
+    let first = bench.commit(put(Role::Viewer));
     assert_eq!(bench.refused(undo(first)).0, RefusalCode::NotFound);
-    assert!(bench.state.grant_of("bob", Proof::AdminCertificate).is_ok());
-    let second = bench.made(put(Role::Operator));
+    assert!(bench.state.grant_for("bob", Proof::AdminCertificate).is_ok());
+    let second = bench.commit(put(Role::Operator));
     bench.done(undo(second));
-    assert_eq!(bench.state.access.users["bob"].grant, Some(Grant::of(Role::Viewer)));
+    assert_eq!(bench.state.access.users["bob"].grant, Some(Grant::new(Role::Viewer)));
 }

@@ -29,7 +29,7 @@ impl State {
     /// Returns a pool in which each alias endpoint is replaced by its resolved addresses. An alias without known
     /// addresses is kept, so that its region stays in the pool.
     pub fn with_addresses(&self, pool: &Pool) -> Arc<Pool> {
-        let of = |endpoint: &Endpoint| {
+        let expand = |endpoint: &Endpoint| {
             let Target::Alias(host) = &endpoint.target else { return vec![endpoint.clone()] };
             let addresses = self.addresses_of(host).unwrap_or_default();
             if addresses.is_empty() {
@@ -42,7 +42,7 @@ impl State {
                 |address| Endpoint { target: Target::Address(address), weight, ..endpoint.clone() };
             addresses.into_iter().map(one).collect()
         };
-        let endpoints = pool.endpoints.iter().flat_map(of).collect();
+        let endpoints = pool.endpoints.iter().flat_map(expand).collect();
         Arc::new(Pool { endpoints, ..pool.clone() })
     }
 }

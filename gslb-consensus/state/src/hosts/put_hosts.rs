@@ -44,11 +44,11 @@ mod tests {
     use crate::bench::Bench;
 
     #[test]
-    fn addresses_come_change_and_go_with_their_name() {
+    fn host_addresses_are_added_changed_and_removed() {
         let mut bench = Bench::empty(Generation::NEWEST);
         let name: DnsName = "lb.example.net".parse().unwrap();
         let put = |addresses: Option<&[&str]>| {
-            let parse = |of: &[&str]| of.iter().map(|of| of.parse().unwrap()).collect();
+            let parse = |texts: &[&str]| texts.iter().map(|text| text.parse().unwrap()).collect();
             let hosts = BTreeMap::from([(name.clone(), addresses.map(parse))]);
             Command::PutHosts(PutHosts { hosts })
         };

@@ -1,7 +1,7 @@
 //! Grants a node a new certificate.
 
 use super::Granted;
-use crate::command::change::{Change, Sender, both, or_none};
+use crate::command::change::{Change, Sender, describe_both, or_none};
 use crate::{Generation, Reply, State};
 use gslb_model::limits::CERTIFICATE_MS;
 use serde::{Deserialize, Serialize};
@@ -20,11 +20,11 @@ impl Change for GrantCertificate {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let told = |state: &State| {
+        let describe = |state: &State| {
             let granted = state.joining.granted.get(&self.node);
             or_none(granted.map(|granted| format!("ends at {} ms", granted.ends_ms)))
         };
-        both(before, after, told)
+        describe_both(before, after, describe)
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {

@@ -1,7 +1,7 @@
 //! Invites and the node certificates that were granted.
 
 use crate::command::change::or_none;
-use crate::expiry::Ended;
+use crate::expiry::Expired;
 use crate::{NodeRecord, State};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -56,35 +56,35 @@ pub struct Granted {
 }
 
 impl State {
-    pub(crate) fn first_invite_end(&self) -> Option<u64> {
+    pub(crate) fn next_invite_expiry(&self) -> Option<u64> {
         self.joining.invites.values().map(|invite| invite.expires_ms).min()
     }
 
     /// Removes expired invites. Only unused invites are returned for the audit trail.
-    pub(crate) fn end_invites(&mut self) -> Vec<Ended> {
+    pub(crate) fn expire_invites(&mut self) -> Vec<Expired> {
         let now = self.time_ms;
-        if self.first_invite_end().is_none_or(|at| at > now) {
+        if self.next_invite_expiry().is_none_or(|at| at > now) {
             return Vec::new();
         }
         let ended = self.joining.invites.iter().filter(|(_, invite)| invite.expires_ms <= now);
         let unspent = ended.filter(|(_, invite)| invite.spent.is_none());
-        let told = |(name, _): (&String, &Invite)| {
-            (format!("invite of node {name}"), self.invite_told(name))
+        let describe = |(name, _): (&String, &Invite)| {
+            (format!("invite of node {name}"), self.describe_invite(name))
         };
-        let ended = unspent.map(told).collect();
+        let ended = unspent.map(describe).collect();
         Arc::make_mut(&mut self.joining).invites.retain(|_, invite| invite.expires_ms > now);
         ended
     }
 
     /// Describes an invite for the audit trail, without its hash. Returns "none" if it does not exist.
-    pub(crate) fn invite_told(&self, name: &str) -> String {
-        let told = |invite: &Invite| match invite.spent {
+    pub(crate) fn describe_invite(&self, name: &str) -> String {
+        let describe = |invite: &Invite| match invite.spent {
             Some(spent) => format!("spent by node {}", spent.node),
             None => {
                 let (at, NodeRecord { raft, api, .. }) = (invite.expires_ms, &invite.record);
                 format!("waits until {at} ms, raft {raft}, api {api}")
             }
         };
-        or_none(self.joining.invites.get(name).map(told))
+        or_none(self.joining.invites.get(name).map(describe))
     }
 }

@@ -1,7 +1,7 @@
 //! Invites a node.
 
 use super::Invite;
-use crate::command::change::{Change, Sender, both};
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Generation, NodeRecord, Reply, State};
 use gslb_model::limits::{INVITE_MS_MAX, INVITES_MAX};
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,7 @@ impl Change for PutInvite {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.invite_told(&self.record.name))
+        describe_both(before, after, |state| state.describe_invite(&self.record.name))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {

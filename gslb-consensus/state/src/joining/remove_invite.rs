@@ -1,6 +1,6 @@
 //! Removes an invite.
 
-use crate::command::change::{Change, Sender, both};
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ impl Change for RemoveInvite {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.invite_told(&self.name))
+        describe_both(before, after, |state| state.describe_invite(&self.name))
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {

@@ -1,7 +1,7 @@
 //! Stores the CA key with which nodes sign node certificates.
 
 use super::SealedIssuer;
-use crate::command::change::{Change, Sender, both, or_none};
+use crate::command::change::{Change, Sender, describe_both, or_none};
 use crate::{Generation, Reply, State};
 use gslb_model::limits::SEALED_LEN_MAX;
 use serde::{Deserialize, Serialize};
@@ -26,10 +26,12 @@ impl Change for SealIssuer {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let told = |state: &State| {
-            or_none(state.joining.issuer.as_ref().map(|of| format!("ends at {} s", of.ends_s)))
+        let describe = |state: &State| {
+            or_none(
+                state.joining.issuer.as_ref().map(|issuer| format!("ends at {} s", issuer.ends_s)),
+            )
         };
-        both(before, after, told)
+        describe_both(before, after, describe)
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {

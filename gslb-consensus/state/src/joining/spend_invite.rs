@@ -1,7 +1,7 @@
 //! Redeems an invite to add a node.
 
 use super::Spent;
-use crate::command::change::{Change, Sender, both, or_none};
+use crate::command::change::{Change, Sender, describe_both, or_none};
 use crate::{Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -20,11 +20,11 @@ impl Change for SpendInvite {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let told = |state: &State| {
+        let describe = |state: &State| {
             let node = state.nodes.iter().find(|(_, record)| record.name == self.name);
-            or_none(node.map(|(id, _)| state.node_told(*id)))
+            or_none(node.map(|(id, _)| state.describe_node(*id)))
         };
-        both(before, after, told)
+        describe_both(before, after, describe)
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {

@@ -4,7 +4,7 @@ use crate::bench::{Bench, golden};
 use crate::command::{
     GrantCertificate, PutInvite, RemoveInvite, RemoveNode, SealIssuer, SpendInvite,
 };
-use crate::{Command, Generation, NodeRecord, RefusalCode, RestoreAct};
+use crate::{Command, Generation, NodeRecord, RefusalCode, RestoreDetails};
 use gslb_model::limits::{CERTIFICATE_MS, INVITE_MS_MAX, INVITES_MAX, SEALED_LEN_MAX};
 
 const HOUR: u64 = 3_600_000;
@@ -40,27 +40,27 @@ fn cluster() -> Bench {
 
 impl Bench {
     fn newest_record(&self) -> (&str, &str, &str) {
-        let entry = self.audited();
+        let entry = self.last_audit_entry();
         (&entry.change, &entry.before, &entry.after)
     }
 }
 
 #[test]
-fn an_invite_lets_in_one_node_and_gives_the_same_key_the_same_number() {
+fn invite_admits_one_node_and_allows_retry() {
     let mut bench = cluster();
     bench.done(invite("n2", 1, HOUR));
-    let told = ("node invite n2", "none", "waits until 3601000 ms, raft r:1, api a:1");
-    assert_eq!(bench.newest_record(), told);
+    let expected = ("node invite n2", "none", "waits until 3601000 ms, raft r:1, api a:1");
+    assert_eq!(bench.newest_record(), expected);
     assert_eq!(bench.done(spend("n2", 1, 8)), Some(2));
     assert_eq!(bench.state.nodes[&2], record("n2"));
-    let told = ("node n2 joins by its invite", "none", "node 2 n2, raft r:1, api a:1");
-    assert_eq!(bench.newest_record(), told);
+    let expected = ("node n2 joins by its invite", "none", "node 2 n2, raft r:1, api a:1");
+    assert_eq!(bench.newest_record(), expected);
     assert_eq!(bench.state.joining.granted[&2].ends_ms, 1_000 + CERTIFICATE_MS);
     // The reply was lost, so the node retries later.
     bench.now_ms += HOUR / 2;
     assert_eq!(bench.done(spend("n2", 1, 8)), Some(2));
-    let (code, why) = bench.refused(spend("n2", 1, 9));
-    assert!(code == RefusalCode::Conflict && why.contains("spent by node 2"), "{why}");
+    let (code, reason) = bench.refused(spend("n2", 1, 9));
+    assert!(code == RefusalCode::Conflict && reason.contains("spent by node 2"), "{reason}");
     // A removed node cannot rejoin with its old invite, and its ID is not reused.
     bench.done(Command::RemoveNode(RemoveNode { id: 2 }));
     assert!(!bench.state.joining.granted.contains_key(&2));
@@ -70,7 +70,7 @@ fn an_invite_lets_in_one_node_and_gives_the_same_key_the_same_number() {
 }
 
 #[test]
-fn a_token_that_is_of_another_node_or_unknown_lets_nobody_in() {
+fn wrong_or_unknown_token_is_refused() {
     let mut bench = cluster();
     bench.done(invite("n2", 1, HOUR));
     bench.done(invite("n3", 2, HOUR));
@@ -87,7 +87,7 @@ fn a_token_that_is_of_another_node_or_unknown_lets_nobody_in() {
 }
 
 #[test]
-fn an_invite_ends_by_agreed_time_and_that_is_told_if_nobody_came() {
+fn invite_expires_and_is_audited_if_unused() {
     let mut bench = cluster();
     bench.done(invite("n2", 1, HOUR));
     bench.done(invite("n3", 2, HOUR));
@@ -101,7 +101,7 @@ fn an_invite_ends_by_agreed_time_and_that_is_told_if_nobody_came() {
 }
 
 #[test]
-fn what_no_invite_may_be_is_refused_with_what_to_do() {
+fn invalid_invites_are_refused() {
     let mut bench = cluster();
     assert_eq!(bench.refused(invite("n1", 1, HOUR)).0, RefusalCode::Conflict);
     assert_eq!(bench.refused(invite("n2", 1, 0)).0, RefusalCode::Invalid);
@@ -115,8 +115,8 @@ fn what_no_invite_may_be_is_refused_with_what_to_do() {
     bench.done(invite("x0", 2, HOUR));
     assert_eq!(bench.refused(invite("n2", 1, HOUR)).0, RefusalCode::Limit);
     let mut new = Bench::empty(Generation::FIRST);
-    let (_, why) = new.refused(invite("n2", 1, HOUR));
-    assert!(why.contains("gslbctl cluster issuer"), "{why}");
+    let (_, reason) = new.refused(invite("n2", 1, HOUR));
+    assert!(reason.contains("gslbctl cluster issuer"), "{reason}");
 }
 
 #[test]
@@ -130,10 +130,10 @@ fn certificates_are_granted_to_nodes_of_the_cluster_only() {
 }
 
 #[test]
-fn a_restored_cluster_lets_nobody_in_by_an_old_invite_and_keeps_its_key() {
+fn restore_drops_invites_but_keeps_issuer() {
     let mut bench = cluster();
     bench.done(invite("n2", 1, HOUR));
-    let restored = bench.state.clone().restored(2, 1, record("n1"), RestoreAct::default());
+    let restored = bench.state.clone().restored(2, 1, record("n1"), RestoreDetails::default());
     assert!(restored.joining.invites.is_empty());
     assert_eq!(restored.joining.issuer, bench.state.joining.issuer);
 }

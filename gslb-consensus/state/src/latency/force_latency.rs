@@ -34,15 +34,15 @@ mod tests {
     use super::*;
     use crate::Command;
     use crate::bench::Bench;
-    use crate::latency::Held;
+    use crate::latency::LatencyHold;
 
     #[test]
-    fn an_override_needs_no_rollback_and_ends_one() {
+    fn force_latency_ends_any_rollback() {
         let mut bench = Bench::empty(Generation::NEWEST);
         let force = Command::ForceLatency(ForceLatency { reason: "CHG-1".to_owned() });
         assert_eq!(force.generation(), Generation::FIFTEENTH);
         bench.done(force.clone());
-        let held = Held { by: "ann".to_owned(), reason: "INC-7".to_owned() };
+        let held = LatencyHold { by: "ann".to_owned(), reason: "INC-7".to_owned() };
         Arc::make_mut(&mut bench.state.latency).held = Some(held);
         bench.done(force);
         assert_eq!(bench.state.latency.held, None);

@@ -1,7 +1,7 @@
 //! Rolls back to the previous table of measured RTTs and pins it.
 
-use super::{Held, Latency};
-use crate::command::change::{Change, Sender, both, or_none};
+use super::{Latency, LatencyHold};
+use crate::command::change::{Change, Sender, describe_both, or_none};
 use crate::{Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -22,9 +22,9 @@ impl Change for HoldLatency {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| {
+        describe_both(before, after, |state| {
             let held = state.latency.held.as_ref();
-            or_none(held.map(|of| format!("rolled back by {}: {}", of.by, of.reason)))
+            or_none(held.map(|hold| format!("rolled back by {}: {}", hold.by, hold.reason)))
         })
     }
 
@@ -44,7 +44,7 @@ impl Change for HoldLatency {
                 next: None,
                 before: measured,
                 at_ms,
-                held: Some(Held { by, reason }),
+                held: Some(LatencyHold { by, reason }),
             },
             (false, None) => refuse!(NotFound, "measured round trips were not rolled back"),
             (false, Some(_)) => Latency { measured, next: None, before, at_ms, held: None },
@@ -64,7 +64,7 @@ mod tests {
     use gslb_model::latency::Measured;
 
     fn put(bench: &mut Bench, networks: u32) -> Command {
-        let (chunks, put) = PutMeasured::of(&Measured { networks, ..Measured::default() });
+        let (chunks, put) = PutMeasured::with_chunks(&Measured { networks, ..Measured::default() });
         for bytes in chunks {
             bench.done(Command::StageChunk(StageChunk { bytes }));
         }
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rollback_brings_the_table_before_and_holds_it_until_an_operator_says_otherwise() {
+    fn rollback_pins_previous_table_until_released() {
         let mut bench = Bench::empty(Generation::NEWEST);
         let hold = |is_held| {
             let reason = "INC-7".to_owned();

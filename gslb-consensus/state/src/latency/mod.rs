@@ -30,12 +30,12 @@ pub struct Latency {
     pub before: Arc<Measured>,
     /// Time at which the active table was last replaced, in ms of cluster time.
     pub at_ms: u64,
-    pub held: Option<Held>,
+    pub held: Option<LatencyHold>,
 }
 
 /// A rollback that pins the RTT table, so that no new table is accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Held {
+pub struct LatencyHold {
     pub by: String,
     pub reason: String,
 }

@@ -14,7 +14,7 @@ pub struct PutMeasured {
 
 impl PutMeasured {
     /// Returns the chunks to stage for a table and the command that refers to them.
-    pub fn of(measured: &Measured) -> (Vec<ChunkBytes>, Self) {
+    pub fn with_chunks(measured: &Measured) -> (Vec<ChunkBytes>, Self) {
         let bytes = postcard::to_stdvec(measured).unwrap_or_default();
         let chunks: Vec<ChunkBytes> = bytes.chunks(CHUNK_BYTES_MAX).map(ChunkBytes::from).collect();
         let names = chunks.iter().map(ChunkBytes::name).collect();

@@ -1,6 +1,6 @@
 //! Adds a node with a new ID.
 
-use crate::command::change::{Change, Sender, both};
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Generation, NodeRecord, Reply, State};
 
 /// As a command, a node record adds a new node.
@@ -10,7 +10,7 @@ impl Change for NodeRecord {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.node_told(after.last_node_id))
+        describe_both(before, after, |state| state.describe_node(after.last_node_id))
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {

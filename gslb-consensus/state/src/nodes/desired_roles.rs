@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Default time for which a voter must be silent before autopilot considers it dead, in ms.
-const DEAD_MS: u64 = 300_000;
+const DEFAULT_DEAD_AFTER_MS: u64 = 300_000;
 
 /// The desired role of each node and the autopilot settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +34,7 @@ impl DesiredRoles {
 
     /// Returns how long a voter must be silent before autopilot considers it dead, in ms.
     pub fn dead_ms(&self) -> u64 {
-        self.dead_ms.unwrap_or(DEAD_MS)
+        self.dead_ms.unwrap_or(DEFAULT_DEAD_AFTER_MS)
     }
 
     /// Deletes the desired role of a removed node and any replacement that refers to it.
@@ -54,7 +54,7 @@ impl DesiredRoles {
 
 impl DesiredRole {
     /// Describes the role for the audit trail.
-    pub(crate) fn in_words(self, generation: Generation) -> String {
+    pub(crate) fn describe(self, generation: Generation) -> String {
         let role = if self.learner {
             worded!(generation, "standby", "stands by")
         } else {

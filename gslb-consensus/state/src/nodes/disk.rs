@@ -7,11 +7,11 @@ const MIB: u64 = 1 << 20;
 
 /// Minimum number of slow commits in the last minute for a disk to count as slow. They must also be at least 1 % of all
 /// commits.
-const SLOW_MIN: u64 = 3;
+const SLOW_COMMITS_MIN: u64 = 3;
 
 /// Multiple of the limit at which a single commit marks the disk as slow, because such a stall comes close to
 /// triggering an election.
-const STALL: u64 = 8;
+const STALL_FACTOR: u64 = 8;
 
 /// How low a node is on disk space. The variants are ordered by severity.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -58,8 +58,8 @@ pub struct DiskPace {
 impl DiskPace {
     /// Returns whether the disk is too slow for the cluster's Raft timers.
     pub fn is_slow(&self) -> bool {
-        let often = self.slow >= SLOW_MIN && self.slow * 100 >= self.last_minute;
-        let stalls = self.limit_ms > 0 && self.slowest_ms >= self.limit_ms * STALL;
+        let often = self.slow >= SLOW_COMMITS_MIN && self.slow * 100 >= self.last_minute;
+        let stalls = self.limit_ms > 0 && self.slowest_ms >= self.limit_ms * STALL_FACTOR;
         often || stalls
     }
 }

@@ -1,6 +1,6 @@
 //! Sets the record of the node with a given ID.
 
-use crate::command::change::{Change, Sender, both};
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Generation, NodeRecord, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ impl Change for PutNode {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.node_told(self.id))
+        describe_both(before, after, |state| state.describe_node(self.id))
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -39,8 +39,9 @@ impl State {
 
     /// Refuses a name that another node or observer has.
     pub(super) fn check_node_name(&self, id: Option<u64>, name: &str) -> Result<(), Reply> {
-        let is_taken = self.nodes.iter().any(|(other, of)| Some(*other) != id && of.name == name)
-            || self.observers.values().any(|of| of.name == name);
+        let is_taken =
+            self.nodes.iter().any(|(other, record)| Some(*other) != id && record.name == name)
+                || self.observers.values().any(|record| record.name == name);
         if is_taken {
             refuse!(Conflict, "there is a node {name} already");
         }

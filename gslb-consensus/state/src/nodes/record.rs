@@ -16,13 +16,14 @@ pub struct NodeRecord {
 
 impl State {
     /// Describes a node or observer for the audit trail. Returns "none" if it does not exist.
-    pub(crate) fn node_told(&self, id: u64) -> String {
+    pub(crate) fn describe_node(&self, id: u64) -> String {
         let node = self.nodes.get(&id);
-        let node =
-            node.map(|of| format!("node {id} {}, raft {}, api {}", of.name, of.raft, of.api));
+        let node = node.map(|record| {
+            format!("node {id} {}, raft {}, api {}", record.name, record.raft, record.api)
+        });
         let observer = || {
-            let of = self.observers.get(&id)?;
-            Some(format!("observer {id} {}, feed {}, api {}", of.name, of.feed, of.api))
+            let record = self.observers.get(&id)?;
+            Some(format!("observer {id} {}, feed {}, api {}", record.name, record.feed, record.api))
         };
         or_none(node.or_else(observer))
     }

@@ -1,6 +1,6 @@
 //! Switches autopilot on or off.
 
-use crate::command::change::{Change, Sender, both};
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Command, Generation, Reply, State};
 use gslb_model::limits::{DEAD_MS_MAX, DEAD_MS_MIN};
 use serde::{Deserialize, Serialize};
@@ -20,11 +20,11 @@ impl Change for SetAutopilot {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let told = |state: &State| {
+        let describe = |state: &State| {
             let switch = if state.desired_roles.autopilot_off { "off" } else { "on" };
             format!("autopilot {switch}, dead after {} s", state.desired_roles.dead_ms() / 1000)
         };
-        both(before, after, told)
+        describe_both(before, after, describe)
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {

@@ -1,7 +1,7 @@
 //! Sets a node's desired role in order to drain, demote, promote or replace it.
 
 use super::DesiredRole;
-use crate::command::change::{Change, Sender, both};
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Command, Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -31,7 +31,9 @@ impl Change for SetDesiredRole {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.desired_roles.role(self.id).in_words(state.generation))
+        describe_both(before, after, |state| {
+            state.desired_roles.role(self.id).describe(state.generation)
+        })
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -86,7 +88,7 @@ impl SetDesiredRole {
     /// Refuses a replacement node that does not exist, is the same node, or is itself drained or being replaced.
     fn check_replacement(&self, state: &State, by: u64) -> Result<(), Reply> {
         let role = state.desired_roles.role(by);
-        let why = if by == self.id {
+        let reason = if by == self.id {
             "a node cannot take its own place".to_owned()
         } else if !state.nodes.contains_key(&by) {
             format!("there is no node {by} to take its place: add it first")
@@ -97,6 +99,6 @@ impl SetDesiredRole {
         } else {
             return Ok(());
         };
-        refuse!(Invalid, why)
+        refuse!(Invalid, reason)
     }
 }

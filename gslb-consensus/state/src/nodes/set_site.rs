@@ -1,6 +1,6 @@
 //! A node reports its site.
 
-use crate::command::change::{Change, Sender, both, or_none};
+use crate::command::change::{Change, Sender, describe_both, or_none};
 use crate::{Generation, Reply, State};
 use gslb_model::limits::SITE_LEN_MAX;
 use serde::{Deserialize, Serialize};
@@ -19,9 +19,9 @@ impl Change for SetSite {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let told =
+        let describe =
             |state: &State| or_none(state.sites.get(&self.node).map(|site| format!("site {site}")));
-        both(before, after, told)
+        describe_both(before, after, describe)
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -40,7 +40,7 @@ impl Change for SetSite {
         // A quorum rule may count the sites that votes come from, so recompute health.
         let voted = state.health.votes.keys().cloned().collect();
         let touched = state.drop_unassigned(voted);
-        state.agree_on(&touched);
+        state.recompute_health(&touched);
         Ok(None)
     }
 }

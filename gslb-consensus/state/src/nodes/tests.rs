@@ -27,7 +27,7 @@ fn role(id: u64, change: impl Fn(&mut SetDesiredRole)) -> Command {
 }
 
 #[test]
-fn a_role_says_what_was_asked_last_and_nothing_if_that_is_the_default() {
+fn desired_role_keeps_last_request_unless_default() {
     let standby = DesiredRole { learner: true, ..DesiredRole::default() };
     let drained = DesiredRole { drained: true, ..DesiredRole::default() };
     let leaves = DesiredRole { replaced_by: Some(3), ..DesiredRole::default() };
@@ -50,12 +50,12 @@ fn a_role_says_what_was_asked_last_and_nothing_if_that_is_the_default() {
             vec![(2, stands_in)],
         ),
     ];
-    for (what, commands, wanted) in cases {
+    for (label, commands, wanted) in cases {
         let mut bench = cluster();
         for command in commands {
             bench.done(command);
         }
-        assert_eq!(bench.roles(), wanted, "{what}");
+        assert_eq!(bench.roles(), wanted, "{label}");
     }
 }
 
@@ -64,12 +64,12 @@ fn remove(id: u64) -> Command {
 }
 
 #[test]
-fn a_role_that_cannot_be_is_refused_with_the_reason() {
+fn invalid_role_is_refused_with_reason() {
     let replace = |id, by| role(id, move |s| s.replaced_by = Some(by));
     let mut bench = cluster();
     bench.done(role(2, |s| s.drained = Some(true)));
     bench.done(replace(3, 1));
-    for (command, code, why) in [
+    for (command, code, reason) in [
         (role(9, |s| s.learner = Some(true)), RefusalCode::NotFound, "there is no node 9"),
         (replace(1, 1), RefusalCode::Invalid, "its own place"),
         (replace(1, 9), RefusalCode::Invalid, "add it first"),
@@ -78,12 +78,12 @@ fn a_role_that_cannot_be_is_refused_with_the_reason() {
     ] {
         let (got, message) = bench.refused(command);
         assert_eq!(got, code);
-        assert!(message.contains(why), "{message}");
+        assert!(message.contains(reason), "{message}");
     }
 }
 
 #[test]
-fn autopilot_keeps_its_declared_patience() {
+fn autopilot_keeps_configured_dead_timeout() {
     let mut bench = cluster();
     let set =
         |on, dead_ms| Command::SetAutopilot(SetAutopilot { on, dead_ms, reason: String::new() });
@@ -111,7 +111,7 @@ fn the_bytes_of_the_commands_are_golden() {
 }
 
 #[test]
-fn a_snapshot_of_generation_2_holds_the_observers_and_its_last_bytes_are_golden() {
+fn generation_2_snapshot_stores_observers() {
     let mut bench = cluster();
     bench.state.generation = Generation::SECOND;
     bench.done(observer("e"));
@@ -123,7 +123,7 @@ fn a_snapshot_of_generation_2_holds_the_observers_and_its_last_bytes_are_golden(
 }
 
 #[test]
-fn a_snapshot_holds_the_node_roles_and_its_last_bytes_are_golden() {
+fn snapshot_stores_desired_roles() {
     let mut bench = cluster();
     bench.done(role(2, |s| s.learner = Some(true)));
     bench.done(Command::PassTime(PassTime {}));
@@ -140,15 +140,15 @@ fn observer(name: &str) -> Command {
 }
 
 #[test]
-fn an_observer_shares_the_numbers_and_names_of_the_nodes_and_has_no_role() {
+fn observer_shares_node_ids_and_has_no_role() {
     let mut bench = cluster();
     bench.done(observer("edge"));
     assert_eq!(bench.state.observers.keys().copied().collect::<Vec<_>>(), [4]);
     assert_eq!(bench.state.node_named("edge"), Some(4));
     assert_eq!(bench.refused(observer("n1")).0, RefusalCode::Conflict);
     assert_eq!(bench.refused(Command::AddNode(record("edge"))).0, RefusalCode::Conflict);
-    let (code, why) = bench.refused(role(4, |set| set.drained = Some(true)));
-    assert!(code == RefusalCode::Invalid && why.contains("is an observer"), "{why}");
+    let (code, reason) = bench.refused(role(4, |set| set.drained = Some(true)));
+    assert!(code == RefusalCode::Invalid && reason.contains("is an observer"), "{reason}");
     let by = bench.refused(role(1, |set| set.replaced_by = Some(4)));
     assert_eq!(by.0, RefusalCode::Invalid);
     // A removed observer's ID is never reused.
@@ -160,7 +160,7 @@ fn an_observer_shares_the_numbers_and_names_of_the_nodes_and_has_no_role() {
 }
 
 #[test]
-fn a_cluster_has_so_many_observers_and_no_more() {
+fn observer_limit_is_enforced() {
     let mut bench = cluster();
     for number in 0..OBSERVERS_MAX {
         bench.done(observer(&format!("edge-{number}")));

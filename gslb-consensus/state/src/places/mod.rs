@@ -13,22 +13,22 @@ mod use_places;
 pub use roll_out_places::RollOutPlaces;
 pub use use_places::UsePlaces;
 
-use crate::feed::PlaceFile;
+use crate::feed::GeoIpFileInfo;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PlaceData {
+pub struct GeoIpRollouts {
     /// The rollout that all nodes currently use for answers.
     pub active: Rollout,
     pub next: Option<Rollout>,
     /// The previously active files, kept for a rollback. `None` after a rollback or before the first rollout.
-    pub before: Option<Vec<PlaceFile>>,
+    pub before: Option<Vec<GeoIpFileInfo>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rollout {
     /// The database files. If empty, each node uses the files from its own configuration.
-    pub files: Vec<PlaceFile>,
+    pub files: Vec<GeoIpFileInfo>,
     pub by: String,
     pub reason: String,
     /// Time at which the rollout was requested or, once active, was activated, in ms of cluster time.
@@ -37,9 +37,9 @@ pub struct Rollout {
     pub index: u64,
 }
 
-impl PlaceData {
+impl GeoIpRollouts {
     /// Returns the file lists of the pending, the active and the previous rollout, in this order.
-    pub fn file_sets(&self) -> impl Iterator<Item = &[PlaceFile]> {
+    pub fn file_sets(&self) -> impl Iterator<Item = &[GeoIpFileInfo]> {
         let next = self.next.as_ref().map(|next| &next.files);
         let sets = [next, Some(&self.active.files), self.before.as_ref()];
         sets.into_iter().flatten().map(Vec::as_slice).filter(|files| !files.is_empty())
@@ -47,7 +47,7 @@ impl PlaceData {
 }
 
 /// Returns the file names as a human-readable list.
-pub fn names(files: &[PlaceFile]) -> String {
+pub fn names(files: &[GeoIpFileInfo]) -> String {
     if files.is_empty() {
         return "the files of each node".to_owned();
     }

@@ -1,8 +1,8 @@
 //! Starts the rollout of a GeoIP database, which becomes active once all nodes have loaded it.
 
-use super::{PlaceData, Rollout, names};
-use crate::command::change::{Change, Sender, both};
-use crate::feed::PlaceFile;
+use super::{GeoIpRollouts, Rollout, names};
+use crate::command::change::{Change, Sender, describe_both};
+use crate::feed::GeoIpFileInfo;
 use crate::{Command, Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RollOutPlaces {
     /// The database files. If empty, each node uses the files from its own configuration.
-    pub files: Vec<PlaceFile>,
+    pub files: Vec<GeoIpFileInfo>,
     pub reason: String,
 }
 
@@ -20,8 +20,8 @@ impl Change for RollOutPlaces {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| {
-            let PlaceData { active, next, .. } = &*state.places;
+        describe_both(before, after, |state| {
+            let GeoIpRollouts { active, next, .. } = &*state.places;
             names(&next.as_ref().unwrap_or(active).files)
         })
     }
@@ -55,10 +55,11 @@ mod tests {
     use crate::{RefusalCode, State};
 
     #[test]
-    fn files_count_once_the_nodes_have_loaded_them_and_can_be_taken_back() {
+    fn geoip_rollout_activates_after_load_and_rolls_back() {
         let mut bench = Bench::empty(Generation::NEWEST);
-        let file = |byte| PlaceFile { sha256: [byte; 32], bytes: 1, name: format!("{byte}.mmdb") };
-        let roll_out = |files: &[PlaceFile]| {
+        let file =
+            |byte| GeoIpFileInfo { sha256: [byte; 32], bytes: 1, name: format!("{byte}.mmdb") };
+        let roll_out = |files: &[GeoIpFileInfo]| {
             let reason = "new data".to_owned();
             Command::RollOutPlaces(RollOutPlaces { files: files.to_vec(), reason })
         };

@@ -2,29 +2,30 @@
 
 use crate::Reply;
 use gslb_model::record::rtype;
-use gslb_model::zone::{type_number, type_word};
+use gslb_model::zone::{type_mnemonic, type_number};
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone};
 use std::iter::successors;
 use std::sync::Arc;
 
 /// The types that the cluster generates itself: RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM, CDS and CDNSKEY.
-const OF_SIGNATURES: [u16; 7] = [46, 47, 48, 50, 51, 59, 60];
+const DNSSEC_TYPES: [u16; 7] = [46, 47, 48, 50, 51, 59, 60];
 
 /// Returns why dynamic records of this name and type conflict with the traffic file, or `None` if they can be served.
 pub(super) fn clash(config: &Config, zone: &Zone, name: &DnsName, rtype: u16) -> Option<String> {
-    let (word, here) = (type_word(rtype), || zone.records_of(name).map(|record| record.rtype));
+    let (type_name, here) =
+        (type_mnemonic(rtype), || zone.records_of(name).map(|record| record.rtype));
     if zone.is_secondary() {
         return Some(format!("{} is a secondary zone: change it at its primary", zone.name));
     }
     // QTYPEs and meta-types are not zone data (RFC 6895 3.1).
-    if OF_SIGNATURES.contains(&rtype) || matches!(rtype, 0 | 41 | 128..=255) {
-        return Some(format!("{word} records cannot be set"));
+    if DNSSEC_TYPES.contains(&rtype) || matches!(rtype, 0 | 41 | 128..=255) {
+        return Some(format!("{type_name} records cannot be set"));
     }
     if [rtype::SOA, rtype::DNAME].contains(&rtype) {
-        return Some(format!("{word} records belong into the traffic file"));
+        return Some(format!("{type_name} records belong into the traffic file"));
     }
     if here().any(|known| known == rtype) {
-        return Some(format!("the {word} records of {name} are in the traffic file"));
+        return Some(format!("the {type_name} records of {name} are in the traffic file"));
     }
     if here().any(|known| known == rtype::CNAME || rtype == rtype::CNAME) {
         return Some(format!(
@@ -33,13 +34,15 @@ pub(super) fn clash(config: &Config, zone: &Zone, name: &DnsName, rtype: u16) ->
     }
     let is_address = [rtype::A, rtype::AAAA, rtype::CNAME].contains(&rtype);
     if let Some(steered) = config.names.get(name) {
-        if is_address || steered.records.contains_key(&word) {
+        if is_address || steered.records.contains_key(&type_name) {
             return Some(format!(
                 "{name} is a steered name: the traffic file says what it answers"
             ));
         }
         let pool = config.pools.get(&steered.pool);
-        if pool.is_some_and(|of| of.families(None).alias && !config.resolves_aliases(name, of)) {
+        if pool
+            .is_some_and(|pool| pool.families(None).alias && !config.resolves_aliases(name, pool))
+        {
             return Some(format!("{name} is answered with a CNAME, which stands alone"));
         }
     }
@@ -55,20 +58,24 @@ pub(super) fn check_removal(
     rtype: Option<u16>,
     data: Option<&[u8]>,
 ) -> Result<(), Reply> {
-    let is_meant = |of: u16| rtype.is_none_or(|rtype| rtype == of);
-    if steered_types(config, name).into_iter().any(is_meant) {
+    let matches_type = |candidate: u16| rtype.is_none_or(|rtype| rtype == candidate);
+    if steered_types(config, name).into_iter().any(matches_type) {
         refuse!(Conflict, "{name} is a steered name: the traffic file says what it answers");
     }
     // Requests to delete the SOA record, the whole apex NS RRset or the last apex NS record are silently ignored (RFC
     // 2136 3.4.2.3, 3.4.2.4).
     let is_all = || data.is_none() || zone.rrset(name, rtype::NS).count() == 1;
-    let stays = |of: u16| *name == zone.name && (of == rtype::SOA || of == rtype::NS && is_all());
-    let would_go = |of: &RecordRef<'_>| {
-        is_meant(of.rtype) && data.is_none_or(|data| data == of.rdata) && !stays(of.rtype)
+    let stays = |candidate: u16| {
+        *name == zone.name && (candidate == rtype::SOA || candidate == rtype::NS && is_all())
+    };
+    let would_go = |record: &RecordRef<'_>| {
+        matches_type(record.rtype)
+            && data.is_none_or(|data| data == record.rdata)
+            && !stays(record.rtype)
     };
     if let Some(record) = zone.records_of(name).find(would_go) {
-        let word = type_word(record.rtype);
-        refuse!(Conflict, "the {word} records of {name} are in the traffic file");
+        let type_name = type_mnemonic(record.rtype);
+        refuse!(Conflict, "the {type_name} records of {name} are in the traffic file");
     }
     Ok(())
 }
@@ -80,12 +87,12 @@ pub(super) fn steered_types(config: &Config, name: &DnsName) -> Vec<u16> {
     let has = config.families_of(name, pool);
     let all = [(has.v4, rtype::A), (has.v6, rtype::AAAA), (has.alias, rtype::CNAME)];
     let given = all.into_iter().filter_map(|(has, rtype)| has.then_some(rtype));
-    given.chain(steered.records.keys().filter_map(|word| type_number(word))).collect()
+    given.chain(steered.records.keys().filter_map(|type_name| type_number(type_name))).collect()
 }
 
 /// Returns the conflict, if any, with a zone, delegation, DNAME or steered wildcard at or above `name`.
 fn clash_above(config: &Config, zone: &Zone, name: &DnsName, rtype: u16) -> Option<String> {
-    if let Some(other) = config.zone_of(name).filter(|of| of.name != zone.name) {
+    if let Some(other) = config.zone_of(name).filter(|parent| parent.name != zone.name) {
         return Some(format!("{name} is in the zone {}", other.name));
     }
     let is_glue = [rtype::A, rtype::AAAA].contains(&rtype);
@@ -97,22 +104,23 @@ fn clash_above(config: &Config, zone: &Zone, name: &DnsName, rtype: u16) -> Opti
             return Some(format!("{above} is delegated"));
         }
         if above != *name && has(&above, rtype::DNAME) {
-            let why = "has a DNAME record: nothing stands below it (RFC 6672 2.4)";
-            return Some(format!("{above} {why}"));
+            let reason = "has a DNAME record: nothing stands below it (RFC 6672 2.4)";
+            return Some(format!("{above} {reason}"));
         }
     }
     let wildcard = steered_wildcard(config, zone, name)?;
     let (steered, below) = (&wildcard.name, name.depth().saturating_sub(wildcard.name.depth()));
     if !begins_with_underscore(name) {
-        let what = "only names that begin with an underscore can be added there";
-        return Some(format!("{name} is answered by the steered name {steered}: {what}"));
+        let hint = "only names that begin with an underscore can be added there";
+        return Some(format!("{name} is answered by the steered name {steered}: {hint}"));
     }
-    (below > BELOW_MAX).then(|| format!("{name} lies too far below the steered name {steered}"))
+    (below > WILDCARD_DEPTH_MAX)
+        .then(|| format!("{name} lies too far below the steered name {steered}"))
 }
 
 /// Maximum number of labels between a steered wildcard and a dynamic name below it. Each intermediate name needs a copy
 /// of the wildcard.
-const BELOW_MAX: usize = 4;
+const WILDCARD_DEPTH_MAX: usize = 4;
 
 /// Returns the conflict, if any, that delegating `name` would cause, such as hiding a name of the traffic file.
 fn clash_below(config: &Config, zone: &Zone, name: &DnsName) -> Option<String> {

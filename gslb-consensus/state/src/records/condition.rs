@@ -4,7 +4,7 @@ use super::UpdateRcode;
 use super::clash::{clash, steered_types};
 use crate::{Reply, State};
 use gslb_model::record::rtype;
-use gslb_model::zone::type_word;
+use gslb_model::zone::type_mnemonic;
 use gslb_model::{DnsName, RecordRef, Zone};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -28,28 +28,28 @@ impl Condition {
     /// Returns a refusal whose message starts with the RCODE name from RFC 2136 2.2 if the prerequisite is not met.
     pub(super) fn check(&self, state: &State, zone: &Zone, with_hidden: bool) -> Result<(), Reply> {
         let Self { name, rtype, data, exist } = self;
-        let is_meant = |of: u16| rtype.is_none_or(|rtype| rtype == of);
-        let counts = |of: &RecordRef<'_>| {
-            with_hidden || clash(&state.config, zone, name, of.rtype).is_none()
+        let matches_type = |candidate: u16| rtype.is_none_or(|rtype| rtype == candidate);
+        let counts = |record: &RecordRef<'_>| {
+            with_hidden || clash(&state.config, zone, name, record.rtype).is_none()
         };
-        let own = state.single_records.get(&(zone.name.clone(), name.clone()));
+        let own = state.dynamic_records.get(&(zone.name.clone(), name.clone()));
         let own = own.iter().flat_map(|records| records.iter());
-        let own = own.filter(|of| is_meant(of.rtype)).filter(counts);
-        let mut all = zone.records_of(name).filter(|of| is_meant(of.rtype)).chain(own);
+        let own = own.filter(|record| matches_type(record.rtype)).filter(counts);
+        let mut all = zone.records_of(name).filter(|record| matches_type(record.rtype)).chain(own);
         // Clients see the served SOA serial, not the serial in the file.
         let soa = state.serials.get(&zone.name).and_then(|now| zone.soa_rdata_with_serial(*now));
-        let served = |of: RecordRef<'_>| match &soa {
-            Some(soa) if of.rtype == rtype::SOA => soa.clone(),
-            _ => of.rdata.to_vec(),
+        let served = |record: RecordRef<'_>| match &soa {
+            Some(soa) if record.rtype == rtype::SOA => soa.clone(),
+            _ => record.rdata.to_vec(),
         };
         // Steered records exist, but their RDATA differs per client, so it cannot be compared.
-        let is_steered = steered_types(&state.config, name).into_iter().any(is_meant);
+        let is_steered = steered_types(&state.config, name).into_iter().any(matches_type);
         let holds = match data {
             Some(data) => all.map(served).collect::<BTreeSet<_>>() == *data,
             None => is_steered || all.next().is_some(),
         };
-        let what = match rtype {
-            Some(rtype) => format!("{} records", type_word(*rtype)),
+        let subject = match rtype {
+            Some(rtype) => format!("{} records", type_mnemonic(*rtype)),
             None => "records".to_owned(),
         };
         let (rcode, has) = match (exist, holds, rtype) {
@@ -60,6 +60,6 @@ impl Condition {
             (false, _, Some(_)) => (UpdateRcode::YxRrset, "has"),
             (false, _, None) => (UpdateRcode::YxDomain, "has"),
         };
-        Err(rcode.refusal(format!("{name} {has} {what}")))
+        Err(rcode.refusal(format!("{name} {has} {subject}")))
     }
 }

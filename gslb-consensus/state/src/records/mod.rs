@@ -22,8 +22,8 @@ mod update_records;
 mod reference_tests;
 
 pub use condition::Condition;
-pub use served::SingleRecord;
-pub use served_zone::{Beside, ServedZone};
-pub use single_records::SingleRecords;
+pub use served::DynamicRecordRef;
+pub use served_zone::{ServedZone, ZoneAdditions};
+pub use single_records::DynamicRecords;
 pub use update_rcode::UpdateRcode;
 pub use update_records::{Edit, UpdateRecords};

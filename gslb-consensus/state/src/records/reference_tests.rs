@@ -11,7 +11,7 @@ use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
 use gslb_model::limits::{BELOW_WILDCARD_MAX, RECORD_SET_BYTES_MAX, RECORD_TTL_MAX};
 use gslb_model::record::rtype::CNAME;
-use gslb_model::zone::{Records, RecordsBuilder, type_word};
+use gslb_model::zone::{Records, RecordsBuilder, type_mnemonic};
 use gslb_model::{DnsName, RecordRef, Zone};
 use proptest::collection::vec;
 use proptest::option;
@@ -34,7 +34,7 @@ fn name(text: &str) -> DnsName {
 }
 
 fn stored(state: &State, zone: &Zone, name: &DnsName) -> Arc<Records> {
-    state.single_records.get(&(zone.name.clone(), name.clone())).cloned().unwrap_or_default()
+    state.dynamic_records.get(&(zone.name.clone(), name.clone())).cloned().unwrap_or_default()
 }
 
 fn store<'r>(
@@ -46,7 +46,7 @@ fn store<'r>(
     let mut builder = RecordsBuilder::default();
     records.into_iter().for_each(|record| builder.push(record).unwrap());
     let (key, records) = ((zone.name.clone(), name.clone()), builder.finish());
-    let all = Arc::make_mut(&mut state.single_records);
+    let all = Arc::make_mut(&mut state.dynamic_records);
     if records.is_empty() {
         all.remove(&key);
     } else {
@@ -73,7 +73,7 @@ fn reference_add(
     }
     let wildcard = steered_wildcard(&state.config, zone, &name);
     if let Some(encloser) = wildcard.and_then(|wildcard| wildcard.name.parent())
-        && state.single_records.at_and_below(&zone.name, &encloser).count() >= BELOW_WILDCARD_MAX
+        && state.dynamic_records.at_and_below(&zone.name, &encloser).count() >= BELOW_WILDCARD_MAX
     {
         refuse!(Limit, "*.{encloser} has {BELOW_WILDCARD_MAX} single records below it already");
     }
@@ -93,7 +93,7 @@ fn reference_add(
     rrset.push(record);
     let bytes: usize = rrset.iter().map(|member| RECORD_HEAD + member.rdata.len()).sum();
     if bytes > RECORD_SET_BYTES_MAX {
-        let word = type_word(rtype);
+        let word = type_mnemonic(rtype);
         refuse!(Limit, "{name} has more than {RECORD_SET_BYTES_MAX} bytes of {word} records");
     }
     let rrset = rrset.into_iter().map(|member| RecordRef { ttl: record.ttl, ..member });
@@ -128,13 +128,13 @@ fn reference_edit(
 }
 
 fn reference_update(before: &State, update: &UpdateRecords) -> Result<State, Reply> {
-    let (mut state, zone) = (before.clone(), before.config.zones.get(&update.zone).unwrap());
+    let (mut state, zone) = (before.clone(), &before.config.zones[&update.zone]);
     for condition in &update.conditions {
-        condition.check(before, zone, !update.is_dynamic)?;
+        condition.check(before, zone, !update.is_dns_update)?;
     }
     let (mut cached_s, mut is_changed) = (0, false);
     for edit in &update.edits {
-        reference_edit(&mut state, zone, edit, update.is_dynamic)?;
+        reference_edit(&mut state, zone, edit, update.is_dns_update)?;
     }
     for name in update.edits.iter().map(Edit::name) {
         let previous = stored(before, zone, name);
@@ -179,7 +179,13 @@ fn compare_with_reference(
 }
 
 fn update_of(conditions: Vec<Condition>, edits: Vec<Edit>, is_dynamic: bool) -> UpdateRecords {
-    UpdateRecords { zone: name("a.example."), conditions, edits, is_dynamic, reason: String::new() }
+    UpdateRecords {
+        zone: name("a.example."),
+        conditions,
+        edits,
+        is_dns_update: is_dynamic,
+        reason: String::new(),
+    }
 }
 
 /// Generates mostly names without declared records, because one refused edit discards the whole update.
@@ -230,7 +236,7 @@ fn updates_give_the_same_state_or_refusal_as_the_reference() {
 #[test]
 fn the_limit_below_a_wildcard_refuses_the_same_edit_as_the_reference() {
     let mut start = Bench::new(Generation::NEWEST, 1, FILE).state;
-    let zone = Arc::clone(start.config.zones.get(&name("a.example.")).unwrap());
+    let zone = Arc::clone(&start.config.zones[&name("a.example.")]);
     let below = (1..BELOW_WILDCARD_MAX).map(|number| name(&format!("_{number:05}.w.a.example.")));
     // These two sort right before and after the names that count.
     for owner in below.chain(["v.a.example.", "w0.a.example."].map(name)) {

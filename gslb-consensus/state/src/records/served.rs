@@ -1,7 +1,7 @@
 //! Merges dynamic records into the configuration that the nodes serve.
 
 use super::clash::clash;
-use super::served_zone::{Beside, ServedZone};
+use super::served_zone::{ServedZone, ZoneAdditions};
 use crate::State;
 use gslb_model::zone::{Records, RecordsBuilder};
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone};
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 /// A dynamic record with its zone and status.
 #[derive(Clone, Debug)]
-pub struct SingleRecord<'s> {
+pub struct DynamicRecordRef<'s> {
     pub zone: &'s DnsName,
     pub record: RecordRef<'s>,
     /// The reason why the record is not served. `None` if it is served.
@@ -18,15 +18,15 @@ pub struct SingleRecord<'s> {
 
 impl State {
     /// Returns all dynamic records.
-    pub fn single_records(&self) -> impl Iterator<Item = SingleRecord<'_>> {
-        self.single_records.iter().flat_map(move |((apex, name), records)| {
+    pub fn dynamic_records(&self) -> impl Iterator<Item = DynamicRecordRef<'_>> {
+        self.dynamic_records.iter().flat_map(move |((apex, name), records)| {
             let zone = self.config.zones.get(apex);
             records.iter().map(move |record| {
                 let hidden = match zone {
                     Some(zone) => clash(&self.config, zone, name, record.rtype),
                     None => Some(format!("the traffic file has no zone {apex}")),
                 };
-                SingleRecord { zone: apex, record, hidden }
+                DynamicRecordRef { zone: apex, record, hidden }
             })
         })
     }
@@ -35,20 +35,20 @@ impl State {
     /// wildcards that they require.
     pub fn served_config(&self) -> Arc<Config> {
         let whole = self.with_secondary_zones();
-        if self.single_records.is_empty() {
+        if self.dynamic_records.is_empty() {
             return whole;
         }
         let mut served = Arc::unwrap_or_clone(whole);
         for (apex, zone) in &self.config.zones {
-            let of = self.served_zone(zone);
-            let Beside { mut records, between } = of.beside();
+            let served_zone = self.served_zone(zone);
+            let ZoneAdditions { mut records, wildcard_copies: between } = served_zone.additions();
             for (name, wildcard) in &between {
-                records.extend(of.records_of(name));
+                records.extend(served_zone.records_of(name));
                 let steered = SteeredName { name: name.clone(), ..(***wildcard).clone() };
                 served.names.insert(name.clone(), Arc::new(steered));
             }
             if !records.is_empty() {
-                let zone = Zone { name: apex.clone(), records: with(zone, records) };
+                let zone = Zone { name: apex.clone(), records: merge_records(zone, records) };
                 served.zones.insert(apex.clone(), Arc::new(zone));
             }
         }
@@ -60,15 +60,15 @@ impl State {
         if self.secondary_zones.contains_key(&zone.name) {
             return zone.records.clone();
         }
-        with(zone, self.served_zone(zone).beside().records)
+        merge_records(zone, self.served_zone(zone).additions().records)
     }
 
     fn served_zone<'s>(&'s self, zone: &'s Zone) -> ServedZone<'s> {
-        ServedZone { config: &self.config, zone, single: &self.single_records }
+        ServedZone { config: &self.config, zone, dynamic: &self.dynamic_records }
     }
 }
 
-fn with(zone: &Zone, records: Vec<RecordRef<'_>>) -> Records {
+fn merge_records(zone: &Zone, records: Vec<RecordRef<'_>>) -> Records {
     let mut builder = RecordsBuilder::default();
     // This cannot fail: the records were packed before, and their number is limited so that they fit in one zone.
     let pushed = records.into_iter().try_for_each(|record| builder.push(record));
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn names_below_a_steered_wildcard_leave_it_its_clients() {
+    fn dynamic_name_below_wildcard_keeps_steering() {
         let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
         let before = served(&bench.state);
         let name = "_acme-challenge.shop.w.a.example.";
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_file_counts_and_what_was_set_is_served_again_without_it() {
+    fn traffic_file_hides_dynamic_records_temporarily() {
         let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
         bench.done(update(vec![add("new.a.example.", "A", "192.0.2.7")]));
         let (alone, _) = served(&bench.state);
@@ -130,7 +130,8 @@ mod tests {
         bench.put(&FILE.replace("host1 60 A", "new 60 A 192.0.2.9\nhost1 60 A"));
         let (both, _) = served(&bench.state);
         assert!(both.contains("192.0.2.9") && !both.contains("192.0.2.7"), "{both}");
-        let hidden: Vec<_> = bench.state.single_records().filter_map(|of| of.hidden).collect();
+        let hidden: Vec<_> =
+            bench.state.dynamic_records().filter_map(|dynamic| dynamic.hidden).collect();
         assert_eq!(hidden, ["the A records of new.a.example. are in the traffic file"]);
         let zone = &bench.state.config.zones[&"a.example.".parse().unwrap()];
         assert!(bench.state.records_of_zone(zone).iter().count() == zone.records.len());

@@ -1,7 +1,7 @@
 //! Per-name lookups in a zone merged with its dynamic records. Functions here do not scan the whole zone unless
 //! documented.
 
-use super::SingleRecords;
+use super::DynamicRecords;
 use super::clash::{clash, steered_wildcard};
 use gslb_model::zone::Records;
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone};
@@ -13,39 +13,41 @@ use std::sync::Arc;
 pub struct ServedZone<'s> {
     pub config: &'s Config,
     pub zone: &'s Zone,
-    pub single: &'s SingleRecords,
+    pub dynamic: &'s DynamicRecords,
 }
 
 /// The records and names that a zone serves in addition to the traffic file.
 #[derive(Debug, Default)]
-pub struct Beside<'s> {
+pub struct ZoneAdditions<'s> {
     /// The dynamic records that are served, in canonical order.
     pub records: Vec<RecordRef<'s>>,
     /// The names that are [copies of a steered wildcard](ServedZone::answered_as), each with that wildcard.
-    pub between: BTreeMap<DnsName, &'s Arc<SteeredName>>,
+    pub wildcard_copies: BTreeMap<DnsName, &'s Arc<SteeredName>>,
 }
 
 impl<'s> ServedZone<'s> {
     /// Collects the zone's additions by scanning all its dynamic records.
-    pub fn beside(self) -> Beside<'s> {
-        let mut beside = Beside::default();
+    pub fn additions(self) -> ZoneAdditions<'s> {
+        let mut additions = ZoneAdditions::default();
         let mut previous: Option<&DnsName> = None;
-        for (name, own) in self.single.at_and_below(&self.zone.name, &self.zone.name) {
+        for (name, own) in self.dynamic.at_and_below(&self.zone.name, &self.zone.name) {
             let records = self.served(name, own);
             if records.is_empty() {
                 continue;
             }
-            beside.records.extend(records);
+            additions.records.extend(records);
             let previous = previous.replace(name);
             let Some(wildcard) = steered_wildcard(self.config, self.zone, name) else { continue };
             // In canonical order, a name at or above the previous one has records or is a copy already.
             let is_new = |above: &DnsName| previous.is_none_or(|previous| !previous.is_in(above));
             let above = successors(name.parent(), DnsName::parent);
-            let above = above.take_while(|of| of.depth() >= wildcard.name.depth() && is_new(of));
+            let above = above.take_while(|ancestor| {
+                ancestor.depth() >= wildcard.name.depth() && is_new(ancestor)
+            });
             let copies = above.flat_map(|name| [name.wildcard_below(), Some(name)]).flatten();
-            beside.between.extend(copies.map(|name| (name, wildcard)));
+            additions.wildcard_copies.extend(copies.map(|name| (name, wildcard)));
         }
-        beside
+        additions
     }
 
     /// Returns the static (not steered) records of a name.
@@ -53,8 +55,8 @@ impl<'s> ServedZone<'s> {
     where
         's: 'n,
     {
-        let of = self.answered_as(name).map_or(name, |wildcard| &wildcard.name);
-        let records = self.zone.records_of(of).chain(self.single_of(of));
+        let source = self.answered_as(name).map_or(name, |wildcard| &wildcard.name);
+        let records = self.zone.records_of(source).chain(self.dynamic_records_of(source));
         records.map(|record| RecordRef { owner: name.wire(), ..record }).collect()
     }
 
@@ -67,43 +69,44 @@ impl<'s> ServedZone<'s> {
         let between = |name: &DnsName| {
             // A name with its own records stopped matching the wildcard when those records were set.
             let wildcard = steered_wildcard(self.config, self.zone, name)?;
-            (self.first_single(name)? != name).then_some(wildcard)
+            (self.first_dynamic(name)? != name).then_some(wildcard)
         };
         between(name).or_else(|| between(&name.parent().filter(|_| name.is_wildcard())?))
     }
 
     /// Returns any name at or below `name` that has records, is steered or is the apex of a zone.
     pub fn one_at_or_below(self, name: &DnsName) -> Option<DnsName> {
-        let single = || self.first_single(name).cloned();
+        let dynamic = || self.first_dynamic(name).cloned();
         let copy = || self.answered_as(name).map(|_| name.clone());
-        self.declared(name).next().or_else(single).or_else(copy)
+        self.declared(name).next().or_else(dynamic).or_else(copy)
     }
 
     /// Returns all names at or below `name` that have records (even hidden ones), are steered or are a zone apex. Names
     /// may repeat, and wildcard copies are omitted.
     pub fn all_at_and_below(self, name: &DnsName) -> impl Iterator<Item = DnsName> {
-        let single = self.single.at_and_below(&self.zone.name, name);
-        self.declared(name).chain(single.map(|(name, _)| name.clone()))
+        let dynamic = self.dynamic.at_and_below(&self.zone.name, name);
+        self.declared(name).chain(dynamic.map(|(name, _)| name.clone()))
     }
 
     fn declared(self, name: &DnsName) -> impl Iterator<Item = DnsName> {
-        let records = self.zone.records.from_owner(name).take_while(move |of| of.is_in(name));
+        let records =
+            self.zone.records.from_owner(name).take_while(move |record| record.is_in(name));
         let steered = self.config.names.range(name..).map(|(name, _)| name);
         let zones = self.config.zones.range(name..).map(|(name, _)| name);
-        let is_in = move |of: &&DnsName| of.is_in(name);
+        let is_in = move |candidate: &&DnsName| candidate.is_in(name);
         let others = steered.take_while(is_in).chain(zones.take_while(is_in));
         records.map(|record| record.owner_name()).chain(others.cloned())
     }
 
     /// Returns the first name at or below `name` that has served dynamic records.
-    fn first_single(self, name: &DnsName) -> Option<&'s DnsName> {
-        let mut names = self.single.at_and_below(&self.zone.name, name);
+    fn first_dynamic(self, name: &DnsName) -> Option<&'s DnsName> {
+        let mut names = self.dynamic.at_and_below(&self.zone.name, name);
         names.find(|(name, own)| !self.served(name, own).is_empty()).map(|(name, _)| name)
     }
 
     /// Returns the served dynamic records of a name.
-    fn single_of(self, name: &DnsName) -> Vec<RecordRef<'s>> {
-        let own = self.single.get(&(self.zone.name.clone(), name.clone()));
+    fn dynamic_records_of(self, name: &DnsName) -> Vec<RecordRef<'s>> {
+        let own = self.dynamic.get(&(self.zone.name.clone(), name.clone()));
         own.map(|own| self.served(name, own)).unwrap_or_default()
     }
 
@@ -131,19 +134,20 @@ mod tests {
     use crate::records::update_records::tests::{FILE, add, update};
 
     #[test]
-    fn the_copies_of_a_whole_zone_are_those_that_are_found_name_by_name() {
+    fn zone_scan_and_lookup_find_same_wildcard_copies() {
         let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
         let owners = ["_a.b.c", "_d.b.c", "_e.c", "_f", "_g._f", "_h.i._f", "_j.*._f", "_k"];
         let owners = owners.map(|owner| format!("{owner}.w.a.example."));
         bench.done(update(owners.iter().map(|owner| add(owner, "TXT", "x")).collect()));
         let config = &bench.state.config;
         let zone = config.zones.values().next().unwrap();
-        let served = ServedZone { config, zone, single: &bench.state.single_records };
+        let served = ServedZone { config, zone, dynamic: &bench.state.dynamic_records };
         let lines = owners.iter().flat_map(|owner| successors(owner.parse().ok(), DnsName::parent));
         let names = lines.flat_map(|name| [name.wildcard_below(), Some(name)]).flatten();
-        let copies = names.filter_map(|name| served.answered_as(&name).map(|of| (name, of)));
+        let copies =
+            names.filter_map(|name| served.answered_as(&name).map(|wildcard| (name, wildcard)));
         let expected: BTreeMap<_, _> = copies.collect();
         assert_eq!(expected.len(), 8, "c, b.c, i._f and *._f, each with its wildcard");
-        assert_eq!(served.beside().between, expected);
+        assert_eq!(served.additions().wildcard_copies, expected);
     }
 }

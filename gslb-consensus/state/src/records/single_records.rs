@@ -13,13 +13,13 @@ type Key = (DnsName, DnsName);
 
 /// All dynamic records. Neither an update nor a clone visits every record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct SingleRecords {
+pub struct DynamicRecords {
     by_name: SharedMap<Key, Arc<Records>>,
     records: usize,
     bytes: usize,
 }
 
-impl SingleRecords {
+impl DynamicRecords {
     pub fn record_count(&self) -> usize {
         self.records
     }
@@ -68,7 +68,7 @@ impl SingleRecords {
     }
 }
 
-impl Deref for SingleRecords {
+impl Deref for DynamicRecords {
     type Target = SharedMap<Key, Arc<Records>>;
 
     fn deref(&self) -> &Self::Target {
@@ -76,13 +76,13 @@ impl Deref for SingleRecords {
     }
 }
 
-impl Serialize for SingleRecords {
+impl Serialize for DynamicRecords {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.by_name.serialize(serializer)
     }
 }
 
-impl<'de> Deserialize<'de> for SingleRecords {
+impl<'de> Deserialize<'de> for DynamicRecords {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut all = Self::default();
         for (key, records) in BTreeMap::<Key, Arc<Records>>::deserialize(deserializer)? {

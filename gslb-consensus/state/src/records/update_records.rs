@@ -3,15 +3,15 @@
 use super::clash::{check_removal, clash, steered_wildcard};
 use super::edited_name::EditedName;
 use super::{Condition, UpdateRcode};
-use crate::command::change::{Change, Scope, Sender, both, or_none};
+use crate::command::change::{Change, Scope, Sender, describe_both, or_none};
 use crate::config::ChangedObject;
 use crate::{Command, Generation, Reply, State};
 use gslb_model::limits::{
-    BELOW_WILDCARD_MAX, RECORD_EDITS_MAX, RECORD_SET_BYTES_MAX, RECORD_TTL_MAX, SINGLE_BYTES_MAX,
-    SINGLE_NAMES_MAX,
+    BELOW_WILDCARD_MAX, DYNAMIC_BYTES_MAX, DYNAMIC_NAMES_MAX, RECORD_EDITS_MAX,
+    RECORD_SET_BYTES_MAX, RECORD_TTL_MAX,
 };
 use gslb_model::record::rtype;
-use gslb_model::zone::{Records, fault_of_digest, type_word, write};
+use gslb_model::zone::{Records, digest_error, type_mnemonic, write};
 use gslb_model::{DnsName, RecordRef, Zone};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +25,7 @@ pub struct UpdateRecords {
     pub edits: Vec<Edit>,
     /// Whether this is an RFC 2136 DNS update. If so, only served records count, and additions that conflict with a
     /// CNAME are ignored (3.4.2.2).
-    pub is_dynamic: bool,
+    pub is_dns_update: bool,
     pub reason: String,
 }
 
@@ -61,7 +61,7 @@ impl Edit {
 }
 
 /// Maximum number of RRsets listed in a summary.
-const TOLD: usize = 3;
+const SUMMARY_RRSETS_MAX: usize = 3;
 
 impl Change for UpdateRecords {
     fn summary(&self, _: Generation) -> String {
@@ -69,22 +69,25 @@ impl Change for UpdateRecords {
             return format!("check the prerequisites of an update of {}", self.zone);
         }
         let adds = self.edits.iter().any(|edit| matches!(edit, Edit::Add { .. }));
-        let told = |edit: &Edit| match edit.rtype() {
-            Some(rtype) => format!("{} {}", edit.name(), type_word(rtype)),
+        let describe = |edit: &Edit| match edit.rtype() {
+            Some(rtype) => format!("{} {}", edit.name(), type_mnemonic(rtype)),
             None => edit.name().to_string(),
         };
-        let sets: BTreeSet<String> = self.edits.iter().map(told).collect();
-        let first: Vec<&str> = sets.iter().take(TOLD).map(String::as_str).collect();
-        let more = if sets.len() > TOLD { ", ..." } else { "" };
+        let sets: BTreeSet<String> = self.edits.iter().map(describe).collect();
+        let first: Vec<&str> = sets.iter().take(SUMMARY_RRSETS_MAX).map(String::as_str).collect();
+        let more = if sets.len() > SUMMARY_RRSETS_MAX { ", ..." } else { "" };
         format!("{} {}{more}", if adds { "set" } else { "remove" }, first.join(", "))
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| {
+        describe_both(before, after, |state| {
             let mut text = String::new();
             for name in self.names() {
-                let records = state.single_records.get(&(self.zone.clone(), name.clone()));
-                records.iter().flat_map(|of| of.iter()).for_each(|of| write::line(of, &mut text));
+                let records = state.dynamic_records.get(&(self.zone.clone(), name.clone()));
+                records
+                    .iter()
+                    .flat_map(|packed| packed.iter())
+                    .for_each(|record| write::line(record, &mut text));
             }
             or_none((!text.is_empty()).then(|| text.trim_end().replace('\n', "; ")))
         })
@@ -99,21 +102,25 @@ impl Change for UpdateRecords {
         }
         let mut checked = BTreeSet::new();
         for condition in self.conditions.iter().filter(|condition| checked.insert(*condition)) {
-            condition.check(state, &zone, !self.is_dynamic)?;
+            condition.check(state, &zone, !self.is_dns_update)?;
         }
         let before = self.records_in(state);
-        let known = |name| state.single_records.get(&(self.zone.clone(), name));
+        let known = |name| state.dynamic_records.get(&(self.zone.clone(), name));
         let known = self.names().into_iter().cloned().filter_map(known);
-        let kept_s = known.flat_map(|of| of.iter().map(|record| record.ttl)).max().unwrap_or(0);
+        let old_ttl_s =
+            known.flat_map(|packed| packed.iter().map(|record| record.ttl)).max().unwrap_or(0);
         self.apply_edits(state, &zone)?;
-        if state.single_records.len() > SINGLE_NAMES_MAX {
-            refuse!(Limit, "records can be set one by one for at most {SINGLE_NAMES_MAX} names");
+        if state.dynamic_records.len() > DYNAMIC_NAMES_MAX {
+            refuse!(Limit, "records can be set one by one for at most {DYNAMIC_NAMES_MAX} names");
         }
-        if state.single_records.bytes() > SINGLE_BYTES_MAX {
-            refuse!(Limit, "records that are set one by one take at most {SINGLE_BYTES_MAX} bytes");
+        if state.dynamic_records.bytes() > DYNAMIC_BYTES_MAX {
+            refuse!(
+                Limit,
+                "records that are set one by one take at most {DYNAMIC_BYTES_MAX} bytes"
+            );
         }
         if self.records_in(state) != before {
-            state.note_cached(&self.zone, kept_s);
+            state.note_cached(&self.zone, old_ttl_s);
             let previous = state.serials.get(&self.zone).copied().unwrap_or_default();
             // The serial must never be zero (RFC 2136 7.11).
             let serial = previous.wrapping_add(1).max(1);
@@ -134,7 +141,7 @@ impl UpdateRecords {
         for edit in &self.edits {
             let name = edit.name();
             let own = edited.entry(name).or_insert_with(|| {
-                let known = state.single_records.get(&(zone.name.clone(), name.clone()));
+                let known = state.dynamic_records.get(&(zone.name.clone(), name.clone()));
                 known.map(|records| EditedName::unpack(records)).unwrap_or_default()
             });
             let was_empty = own.is_empty();
@@ -142,23 +149,23 @@ impl UpdateRecords {
                 Edit::Add { rtype, ttl, data, .. } => {
                     let (owner, rtype, ttl) = (name.wire(), *rtype, *ttl);
                     let record = RecordRef { owner, rtype, ttl, rdata: data };
-                    state.add_record(zone, name, record, self.is_dynamic, own)?;
+                    state.add_record(zone, name, record, self.is_dns_update, own)?;
                 }
                 Edit::Remove { rtype, data, .. } => {
                     let is_removed = own.remove(*rtype, data.as_deref());
                     // Operators may remove dynamic records that the traffic file hides. A DNS update is refused
                     // instead, because its client would assume that the RRset is gone.
-                    if self.is_dynamic || !is_removed {
+                    if self.is_dns_update || !is_removed {
                         check_removal(&state.config, zone, name, *rtype, data.as_deref())?;
                     }
                 }
             }
             // Store the name now, because the limit below a wildcard counts the names that exist at each edit.
             if own.is_empty() != was_empty {
-                state.put_single_records(zone, name, own)?;
+                state.put_dynamic_records(zone, name, own)?;
             }
         }
-        edited.iter().try_for_each(|(name, own)| state.put_single_records(zone, name, own))
+        edited.iter().try_for_each(|(name, own)| state.put_dynamic_records(zone, name, own))
     }
 
     /// Returns the distinct names that the update edits.
@@ -168,8 +175,8 @@ impl UpdateRecords {
 
     /// Returns the dynamic records of each edited name.
     fn records_in(&self, state: &State) -> Vec<Option<Arc<Records>>> {
-        let of = |name: &DnsName| state.single_records.get(&(self.zone.clone(), name.clone()));
-        self.names().into_iter().map(|name| of(name).cloned()).collect()
+        let lookup = |name: &DnsName| state.dynamic_records.get(&(self.zone.clone(), name.clone()));
+        self.names().into_iter().map(|name| lookup(name).cloned()).collect()
     }
 
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
@@ -181,11 +188,13 @@ impl UpdateRecords {
         let declared = before.config.zones.get(&self.zone);
         let mut edits = Vec::new();
         for (name, own) in changed {
-            let was = before.single_records.get(&(self.zone.clone(), name.clone()));
+            let previous = before.dynamic_records.get(&(self.zone.clone(), name.clone()));
             let is_changed =
-                |of: &RecordRef<'_>| own.contains(&None) || own.contains(&Some(of.rtype));
-            let was: Vec<_> = was.iter().flat_map(|of| of.iter()).filter(is_changed).collect();
-            let types = own.iter().flatten().copied().chain(was.iter().map(|of| of.rtype));
+                |record: &RecordRef<'_>| own.contains(&None) || own.contains(&Some(record.rtype));
+            let previous: Vec<_> =
+                previous.iter().flat_map(|packed| packed.iter()).filter(is_changed).collect();
+            let types =
+                own.iter().flatten().copied().chain(previous.iter().map(|record| record.rtype));
             let is_declared = |rtype: &u16| {
                 declared.is_some_and(|zone| zone.rrset(name, *rtype).next().is_some())
             };
@@ -193,16 +202,16 @@ impl UpdateRecords {
             let remove =
                 |rtype| Edit::Remove { name: name.clone(), rtype: Some(rtype), data: None };
             edits.extend(types.into_iter().map(remove));
-            edits.extend(was.iter().map(|of| Edit::Add {
+            edits.extend(previous.iter().map(|record| Edit::Add {
                 name: name.clone(),
-                rtype: of.rtype,
-                ttl: of.ttl,
-                data: of.rdata.to_vec(),
+                rtype: record.rtype,
+                ttl: record.ttl,
+                data: record.rdata.to_vec(),
             }));
         }
         let (zone, conditions) = (self.zone.clone(), Vec::new());
         let reason = String::new();
-        let inverse = Self { zone, conditions, edits, is_dynamic: false, reason };
+        let inverse = Self { zone, conditions, edits, is_dns_update: false, reason };
         (!inverse.edits.is_empty()).then_some(Command::UpdateRecords(inverse))
     }
 }
@@ -214,10 +223,10 @@ impl State {
         zone: &Zone,
         name: &DnsName,
         record: RecordRef<'_>,
-        is_dynamic: bool,
+        is_dns_update: bool,
         own: &mut EditedName,
     ) -> Result<(), Reply> {
-        if self.config.zone_of(name).is_none_or(|of| of.name != zone.name) {
+        if self.config.zone_of(name).is_none_or(|parent| parent.name != zone.name) {
             let reason = format!("{name} is not in the zone {}", zone.name);
             return Err(UpdateRcode::NotZone.refusal(reason));
         }
@@ -226,7 +235,7 @@ impl State {
             return Ok(());
         }
         // Ignore a SOA record whose serial is not newer than the zone's (RFC 2136 3.4.2.2, RFC 1982 3.2).
-        if is_dynamic
+        if is_dns_update
             && rtype == rtype::SOA
             && let Some([s0, s1, s2, s3, ..]) = record.rdata.last_chunk::<20>()
             && let Some(now) = self.serials.get(&zone.name)
@@ -234,19 +243,19 @@ impl State {
         {
             return Ok(());
         }
-        if let Some(why) = fault_of_digest(&record) {
-            refuse!(Invalid, "{name}: {why}");
+        if let Some(reason) = digest_error(&record) {
+            refuse!(Invalid, "{name}: {reason}");
         }
-        if let Some(why) = clash(&self.config, zone, name, rtype) {
-            refuse!(Conflict, why);
+        if let Some(reason) = clash(&self.config, zone, name, rtype) {
+            refuse!(Conflict, reason);
         }
         // Limit the dynamic names below a steered wildcard, because each may need wildcard copies for its intermediate
         // names.
         if let Some(encloser) =
-            steered_wildcard(&self.config, zone, name).map(|of| of.name.parent())
+            steered_wildcard(&self.config, zone, name).map(|wildcard| wildcard.name.parent())
             && let Some(encloser) = encloser
         {
-            let below = self.single_records.count_at_and_below(&zone.name, &encloser);
+            let below = self.dynamic_records.count_at_and_below(&zone.name, &encloser);
             if below >= BELOW_WILDCARD_MAX {
                 refuse!(
                     Limit,
@@ -258,7 +267,7 @@ impl State {
             refuse!(Invalid, "a TTL is at most {RECORD_TTL_MAX} (RFC 2181 8)");
         }
         if own.conflicts_with(rtype) {
-            if is_dynamic {
+            if is_dns_update {
                 return Ok(());
             }
             refuse!(
@@ -267,14 +276,17 @@ impl State {
             );
         }
         if own.add(record) > RECORD_SET_BYTES_MAX {
-            let word = type_word(rtype);
-            refuse!(Limit, "{name} has more than {RECORD_SET_BYTES_MAX} bytes of {word} records");
+            let type_name = type_mnemonic(rtype);
+            refuse!(
+                Limit,
+                "{name} has more than {RECORD_SET_BYTES_MAX} bytes of {type_name} records"
+            );
         }
         Ok(())
     }
 
     /// Stores the records of a name, unless they are unchanged.
-    fn put_single_records(
+    fn put_dynamic_records(
         &mut self,
         zone: &Zone,
         name: &DnsName,
@@ -282,11 +294,11 @@ impl State {
     ) -> Result<(), Reply> {
         let records = own.pack(name).or_else(too_large)?;
         let key = (zone.name.clone(), name.clone());
-        let known = self.single_records.get(&key);
+        let known = self.dynamic_records.get(&key);
         if known.map_or(records.is_empty(), |known| **known == records) {
             return Ok(());
         }
-        let all = Arc::make_mut(&mut self.single_records);
+        let all = Arc::make_mut(&mut self.dynamic_records);
         if records.is_empty() {
             all.remove(&key);
         } else {
@@ -296,18 +308,18 @@ impl State {
     }
 }
 
-fn too_large(why: &'static str) -> Result<Records, Reply> {
-    refuse!(Limit, why)
+fn too_large(reason: &'static str) -> Result<Records, Reply> {
+    refuse!(Limit, reason)
 }
 
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
     use crate::bench::{Bench, user};
-    use crate::history::{Past, Revert};
+    use crate::history::{Revert, RevertTarget};
     use crate::{Generation, Grant, Proof, RefusalCode, Role};
     use gslb_model::limits::{INVERSES_MAX, UPDATE_INVERSES_MAX};
-    use gslb_model::zone::{data_of, type_number};
+    use gslb_model::zone::{parse_rdata, type_number};
 
     pub(in crate::records) const FILE: &str = "[[regions]]\nid = \"fra\"\n\
         [[pools]]\nid = \"web\"\n\
@@ -321,33 +333,39 @@ pub(super) mod tests {
         ns1 60 A 192.0.2.53\nhost1 60 A 192.0.2.54\nalias 60 CNAME host1\nd 60 DNAME b.example.\n\
         host.up 60 A 192.0.2.55\ncut 60 NS ns.example.net.\n*.w 60 MX 10 host1\n\"\"\"\n";
 
-    pub(in crate::records) fn add(name: &str, word: &str, data: &str) -> Edit {
-        let rtype = type_number(word).unwrap();
-        let data = data_of(rtype, data).unwrap();
+    pub(in crate::records) fn add(name: &str, type_name: &str, data: &str) -> Edit {
+        let rtype = type_number(type_name).unwrap();
+        let data = parse_rdata(rtype, data).unwrap();
         Edit::Add { name: name.parse().unwrap(), rtype, ttl: 60, data }
     }
 
     pub(in crate::records) fn update(edits: Vec<Edit>) -> Command {
         let (zone, reason) = ("a.example.".parse().unwrap(), String::new());
         let conditions = Vec::new();
-        Command::UpdateRecords(UpdateRecords { zone, conditions, edits, is_dynamic: false, reason })
+        Command::UpdateRecords(UpdateRecords {
+            zone,
+            conditions,
+            edits,
+            is_dns_update: false,
+            reason,
+        })
     }
 
-    pub(in crate::records) fn remove(name: &str, word: Option<&str>) -> Command {
-        let rtype = word.map(|word| type_number(word).unwrap());
+    pub(in crate::records) fn remove(name: &str, type_name: Option<&str>) -> Command {
+        let rtype = type_name.map(|type_name| type_number(type_name).unwrap());
         update(vec![Edit::Remove { name: name.parse().unwrap(), rtype, data: None }])
     }
 
     #[test]
-    fn records_come_and_go_all_or_none_and_the_serial_rises() {
+    fn updates_are_atomic_and_raise_the_serial() {
         let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
         let serial = |bench: &Bench| *bench.state.serials.values().next().unwrap();
         assert_eq!(serial(&bench), 7);
         let x = || add("x.a.example.", "TXT", "one");
         bench.done(update(vec![x(), add("x.a.example.", "TXT", "two")]));
-        assert_eq!(bench.audited().change, "set x.a.example. TXT");
+        assert_eq!(bench.last_audit_entry().change, "set x.a.example. TXT");
         assert_eq!(
-            bench.audited().after,
+            bench.last_audit_entry().after,
             "x.a.example. 60 IN TXT \"one\"; x.a.example. 60 IN TXT \"two\""
         );
         assert_eq!(serial(&bench), 8);
@@ -357,17 +375,21 @@ pub(super) mod tests {
             add("y.a.example.", "TXT", "y"),
             add("x.b.example.", "TXT", "y"),
         ]));
-        assert_eq!(bench.state.single_records.len(), 1);
+        assert_eq!(bench.state.dynamic_records.len(), 1);
         bench.done(remove("x.a.example.", Some("TXT")));
-        assert_eq!((serial(&bench), bench.state.single_records.len()), (9, 0));
+        assert_eq!((serial(&bench), bench.state.dynamic_records.len()), (9, 0));
         bench.done(crate::bench::put(&FILE.replace("host 7 2", "host 3 2")));
-        assert_eq!(serial(&bench), 10, "a lower serial in the file does not lower the served serial");
+        assert_eq!(
+            serial(&bench),
+            10,
+            "a lower serial in the file does not lower the served serial"
+        );
     }
 
     #[test]
-    fn what_the_traffic_file_has_is_its_own() {
+    fn conflicts_with_traffic_file_are_refused() {
         let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
-        for (name, word, data, why) in [
+        for (name, type_name, data, reason) in [
             ("host1.a.example.", "A", "192.0.2.9", "are in the traffic file"),
             ("alias.a.example.", "TXT", "x", "a CNAME stands alone"),
             ("host1.a.example.", "CNAME", "x.", "a CNAME stands alone"),
@@ -387,21 +409,21 @@ pub(super) mod tests {
             ("y.a.example.", "SSHFP", "1 2 00", "32"),
             ("y.b.example.", "TXT", "x", "NOTZONE"),
         ] {
-            let (_, told) = bench.refused(update(vec![add(name, word, data)]));
-            assert!(told.contains(why), "{name} {word}: {told}");
+            let (_, message) = bench.refused(update(vec![add(name, type_name, data)]));
+            assert!(message.contains(reason), "{name} {type_name}: {message}");
         }
-        let why = "are in the traffic file";
-        bench.refused_because(remove("host1.a.example.", None), RefusalCode::Conflict, why);
+        let reason = "are in the traffic file";
+        bench.refused_because(remove("host1.a.example.", None), RefusalCode::Conflict, reason);
         // Repeating a record of the file, or adding another type at a steered name, is allowed.
         bench.done(update(vec![add("host1.a.example.", "A", "192.0.2.54")]));
-        assert!(bench.state.single_records.is_empty());
-        for (name, word) in [("www.a.example.", "TXT"), ("_x.w.a.example.", "TXT")] {
-            bench.done(update(vec![add(name, word, "x")]));
+        assert!(bench.state.dynamic_records.is_empty());
+        for (name, type_name) in [("www.a.example.", "TXT"), ("_x.w.a.example.", "TXT")] {
+            bench.done(update(vec![add(name, type_name, "x")]));
         }
     }
 
     #[test]
-    fn an_alias_stands_alone_and_an_update_by_rfc_2136_leaves_out_what_clashes() {
+    fn cname_conflict_is_refused_or_ignored_in_dns_update() {
         let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
         bench.done(update(vec![add("c.a.example.", "CNAME", "x.")]));
         bench.done(update(vec![add("c.a.example.", "CNAME", "y.")]));
@@ -411,25 +433,28 @@ pub(super) mod tests {
         else {
             panic!()
         };
-        bench.done(Command::UpdateRecords(UpdateRecords { is_dynamic: true, ..dynamic }));
+        bench.done(Command::UpdateRecords(UpdateRecords { is_dns_update: true, ..dynamic }));
         let all: Vec<String> = bench
             .state
-            .single_records()
-            .map(|of| format!("{} {}", of.record.owner_name(), type_word(of.record.rtype)))
+            .dynamic_records()
+            .map(|entry| {
+                format!("{} {}", entry.record.owner_name(), type_mnemonic(entry.record.rtype))
+            })
             .collect();
         assert_eq!(all, ["c.a.example. CNAME", "t.a.example. TXT"]);
     }
 
     #[test]
-    fn conditions_are_those_of_rfc_2136() {
+    fn prerequisites_follow_rfc_2136() {
         let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
-        let data =
-            |texts: &[&str]| Some(texts.iter().map(|text| data_of(16, text).unwrap()).collect());
+        let data = |texts: &[&str]| {
+            Some(texts.iter().map(|text| parse_rdata(16, text).unwrap()).collect())
+        };
         bench.done(update(vec![
             add("x.a.example.", "TXT", "one"),
             add("x.a.example.", "TXT", "two"),
         ]));
-        for (name, rtype, data, exist, why) in [
+        for (name, rtype, data, exist, reason) in [
             ("x", Some(16), None, true, ""),
             ("x", Some(1), None, true, "NXRRSET"),
             ("x", Some(16), data(&["two", "one"]), true, ""),
@@ -445,14 +470,17 @@ pub(super) mod tests {
             ("cdn", Some(5), None, true, ""),
             ("cdn", Some(1), None, true, "NXRRSET"),
         ] {
-            let Command::UpdateRecords(mut asked) = update(Vec::new()) else { panic!() };
+            let Command::UpdateRecords(mut request) = update(Vec::new()) else { panic!() };
             let name = format!("{name}.a.example.").parse().unwrap();
-            asked.conditions.push(Condition { name, rtype, data, exist });
-            let told = format!("{asked:?}");
-            match bench.send(Command::UpdateRecords(asked)) {
-                Reply::Done { .. } => assert_eq!(why, "", "{told}"),
+            request.conditions.push(Condition { name, rtype, data, exist });
+            let label = format!("{request:?}");
+            match bench.send(Command::UpdateRecords(request)) {
+                Reply::Done { .. } => assert_eq!(reason, "", "{label}"),
                 Reply::Refused { message, .. } => {
-                    assert!(!why.is_empty() && message.starts_with(why), "{told}: {message}");
+                    assert!(
+                        !reason.is_empty() && message.starts_with(reason),
+                        "{label}: {message}"
+                    );
                 }
             }
         }
@@ -460,29 +488,34 @@ pub(super) mod tests {
 
     fn dynamic(edits: Vec<Edit>) -> Command {
         let Command::UpdateRecords(update) = update(edits) else { panic!() };
-        Command::UpdateRecords(UpdateRecords { is_dynamic: true, ..update })
+        Command::UpdateRecords(UpdateRecords { is_dns_update: true, ..update })
     }
 
     #[test]
-    fn an_update_goes_by_what_is_served_and_an_operator_can_remove_what_is_hidden() {
+    fn only_operators_can_remove_hidden_records() {
         let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
         let name = "new.a.example.";
         bench.done(update(vec![add(name, "A", "192.0.2.7"), add(name, "TXT", "x")]));
         bench.put(&FILE.replace("host1 60 A", "new 60 A 192.0.2.9\nhost1 60 A"));
-        let Command::UpdateRecords(mut asked) = dynamic(Vec::new()) else { panic!() };
+        let Command::UpdateRecords(mut request) = dynamic(Vec::new()) else { panic!() };
         let data = Some([vec![192, 0, 2, 9]].into());
         let name: DnsName = name.parse().unwrap();
-        asked.conditions.push(Condition { name: name.clone(), rtype: Some(1), data, exist: true });
-        bench.done(Command::UpdateRecords(asked));
+        request.conditions.push(Condition {
+            name: name.clone(),
+            rtype: Some(1),
+            data,
+            exist: true,
+        });
+        bench.done(Command::UpdateRecords(request));
         let all = || vec![Edit::Remove { name: name.clone(), rtype: None, data: None }];
         bench.refused_because(dynamic(all()), RefusalCode::Conflict, "in the traffic file");
-        assert_eq!(bench.state.single_records().count(), 2);
+        assert_eq!(bench.state.dynamic_records().count(), 2);
         bench.done(update(all()));
-        assert_eq!(bench.state.single_records().count(), 0);
+        assert_eq!(bench.state.dynamic_records().count(), 0);
     }
 
     #[test]
-    fn a_set_of_short_records_stays_within_an_answer() {
+    fn rrset_size_is_limited_to_one_answer() {
         let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
         let address = |n: usize| add("x.a.example.", "A", &format!("10.0.{}.{}", n >> 8, n & 255));
         bench.done(update((0..1_024).map(address).collect()));
@@ -490,7 +523,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn edits_of_one_name_have_the_same_result_in_one_update_as_one_by_one() {
+    fn batched_edits_equal_sequential_edits() {
         let name: DnsName = "x.a.example.".parse().unwrap();
         let put = |rtype, ttl, data: &[u8]| Edit::Add {
             name: name.clone(),
@@ -529,16 +562,16 @@ pub(super) mod tests {
             together.done(dynamic(edits.clone()));
             let found: Vec<_> = together
                 .state
-                .single_records()
-                .map(|of| (of.record.rtype, of.record.ttl))
+                .dynamic_records()
+                .map(|entry| (entry.record.rtype, entry.record.ttl))
                 .collect();
             assert_eq!(found, expected, "after {} edits", edits.len());
-            assert_eq!(together.state.single_records, one_by_one.state.single_records);
+            assert_eq!(together.state.dynamic_records, one_by_one.state.dynamic_records);
         }
     }
 
     #[test]
-    fn a_removed_record_makes_room_in_its_rrset_within_the_same_update() {
+    fn removal_frees_rrset_space_within_one_update() {
         let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
         let address = |n: usize| add("x.a.example.", "A", &format!("10.0.{}.{}", n >> 8, n & 255));
         let (name, data) = ("x.a.example.".parse().unwrap(), Some(vec![10, 0, 0, 0]));
@@ -547,11 +580,11 @@ pub(super) mod tests {
         let too_early = full().chain([address(1_024), removal.clone()]).collect();
         bench.refused_because(update(too_early), RefusalCode::Limit, "16384 bytes");
         bench.done(update(full().chain([removal, address(1_024)]).collect()));
-        assert_eq!(bench.state.single_records.record_count(), 1_024);
+        assert_eq!(bench.state.dynamic_records.record_count(), 1_024);
     }
 
     #[test]
-    fn a_serial_does_not_go_back_with_a_zone_that_was_gone_and_is_never_zero() {
+    fn serial_skips_zero_and_survives_zone_removal() {
         let file = FILE.replace("host 7 2", "host 4294967295 2");
         let mut bench = Bench::new(Generation::NEWEST, 1, &file);
         let serial = |bench: &Bench| {
@@ -565,7 +598,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn updates_can_be_undone_and_do_not_drive_out_the_changes_of_operators() {
+    fn dns_updates_do_not_evict_operator_undo_entries() {
         let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
         bench.done(update(vec![add("x.a.example.", "TXT", "x")]));
         let own = bench.state.revision();
@@ -577,18 +610,18 @@ pub(super) mod tests {
         let newest = bench.state.revision();
         bench.actor = "ann";
         for revision in [own, newest] {
-            let (to, reason) = (Past::Undo(revision), String::new());
+            let (to, reason) = (RevertTarget::Undo(revision), String::new());
             bench.done(Command::Revert(Revert { to, expect: None, reason, overrules: false }));
         }
-        assert_eq!(bench.state.single_records.len(), INVERSES_MAX);
+        assert_eq!(bench.state.dynamic_records.len(), INVERSES_MAX);
     }
 
     #[test]
-    fn an_operator_of_the_zone_may_set_records_and_undo_puts_back_what_was_there() {
+    fn zone_operator_can_set_and_undo_records() {
         let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
         let zones = |zone: &str| [zone.parse().unwrap()].into();
         for (name, zone) in [("bo", "a.example."), ("cy", "b.example.")] {
-            bench.done(user(name, Grant { zones: zones(zone), ..Grant::of(Role::Operator) }));
+            bench.done(user(name, Grant { zones: zones(zone), ..Grant::new(Role::Operator) }));
         }
         let set = |text: &str| update(vec![add("x.a.example.", "TXT", text)]);
         bench.refused_as(Proof::UserCertificate, "cy", set("cy"));
@@ -602,8 +635,8 @@ pub(super) mod tests {
         };
         let inverse = second.inverse(&before).unwrap();
         bench.done(Command::UpdateRecords(second));
-        assert_ne!(bench.state.single_records, before.single_records);
+        assert_ne!(bench.state.dynamic_records, before.dynamic_records);
         bench.done(inverse);
-        assert_eq!(bench.state.single_records, before.single_records);
+        assert_eq!(bench.state.dynamic_records, before.dynamic_records);
     }
 }

@@ -1,6 +1,6 @@
 //! Checks whether a command makes the violation of a safety rule worse.
 
-use super::remaining::{Remaining, is_alone};
+use super::remaining::{Remaining, has_single_region};
 use super::rule::Rule;
 use crate::command::change::Scope;
 use crate::{Command, Generation, Proposal, Reply, SafetyRule, State};
@@ -13,20 +13,24 @@ impl State {
     /// Refuses a command that violates a safety rule more than the state `before` did.
     ///
     /// Only commands from operators and schedules are checked, never health reports.
-    pub(crate) fn judge_rules(&self, before: &Self, proposal: &Proposal) -> Result<(), Reply> {
+    pub(crate) fn check_safety_rules(
+        &self,
+        before: &Self,
+        proposal: &Proposal,
+    ) -> Result<(), Reply> {
         let moves_traffic = proposal.command.moves_traffic();
         if self.rules.is_empty() || proposal.overrides_safety() || !moves_traffic {
             return Ok(());
         }
-        for (name, of) in before.rules.iter() {
-            if let Some(why) = self.broken(before, &of.rule) {
-                let SafetyRule { rule, owner, reason, .. } = of;
+        for (name, entry) in before.rules.iter() {
+            if let Some(violation) = self.rule_violation(before, &entry.rule) {
+                let SafetyRule { rule, owner, reason, .. } = entry;
                 refuse!(
                     SafetyRule,
                     self.generation,
-                    "safety rule {name} ({rule}, by {owner}: {reason}): {why}. An admin can override it: \
+                    "safety rule {name} ({rule}, by {owner}: {reason}): {violation}. An admin can override it: \
                      --override-safety --reason",
-                    "safety rule {name} ({rule}, by {owner}: {reason}): {why}. An admin may overrule it: \
+                    "safety rule {name} ({rule}, by {owner}: {reason}): {violation}. An admin may overrule it: \
                      --override-safety --reason"
                 );
             }
@@ -37,25 +41,28 @@ impl State {
     /// Returns a copy of the state without change freezes, to preview a change that will be made after the freeze.
     pub fn without_freezes(&self) -> Self {
         let mut state = self.clone();
-        if state.rules.values().any(|of| matches!(of.rule, Rule::Freeze(_))) {
-            Arc::make_mut(&mut state.rules).retain(|_, of| !matches!(of.rule, Rule::Freeze(_)));
+        if state.rules.values().any(|entry| matches!(entry.rule, Rule::Freeze(_))) {
+            Arc::make_mut(&mut state.rules)
+                .retain(|_, entry| !matches!(entry.rule, Rule::Freeze(_)));
         }
         state
     }
 
     /// Describes how `rule` is newly or more severely violated, or returns `None` if it is not.
-    fn broken(&self, before: &Self, rule: &Rule) -> Option<String> {
+    fn rule_violation(&self, before: &Self, rule: &Rule) -> Option<String> {
         match rule {
-            Rule::AtLeast(count, regions) => self.too_few(before, regions, usize::from(*count)),
-            Rule::NeverTogether(regions) => {
-                self.too_few(before, regions, regions.len().saturating_sub(1))
+            Rule::AtLeast(count, regions) => {
+                self.too_few_regions(before, regions, usize::from(*count))
             }
-            Rule::WeightStep(most, regions) => {
+            Rule::NeverTogether(regions) => {
+                self.too_few_regions(before, regions, regions.len().saturating_sub(1))
+            }
+            Rule::WeightStep(max_step, regions) => {
                 let (was, is) = (before.all_weights(), self.all_weights());
                 let watched = |id: &RegionId| regions.is_empty() || regions.contains(id);
                 let step = |(key, is): (&(Option<PoolId>, RegionId), &u16)| {
                     let was = was.get(key)?;
-                    let too_far = watched(&key.1) && was.abs_diff(*is) > *most;
+                    let too_far = watched(&key.1) && was.abs_diff(*is) > *max_step;
                     too_far.then(|| format!("the weight of {} would go from {was} to {is}", key.1))
                 };
                 is.iter().find_map(step)
@@ -68,7 +75,7 @@ impl State {
             }
             // The node that handles the request checks this rule, because the state has no data on queries.
             Rule::MaxRemoval => None,
-            Rule::Freeze(freeze) => freeze.holds(self.time_ms).then(|| {
+            Rule::Freeze(freeze) => freeze.is_active_at(self.time_ms).then(|| {
                 worded!(
                     self.generation,
                     "changes are frozen at this time",
@@ -79,8 +86,13 @@ impl State {
     }
 
     /// Describes the violation if too few of `regions` remain enabled, either overall or in one pool.
-    fn too_few(&self, before: &Self, regions: &BTreeSet<RegionId>, least: usize) -> Option<String> {
-        let may_be_out = regions.len().saturating_sub(least);
+    fn too_few_regions(
+        &self,
+        before: &Self,
+        regions: &BTreeSet<RegionId>,
+        required: usize,
+    ) -> Option<String> {
+        let may_be_out = regions.len().saturating_sub(required);
         let all: Vec<&RegionId> = regions.iter().collect();
         let whole = self.too_many_out(before, &all, may_be_out, |state, id| state.is_enabled(id));
         whole.or_else(|| {
@@ -89,8 +101,8 @@ impl State {
                 let there = pool.regions();
                 let here: Vec<&RegionId> = regions.iter().filter(|id| there.contains(id)).collect();
                 let is_in = |state: &Self, id: &RegionId| state.is_enabled_in(pool, id);
-                let told = self.too_many_out(before, &here, may_be_out, is_in)?;
-                Some(format!("in pool {} {told}", pool.id))
+                let violation = self.too_many_out(before, &here, may_be_out, is_in)?;
+                Some(format!("in pool {} {violation}", pool.id))
             })
         })
     }
@@ -100,16 +112,16 @@ impl State {
         &self,
         before: &Self,
         sites: &BTreeSet<String>,
-        least: usize,
+        required: usize,
     ) -> Option<String> {
         let announced = |state: &Self| -> Vec<&str> {
             let is_announced = |site: &&String| {
-                state.anycast.sites.get(*site).is_some_and(|of| of.route.is_announced())
+                state.anycast.sites.get(*site).is_some_and(|status| status.route.is_announced())
             };
             sites.iter().filter(is_announced).map(String::as_str).collect()
         };
         let (was, is) = (announced(before).len(), announced(self));
-        (is.len() < least && is.len() < was).then(|| {
+        (is.len() < required && is.len() < was).then(|| {
             let left = if is.is_empty() { "none".to_owned() } else { is.join(", ") };
             format!("{} of {} sites would be left announced ({left})", is.len(), sites.len())
         })
@@ -122,10 +134,10 @@ impl State {
         may_be_out: usize,
         is_in: impl Fn(&Self, &RegionId) -> bool,
     ) -> Option<String> {
-        let of = |state| -> Vec<&str> {
+        let enabled_in = |state| -> Vec<&str> {
             regions.iter().filter(|id| is_in(state, id)).map(|id| id.as_str()).collect()
         };
-        let (was, is) = (of(before), of(self));
+        let (was, is) = (enabled_in(before), enabled_in(self));
         let is_worse = regions.len() - is.len() > may_be_out && is.len() < was.len();
         is_worse.then(|| {
             let left = if is.is_empty() { "none".to_owned() } else { is.join(", ") };
@@ -149,14 +161,14 @@ impl State {
     /// Refuses a command that leaves a used pool without any region that is up, since that would be a self-inflicted
     /// outage. Also refuses a command that leaves only regions of weight 0, which were deliberately given no traffic.
     /// Pools with one region are exempt because their clients stay there; see [`State::stuck_names`].
-    pub(crate) fn judge_what_is_left(
+    pub(crate) fn check_remaining_regions(
         &self,
         before: &Self,
         proposal: &Proposal,
     ) -> Result<(), Reply> {
         let command = &proposal.command;
         // Older generations check fewer commands or none, and all members must reach the same result.
-        let is_judged = match self.generation {
+        let is_checked = match self.generation {
             Generation::FIRST => false,
             // Clearing an override only lets probe results apply again, and those are never checked.
             generation if generation >= Generation::THIRTEENTH => {
@@ -167,7 +179,7 @@ impl State {
                 Command::SetOverride(_) | Command::SetWeight(_) | Command::PutConfig(_)
             ),
         };
-        if proposal.overrides_safety() || !is_judged {
+        if proposal.overrides_safety() || !is_checked {
             return Ok(());
         }
         let scope = match command {
@@ -176,20 +188,21 @@ impl State {
             other => other.scope(before),
         };
         // Regions that are down and regions that were taken out are treated alike here.
-        let left =
+        let remaining =
             |state: &Self, pool: &Pool| state.remaining(pool, None, None).max(Remaining::Down);
         let used: LazyCell<BTreeSet<&PoolId>, _> =
             LazyCell::new(|| self.config.names.values().map(|name| &name.pool).collect());
         // Returns the pool and its remaining regions if the command made them worse.
         let worse = |pool: &Arc<Pool>| {
-            let was = before.config.pools.get(&pool.id).filter(|was| !is_alone(was))?;
+            let was = before.config.pools.get(&pool.id).filter(|was| !has_single_region(was))?;
             if self.first_region_takes_traffic(pool) {
                 return None;
             }
-            let now = left(self, pool);
-            (now < left(before, was) && used.contains(&pool.id)).then(|| (pool.id.clone(), now))
+            let now = remaining(self, pool);
+            (now < remaining(before, was) && used.contains(&pool.id))
+                .then(|| (pool.id.clone(), now))
         };
-        let what = match scope.pools(&self.config).into_iter().find_map(worse) {
+        let problem = match scope.pools(&self.config).into_iter().find_map(worse) {
             None => return Ok(()),
             Some((pool, Remaining::Down)) => worded!(
                 self.generation,
@@ -206,8 +219,8 @@ impl State {
         refuse!(
             SafetyRule,
             self.generation,
-            "{what}. If that is intended, an admin can use --override-safety --reason",
-            "{what}. If that is meant, an admin goes on with --override-safety --reason"
+            "{problem}. If that is intended, an admin can use --override-safety --reason",
+            "{problem}. If that is meant, an admin goes on with --override-safety --reason"
         )
     }
 

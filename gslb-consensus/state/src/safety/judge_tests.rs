@@ -1,9 +1,9 @@
-//! Compares [`State::judge_what_is_left`] with a reference that evaluates every region of every pool.
+//! Compares [`State::check_remaining_regions`] with a reference that evaluates every region of every pool.
 //!
 //! Released nodes use the algorithm of the reference, and all nodes must refuse the same log entries with the same text.
 
 use super::Remaining;
-use crate::bench::{overriding, put, region, say, weigh};
+use crate::bench::{overriding, put, region, set_override, weigh};
 use crate::{EndpointState, Generation, Health, OverrideKind, Proposal, RefusalCode, Reply, State};
 use gslb_model::{Pool, PoolId, RegionId};
 use proptest::collection::vec;
@@ -63,12 +63,12 @@ impl Scenario {
         let mut state = layouts[self.layout].clone();
         for (id, (kind, has_no_weight)) in REGIONS.into_iter().zip(&self.regions) {
             let commands = [
-                kind.map(|kind| say(region(id), kind, 60_000)),
+                kind.map(|kind| set_override(region(id), kind, 60_000)),
                 has_no_weight.then(|| weigh(id, 0)),
             ];
             for command in commands.into_iter().flatten() {
                 // A command for a region without endpoints may be refused.
-                if let Ok(next) = state.tried(overriding("INC-1", command)) {
+                if let Ok(next) = state.dry_run(overriding("INC-1", command)) {
                     state = next;
                 }
             }
@@ -95,7 +95,10 @@ fn reference_remaining(state: &State, pool: &Pool) -> Remaining {
             state.endpoint_state(pool, endpoint).0 == EndpointState::Up
                 && (state.generation >= Generation::THIRTEENTH || state.health.is_up(&endpoint.id))
         });
-        match (up.count() >= pool.needs(endpoints().count()), state.share(pool, region)) {
+        match (
+            up.count() >= pool.required_endpoints(endpoints().count()),
+            state.share(pool, region),
+        ) {
             (false, _) => Remaining::Down,
             (true, 0) => Remaining::WithoutWeight,
             (true, _) => Remaining::Region,
@@ -141,7 +144,7 @@ fn reference_message(before: &State, after: &State) -> Option<String> {
 fn every_generation_refuses_the_same_changes_as_the_reference() {
     let empty = State { generation: Generation::NEWEST, ..State::default() };
     let commands = LAYOUTS.map(|(settings, regions)| put(&traffic_file(settings, regions)));
-    let layouts: Vec<State> = commands.iter().map(|put| empty.tried(put).unwrap()).collect();
+    let layouts: Vec<State> = commands.iter().map(|put| empty.dry_run(put).unwrap()).collect();
     // A new configuration is judged in all pools.
     let proposal: Proposal = commands[0].clone().into();
     let (rng_seed, failure_persistence) = (RngSeed::Fixed(13), None);
@@ -156,7 +159,7 @@ fn every_generation_refuses_the_same_changes_as_the_reference() {
                     let message = reference_message(before, after);
                     let refusal = |message| Reply::refused(RefusalCode::SafetyRule, message);
                     let expected = message.clone().map(refusal);
-                    assert_eq!(after.judge_what_is_left(before, &proposal).err(), expected);
+                    assert_eq!(after.check_remaining_regions(before, &proposal).err(), expected);
                     outcomes.borrow_mut().insert(message);
                 }
             }

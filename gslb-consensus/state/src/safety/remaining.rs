@@ -6,7 +6,7 @@
 use crate::command::{SetOverride, SetWeight};
 use crate::drill::StartDrill;
 use crate::drill::pools_of;
-use crate::history::Past;
+use crate::history::RevertTarget;
 use crate::{
     Command, EndpointState, Generation, OverrideKind, OverrideTarget, Proposal, RegionInPool,
     Reply, State,
@@ -35,7 +35,7 @@ pub enum Family {
 }
 
 impl Family {
-    fn holds(self, target: &Target) -> bool {
+    fn matches(self, target: &Target) -> bool {
         matches!(target, Target::Address(address) if address.is_ipv4() == (self == Self::V4))
     }
 }
@@ -58,20 +58,22 @@ impl State {
         };
         // A region that awaits failback still serves as a last resort. Before generation 14, drills could not rely on
         // such a region.
-        let waits = |of: &RegionInPool| {
-            of.awaits_failback && gone.is_some() && self.generation < Generation::FOURTEENTH
+        let waits = |status: &RegionInPool| {
+            status.awaits_failback && gone.is_some() && self.generation < Generation::FOURTEENTH
         };
         let mut best: BTreeMap<&RegionId, EndpointState> = BTreeMap::new();
         for endpoint in &pool.endpoints {
-            if family.is_none_or(|family| family.holds(&endpoint.target)) {
+            if family.is_none_or(|family| family.matches(&endpoint.target)) {
                 let state = state(endpoint);
                 let known = best.entry(&endpoint.region).or_insert(state);
                 *known = (*known).min(state);
             }
         }
-        let takes = |(id, of): (&RegionId, RegionInPool)| match best.get(id).copied() {
-            Some(_) if of.is_up() && !waits(&of) && of.weight == 0 => Remaining::WithoutWeight,
-            Some(_) if of.is_up() && !waits(&of) => Remaining::Region,
+        let takes = |(id, status): (&RegionId, RegionInPool)| match best.get(id).copied() {
+            Some(_) if status.is_up() && !waits(&status) && status.weight == 0 => {
+                Remaining::WithoutWeight
+            }
+            Some(_) if status.is_up() && !waits(&status) => Remaining::Region,
             Some(best) if best <= EndpointState::Sick => Remaining::Down,
             _ => Remaining::Nothing,
         };
@@ -91,8 +93,10 @@ impl State {
         pool: Option<&PoolId>,
     ) -> Vec<&Arc<Pool>> {
         let mut pools: Vec<&Arc<Pool>> = pools_of(&self.config, region, pool).collect();
-        if self.generation >= Generation::FOURTEENTH && pools.iter().any(|pool| !is_alone(pool)) {
-            pools.retain(|pool| !is_alone(pool));
+        if self.generation >= Generation::FOURTEENTH
+            && pools.iter().any(|pool| !has_single_region(pool))
+        {
+            pools.retain(|pool| !has_single_region(pool));
         }
         pools
     }
@@ -103,7 +107,7 @@ impl State {
         // real cluster of generation 1 has no drills.
         let is_known =
             self.generation >= Generation::FOURTEENTH || self.generation == Generation::FIRST;
-        is_known && self.config.pools.get(pool).is_some_and(|pool| is_alone(pool))
+        is_known && self.config.pools.get(pool).is_some_and(|pool| has_single_region(pool))
     }
 
     /// Refuses to take out a region that is the only region of all its pools, because no traffic would move.
@@ -116,8 +120,8 @@ impl State {
         let undone;
         let command = match &proposal.command {
             Command::Revert(revert) => match revert.to {
-                Past::Undo(at) if self.inverses.at(at).is_some() => {
-                    undone = self.reverted(revert)?;
+                RevertTarget::Undo(at) if self.inverses.at(at).is_some() => {
+                    undone = self.resolve_revert(revert)?;
                     &undone.command
                 }
                 _ => return Ok(()),
@@ -126,7 +130,7 @@ impl State {
         };
         let Some((region, pool)) = taken_out(command) else { return Ok(()) };
         let pools: Vec<&Arc<Pool>> = pools_of(&self.config, region, pool).collect();
-        if pools.iter().any(|pool| !is_alone(pool)) {
+        if pools.iter().any(|pool| !has_single_region(pool)) {
             return Ok(());
         }
         let ids: BTreeSet<&PoolId> = pools.iter().map(|pool| &pool.id).collect();
@@ -140,18 +144,18 @@ impl State {
         if names.peek().is_none() || names.any(has_fallback) {
             return Ok(());
         }
-        let what = match pools.as_slice() {
+        let problem = match pools.as_slice() {
             [only] => format!("{region} is the only region of pool {}", only.id),
             several => format!("{region} is the only region of all its {} pools", several.len()),
         };
-        let what = format!(
-            "{what}: no other region can take its clients, so nothing would move. Add endpoints in another region first"
+        let message = format!(
+            "{problem}: no other region can take its clients, so nothing would move. Add endpoints in another region first"
         );
         if let Command::StartDrill(_) = command {
-            refuse!(Drill, what);
+            refuse!(Drill, message);
         }
         let hint = "An admin can use --override-safety --reason to set it all the same";
-        refuse!(SafetyRule, "{what}. {hint}")
+        refuse!(SafetyRule, "{message}. {hint}")
     }
 
     /// Returns a name's policy for the case that no region of its pool is up.
@@ -181,6 +185,6 @@ fn taken_out(command: &Command) -> Option<(&RegionId, Option<&PoolId>)> {
 }
 
 /// Returns whether all endpoints of a pool are in one region.
-pub(super) fn is_alone(pool: &Pool) -> bool {
+pub(super) fn has_single_region(pool: &Pool) -> bool {
     pool.endpoints.windows(2).all(|two| matches!(two, [a, b] if a.region == b.region))
 }

@@ -1,9 +1,9 @@
 //! Tests for the regions that remain without a given region, and for the checks that depend on them.
 
 use super::{Family, Remaining};
-use crate::bench::{clear, drain, endpoint, in_pool, overriding, put, region, say, weigh};
+use crate::bench::{clear, drain, endpoint, in_pool, overriding, put, region, set_override, weigh};
 use crate::drill::StartDrill;
-use crate::history::{Past, Revert};
+use crate::history::{Revert, RevertTarget};
 use crate::{
     Command, Drill, EndpointState, Generation, Health, OverrideKind, RefusalCode, Reply, State,
 };
@@ -49,35 +49,35 @@ fn state(pools: &[(&str, &str)]) -> State {
         }
     }
     let text = file.finish();
-    State { generation: Generation::NEWEST, ..State::default() }.tried(put(&text)).unwrap()
+    State { generation: Generation::NEWEST, ..State::default() }.dry_run(put(&text)).unwrap()
 }
 
 fn drill(region: &str) -> Command {
     Command::StartDrill(StartDrill { ramp_ms: 0, ..crate::bench::drill(region) })
 }
 
-fn fall(state: &mut State, endpoint: &str) {
+fn mark_down(state: &mut State, endpoint: &str) {
     let agreed = &mut Arc::make_mut(&mut state.health).agreed;
     agreed.insert(endpoint.parse().unwrap(), Health { up: false, since_ms: 1 });
 }
 
 #[test]
-fn what_takes_the_clients_of_a_region_is_known_for_each_kind_of_address() {
+fn remaining_regions_are_computed_per_address_family() {
     use Remaining::{Down, Nothing, Region, WithoutWeight};
     type Before<'b> = &'b dyn Fn(&mut State);
     let done =
-        |state: &mut State, command| *state = state.tried(overriding("INC-1", command)).unwrap();
+        |state: &mut State, command| *state = state.dry_run(overriding("INC-1", command)).unwrap();
     let still: Before<'_> = &|_| ();
     let drained: Before<'_> = &|state| done(state, drain(region("iad")));
     let unweighted: Before<'_> = &|state| done(state, weigh("iad", 0));
-    let down: Before<'_> = &|state| fall(state, "web-iad4");
-    let down_unprobed: Before<'_> = &|state| fall(state, "unprobed-iad4");
+    let down: Before<'_> = &|state| mark_down(state, "web-iad4");
+    let down_unprobed: Before<'_> = &|state| mark_down(state, "unprobed-iad4");
     let forced: Before<'_> = &|state| {
-        fall(state, "web-iad4");
-        done(state, say(region("iad"), OverrideKind::ForceUp, 60_000));
+        mark_down(state, "web-iad4");
+        done(state, set_override(region("iad"), OverrideKind::ForceUp, 60_000));
     };
     let drilled: Before<'_> = &|state| {
-        let drill = Drill::seen(1, "iad".parse().unwrap(), None, 0);
+        let drill = Drill::minimal(1, "iad".parse().unwrap(), None, 0);
         Arc::make_mut(&mut state.drills).running.insert(1, drill);
     };
     let cases: [(&str, &str, Before<'_>, &str, [Remaining; 3]); 14] = [
@@ -108,16 +108,16 @@ fn what_takes_the_clients_of_a_region_is_known_for_each_kind_of_address() {
 
 /// Returns the stuck names, each formatted as `region: pool answer`.
 fn stuck(state: &State) -> Vec<String> {
-    let told = state.stuck_names().into_iter().map(|of| {
-        let name = of.names[0].to_string();
-        assert_eq!((of.names.len(), name), (1, format!("{}.g.example.", of.pool)));
-        format!("{}: {} {:?}", of.region, of.pool, of.get)
+    let lines = state.stuck_names().into_iter().map(|stuck| {
+        let name = stuck.names[0].to_string();
+        assert_eq!((stuck.names.len(), name), (1, format!("{}.g.example.", stuck.pool)));
+        format!("{}: {} {:?}", stuck.region, stuck.pool, stuck.get)
     });
-    told.collect()
+    lines.collect()
 }
 
 #[test]
-fn names_stay_where_no_other_region_can_take_them() {
+fn names_are_stuck_without_another_region() {
     let pools = [
         ("web", "fra4 fra6 iad4 iad6"),
         ("v4", "fra4 fra6 iad4"),
@@ -128,17 +128,17 @@ fn names_stay_where_no_other_region_can_take_them() {
     ];
     let before = state(&pools);
     assert_eq!(stuck(&before), Vec::<String>::new());
-    let all_up = ["lone", "nodata", "servfail", "sorry"].map(|of| format!("fra: {of} Region"));
+    let all_up = ["lone", "nodata", "servfail", "sorry"].map(|pool| format!("fra: {pool} Region"));
     let of_family = "fra: v4 RegionV6".to_owned();
     let of_family = std::slice::from_ref(&of_family);
     let with_family = [&all_up[..], of_family].concat();
     let by_policy =
-        ["lone Region", "nodata Nodata", "servfail Servfail"].map(|of| format!("fra: {of}"));
+        ["lone Region", "nodata Nodata", "servfail Servfail"].map(|line| format!("fra: {line}"));
     let out = [&by_policy[..], of_family].concat();
     for (command, expected) in [
         (drain(region("fra")), &out),
-        (say(region("fra"), OverrideKind::ForceDown, 60_000), &out),
-        (say(region("fra"), OverrideKind::ForceUp, 60_000), &Vec::new()),
+        (set_override(region("fra"), OverrideKind::ForceDown, 60_000), &out),
+        (set_override(region("fra"), OverrideKind::ForceUp, 60_000), &Vec::new()),
         // The region is still up, so the all-down policies do not apply.
         (weigh("fra", 0), &with_family),
         (weigh("fra", 1), &Vec::new()),
@@ -146,46 +146,46 @@ fn names_stay_where_no_other_region_can_take_them() {
     ] {
         let mut expected = expected.clone();
         expected.sort();
-        let mut got = stuck(&before.tried(&command).unwrap());
+        let mut got = stuck(&before.dry_run(&command).unwrap());
         got.sort();
         assert_eq!(got, expected, "{}", command.summary());
     }
 }
 
 #[test]
-fn a_drill_leaves_alone_what_only_its_region_serves() {
+fn drill_skips_single_region_pools() {
     let before = state(&[("web", "fra4 iad4"), ("nodata", "fra4")]);
-    let of = |state: &State, pool: &str| {
+    let first_state = |state: &State, pool: &str| {
         let pool = &state.config.pools[pool];
         state.endpoint_state(pool, &pool.endpoints[0]).0
     };
-    let during = before.tried(drill("fra")).unwrap();
-    assert_eq!(of(&during, "web"), EndpointState::Drained);
-    assert_eq!(of(&during, "nodata"), EndpointState::Up);
+    let during = before.dry_run(drill("fra")).unwrap();
+    assert_eq!(first_state(&during, "web"), EndpointState::Drained);
+    assert_eq!(first_state(&during, "nodata"), EndpointState::Up);
     assert_eq!(stuck(&during), ["fra: nodata Region"]);
     // Generation 13 does not skip single-region pools, so it refuses this drill.
     let old = State { generation: Generation::THIRTEENTH, ..before.clone() };
-    let Err(Reply::Refused { code, message, .. }) = old.tried(drill("fra")) else { panic!() };
+    let Err(Reply::Refused { code, message, .. }) = old.dry_run(drill("fra")) else { panic!() };
     assert_eq!(code, RefusalCode::Drill);
     assert_eq!(message, "without region fra, no region of pool nodata is up");
 }
 
 #[test]
-fn a_region_is_taken_out_only_if_something_can_move() {
+fn region_removal_requires_traffic_to_move() {
     let alone = [("web", "iad4 sin4"), ("lone", "fra4"), ("api", "fra4 fra6")];
     let shared = [("web", "iad4 fra4"), ("lone", "fra4")];
     let sorry = [("sorry", "fra4"), ("lone", "fra4")];
     let (two, one) =
         ("fra is the only region of all its 2 pools: ", "fra is the only region of pool lone: ");
-    for (pools, command, why) in [
+    for (pools, command, reason) in [
         (&alone[..], drain(region("fra")), Some(two)),
-        (&alone, say(region("fra"), OverrideKind::ForceDown, 60_000), Some(two)),
+        (&alone, set_override(region("fra"), OverrideKind::ForceDown, 60_000), Some(two)),
         (&alone, weigh("fra", 0), Some(two)),
         (&alone, drill("fra"), Some(two)),
         (&alone, drain(in_pool("lone", "fra")), Some(one)),
         (&shared, drain(in_pool("lone", "fra")), Some(one)),
         (&alone, weigh("fra", 1), None),
-        (&alone, say(region("fra"), OverrideKind::ForceUp, 60_000), None),
+        (&alone, set_override(region("fra"), OverrideKind::ForceUp, 60_000), None),
         (&alone, drain(endpoint("lone-fra4")), None),
         (&alone, drain(region("iad")), None),
         (&alone, drain(region("spare")), None),
@@ -196,18 +196,18 @@ fn a_region_is_taken_out_only_if_something_can_move() {
         (&sorry, weigh("fra", 0), Some(two)),
     ] {
         let got = state(pools).check_something_moves(&command.clone().into());
-        let told = got.as_ref().err().map(|refused| match refused {
+        let message = got.as_ref().err().map(|refused| match refused {
             Reply::Refused { message, .. } => message.as_str(),
             done => panic!("{done:?}"),
         });
-        let fits = match (told, why) {
-            (Some(told), Some(why)) => told.starts_with(why),
-            (told, why) => told.is_none() && why.is_none(),
+        let fits = match (message, reason) {
+            (Some(message), Some(reason)) => message.starts_with(reason),
+            (message, reason) => message.is_none() && reason.is_none(),
         };
-        assert!(fits, "{}: {told:?}", command.summary());
+        assert!(fits, "{}: {message:?}", command.summary());
         // `apply` does not repeat this check, so logged commands behave as before.
         if !matches!(command, Command::StartDrill(_)) {
-            assert!(state(pools).tried(&command).is_ok(), "{}", command.summary());
+            assert!(state(pools).dry_run(&command).is_ok(), "{}", command.summary());
         }
     }
     let meant = overriding("INC-1", drain(region("fra")));
@@ -215,11 +215,11 @@ fn a_region_is_taken_out_only_if_something_can_move() {
 }
 
 #[test]
-fn undoing_the_end_of_a_drain_is_a_drain() {
+fn undoing_a_clear_is_checked_like_a_drain() {
     let drained =
-        state(&[("lone", "fra4")]).tried(overriding("INC-1", drain(region("fra")))).unwrap();
-    let cleared = drained.tried(clear(region("fra"))).unwrap();
-    let (to, reason) = (Past::Undo(cleared.revision()), String::new());
+        state(&[("lone", "fra4")]).dry_run(overriding("INC-1", drain(region("fra")))).unwrap();
+    let cleared = drained.dry_run(clear(region("fra"))).unwrap();
+    let (to, reason) = (RevertTarget::Undo(cleared.revision()), String::new());
     let undo = Command::Revert(Revert { to, expect: None, reason, overrules: false });
     assert!(cleared.check_something_moves(&undo.into()).is_err());
 }

@@ -51,9 +51,9 @@ const EXPECTED: &str = "expected `at-least N of REGION,REGION`, `never-together 
      `freeze fri 16:00-mon 06:00 [+01:00]` or `freeze FROM/UNTIL`";
 
 impl Freeze {
-    pub fn holds(self, at_ms: u64) -> bool {
+    pub fn is_active_at(self, at_ms: u64) -> bool {
         match self {
-            Self::Weekly(span, offset) => span.holds(at_ms, 0, offset),
+            Self::Weekly(span, offset) => span.contains(at_ms, 0, offset),
             Self::Once(from, until) => (from..until).contains(&at_ms),
         }
     }
@@ -95,11 +95,11 @@ impl fmt::Display for Rule {
         match self {
             Self::AtLeast(count, regions) => write!(f, "at-least {count} of {}", list(regions)),
             Self::NeverTogether(regions) => write!(f, "never-together {}", list(regions)),
-            Self::WeightStep(most, regions) if regions.is_empty() => {
-                write!(f, "max-weight-step {most}")
+            Self::WeightStep(max_step, regions) if regions.is_empty() => {
+                write!(f, "max-weight-step {max_step}")
             }
-            Self::WeightStep(most, regions) => {
-                write!(f, "max-weight-step {most} of {}", list(regions))
+            Self::WeightStep(max_step, regions) => {
+                write!(f, "max-weight-step {max_step} of {}", list(regions))
             }
             Self::MaxRemoval => f.write_str("max-removal"),
             Self::SitesAtLeast(count, sites) => {
@@ -118,20 +118,20 @@ impl FromStr for Rule {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        if let Some(rule) = of_sites(text.trim()) {
+        if let Some(rule) = parse_site_rule(text.trim()) {
             return rule;
         }
         // Keywords, day names and region IDs are all lower-case.
         let text = text.trim().to_ascii_lowercase();
-        let (word, rest) = text.split_once(' ').unwrap_or((&text, ""));
+        let (keyword, rest) = text.split_once(' ').unwrap_or((&text, ""));
         let rest = rest.trim();
         let number = |text: &str| {
             text.trim().parse::<u16>().map_err(|_| format!("{text:?} is not a number: {EXPECTED}"))
         };
-        match word {
+        match keyword {
             "at-least" => {
                 let (count, regions) = rest.split_once(" of ").ok_or(EXPECTED)?;
-                let (count, regions) = (number(count)?, regions_of(regions)?);
+                let (count, regions) = (number(count)?, parse_regions(regions)?);
                 if count == 0 || usize::from(count) > regions.len() {
                     return Err(format!(
                         "N is 1 to {} for these regions, not {count}",
@@ -140,23 +140,23 @@ impl FromStr for Rule {
                 }
                 Ok(Self::AtLeast(count, regions))
             }
-            "never-together" => match regions_of(rest)? {
+            "never-together" => match parse_regions(rest)? {
                 regions if regions.len() < 2 => {
                     Err("never-together needs two regions or more".to_owned())
                 }
                 regions => Ok(Self::NeverTogether(regions)),
             },
             "max-weight-step" => {
-                let (most, regions) = match rest.split_once(" of ") {
-                    Some((most, regions)) => (number(most)?, regions_of(regions)?),
+                let (max_step, regions) = match rest.split_once(" of ") {
+                    Some((max_step, regions)) => (number(max_step)?, parse_regions(regions)?),
                     None => (number(rest)?, BTreeSet::new()),
                 };
-                if most == 0 || most > WEIGHT_MAX {
+                if max_step == 0 || max_step > WEIGHT_MAX {
                     return Err(format!("a step of weights is 1 to {WEIGHT_MAX}"));
                 }
-                Ok(Self::WeightStep(most, regions))
+                Ok(Self::WeightStep(max_step, regions))
             }
-            "freeze" => freeze(rest).map(Self::Freeze),
+            "freeze" => parse_freeze(rest).map(Self::Freeze),
             "max-removal" if rest.is_empty() => Ok(Self::MaxRemoval),
             _ => Err(EXPECTED.to_owned()),
         }
@@ -165,7 +165,7 @@ impl FromStr for Rule {
 
 /// Parses a rule about anycast sites, preserving the case of site names. Returns `None` if the text is another kind of
 /// rule.
-fn of_sites(text: &str) -> Option<Result<Rule, String>> {
+fn parse_site_rule(text: &str) -> Option<Result<Rule, String>> {
     let (head, sites) = match text.to_ascii_lowercase().find(" sites ") {
         Some(at) => (text.get(..at)?.to_ascii_lowercase(), text.get(at + " sites ".len()..)?),
         None => return None,
@@ -193,8 +193,8 @@ fn of_sites(text: &str) -> Option<Result<Rule, String>> {
     })
 }
 
-fn regions_of(text: &str) -> Result<BTreeSet<RegionId>, String> {
-    let region = |text: &str| text.trim().parse().map_err(|why| format!("{text:?}: {why}"));
+fn parse_regions(text: &str) -> Result<BTreeSet<RegionId>, String> {
+    let region = |text: &str| text.trim().parse().map_err(|reason| format!("{text:?}: {reason}"));
     let regions: BTreeSet<RegionId> = text.split(',').map(region).collect::<Result<_, _>>()?;
     if regions.len() > RULE_REGIONS_MAX {
         return Err(format!("a rule names at most {RULE_REGIONS_MAX} regions"));
@@ -202,7 +202,7 @@ fn regions_of(text: &str) -> Result<BTreeSet<RegionId>, String> {
     Ok(regions)
 }
 
-fn freeze(text: &str) -> Result<Freeze, String> {
+fn parse_freeze(text: &str) -> Result<Freeze, String> {
     if let Some((from, until)) = text.split_once('/') {
         let ms = |text: &str| text.trim().parse::<u64>().map_err(|_| EXPECTED.to_owned());
         let (from, until) = (ms(from)?, ms(until)?);
@@ -213,7 +213,7 @@ fn freeze(text: &str) -> Result<Freeze, String> {
     }
     let (span, offset) = match text.rsplit_once([' ']) {
         Some((span, offset)) if offset.starts_with(['+', '-']) => {
-            let offset = offset.parse().map_err(|why| format!("{offset:?}: {why}"))?;
+            let offset = offset.parse().map_err(|reason| format!("{offset:?}: {reason}"))?;
             (span, offset)
         }
         _ => (text, Offset::default()),

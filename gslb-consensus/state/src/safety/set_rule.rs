@@ -1,7 +1,7 @@
 //! Creates, replaces or removes a safety rule.
 
 use super::{Rule, SafetyRule};
-use crate::command::change::{Change, InLog, Sender, both, or_none};
+use crate::command::change::{Change, InLog, Sender, describe_both, or_none};
 use crate::{Command, Generation, Reply, Revision, State};
 use gslb_model::limits::{ID_LEN_MAX, REASON_LEN_MAX, RULES_MAX};
 use serde::{Deserialize, Serialize};
@@ -24,11 +24,13 @@ impl Change for SetRule {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let told = |state: &State| {
+        let describe = |state: &State| {
             let rule = state.rules.get(&self.name);
-            or_none(rule.map(|of| format!("{}, by {}: {}", of.rule, of.owner, of.reason)))
+            or_none(
+                rule.map(|entry| format!("{}, by {}: {}", entry.rule, entry.owner, entry.reason)),
+            )
         };
-        both(before, after, told)
+        describe_both(before, after, describe)
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -63,9 +65,11 @@ impl Change for SetRule {
 
 impl SetRule {
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
-        let was = before.rules.get(&self.name);
-        let (rule, reason) =
-            (was.map(|was| was.rule.clone()), was.map_or("undo", |was| &was.reason));
+        let previous = before.rules.get(&self.name);
+        let (rule, reason) = (
+            previous.map(|previous| previous.rule.clone()),
+            previous.map_or("undo", |previous| &previous.reason),
+        );
         Some(Command::SetRule(Self { name: self.name.clone(), rule, reason: reason.to_owned() }))
     }
 }
@@ -84,7 +88,7 @@ impl InLog for SetRule {
 impl SetRule {
     /// Returns a description of the rule and the revision of its last change.
     pub(crate) fn last_change(&self, state: &State) -> (String, Option<Revision>) {
-        let changed = state.rules.get(&self.name).map(|of| of.changed);
+        let changed = state.rules.get(&self.name).map(|entry| entry.changed);
         (format!("safety rule {}", self.name), changed)
     }
 }

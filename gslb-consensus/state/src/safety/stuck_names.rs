@@ -1,7 +1,7 @@
 //! Finds names whose clients stay on a region that was taken out, because no other region can serve them.
 
-use super::remaining::{Family, Remaining, is_alone};
-use crate::traffic::WhyOut;
+use super::remaining::{Family, Remaining, has_single_region};
+use crate::traffic::OutReason;
 use crate::{EndpointState, RegionInPool, State};
 use gslb_model::{AllDown, DnsName, Pool, PoolId, RegionId, SteeredName};
 use serde::{Deserialize, Serialize};
@@ -66,9 +66,10 @@ impl State {
         }
         let mut found: BTreeMap<(&RegionId, &PoolId, StillGet), Vec<&DnsName>> = BTreeMap::new();
         for name in self.config.names.values() {
-            let Some((pool, of)) = stuck.get_key_value(&name.pool) else { continue };
-            for (region, get) in &of.regions {
-                if let Some(get) = if of.is_up { Some(*get) } else { self.by_policy(name, *get) } {
+            let Some((pool, entry)) = stuck.get_key_value(&name.pool) else { continue };
+            for (region, get) in &entry.regions {
+                if let Some(get) = if entry.is_up { Some(*get) } else { self.by_policy(name, *get) }
+                {
                     found.entry((region, pool, get)).or_default().push(&name.name);
                 }
             }
@@ -80,24 +81,26 @@ impl State {
     /// Returns whether a pool's only region is healthy but was taken out by an operator, and therefore still serves the
     /// clients.
     pub fn is_served_while_out(&self, pool: &Pool) -> bool {
-        let Some(only) = pool.endpoints.first().filter(|_| is_alone(pool)) else { return false };
-        self.region_in(pool, &only.region).why_out() == Some(WhyOut::TakenOut)
+        let Some(only) = pool.endpoints.first().filter(|_| has_single_region(pool)) else {
+            return false;
+        };
+        self.region_in(pool, &only.region).out_reason() == Some(OutReason::TakenOut)
     }
 
     /// Returns the answer that clients of a removed region still receive, or `None` if they move or the region is not
     /// removed. `is_out` means that operators have taken out all its endpoints.
     fn still_gets(&self, pool: &Pool, region: &RegionId, is_out: bool) -> Option<StillGet> {
         let is_drilled =
-            || self.drills.running.values().any(|drill| drill.is_about(&pool.id, region));
+            || self.drills.running.values().any(|drill| drill.applies_to(&pool.id, region));
         // Clients stay unless the remaining regions rank higher than this.
-        let worth = if self.is_set_to_zero(pool, region) {
+        let threshold = if self.is_set_to_zero(pool, region) {
             Remaining::WithoutWeight
         } else if is_out || is_drilled() {
             Remaining::Nothing
         } else {
             return None;
         };
-        let stays = |family| self.remaining(pool, Some(region), family) <= worth;
+        let stays = |family| self.remaining(pool, Some(region), family) <= threshold;
         let has = pool.families(Some(region));
         match (stays(None), has.v4 && stays(Some(Family::V4)), has.v6 && stays(Some(Family::V6))) {
             (true, ..) | (_, true, true) => Some(StillGet::Region),
@@ -122,13 +125,13 @@ impl State {
         let mut weights = self.weights.regions.values().chain(self.weights.pools.values());
         !self.overrides.is_empty()
             || !self.drills.running.is_empty()
-            || weights.any(|of| of.weight == 0)
+            || weights.any(|runtime| runtime.weight == 0)
     }
 
     /// Returns whether a region that is up has a runtime weight of 0 in a pool.
     fn is_set_to_zero(&self, pool: &Pool, region: &RegionId) -> bool {
         let own = self.weights.pools.get(&(pool.id.clone(), region.clone()));
         let runtime = own.or_else(|| self.weights.regions.get(region));
-        runtime.is_some_and(|of| of.weight == 0) && self.region_in(pool, region).is_up()
+        runtime.is_some_and(|runtime| runtime.weight == 0) && self.region_in(pool, region).is_up()
     }
 }

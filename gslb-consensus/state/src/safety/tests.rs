@@ -2,7 +2,8 @@
 
 use super::{Rule, SetRule};
 use crate::bench::{
-    Bench, clear, drain, endpoint, golden, in_pool, overriding, put, region, rule, say, user, weigh,
+    Bench, clear, drain, endpoint, golden, in_pool, overriding, put, region, rule, set_override,
+    user, weigh,
 };
 use crate::drill::StopDrill;
 use crate::{Command, Generation, Grant, OverrideKind, Proof, Proposal, RefusalCode, Role, State};
@@ -41,8 +42,8 @@ fn cluster() -> Bench {
 
 impl Bench {
     /// Asserts that a safety rule refuses the proposal and that the state is unchanged.
-    fn barred(&mut self, proposal: impl Into<Proposal>, why: &str) {
-        self.refused_because(proposal, RefusalCode::SafetyRule, why);
+    fn assert_blocked(&mut self, proposal: impl Into<Proposal>, reason: &str) {
+        self.refused_because(proposal, RefusalCode::SafetyRule, reason);
     }
 
     fn rule(&mut self, text: &str) {
@@ -55,15 +56,15 @@ fn drill(id: &str) -> Command {
 }
 
 #[test]
-fn so_many_regions_stay_enabled_whatever_takes_them_out() {
+fn region_count_rules_cover_every_kind_of_removal() {
     let gone = DOCUMENT.replace(", region = \"iad\"", ", region = \"sin\"");
     let no_share = "id = \"web\"\nweights = { fra = 3, iad = 0, sin = 1 }";
     let no_share = DOCUMENT.replace("id = \"web\"", no_share);
     for out in [
         drain(region("iad")),
-        say(region("iad"), OverrideKind::ForceDown, 60_000),
+        set_override(region("iad"), OverrideKind::ForceDown, 60_000),
         drain(in_pool("web", "iad")),
-        say(endpoint("i1"), OverrideKind::ForceDown, 60_000),
+        set_override(endpoint("i1"), OverrideKind::ForceDown, 60_000),
         weigh("iad", 0),
         drill("iad"),
         put(&gone),
@@ -78,14 +79,14 @@ fn so_many_regions_stay_enabled_whatever_takes_them_out() {
                 if matches!((&first, &out), (Command::StartDrill(_), Command::StartDrill(_))) {
                     continue;
                 }
-                bench.barred(out.clone(), "would be left enabled");
+                bench.assert_blocked(out.clone(), "would be left enabled");
             }
         }
     }
 }
 
 #[test]
-fn a_region_that_is_out_in_one_pool_counts_there_whatever_it_does_in_others() {
+fn region_count_rules_apply_per_pool() {
     let mail = "[[pools]]\nid = \"mail\"\nendpoints = [\n\
                 { id = \"m1\", region = \"fra\", address = \"192.0.2.11\" },\n\
                 { id = \"m2\", region = \"iad\", address = \"192.0.2.12\" },\n]\n";
@@ -93,70 +94,70 @@ fn a_region_that_is_out_in_one_pool_counts_there_whatever_it_does_in_others() {
     bench.done(put(&format!("{DOCUMENT}{mail}")));
     bench.rule("never-together fra,iad");
     bench.done(drain(in_pool("web", "fra")));
-    bench.barred(drain(in_pool("web", "iad")), "in pool web 0 of 2 regions would be left");
+    bench.assert_blocked(drain(in_pool("web", "iad")), "in pool web 0 of 2 regions would be left");
     // In pool mail, iad is the first region to be taken out.
     bench.done(drain(in_pool("mail", "iad")));
 }
 
 #[test]
-fn the_last_region_that_is_up_is_taken_out_by_hand_only_if_that_is_said_to_be_meant() {
+fn removing_last_region_requires_override() {
     let mut bench = cluster();
     bench.done(put(&format!("{DOCUMENT}{NAMED}")));
     bench.done(drain(region("fra")));
     bench.vote(1, false, &["i1"]);
-    let force_down = say(endpoint("s1"), OverrideKind::ForceDown, 60_000);
+    let force_down = set_override(endpoint("s1"), OverrideKind::ForceDown, 60_000);
     for out in [&drain(region("sin")), &force_down] {
-        bench.barred(out, "pool web would have no region left that is up");
+        bench.assert_blocked(out, "pool web would have no region left that is up");
     }
     // A region of weight 0 was deliberately given no traffic, so it must not silently receive all of it.
-    bench.barred(weigh("sin", 0), "pool web would have only regions of weight 0 left");
+    bench.assert_blocked(weigh("sin", 0), "pool web would have only regions of weight 0 left");
     bench.done(overriding("INC-1", drain(region("sin"))));
     // Once no region is left, further removals make nothing worse.
     bench.done(force_down);
 }
 
 #[test]
-fn a_region_that_is_forced_up_counts_as_up_and_is_not_taken_out_as_the_last_one() {
+fn forced_up_region_counts_as_last_region() {
     let mut bench = cluster();
     bench.done(put(&format!("{DOCUMENT}{NAMED}")));
     for endpoint in ["f1", "i1", "s1"] {
         bench.vote(1, false, &[endpoint]);
     }
     // The operator forces up a healthy region whose probes are blocked.
-    bench.done(say(region("sin"), OverrideKind::ForceUp, 60_000));
-    bench.barred(drain(region("sin")), "pool web would have no region left that is up");
+    bench.done(set_override(region("sin"), OverrideKind::ForceUp, 60_000));
+    bench.assert_blocked(drain(region("sin")), "pool web would have no region left that is up");
     bench.done(clear(region("sin")));
 }
 
 #[test]
-fn an_observed_death_is_followed_and_counts_for_what_comes_after() {
+fn observed_failures_bypass_rules_but_count_later() {
     let mut bench = cluster();
     bench.rule("at-least 2 of fra,iad,sin");
     bench.vote(1, false, &["f1"]);
     bench.vote(1, false, &["i1"]);
     assert!(!bench.state.is_enabled(&"iad".parse().unwrap()));
     // An already violated rule blocks only changes that make the violation worse.
-    bench.barred(drain(region("sin")), "0 of 3 regions would be left enabled (none)");
+    bench.assert_blocked(drain(region("sin")), "0 of 3 regions would be left enabled (none)");
     bench.done(drain(region("iad")));
     bench.done(weigh("fra", 50));
     bench.done(clear(region("iad")));
 }
 
 #[test]
-fn weights_change_by_small_steps_by_hand_and_by_file() {
+fn weight_step_rule_covers_commands_and_configs() {
     let mut bench = cluster();
     bench.rule("max-weight-step 30 of fra,iad");
     bench.done(weigh("fra", 70));
-    bench.barred(weigh("fra", 39), "the weight of fra would go from 70 to 39");
+    bench.assert_blocked(weigh("fra", 39), "the weight of fra would go from 70 to 39");
     bench.done(weigh("fra", 40));
     bench.done(weigh("sin", 1_000));
     let heavier = DOCUMENT.replace("id = \"iad\" }", "id = \"iad\", weight = 131 }");
-    bench.barred(put(&heavier), "the weight of iad would go from 100 to 131");
+    bench.assert_blocked(put(&heavier), "the weight of iad would go from 100 to 131");
     bench.done(put(&heavier.replace("131", "130")));
 }
 
 #[test]
-fn in_a_freeze_nothing_is_changed_but_a_drill_is_stopped() {
+fn freeze_blocks_changes_but_allows_drill_stop() {
     let mut bench = cluster();
     bench.done(drill("fra"));
     bench.rule("freeze 5000/9000");
@@ -165,7 +166,7 @@ fn in_a_freeze_nothing_is_changed_but_a_drill_is_stopped() {
     bench.vote(1, true, &["s1"]);
     let changed = put(&DOCUMENT.replace("80", "81"));
     for change in [weigh("iad", 5), drain(region("iad")), changed.clone()] {
-        bench.barred(change, "changes are frozen at this time");
+        bench.assert_blocked(change, "changes are frozen at this time");
     }
     let Command::PutConfig(mut meant) = changed else { unreachable!() };
     (meant.reason, meant.overrules) = ("INC-1".to_owned(), true);
@@ -177,11 +178,11 @@ fn in_a_freeze_nothing_is_changed_but_a_drill_is_stopped() {
 }
 
 #[test]
-fn only_an_admin_overrules_with_a_reason_that_is_kept() {
+fn safety_override_needs_admin_and_audited_reason() {
     let mut bench = cluster();
     bench.rule("at-least 3 of fra,iad,sin");
     let overrule = |reason: &str| overriding(reason, drain(region("fra")));
-    bench.done_as(Proof::AdminCertificate, "root", user("ann", Grant::of(Role::Operator)));
+    bench.done_as(Proof::AdminCertificate, "root", user("ann", Grant::new(Role::Operator)));
     for (command, code) in [
         (overrule("INC-1"), RefusalCode::Forbidden),
         (rule("x", Some("max-weight-step 5")).into(), RefusalCode::Forbidden),
@@ -192,13 +193,13 @@ fn only_an_admin_overrules_with_a_reason_that_is_kept() {
     let (code, _) = bench.refused_as(Proof::Node, "ann", overrule(" "));
     assert_eq!(code, RefusalCode::Invalid);
     bench.done_as(Proof::Node, "ann", overrule("INC-1"));
-    let told = bench.audited();
-    assert_eq!(told.change, "drain region fra, with --override-safety");
-    assert_eq!(told.reason, "INC-1");
+    let entry = bench.last_audit_entry();
+    assert_eq!(entry.change, "drain region fra, with --override-safety");
+    assert_eq!(entry.reason, "INC-1");
 }
 
 #[test]
-fn rules_go_there_and_back_and_mistakes_say_what_was_expected() {
+fn rules_round_trip_and_errors_explain_syntax() {
     for text in [
         "at-least 2 of fra,iad,sin",
         "never-together fra,iad",
@@ -217,7 +218,7 @@ fn rules_go_there_and_back_and_mistakes_say_what_was_expected() {
         "freeze sat 00:00-mon 00:00".parse::<Rule>().unwrap().to_string(),
         "freeze sat 00:00-mon 00:00 +00:00"
     );
-    for (text, why) in [
+    for (text, reason) in [
         ("", "expected `at-least"),
         ("at-least 3 of fra,iad", "1 to 2 for these regions, not 3"),
         ("at-least 0 of fra,iad", "1 to 2 for these regions, not 0"),
@@ -236,7 +237,7 @@ fn rules_go_there_and_back_and_mistakes_say_what_was_expected() {
         ("freeze sites fra", "expected `at-least"),
     ] {
         let error = text.parse::<Rule>().unwrap_err();
-        assert!(error.contains(why), "{text:?}: {error}");
+        assert!(error.contains(reason), "{text:?}: {error}");
     }
     let many = |count: usize| {
         let regions: Vec<String> = (0..count).map(|n| format!("r{n}")).collect();
@@ -246,7 +247,7 @@ fn rules_go_there_and_back_and_mistakes_say_what_was_expected() {
 }
 
 #[test]
-fn a_rule_is_made_replaced_and_removed_and_there_are_so_many() {
+fn rules_are_set_removed_and_limited() {
     let mut bench = cluster();
     let step = |name: &str, text| rule(name, Some(text));
     let nowhere = step("r", "never-together fra,nowhere");
@@ -260,9 +261,9 @@ fn a_rule_is_made_replaced_and_removed_and_there_are_so_many() {
     assert_eq!(bench.refused(Command::SetRule(no_reason)).0, RefusalCode::Invalid);
     assert_eq!(bench.refused(rule("none", None)).0, RefusalCode::NotFound);
     bench.done(rule("0", None));
-    let told = bench.audited();
-    assert_eq!((told.change.as_str(), told.after.as_str()), ("rule remove 0", "none"));
-    assert!(told.before.contains("max-weight-step 6"), "{}", told.before);
+    let entry = bench.last_audit_entry();
+    assert_eq!((entry.change.as_str(), entry.after.as_str()), ("rule remove 0", "none"));
+    assert!(entry.before.contains("max-weight-step 6"), "{}", entry.before);
     let back = State::decode(&bench.state.encode()).unwrap();
     assert_eq!(back, bench.state);
 }

@@ -54,8 +54,8 @@ impl WeekSpan {
     }
 
     /// Returns whether the span contains the whole period of `duration_ms` that starts at `at_ms`.
-    pub fn holds(self, at_ms: u64, lasts_ms: u64, offset: Offset) -> bool {
-        self.from.until(offset.week_ms(at_ms)).saturating_add(lasts_ms) < self.length()
+    pub fn contains(self, at_ms: u64, duration_ms: u64, offset: Offset) -> bool {
+        self.from.until(offset.week_ms(at_ms)).saturating_add(duration_ms) < self.length()
     }
 }
 
@@ -76,16 +76,17 @@ impl FromStr for Offset {
             Some(("-", rest)) => (-1, rest),
             _ => return Err(expected),
         };
-        let (hours, minutes) = clock(rest).filter(|(hours, _)| *hours <= 14).ok_or(expected)?;
+        let (hours, minutes) =
+            parse_clock(rest).filter(|(hours, _)| *hours <= 14).ok_or(expected)?;
         i16::try_from(hours * 60 + minutes).map(|ahead| Self(sign * ahead)).map_err(|_| expected)
     }
 }
 
 /// Parses `HH:MM` or `H:MM` into hours and minutes.
-fn clock(text: &str) -> Option<(u64, u64)> {
+fn parse_clock(text: &str) -> Option<(u64, u64)> {
     let (hours, minutes) = text.trim().split_once(':')?;
     let hours = if hours.len() == 1 { format!("0{hours}") } else { hours.to_owned() };
-    Some((two(&hours, 23)?, two(minutes, 59)?))
+    Some((parse_two_digits(&hours, 23)?, parse_two_digits(minutes, 59)?))
 }
 
 /// Parses a day name or its first three letters, ignoring case.
@@ -99,9 +100,9 @@ fn day(text: &str) -> Option<usize> {
 }
 
 /// Parses a two-digit number that is at most `max`.
-fn two(text: &str, most: u64) -> Option<u64> {
+fn parse_two_digits(text: &str, max: u64) -> Option<u64> {
     let fits = text.len() == 2 && text.bytes().all(|b| b.is_ascii_digit());
-    text.parse::<u64>().ok().filter(|number| fits && *number <= most)
+    text.parse::<u64>().ok().filter(|number| fits && *number <= max)
 }
 
 impl fmt::Display for WeekTime {
@@ -125,10 +126,10 @@ impl FromStr for WeekTime {
         let (day, time) = text.trim().split_once(' ').ok_or(expected)?;
         let day = self::day(day).ok_or(expected)?;
         let (time, seconds) = match time.rsplit_once(':') {
-            Some((time, seconds)) if time.contains(':') => (time, two(seconds, 59)),
+            Some((time, seconds)) if time.contains(':') => (time, parse_two_digits(seconds, 59)),
             _ => (time, Some(0)),
         };
-        let (hours, minutes) = clock(time).ok_or(expected)?;
+        let (hours, minutes) = parse_clock(time).ok_or(expected)?;
         let seconds = seconds.ok_or(expected)?;
         Ok(Self(((day as u64 * 24 + hours) * 60 + minutes) * MINUTE_MS + seconds * 1_000))
     }
@@ -147,7 +148,7 @@ impl FromStr for WeekSpan {
         let (from, until) = text
             .split_once('-')
             .ok_or_else(|| format!("{text:?}: expected a span, as `fri 16:00-mon 06:00`"))?;
-        let time = |text: &str| text.parse().map_err(|why| format!("{text:?}: {why}"));
+        let time = |text: &str| text.parse().map_err(|reason| format!("{text:?}: {reason}"));
         Ok(Self { from: time(from)?, until: time(until)? })
     }
 }
@@ -160,7 +161,7 @@ mod tests {
     const TUESDAY: u64 = 1_795_514_400_000;
 
     #[test]
-    fn times_go_there_and_back_and_mistakes_say_what_was_expected() {
+    fn week_times_round_trip_and_errors_explain_syntax() {
         for text in ["fri 16:00-mon 06:00", "mon 00:00-mon 00:00", "sun 23:59-tue 10:05:07"] {
             assert_eq!(text.parse::<WeekSpan>().unwrap().to_string(), text);
         }
@@ -190,10 +191,10 @@ mod tests {
     }
 
     #[test]
-    fn a_span_holds_what_lies_within_it_wherever_the_week_ends() {
-        let holds = |span: &str, at_ms, lasts_ms, offset: &str| {
+    fn span_contains_periods_across_week_boundary() {
+        let holds = |span: &str, at_ms, duration_ms, offset: &str| {
             let span: WeekSpan = span.parse().unwrap();
-            span.holds(at_ms, lasts_ms, offset.parse().unwrap())
+            span.contains(at_ms, duration_ms, offset.parse().unwrap())
         };
         assert!(holds("tue 10:00-tue 10:01", TUESDAY, 0, "+00:00"));
         assert!(!holds("tue 10:01-tue 10:00", TUESDAY, 0, "+00:00"));
@@ -205,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_of_the_week_was_last_at_most_a_week_ago() {
+    fn last_occurrence_is_within_one_week() {
         let last = |text: &str| {
             let time: WeekTime = text.parse().unwrap();
             time.last_before(TUESDAY, Offset::default())

@@ -51,8 +51,9 @@ impl Secondary {
     }
 
     /// Returns whether a request with this TSIG key and source address belongs to this secondary.
-    pub fn sent(&self, key: Option<&DnsName>, source: IpAddr) -> bool {
-        let is_from = self.from.is_empty() || self.from.iter().any(|of| of.contains(source));
+    pub fn matches_request(&self, key: Option<&DnsName>, source: IpAddr) -> bool {
+        let is_from =
+            self.from.is_empty() || self.from.iter().any(|prefix| prefix.contains(source));
         is_from && self.key.as_ref().is_none_or(|own| Some(own) == key)
     }
 }
@@ -87,9 +88,9 @@ impl fmt::Display for Client {
 /// Formats a readable summary, such as `shop.example., with key ns2., steered names as for a client in DE`.
 impl fmt::Display for Secondary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fn list<T: ToString>(words: &str, of: impl IntoIterator<Item = T>) -> Option<String> {
-            let of: Vec<String> = of.into_iter().map(|one| one.to_string()).collect();
-            (!of.is_empty()).then(|| format!("{words}{}", of.join(" ")))
+        fn list<T: ToString>(label: &str, items: impl IntoIterator<Item = T>) -> Option<String> {
+            let items: Vec<String> = items.into_iter().map(|one| one.to_string()).collect();
+            (!items.is_empty()).then(|| format!("{label}{}", items.join(" ")))
         }
         let parts = [
             list("", &self.zones).or_else(|| Some("all zones".to_owned())),

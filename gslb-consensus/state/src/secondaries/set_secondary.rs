@@ -1,7 +1,7 @@
 //! Adds a secondary server, changes it, or removes it.
 
 use super::Secondary;
-use crate::command::change::{Change, Sender, both, or_none};
+use crate::command::change::{Change, Sender, describe_both, or_none};
 use crate::{Command, Generation, Reply, State};
 use gslb_model::limits::{ID_LEN_MAX, SCOPE_MAX, SECONDARIES_MAX, ZONES_MAX};
 use serde::{Deserialize, Serialize};
@@ -17,12 +17,12 @@ pub struct SetSecondary {
 
 impl Change for SetSecondary {
     fn summary(&self, _: Generation) -> String {
-        let word = if self.secondary.is_some() { "secondary" } else { "remove secondary" };
-        format!("{word} {}", self.name)
+        let action = if self.secondary.is_some() { "secondary" } else { "remove secondary" };
+        format!("{action} {}", self.name)
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| {
+        describe_both(before, after, |state| {
             or_none(state.secondaries.get(&self.name).map(ToString::to_string))
         })
     }
@@ -78,10 +78,10 @@ mod tests {
     }
 
     #[test]
-    fn a_secondary_is_known_by_its_key_or_its_addresses_and_can_be_undone() {
+    fn secondary_matches_key_or_address_and_is_undoable() {
         let mut bench = Bench::empty(Generation::NEWEST);
-        let mut refused = |secondary, code, why| {
-            bench.refused_because(Command::SetSecondary(set(secondary)), code, why);
+        let mut refused = |secondary, code, reason| {
+            bench.refused_because(Command::SetSecondary(set(secondary)), code, reason);
         };
         let key = "ns2.".parse().ok();
         refused(None, RefusalCode::NotFound, "no secondary ns2");
@@ -94,16 +94,22 @@ mod tests {
         let add = set(Some(by_address.clone()));
         let undo = add.inverse(&bench.state).unwrap();
         bench.done(Command::SetSecondary(add));
-        let told = "all zones, from 192.0.2.0/24, steered names as for a client in DE";
-        assert_eq!(bench.audited().after, told);
+        let expected = "all zones, from 192.0.2.0/24, steered names as for a client in DE";
+        assert_eq!(bench.last_audit_entry().after, expected);
         assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
         bench.done(undo);
         assert!(bench.state.secondaries.is_empty());
 
         let (inside, outside) = ([192, 0, 2, 7].into(), [192, 0, 3, 7].into());
-        assert!(by_address.sent(None, inside) && !by_address.sent(key.as_ref(), outside));
+        assert!(
+            by_address.matches_request(None, inside)
+                && !by_address.matches_request(key.as_ref(), outside)
+        );
         let by_both = Secondary { key: key.clone(), ..by_address };
-        assert!(by_both.sent(key.as_ref(), inside));
-        assert!(!by_both.sent(None, inside) && !by_both.sent(key.as_ref(), outside));
+        assert!(by_both.matches_request(key.as_ref(), inside));
+        assert!(
+            !by_both.matches_request(None, inside)
+                && !by_both.matches_request(key.as_ref(), outside)
+        );
     }
 }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 pub(super) fn members(catalog: &Zone) -> Result<BTreeMap<DnsName, DnsName>, String> {
     let (version, zones) = (below(b"version", &catalog.name), below(b"zones", &catalog.name));
     let versions = version.iter().flat_map(|name| catalog.rrset(name, rtype::TXT));
-    let (true, Some(zones)) = (versions.map(|of| of.rdata).eq([b"\x012"]), zones) else {
+    let (true, Some(zones)) = (versions.map(|record| record.rdata).eq([b"\x012"]), zones) else {
         return Err("the catalog needs one record `version TXT \"2\"` (RFC 9432 4.2.1)".to_owned());
     };
     let mut members = BTreeMap::new();
@@ -27,7 +27,8 @@ pub(super) fn members(catalog: &Zone) -> Result<BTreeMap<DnsName, DnsName>, Stri
         if last.replace(record.owner) == Some(record.owner) {
             return Err(format!("{node} has more than one PTR record (RFC 9432 4.1)"));
         }
-        let member = DnsName::from_wire(record.rdata).map_err(|why| format!("{node}: {why}"))?;
+        let member =
+            DnsName::from_wire(record.rdata).map_err(|reason| format!("{node}: {reason}"))?;
         if members.insert(member.clone(), node).is_some() {
             return Err(format!("the catalog lists {member} twice (RFC 9432 4.1)"));
         }

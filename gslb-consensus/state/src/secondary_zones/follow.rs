@@ -12,13 +12,13 @@ use std::sync::Arc;
 
 impl State {
     /// Recomputes the set of secondary zones. `before` is the configuration that the current set was derived from.
-    pub(crate) fn follow_secondary_zones(&mut self, before: &Config) {
+    pub(crate) fn reconcile_secondary_zones(&mut self, before: &Config) {
         let mut next = SecondaryZones::default();
         for (apex, zone) in self.config.zones.iter().filter(|(_, zone)| zone.is_secondary()) {
             let known = self.known_zone(apex, before);
-            let has_others =
+            let source_changed =
                 known.member_of.is_some() || before.zones.get(apex).is_some_and(|was| was != zone);
-            next.insert(apex.clone(), self.renewed(known, None, has_others));
+            next.insert(apex.clone(), self.renewed(known, None, source_changed));
         }
         for (apex, member) in self.catalog_members(&next) {
             if next.len() >= ZONES_MAX {
@@ -28,18 +28,18 @@ impl State {
             let catalog = &member.catalog;
             // RFC 9432 5.4 resets a zone whose member name changed. The old records are served until the new transfer
             // completes.
-            let has_others = known.member_of.as_ref() != Some(&member)
+            let source_changed = known.member_of.as_ref() != Some(&member)
                 || before.zones.get(catalog) != self.config.zones.get(catalog);
-            next.insert(apex, self.renewed(known, Some(member), has_others));
+            next.insert(apex, self.renewed(known, Some(member), source_changed));
         }
         if next.is_empty() && self.secondary_zones.is_empty() {
             return;
         }
-        let is_there =
+        let exists =
             |apex: &DnsName| self.config.zones.contains_key(apex) || next.contains_key(apex);
         // Serials of removed zones are retained up to a limit, in case the zones are added again.
         if self.serials.len() > 2 * ZONES_MAX {
-            let kept = self.serials.iter().filter(|(apex, _)| is_there(apex));
+            let kept = self.serials.iter().filter(|(apex, _)| exists(apex));
             self.serials = Arc::new(kept.cloned().collect());
         }
         if next != *self.secondary_zones {
@@ -52,7 +52,7 @@ impl State {
     /// Updates the catalog members after the NS records of the declared zone `apex` changed.
     ///
     /// Every first transfer changes NS records, so the evaluation of all zones is skipped where it cannot have an effect.
-    pub(super) fn follow_delegations(&mut self, apex: &DnsName) {
+    pub(super) fn reconcile_delegations(&mut self, apex: &DnsName) {
         match &self.secondary_zones.catalogs {
             Catalogs::Absent => return,
             Catalogs::Settled(listed) => {
@@ -65,7 +65,7 @@ impl State {
         }
         let (config, previous) = (Arc::clone(&self.config), Arc::clone(&self.secondary_zones));
         let catalogs = if config.zones.values().any(|zone| zone.is_catalog()) {
-            self.follow_secondary_zones(&config);
+            self.reconcile_secondary_zones(&config);
             if self.secondary_zones != previous {
                 return;
             }
@@ -95,7 +95,7 @@ impl State {
     fn known_zone(&self, apex: &DnsName, before: &Config) -> SecondaryZone {
         self.secondary_zones.get(apex).cloned().unwrap_or_else(|| SecondaryZone {
             zone: before.zones.get(apex).cloned(),
-            wants_all: true,
+            needs_full_transfer: true,
             index: self.index,
             confirmed_ms: self.time_ms,
             ..SecondaryZone::default()
@@ -108,10 +108,12 @@ impl State {
         &self,
         known: SecondaryZone,
         member_of: Option<Member>,
-        has_others: bool,
+        source_changed: bool,
     ) -> SecondaryZone {
-        match has_others {
-            true => SecondaryZone { member_of, wants_all: true, index: self.index, ..known },
+        match source_changed {
+            true => {
+                SecondaryZone { member_of, needs_full_transfer: true, index: self.index, ..known }
+            }
             false => SecondaryZone { member_of, ..known },
         }
     }
@@ -121,7 +123,7 @@ impl State {
         let catalogs = self.config.zones.keys().filter(|apex| self.is_catalog(apex));
         let records = |apex: &DnsName| self.secondary_zones.get(apex)?.zone.as_ref();
         let listed: BTreeMap<&DnsName, Option<BTreeMap<DnsName, DnsName>>> = catalogs
-            .map(|apex| (apex, records(apex).and_then(|of| catalog::members(of).ok())))
+            .map(|apex| (apex, records(apex).and_then(|zone| catalog::members(zone).ok())))
             .collect();
         let by = |catalog: &DnsName, apex: &DnsName| {
             let node = listed.get(catalog)?.as_ref()?.get(apex)?.clone();
@@ -130,13 +132,13 @@ impl State {
         let mut members = BTreeMap::new();
         // A zone stays with the catalog that listed it first, unless that catalog hands it over (RFC 9432 5.2, 5.5).
         for (apex, known) in self.secondary_zones.iter() {
-            let Some(was) = &known.member_of else { continue };
-            let member = match listed.get(&was.catalog) {
+            let Some(previous) = &known.member_of else { continue };
+            let member = match listed.get(&previous.catalog) {
                 // The catalog has expired, so its members stay unchanged (RFC 9432 5.1).
-                Some(None) => Some(was.clone()),
-                _ => by(&was.catalog, apex).map(|own| {
+                Some(None) => Some(previous.clone()),
+                _ => by(&previous.catalog, apex).map(|own| {
                     let next =
-                        records(&own.catalog).and_then(|of| catalog::next_owner(of, &own.node));
+                        records(&own.catalog).and_then(|zone| catalog::next_owner(zone, &own.node));
                     next.and_then(|next| by(&next, apex)).unwrap_or(own)
                 }),
             };
@@ -156,16 +158,21 @@ impl State {
     /// qualify.
     fn may_be_member(&self, apex: &DnsName, declared: &SecondaryZones) -> bool {
         let steered = self.config.names.range(apex..).next();
-        if self.config.zones.contains_key(apex) || steered.is_some_and(|(of, _)| of.is_in(apex)) {
+        if self.config.zones.contains_key(apex) || steered.is_some_and(|(name, _)| name.is_in(apex))
+        {
             return false;
         }
         let upwards = || successors(Some(apex.clone()), DnsName::parent);
-        let served = |name: DnsName| self.config.zones.get(&name).filter(|of| !of.is_catalog());
+        let served = |name: DnsName| self.config.zones.get(&name).filter(|zone| !zone.is_catalog());
         let Some(above) = upwards().find_map(served) else { return true };
-        let Some(above) = declared.get(&above.name).map_or(Some(above), |of| of.zone.as_ref())
+        let Some(above) =
+            declared.get(&above.name).map_or(Some(above), |secondary| secondary.zone.as_ref())
         else {
             // The parent zone has no records, so its delegations are unknown. Keep only existing members.
-            return self.secondary_zones.get(apex).is_some_and(|of| of.member_of.is_some());
+            return self
+                .secondary_zones
+                .get(apex)
+                .is_some_and(|secondary| secondary.member_of.is_some());
         };
         let mut between = upwards().take_while(|name| *name != above.name);
         between.any(|name| above.rrset(&name, rtype::NS).next().is_some())

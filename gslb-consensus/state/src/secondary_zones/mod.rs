@@ -36,7 +36,7 @@ pub struct SecondaryZone {
     /// The zone as transferred from the primary. `None` before the first transfer and after expiry.
     pub zone: Option<Arc<Zone>>,
     /// Whether the next transfer must be a full transfer (AXFR), regardless of the primary's serial.
-    pub wants_all: bool,
+    pub needs_full_transfer: bool,
     /// Log index at which the records or the need for a full transfer last changed.
     pub index: u64,
     /// Time of the last transfer, in ms of cluster time. 0 before the first transfer.
@@ -81,7 +81,8 @@ impl State {
 
     /// Returns the apexes of all zones, both from the traffic file and from catalogs.
     pub fn apexes(&self) -> impl Iterator<Item = &DnsName> {
-        let members = self.secondary_zones.iter().filter(|(_, of)| of.member_of.is_some());
+        let members =
+            self.secondary_zones.iter().filter(|(_, secondary)| secondary.member_of.is_some());
         self.config.zones.keys().chain(members.map(|(apex, _)| apex))
     }
 

@@ -34,7 +34,7 @@ impl Change for NoteRefresh {
         known.failure.clone_from(&self.failure);
         let zones = Arc::make_mut(&mut state.secondary_zones);
         if self.failure.is_some() && known.expires_ms().is_some_and(|at| at <= state.time_ms) {
-            (known.zone, known.wants_all, known.index) = (None, true, state.index);
+            (known.zone, known.needs_full_transfer, known.index) = (None, true, state.index);
             zones.catalogs = Catalogs::Unsettled;
         }
         zones.insert(self.zone.clone(), known);

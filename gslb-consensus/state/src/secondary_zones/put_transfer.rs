@@ -25,12 +25,12 @@ pub struct PutTransfer {
 
 impl PutTransfer {
     /// Computes the changes from `known` to `next`. Returns the chunks to stage and the command.
-    pub fn of(known: &SecondaryZone, next: &Zone) -> (Vec<ChunkBytes>, Self) {
+    pub fn with_chunks(known: &SecondaryZone, next: &Zone) -> (Vec<ChunkBytes>, Self) {
         let none = Records::default();
         let old = known.zone.as_ref().map_or(&none, |zone| &zone.records);
-        let (gone, new) = (old.without(&next.records), next.records.without(old));
-        let length = (gone.packed().len() as u64).to_be_bytes();
-        let bytes = [&length, gone.packed(), new.packed()].concat();
+        let (removed, new) = (old.without(&next.records), next.records.without(old));
+        let length = (removed.packed().len() as u64).to_be_bytes();
+        let bytes = [&length, removed.packed(), new.packed()].concat();
         let mut chunks: Vec<ChunkBytes> = bytes.chunks(CHUNK_BYTES_MAX).map(Into::into).collect();
         let rest = chunks.pop().unwrap_or_default();
         let names = chunks.iter().map(ChunkBytes::name).collect();
@@ -42,8 +42,8 @@ impl PutTransfer {
         let mut bytes = state.staged.joined(&self.chunks)?;
         bytes.extend(self.rest.as_slice());
         let (length, rest) = bytes.split_first_chunk()?;
-        let (gone, new) = rest.split_at_checked(u64::from_be_bytes(*length).try_into().ok()?)?;
-        Records::from_packed(gone.to_vec()).ok().zip(Records::from_packed(new.to_vec()).ok())
+        let (removed, new) = rest.split_at_checked(u64::from_be_bytes(*length).try_into().ok()?)?;
+        Records::from_packed(removed.to_vec()).ok().zip(Records::from_packed(new.to_vec()).ok())
     }
 }
 
@@ -61,13 +61,13 @@ impl State {
                 "all secondary zones together have at most {RECORDS_MAX} records and {mib} MiB"
             );
         }
-        if let Some(fault) = zone.faults().0.first() {
-            refuse!(Invalid, "the zone of the primary cannot be served: {fault}");
+        if let Some(error) = zone.errors().0.first() {
+            refuse!(Invalid, "the zone of the primary cannot be served: {error}");
         }
         if self.is_catalog(&zone.name)
-            && let Err(why) = catalog::members(zone)
+            && let Err(reason) = catalog::members(zone)
         {
-            refuse!(Invalid, why);
+            refuse!(Invalid, reason);
         }
         Ok(())
     }
@@ -84,13 +84,16 @@ impl Change for PutTransfer {
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let apex = &self.zone;
-        let Some(known) = state.secondary_zones.get(apex).filter(|of| of.index == self.base) else {
+        let Some(known) =
+            state.secondary_zones.get(apex).filter(|secondary| secondary.index == self.base)
+        else {
             refuse!(Conflict, "the zone {apex} was changed during its transfer");
         };
-        let Some((gone, new)) = self.difference(state) else {
+        let Some((removed, new)) = self.difference(state) else {
             refuse!(NotStaged, "chunks of the transfer of {apex} are not staged");
         };
-        let kept = known.zone.as_ref().map(|zone| zone.records.without(&gone)).unwrap_or_default();
+        let kept =
+            known.zone.as_ref().map(|zone| zone.records.without(&removed)).unwrap_or_default();
         let Ok(records) = kept.with(&new) else {
             refuse!(Limit, "the zone {apex} is too large");
         };
@@ -98,16 +101,16 @@ impl Change for PutTransfer {
         state.check_transfer(&zone)?;
         let theirs = zone.soa().map_or(0, |soa| soa.serial);
         let serial = match state.serials.get(apex) {
-            Some(own) if gone.is_empty() && new.is_empty() => *own,
+            Some(own) if removed.is_empty() && new.is_empty() => *own,
             Some(own) => next_serial(*own, theirs),
             None => theirs,
         };
         // A changed delegation in a configured zone can change which zones a catalog may add.
-        let delegates_anew = known.member_of.is_none()
-            && gone.iter().chain(new.iter()).any(|record| record.rtype == rtype::NS);
+        let changes_delegation = known.member_of.is_none()
+            && removed.iter().chain(new.iter()).any(|record| record.rtype == rtype::NS);
         let next = SecondaryZone {
             zone: Some(Arc::new(zone)),
-            wants_all: false,
+            needs_full_transfer: false,
             index: state.index,
             transferred_ms: state.time_ms,
             confirmed_ms: state.time_ms,
@@ -116,11 +119,11 @@ impl Change for PutTransfer {
         };
         Arc::make_mut(&mut state.secondary_zones).insert(apex.clone(), next);
         Arc::make_mut(&mut state.serials).insert(apex.clone(), serial);
-        state.note_cached(apex, gone.iter().map(|record| record.ttl).max().unwrap_or(0));
+        state.note_cached(apex, removed.iter().map(|record| record.ttl).max().unwrap_or(0));
         if state.is_catalog(apex) {
-            state.follow_secondary_zones(&Arc::clone(&state.config));
-        } else if delegates_anew {
-            state.follow_delegations(apex);
+            state.reconcile_secondary_zones(&Arc::clone(&state.config));
+        } else if changes_delegation {
+            state.reconcile_delegations(apex);
         }
         Ok(None)
     }

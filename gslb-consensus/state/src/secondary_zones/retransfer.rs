@@ -26,7 +26,7 @@ impl Change for Retransfer {
         let Some(mut known) = state.secondary_zones.get(&self.zone).cloned() else {
             refuse!(NotFound, "{} is no secondary zone: see gslbctl zone list", self.zone);
         };
-        (known.wants_all, known.index) = (true, state.index);
+        (known.needs_full_transfer, known.index) = (true, state.index);
         Arc::make_mut(&mut state.secondary_zones).insert(self.zone.clone(), known);
         Ok(None)
     }

@@ -2,7 +2,7 @@
 
 use crate::State;
 use gslb_model::record::rtype;
-use gslb_model::zone::{Records, RecordsBuilder, type_word};
+use gslb_model::zone::{Records, RecordsBuilder, type_mnemonic};
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone};
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ impl State {
     /// Like `with_secondary_zones`, but as if `config` had been applied.
     pub fn with_secondary_zones_of(&self, config: Arc<Config>) -> Arc<Config> {
         let mut next = Self { config, ..self.clone() };
-        next.follow_secondary_zones(&self.config);
+        next.reconcile_secondary_zones(&self.config);
         next.with_secondary_zones()
     }
 
@@ -62,7 +62,8 @@ impl State {
     fn under_steered_names(&self, zone: &Arc<Zone>) -> Arc<Zone> {
         let mut replaced = RecordsBuilder::default();
         for name in self.config.steered_names_in(&zone.name) {
-            let is_replaced = |record: &RecordRef<'_>| self.takes_the_place(name, record.rtype);
+            let is_replaced =
+                |record: &RecordRef<'_>| self.steered_name_replaces(name, record.rtype);
             for record in zone.records_of(&name.name).filter(is_replaced) {
                 // This cannot fail, because the records were packed before.
                 let _ = replaced.push(record);
@@ -75,11 +76,11 @@ impl State {
         Arc::new(Zone { name: zone.name.clone(), records: zone.records.without(&replaced) })
     }
 
-    fn takes_the_place(&self, name: &SteeredName, of: u16) -> bool {
+    fn steered_name_replaces(&self, name: &SteeredName, record_type: u16) -> bool {
         let pool = self.config.pools.get(&name.pool);
         let is_alias = pool.is_some_and(|pool| self.config.families_of(&name.name, pool).alias);
         is_alias
-            || [rtype::A, rtype::AAAA, rtype::CNAME].contains(&of)
-            || name.records.contains_key(&type_word(of))
+            || [rtype::A, rtype::AAAA, rtype::CNAME].contains(&record_type)
+            || name.records.contains_key(&type_mnemonic(record_type))
     }
 }

@@ -21,7 +21,7 @@ fn transfer(bench: &mut Bench, apex: &str, serial: u32, lines: &str) -> Command 
     let text = format!("$TTL 60\n@ SOA ns host {serial} 10 5 100 5\n@ NS invalid.\n{lines}\n");
     let zone = read::read(&name(apex), &text).unwrap();
     let (chunks, put) =
-        PutTransfer::of(bench.state.secondary_zones.get(&name(apex)).unwrap(), &zone);
+        PutTransfer::with_chunks(bench.state.secondary_zones.get(&name(apex)).unwrap(), &zone);
     for bytes in chunks {
         bench.done(Command::StageChunk(StageChunk { bytes }));
     }
@@ -44,10 +44,10 @@ fn fail(bench: &mut Bench, apex: &str) {
 
 /// Lists each member zone with its catalog.
 fn members(bench: &Bench) -> Vec<String> {
-    let told = |(apex, of): &(DnsName, SecondaryZone)| {
-        Some(format!("{apex} {}", of.member_of.as_ref()?.catalog))
+    let describe = |(apex, secondary): &(DnsName, SecondaryZone)| {
+        Some(format!("{apex} {}", secondary.member_of.as_ref()?.catalog))
     };
-    bench.state.secondary_zones.iter().filter_map(told).collect()
+    bench.state.secondary_zones.iter().filter_map(describe).collect()
 }
 
 fn catalog(bench: &mut Bench, apex: &str, lines: &str) {
@@ -55,7 +55,7 @@ fn catalog(bench: &mut Bench, apex: &str, lines: &str) {
 }
 
 #[test]
-fn steered_names_are_laid_over_what_is_transferred_and_only_differences_are_logged() {
+fn transfer_logs_differences_and_steered_names_override() {
     let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
     assert_eq!(served(&bench.state, "a.example."), "");
     let hosts = "$GENERATE 1-9000 host$ A 192.0.2.9\nwww A 192.0.2.7\nwww TXT kept";
@@ -76,7 +76,7 @@ fn steered_names_are_laid_over_what_is_transferred_and_only_differences_are_logg
     assert!(served(&bench.state, "a.example.").contains("\"other\""));
     assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
     assert_eq!(
-        Serving::of(&bench.state).state().served_config().zones,
+        Serving::from_state(&bench.state).state().served_config().zones,
         bench.state.served_config().zones
     );
     put(&mut bench, "a.example.", 3, "");
@@ -86,7 +86,7 @@ fn steered_names_are_laid_over_what_is_transferred_and_only_differences_are_logg
 }
 
 #[test]
-fn a_zone_expires_when_its_soa_record_says_so() {
+fn zone_expires_after_soa_expire() {
     let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
     put(&mut bench, "a.example.", 1, "");
     bench.pass(90_000);
@@ -98,20 +98,20 @@ fn a_zone_expires_when_its_soa_record_says_so() {
 }
 
 #[test]
-fn a_zone_that_turns_secondary_is_answered_until_its_primary_has_sent_it() {
+fn new_secondary_serves_old_records_until_transfer() {
     let own = "records = \"@ 60 SOA ns host 50 10 5 100 5\\n@ 60 NS invalid.\\nold 60 TXT x\"";
     let mut bench =
         Bench::new(Generation::NEWEST, 1, &FILE.replacen("primaries = \"192.0.2.53\"", own, 1));
     bench.put(FILE);
     assert!(served(&bench.state, "a.example.").contains("old.a.example."));
-    assert!(bench.state.secondary_zones.get(&name("a.example.")).unwrap().wants_all);
+    assert!(bench.state.secondary_zones.get(&name("a.example.")).unwrap().needs_full_transfer);
     put(&mut bench, "a.example.", 1, "");
     assert!(!served(&bench.state, "a.example.").contains("old.a.example."));
     assert!(*bench.state.serials.get(&name("a.example.")).unwrap() > 50);
 }
 
 #[test]
-fn rfc9432_section_4_1_members_come_and_go_and_the_traffic_file_counts_first() {
+fn rfc9432_section_4_1_members_yield_to_traffic_file() {
     let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
     let lines = "x.zones PTR b.example.\ngroup.x.zones TXT g\ny.zones PTR a.example.\n\
                  z.zones PTR www.a.example.";
@@ -120,7 +120,7 @@ fn rfc9432_section_4_1_members_come_and_go_and_the_traffic_file_counts_first() {
     put(&mut bench, "b.example.", 5, "");
     bench.put(&FILE.replace("192.0.2.1", "192.0.2.2"));
     assert_eq!(*bench.state.serials.get(&name("b.example.")).unwrap(), 5);
-    assert!(!bench.state.secondary_zones.get(&name("b.example.")).unwrap().wants_all);
+    assert!(!bench.state.secondary_zones.get(&name("b.example.")).unwrap().needs_full_transfer);
     let zones: Vec<_> = bench.state.served_config().zones.keys().map(DnsName::to_string).collect();
     assert_eq!(zones, ["a.example.", "b.example."]);
     catalog(&mut bench, "one.invalid.", "");
@@ -128,7 +128,7 @@ fn rfc9432_section_4_1_members_come_and_go_and_the_traffic_file_counts_first() {
 }
 
 #[test]
-fn a_catalog_gets_no_names_of_a_declared_zone_but_those_that_it_delegates() {
+fn catalog_adds_only_delegated_subzones() {
     let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
     let lines = "x.zones PTR mail.a.example.\ny.zones PTR deep.sub.a.example.";
     catalog(&mut bench, "one.invalid.", lines);
@@ -144,7 +144,7 @@ fn a_catalog_gets_no_names_of_a_declared_zone_but_those_that_it_delegates() {
 }
 
 #[test]
-fn a_member_that_is_declared_is_transferred_anew_and_one_that_loses_its_catalog_goes() {
+fn member_is_retransferred_if_declared_or_dropped() {
     let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
     catalog(&mut bench, "one.invalid.", "x.zones PTR b.example.");
     put(&mut bench, "b.example.", 5, "");
@@ -152,21 +152,21 @@ fn a_member_that_is_declared_is_transferred_anew_and_one_that_loses_its_catalog_
     let left = bench.state.with_secondary_zones_of(without);
     assert_eq!(left.zones.keys().collect::<Vec<_>>(), [&name("a.example.")]);
     bench.put(&format!("{FILE}[[zones]]\nname = \"b.example\"\nprimaries = \"192.0.2.9\"\n"));
-    assert!(bench.state.secondary_zones.get(&name("b.example.")).unwrap().wants_all);
+    assert!(bench.state.secondary_zones.get(&name("b.example.")).unwrap().needs_full_transfer);
 }
 
 #[test]
-fn rfc9432_section_5_1_a_broken_or_expired_catalog_changes_nothing() {
+fn rfc9432_section_5_1_broken_catalog_changes_nothing() {
     let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
     catalog(&mut bench, "one.invalid.", "x.zones PTR b.example.");
-    for (lines, why) in [
+    for (lines, reason) in [
         ("", "version"),
         ("version TXT 1", "version"),
         ("version TXT 2\nx.zones PTR c.example.\nx.zones PTR d.example.", "more than one PTR"),
         ("version TXT 2\nx.zones PTR c.example.\ny.zones PTR C.example.", "twice"),
     ] {
         let broken = transfer(&mut bench, "one.invalid.", 2, lines);
-        bench.refused_because(broken, RefusalCode::Invalid, why);
+        bench.refused_because(broken, RefusalCode::Invalid, reason);
     }
     bench.pass(100_000);
     fail(&mut bench, "one.invalid.");
@@ -176,7 +176,7 @@ fn rfc9432_section_5_1_a_broken_or_expired_catalog_changes_nothing() {
 }
 
 #[test]
-fn rfc9432_section_5_5_a_member_moves_only_when_its_catalog_hands_it_over() {
+fn rfc9432_section_5_5_member_moves_only_by_coo() {
     let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
     let member = "x.zones PTR b.example.";
     catalog(&mut bench, "two.invalid.", member);
@@ -185,28 +185,28 @@ fn rfc9432_section_5_5_a_member_moves_only_when_its_catalog_hands_it_over() {
     assert_eq!(members(&bench), ["b.example. two.invalid."]);
     catalog(&mut bench, "two.invalid.", &format!("{member}\ncoo.x.zones PTR one.invalid."));
     assert_eq!(members(&bench), ["b.example. one.invalid."]);
-    assert!(bench.state.secondary_zones.get(&name("b.example.")).unwrap().wants_all);
+    assert!(bench.state.secondary_zones.get(&name("b.example.")).unwrap().needs_full_transfer);
     let primaries = bench.state.primaries(&name("b.example.")).unwrap();
     assert_eq!(primaries.addresses, ["192.0.2.53:53".parse().unwrap()]);
 }
 
 #[test]
-fn an_operator_of_one_zone_cannot_make_it_a_catalog_of_others() {
+fn zone_operator_cannot_create_a_catalog() {
     let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
     let zones = [name("b.example.")].into();
-    bench.done(user("bo", Grant { zones, ..Grant::of(Role::Operator) }));
+    bench.done(user("bo", Grant { zones, ..Grant::new(Role::Operator) }));
     let own = format!("{FILE}[[zones]]\nname = \"b.example\"\nprimaries = \"192.0.2.9\"\n");
     bench.done_as(Proof::UserCertificate, "bo", crate::bench::put(&own));
-    let (_, why) = bench.refused_as(
+    let (_, reason) = bench.refused_as(
         Proof::UserCertificate,
         "bo",
         crate::bench::put(&(own + "catalog = true")),
     );
-    assert!(why.contains("catalogs[b.example.]"), "{why}");
+    assert!(reason.contains("catalogs[b.example.]"), "{reason}");
 }
 
 #[test]
-fn a_first_transfer_evaluates_the_catalogs_only_if_they_list_a_name_in_the_zone() {
+fn first_transfer_skips_unaffected_catalogs() {
     let declare = |n| format!("[[zones]]\nname = \"z{n}.example\"\nprimaries = \"192.0.2.53\"\n");
     let file = FILE.to_owned() + &(0..4).map(declare).collect::<String>();
     let mut bench = Bench::new(Generation::NEWEST, 1, &file);
@@ -224,13 +224,13 @@ fn a_first_transfer_evaluates_the_catalogs_only_if_they_list_a_name_in_the_zone(
     // A node that starts from a snapshot has no cache, and must reach the same state.
     let restarted = State::decode(&bench.state.encode()).unwrap();
     let delegating = transfer(&mut bench, "z3.example.", 1, "sub NS invalid.");
-    assert_eq!(restarted.tried(&delegating), bench.state.tried(&delegating));
+    assert_eq!(restarted.dry_run(&delegating), bench.state.dry_run(&delegating));
     bench.done(delegating);
     assert_eq!(members(&bench), ["b.example. one.invalid.", "sub.z3.example. one.invalid."]);
 }
 
 #[test]
-fn a_catalog_that_is_declared_later_sees_the_delegations_of_the_next_transfer() {
+fn late_catalog_sees_new_delegations() {
     let without_catalogs = FILE.replace("catalog = true\n", "");
     let mut bench = Bench::new(Generation::NEWEST, 1, &without_catalogs);
     put(&mut bench, "a.example.", 1, "");
@@ -241,7 +241,7 @@ fn a_catalog_that_is_declared_later_sees_the_delegations_of_the_next_transfer() 
 }
 
 #[test]
-fn the_total_size_follows_transfers_expiry_and_snapshots() {
+fn total_size_tracks_transfers_expiry_and_snapshots() {
     let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
     let records = |state: &State| state.secondary_zones.total().records;
     put(&mut bench, "a.example.", 1, "x TXT x\ny TXT y");
@@ -255,7 +255,7 @@ fn the_total_size_follows_transfers_expiry_and_snapshots() {
 }
 
 #[test]
-fn a_transfer_is_tried_without_the_other_zones_unless_it_changes_a_large_zone() {
+fn transfer_trial_isolates_small_zones() {
     let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
     let tried = |bench: &mut Bench, apex: &str, lines: &str| {
         let previous = bench.state.clone();

@@ -37,7 +37,7 @@ pub(super) enum Catalogs {
 }
 
 impl Size {
-    fn of(zone: Option<&Zone>) -> Self {
+    fn from_zone(zone: Option<&Zone>) -> Self {
         zone.map_or_else(Self::default, |zone| Self {
             records: zone.records.len(),
             bytes: zone.records.packed().len(),
@@ -63,8 +63,8 @@ impl SecondaryZones {
 
     /// Returns the size that all zones would have if `apex` had the records of `zone`.
     pub(super) fn total_with(&self, apex: &DnsName, zone: Option<&Zone>) -> Size {
-        let old = Size::of(self.get(apex).and_then(|known| known.zone.as_deref()));
-        let new = Size::of(zone);
+        let old = Size::from_zone(self.get(apex).and_then(|known| known.zone.as_deref()));
+        let new = Size::from_zone(zone);
         Size {
             records: self.total.records - old.records + new.records,
             bytes: self.total.bytes - old.bytes + new.bytes,

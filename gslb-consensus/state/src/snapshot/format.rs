@@ -32,13 +32,13 @@ const FORMAT_12: u8 = 12;
 const FORMAT_13: u8 = 13;
 
 #[derive(Serialize, Deserialize)]
-struct Added {
+struct DialsAndHistory {
     dials: Dials,
     applied: Arc<AppliedConfigs>,
 }
 
-impl Added {
-    fn of(state: &State) -> Self {
+impl DialsAndHistory {
+    fn from_state(state: &State) -> Self {
         Self { dials: state.weights.dials.clone(), applied: Arc::clone(&state.applied) }
     }
 
@@ -53,13 +53,13 @@ impl Added {
 impl State {
     /// Encodes the whole state in the format of its generation. Equal states produce equal bytes.
     pub fn encode(&self) -> Vec<u8> {
-        self.encode_behind(Vec::new())
+        self.encode_after(Vec::new())
     }
 
     /// Like `encode`, but appends to `bytes` to avoid a copy.
-    pub fn encode_behind(&self, mut bytes: Vec<u8>) -> Vec<u8> {
+    pub fn encode_after(&self, mut bytes: Vec<u8>) -> Vec<u8> {
         if self.generation == Generation::FIRST
-            && let Some(v3) = StateV3::of(self)
+            && let Some(v3) = StateV3::from_state(self)
         {
             bytes.push(FORMAT_3);
             return append(&v3, bytes);
@@ -74,21 +74,22 @@ impl State {
             _ => FORMAT_13,
         };
         bytes.push(format);
-        bytes = append(&self.inverses, append(&Added::of(self), append(self, bytes)));
+        bytes =
+            append(&self.inverses, append(&DialsAndHistory::from_state(self), append(self, bytes)));
         bytes = append(&self.dnssec, append(&self.anycast, bytes));
-        bytes = append(&self.of_signed(|of| of.rollover.as_ref()), bytes);
+        bytes = append(&self.signed_zone_field(|signed| signed.rollover.as_ref()), bytes);
         bytes = append(&self.site_drills, bytes);
         // A map with unit values has the same encoding as a set.
-        bytes = append(&self.of_signed(|of| of.hides_names.then_some(&())), bytes);
-        bytes = append(&self.of_signed(|of| of.zone_signing.as_ref()), bytes);
-        bytes = append(&self.of_signed(|of| of.key_plan.as_ref()), bytes);
+        bytes = append(&self.signed_zone_field(|signed| signed.hides_names.then_some(&())), bytes);
+        bytes = append(&self.signed_zone_field(|signed| signed.zone_signing.as_ref()), bytes);
+        bytes = append(&self.signed_zone_field(|signed| signed.key_plan.as_ref()), bytes);
         bytes = append(&self.replaced_until_ms, bytes);
         if format >= FORMAT_12 {
             bytes = append(&self.secrets_withheld, append(&self.health.confirmed(), bytes));
-            bytes = append(&self.of_signed(|of| of.disabling.as_ref()), bytes);
+            bytes = append(&self.signed_zone_field(|signed| signed.disabling.as_ref()), bytes);
             bytes = append(&self.latency, append(&self.probe_pauses, bytes));
             bytes = append(&self.hosts, append(&self.places, bytes));
-            bytes = append(&self.single_records, append(&self.server_shares, bytes));
+            bytes = append(&self.dynamic_records, append(&self.server_shares, bytes));
             bytes = append(&self.secondaries, append(&self.tsig_keys, bytes));
             bytes = append(&self.secondary_zones, append(&self.transfer_digests, bytes));
         }
@@ -105,42 +106,48 @@ impl State {
     /// Fails if the format or generation is unknown, or if the bytes are malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, UnknownFormat> {
         let Some((&format, mut body)) = bytes.split_first() else {
-            return Err(UnknownFormat { what: "a snapshot is empty".to_owned() });
+            return Err(UnknownFormat { message: "a snapshot is empty".to_owned() });
         };
         if ![FORMAT_3, FORMAT_4, FORMAT_11, FORMAT_12, FORMAT_13].contains(&format) {
-            let what = format!(
+            let message = format!(
                 "a snapshot has format {format}, known are {FORMAT_3}, {FORMAT_4}, {FORMAT_11}, {FORMAT_12} and {FORMAT_13}"
             );
-            return Err(UnknownFormat { what });
+            return Err(UnknownFormat { message });
         }
         let body = &mut body;
         if format == FORMAT_3 {
             let state = take::<StateV3>(body)?;
-            return whole(state.into(), body);
+            return check_no_trailing_bytes(state.into(), body);
         }
         let mut state: Self = take(body)?;
         if format >= FORMAT_11 {
-            take::<Added>(body)?.put_into(&mut state);
+            take::<DialsAndHistory>(body)?.put_into(&mut state);
             (state.inverses, state.anycast, state.dnssec) = take(body)?;
-            state.put_signed(take(body)?, |zone, of| zone.rollover = Some(of));
+            state.set_signed_zone_field(take(body)?, |zone, rollover| {
+                zone.rollover = Some(rollover)
+            });
             state.site_drills = take(body)?;
-            state.put_signed(take(body)?, |zone, ()| zone.hides_names = true);
-            state.put_signed(take(body)?, |zone, of| zone.zone_signing = Some(of));
-            state.put_signed(take(body)?, |zone, of| zone.key_plan = Some(of));
+            state.set_signed_zone_field(take(body)?, |zone, ()| zone.hides_names = true);
+            state.set_signed_zone_field(take(body)?, |zone, signing| {
+                zone.zone_signing = Some(signing)
+            });
+            state.set_signed_zone_field(take(body)?, |zone, plan| zone.key_plan = Some(plan));
             state.replaced_until_ms = take(body)?;
         }
         if format >= FORMAT_12 {
             Arc::make_mut(&mut state.health).confirm(&take(body)?);
             state.secrets_withheld = take(body)?;
-            state.put_signed(take(body)?, |zone, of| zone.disabling = Some(of));
+            state.set_signed_zone_field(take(body)?, |zone, disabling| {
+                zone.disabling = Some(disabling)
+            });
             (state.probe_pauses, state.latency, state.places, state.hosts) = take(body)?;
-            (state.server_shares, state.single_records, state.tsig_keys) = take(body)?;
+            (state.server_shares, state.dynamic_records, state.tsig_keys) = take(body)?;
             (state.secondaries, state.transfer_digests, state.secondary_zones) = take(body)?;
         }
         if format >= FORMAT_13 {
             state.audit_retention = take(body)?;
         }
-        known(whole(state, body)?)
+        check_generation(check_no_trailing_bytes(state, body)?)
     }
 
     /// Returns the state in generation 14 if it uses no field that requires format 13, so that release b4a7068 can read
@@ -156,14 +163,18 @@ impl State {
     }
 
     /// Collects one optional field of all signed zones into a map, as the snapshot stores it.
-    fn of_signed<'s, T>(
+    fn signed_zone_field<'s, T>(
         &'s self,
         field: impl Fn(&'s SignedZone) -> Option<&'s T>,
     ) -> BTreeMap<&'s DnsName, &'s T> {
         self.dnssec.iter().filter_map(|(zone, signed)| Some((zone, field(signed)?))).collect()
     }
 
-    fn put_signed<T>(&mut self, all: BTreeMap<DnsName, T>, put: impl Fn(&mut SignedZone, T)) {
+    fn set_signed_zone_field<T>(
+        &mut self,
+        all: BTreeMap<DnsName, T>,
+        put: impl Fn(&mut SignedZone, T),
+    ) {
         for (zone, value) in all {
             if let Some(signed) = Arc::make_mut(&mut self.dnssec).get_mut(&zone) {
                 put(signed, value);
@@ -173,17 +184,17 @@ impl State {
 }
 
 /// Refuses a state whose generation this version does not support.
-fn known(state: State) -> Result<State, UnknownFormat> {
+fn check_generation(state: State) -> Result<State, UnknownFormat> {
     if state.generation.is_known() {
         return Ok(state);
     }
     let (at, newest) = (state.generation, Generation::NEWEST);
-    let what = format!("a snapshot is of generation {at}, this version reads up to {newest}");
-    Err(UnknownFormat { what })
+    let message = format!("a snapshot is of generation {at}, this version reads up to {newest}");
+    Err(UnknownFormat { message })
 }
 
-fn unreadable(why: &str) -> UnknownFormat {
-    UnknownFormat { what: format!("a snapshot cannot be read: {why}") }
+fn unreadable(reason: &str) -> UnknownFormat {
+    UnknownFormat { message: format!("a snapshot cannot be read: {reason}") }
 }
 
 fn take<T: DeserializeOwned>(body: &mut &[u8]) -> Result<T, UnknownFormat> {
@@ -194,7 +205,7 @@ fn take<T: DeserializeOwned>(body: &mut &[u8]) -> Result<T, UnknownFormat> {
 }
 
 /// Returns the state, or an error if trailing bytes remain.
-fn whole(state: State, rest: &[u8]) -> Result<State, UnknownFormat> {
+fn check_no_trailing_bytes(state: State, rest: &[u8]) -> Result<State, UnknownFormat> {
     match rest.len() {
         0 => Ok(state),
         more => Err(unreadable(&format!("it has {more} bytes too many"))),

@@ -36,12 +36,12 @@ pub(crate) struct StateV3 {
 impl StateV3 {
     /// Converts a state to format 3, sharing its parts. Returns `None` if the format cannot represent the
     /// configuration.
-    pub(crate) fn of(state: &State) -> Option<Self> {
+    pub(crate) fn from_state(state: &State) -> Option<Self> {
         Some(Self {
             history: state.history,
             index: state.index,
             time_ms: state.time_ms,
-            config: ConfigV1::of(&state.config)?,
+            config: ConfigV1::from_current(&state.config)?,
             config_index: state.config_index,
             serials: Arc::clone(&state.serials),
             weights: Arc::clone(&state.weights),

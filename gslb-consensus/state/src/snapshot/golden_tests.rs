@@ -201,17 +201,17 @@ fn envelope(proposal: Proposal) -> Envelope {
 }
 
 #[test]
-fn the_golden_files_of_released_versions_are_as_they_were() {
+fn released_golden_files_are_unchanged() {
     for (number, (bytes, hash)) in (1..).zip(RELEASED) {
-        let told = "a released format must not change: add a new format instead";
-        assert_eq!(hex(&sha256(bytes)), hash, "line {number}: {told}");
+        let hint = "a released format must not change: add a new format instead";
+        assert_eq!(hex(&sha256(bytes)), hash, "line {number}: {hint}");
     }
 }
 
 /// Returns the command kinds that a generation introduced.
 fn kinds_of(generation: u16) -> Vec<u16> {
-    let is_of_it = |kind: &u16| Generation::of_kind(*kind).number() == generation;
-    (0..1_000).filter(is_of_it).filter(|kind| is_known_kind(*kind)).collect()
+    let is_in_generation = |kind: &u16| Generation::of_kind(*kind).number() == generation;
+    (0..1_000).filter(is_in_generation).filter(|kind| is_known_kind(*kind)).collect()
 }
 
 /// Kinds of generation 2 that are covered only by the golden tests in their own modules, because no released node
@@ -220,7 +220,7 @@ const NOT_LOGGED: [u16; 6] = [34, 40, 81, 85, 88, 100];
 
 /// The golden commands of generation 2 are taken from the log of a released node.
 #[test]
-fn what_a_released_node_logged_is_read_and_written_as_the_same_bytes() {
+fn released_log_entries_round_trip() {
     let golden = include_str!("golden/commands-2.txt").lines();
     let golden: Vec<(u16, Vec<u8>)> = golden
         .map(|line| line.split_once(' ').unwrap())
@@ -237,7 +237,7 @@ fn what_a_released_node_logged_is_read_and_written_as_the_same_bytes() {
 }
 
 #[test]
-fn every_command_of_the_first_generation_keeps_its_bytes() {
+fn generation_1_commands_match_golden_bytes() {
     let kinds = kinds_of(1);
     let mut commands = commands();
     commands.extend(commands_on_rights());

@@ -7,4 +7,4 @@ mod restore;
 #[cfg(test)]
 mod golden_tests;
 
-pub use restore::RestoreAct;
+pub use restore::RestoreDetails;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 /// The details of a restore, which become the first audit record of the new history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RestoreAct {
+pub struct RestoreDetails {
     pub by: String,
     /// The machine on which the restore was run.
     pub from: String,
@@ -14,13 +14,13 @@ pub struct RestoreAct {
     /// Description of the backup.
     pub backup: String,
     /// Description of the data directory's content before the restore.
-    pub held: String,
+    pub previous_data: String,
     /// Time of the restore by the local clock, in ms since 1970.
     pub at_ms: u64,
 }
 
 /// Size of the block of node IDs that each history gets.
-const NUMBERS: u64 = 1_000;
+const NODE_IDS_PER_HISTORY: u64 = 1_000;
 
 impl State {
     /// Returns the state with which a single node continues under a higher history number.
@@ -28,7 +28,13 @@ impl State {
     /// The log index continues, so that indexes stored in the state keep their order. Desired roles and invites are
     /// dropped. Votes are dropped because their nodes are gone, and the committed health stays unchanged until this
     /// node has probed. The audit trail continues with a record of the restore.
-    pub fn restored(mut self, history: u32, id: u64, record: NodeRecord, act: RestoreAct) -> Self {
+    pub fn restored(
+        mut self,
+        history: u32,
+        id: u64,
+        record: NodeRecord,
+        details: RestoreDetails,
+    ) -> Self {
         self.history = history;
         self.nodes = Arc::new(BTreeMap::from([(id, record)]));
         self.desired_roles = Arc::default();
@@ -43,13 +49,13 @@ impl State {
         self.disputed = Arc::default();
         self.last_node_id = self.last_node_id.max(id);
         Arc::make_mut(&mut self.health).forget_votes();
-        self.take_down_restore(act);
+        self.audit_restore(details);
         self
     }
 
     /// Adapts a restored state to a new CA. Observers certified by the old CA no longer belong to the cluster, and no
     /// node can decrypt the old issuing key.
-    pub fn under_another_authority(mut self) -> Self {
+    pub fn with_new_ca(mut self) -> Self {
         self.observers = Arc::default();
         Arc::make_mut(&mut self.joining).issuer = None;
         self
@@ -57,7 +63,7 @@ impl State {
 
     /// Adapts a restored state to a new cluster that no other node has joined yet. Node IDs must match the certificates
     /// that the cluster was created with.
-    pub fn with_numbers_of_a_new_cluster(mut self) -> Self {
+    pub fn with_new_cluster_node_ids(mut self) -> Self {
         self.last_node_id = self.nodes.keys().copied().max().unwrap_or(0);
         self
     }
@@ -66,24 +72,24 @@ impl State {
     ///
     /// The IDs assigned since the backup are unknown. An old machine that starts by mistake must not be taken for a new
     /// node.
-    pub fn above_given_numbers(mut self) -> Self {
-        let thousand = (self.last_node_id / NUMBERS + 1).max(self.history.into());
-        self.last_node_id = thousand * NUMBERS;
+    pub fn with_fresh_node_ids(mut self) -> Self {
+        let thousand = (self.last_node_id / NODE_IDS_PER_HISTORY + 1).max(self.history.into());
+        self.last_node_id = thousand * NODE_IDS_PER_HISTORY;
         self
     }
 
     /// Adds the first audit record of the new history. It has no log entry, because the new log starts with this state.
-    fn take_down_restore(&mut self, act: RestoreAct) {
+    fn audit_restore(&mut self, details: RestoreDetails) {
         let after = format!("history {}, revision {}", self.history, self.revision());
         Arc::make_mut(&mut self.audit).add(AuditEntry {
             history: self.history,
             index: self.index,
-            at_ms: act.at_ms.max(self.time_ms),
-            actor: act.by,
-            caller: Caller { proof: Proof::Node, from: act.from, ..Caller::default() },
-            change: format!("snapshot restore of {}", act.backup),
-            reason: act.reason,
-            before: act.held,
+            at_ms: details.at_ms.max(self.time_ms),
+            actor: details.by,
+            caller: Caller { proof: Proof::Node, from: details.from, ..Caller::default() },
+            change: format!("snapshot restore of {}", details.backup),
+            reason: details.reason,
+            before: details.previous_data,
             after,
             ..AuditEntry::default()
         });

@@ -1,7 +1,7 @@
 //! Clears an override.
 
 use super::OverrideTarget;
-use crate::command::change::{Change, InLog, Scope, Sender, both};
+use crate::command::change::{Change, InLog, Scope, Sender, describe_both};
 use crate::{Command, Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -18,14 +18,14 @@ impl Change for ClearOverride {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.override_told(&self.target))
+        describe_both(before, after, |state| state.describe_override(&self.target))
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         if Arc::make_mut(&mut state.overrides).remove(&self.target).is_none() {
-            let mut what = format!("there is no override on {}", self.target);
-            what.extend(state.hint_for_clear(&self.target));
-            refuse!(NotFound, what);
+            let mut message = format!("there is no override on {}", self.target);
+            message.extend(state.hint_for_clear(&self.target));
+            refuse!(NotFound, message);
         }
         Ok(None)
     }
@@ -57,7 +57,7 @@ impl State {
             return Some(format!("; drill {0} runs on it: gslbctl drill stop {0}", drill.id));
         }
         self.overrides.keys().find_map(|target| match target {
-            OverrideTarget::Pool(pool, of) if of == region => {
+            OverrideTarget::Pool(pool, other) if other == region => {
                 Some(format!("; one stands on pool {pool}: gslbctl clear {region} --pool {pool}"))
             }
             // Members of generation 1 give no hint about endpoints, and all members must return the same reply.

@@ -16,7 +16,7 @@ pub enum EndpointState {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Why {
+pub enum StateSource {
     Probes,
     NoVerdictYet,
     NoMonitor,
@@ -37,7 +37,7 @@ impl fmt::Display for EndpointState {
     }
 }
 
-impl fmt::Display for Why {
+impl fmt::Display for StateSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Probes => "by probes",
@@ -56,10 +56,12 @@ impl State {
     /// health.
     ///
     /// A drill that has fully removed the region takes precedence, unless the endpoint is forced down anyway.
-    pub fn endpoint_state(&self, pool: &Pool, endpoint: &Endpoint) -> (EndpointState, Why) {
+    pub fn endpoint_state(&self, pool: &Pool, endpoint: &Endpoint) -> (EndpointState, StateSource) {
         let without = self.state_without_drill(pool, endpoint);
-        if without.0 != EndpointState::ForcedDown && self.kept(&pool.id, &endpoint.region) == 0 {
-            return (EndpointState::Drained, Why::Drill);
+        if without.0 != EndpointState::ForcedDown
+            && self.kept_share(&pool.id, &endpoint.region) == 0
+        {
+            return (EndpointState::Drained, StateSource::Drill);
         }
         without
     }
@@ -92,43 +94,48 @@ impl State {
     /// Returns the override that applies to an endpoint: its own, else that of its pool and region, else that of its
     /// region. A wider override that takes the endpoint out beats a narrower force-up, so that a forgotten force-up
     /// cannot keep a drained region in service.
-    pub fn override_for(&self, pool: &Pool, endpoint: &Endpoint) -> Option<(&Override, Why)> {
+    pub fn override_for(
+        &self,
+        pool: &Pool,
+        endpoint: &Endpoint,
+    ) -> Option<(&Override, StateSource)> {
         if self.overrides.is_empty() {
             return None;
         }
         let region = &endpoint.region;
         let targets = [
-            (OverrideTarget::Endpoint(endpoint.id.clone()), Why::OwnOverride),
-            (OverrideTarget::Pool(pool.id.clone(), region.clone()), Why::PoolOverride),
-            (OverrideTarget::Region(region.clone()), Why::RegionOverride),
+            (OverrideTarget::Endpoint(endpoint.id.clone()), StateSource::OwnOverride),
+            (OverrideTarget::Pool(pool.id.clone(), region.clone()), StateSource::PoolOverride),
+            (OverrideTarget::Region(region.clone()), StateSource::RegionOverride),
         ];
-        let mut said =
-            targets.iter().filter_map(|(target, why)| Some((self.overrides.get(target)?, *why)));
-        let first = said.next()?;
-        let takes_out = |(of, _): &(&Override, Why)| of.kind != OverrideKind::ForceUp;
-        if takes_out(&first) { Some(first) } else { said.find(takes_out).or(Some(first)) }
+        let mut matching = targets
+            .iter()
+            .filter_map(|(target, source)| Some((self.overrides.get(target)?, *source)));
+        let first = matching.next()?;
+        let takes_out = |(entry, _): &(&Override, StateSource)| entry.kind != OverrideKind::ForceUp;
+        if takes_out(&first) { Some(first) } else { matching.find(takes_out).or(Some(first)) }
     }
 
     pub(crate) fn state_without_drill(
         &self,
         pool: &Pool,
         endpoint: &Endpoint,
-    ) -> (EndpointState, Why) {
-        let of = |kind: OverrideKind| match kind {
+    ) -> (EndpointState, StateSource) {
+        let state_for = |kind: OverrideKind| match kind {
             OverrideKind::ForceUp => EndpointState::Up,
             OverrideKind::ForceDown => EndpointState::ForcedDown,
             OverrideKind::Drain => EndpointState::Drained,
         };
-        if let Some((said, why)) = self.override_for(pool, endpoint) {
-            return (of(said.kind), why);
+        if let Some((entry, source)) = self.override_for(pool, endpoint) {
+            return (state_for(entry.kind), source);
         }
         if pool.monitor.is_none() {
-            return (EndpointState::Up, Why::NoMonitor);
+            return (EndpointState::Up, StateSource::NoMonitor);
         }
         match self.health.agreed.get(&endpoint.id) {
-            None => (EndpointState::Up, Why::NoVerdictYet),
-            Some(health) if health.up => (EndpointState::Up, Why::Probes),
-            Some(_) => (EndpointState::Sick, Why::Probes),
+            None => (EndpointState::Up, StateSource::NoVerdictYet),
+            Some(health) if health.up => (EndpointState::Up, StateSource::Probes),
+            Some(_) => (EndpointState::Sick, StateSource::Probes),
         }
     }
 }

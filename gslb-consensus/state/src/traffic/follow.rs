@@ -11,35 +11,35 @@ use std::sync::Arc;
 
 impl State {
     /// Updates the derived state after `command` was applied to the state `before`.
-    pub(crate) fn follow_command(&mut self, before: &Self, command: &Command) {
+    pub(crate) fn reconcile_after_command(&mut self, before: &Self, command: &Command) {
         if !command.moves_traffic() {
             return;
         }
         match command {
             Command::PutConfig(_) if Arc::ptr_eq(&before.config, &self.config) => {}
-            Command::PutConfig(_) => self.follow(&Scope::Cluster),
-            other => self.follow(&other.scope(before)),
+            Command::PutConfig(_) => self.reconcile_pools(&Scope::Cluster),
+            other => self.reconcile_pools(&other.scope(before)),
         }
     }
 
     /// Updates the derived state of the pools in the scope `touched`.
-    pub(crate) fn follow(&mut self, touched: &Scope) {
+    pub(crate) fn reconcile_pools(&mut self, touched: &Scope) {
         // Older generations recompute every pool. The result should be the same, but do as they do to rule out
         // divergence.
         let touched =
             if self.generation < Generation::THIRTEENTH { &Scope::Cluster } else { touched };
         let config = Arc::clone(&self.config);
-        self.forget_lost_starts();
+        self.prune_slow_starts();
         for pool in touched.pools(&config) {
-            self.leave_by_policies(pool);
-            self.follow_starts(pool);
+            self.update_failback_by_policies(pool);
+            self.update_slow_starts(pool);
         }
     }
 
     /// Returns whether the derived state is fully up to date, which must be true after every command.
     pub fn is_up_to_date(&self) -> bool {
         let mut all = self.clone();
-        all.follow(&Scope::Cluster);
+        all.reconcile_pools(&Scope::Cluster);
         all.awaiting_failback == self.awaiting_failback && all.slow_starts == self.slow_starts
     }
 }

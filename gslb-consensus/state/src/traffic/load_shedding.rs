@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The share of traffic that a region keeps without load shedding, per mille.
-pub(super) const WHOLE: u16 = 1_000;
+pub(super) const FULL_SHARE: u16 = 1_000;
 
 impl State {
     /// Returns the share of its traffic that a region keeps after load shedding, per mille.
-    pub fn load_kept(&self, region: &RegionId) -> u16 {
-        self.load_shedding.get(region).copied().unwrap_or(WHOLE)
+    pub fn load_shedding_share(&self, region: &RegionId) -> u16 {
+        self.load_shedding.get(region).copied().unwrap_or(FULL_SHARE)
     }
 
     /// Returns a copy of the state with the given load shedding shares.
@@ -23,9 +23,10 @@ impl State {
     /// Ends load shedding for regions that no longer have a capacity or limits configured.
     pub(crate) fn forget_load_shedding(&mut self) {
         if self.load_shedding.keys().any(|region| !self.can_shed_load(region)) {
-            let left = self.load_shedding.iter().filter(|(region, _)| self.can_shed_load(region));
+            let retained =
+                self.load_shedding.iter().filter(|(region, _)| self.can_shed_load(region));
             self.load_shedding =
-                Arc::new(left.map(|(region, kept)| (region.clone(), *kept)).collect());
+                Arc::new(retained.map(|(region, kept)| (region.clone(), *kept)).collect());
         }
     }
 
@@ -46,48 +47,48 @@ mod tests {
 
     fn shed(kept: &[(&str, u16)]) -> Command {
         let kept = kept.iter().map(|(region, kept)| (region.parse().unwrap(), *kept));
-        Command::SetLoadShedding(SetLoadShedding { kept: kept.collect(), why: "x".to_owned() })
+        Command::SetLoadShedding(SetLoadShedding { kept: kept.collect(), reason: "x".to_owned() })
     }
 
     fn kept(state: &State) -> u16 {
-        state.kept(&"web".parse().unwrap(), &"fra".parse().unwrap())
+        state.kept_share(&"web".parse().unwrap(), &"fra".parse().unwrap())
     }
 
     #[test]
-    fn what_a_region_keeps_is_followed_beside_drills_until_it_has_no_capacity_any_more() {
-        let state = State::default().tried(put(DOCUMENT)).unwrap();
+    fn shedding_combines_with_drills_until_capacity_is_removed() {
+        let state = State::default().dry_run(put(DOCUMENT)).unwrap();
         let fra: RegionId = "fra".parse().unwrap();
         let region = &state.config.regions[&fra];
         assert_eq!((kept(&state), region.answers_max()), (1_000, Some(50.0)));
-        let mut shedding = state.tried(shed(&[("fra", 400)])).unwrap();
+        let mut shedding = state.dry_run(shed(&[("fra", 400)])).unwrap();
         assert_eq!(kept(&shedding), 400);
         for (drill, both) in [(500, 200), (1, 1), (0, 0)] {
-            let drill = Drill::seen(1, "fra".parse().unwrap(), None, drill);
+            let drill = Drill::minimal(1, "fra".parse().unwrap(), None, drill);
             Arc::make_mut(&mut shedding.drills).running.insert(1, drill);
             assert_eq!(kept(&shedding), both);
         }
         shedding.drills = Arc::default();
-        assert_eq!(kept(&shedding.tried(shed(&[])).unwrap()), 1_000);
+        assert_eq!(kept(&shedding.dry_run(shed(&[])).unwrap()), 1_000);
         let without = DOCUMENT.replace("capacity = 500, ", "");
-        assert_eq!(kept(&shedding.tried(put(&without)).unwrap()), 1_000);
+        assert_eq!(kept(&shedding.dry_run(put(&without)).unwrap()), 1_000);
     }
 
     #[test]
-    fn none_is_taken_out_and_none_without_a_capacity_sheds_load() {
-        let state = State::default().tried(put(DOCUMENT)).unwrap();
+    fn shedding_requires_capacity_and_partial_share() {
+        let state = State::default().dry_run(put(DOCUMENT)).unwrap();
         for (kept, code) in [
             (("fra", 0), RefusalCode::Invalid),
             (("fra", 1_000), RefusalCode::Invalid),
             (("iad", 500), RefusalCode::NotFound),
             (("sin", 500), RefusalCode::NotFound),
         ] {
-            let refused = state.tried(shed(&[kept])).unwrap_err();
+            let refused = state.dry_run(shed(&[kept])).unwrap_err();
             assert!(matches!(refused, Reply::Refused { code: c, .. } if c == code), "{refused:?}");
         }
     }
 
     #[test]
-    fn load_shedding_is_told_in_words_and_its_bytes_are_golden() {
+    fn shedding_summary_and_bytes_are_golden() {
         let command = shed(&[("fra", 405)]);
         assert_eq!(command.summary(), "load shedding: fra sheds 59.5 %");
         assert_eq!(shed(&[]).summary(), "load shedding has ended");

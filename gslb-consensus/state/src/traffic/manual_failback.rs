@@ -27,23 +27,23 @@ impl State {
 
     /// Updates a pool's failback state after a health change. A region that is down is marked as awaiting failback if
     /// another region is up to take its traffic.
-    pub(crate) fn leave(&mut self, pool: &Pool) {
+    pub(crate) fn update_failback(&mut self, pool: &Pool) {
         if manual_failovers(&self.config, &pool.id).next().is_some() {
-            self.spare(pool);
+            self.update_failed_while_out(pool);
         }
-        self.leave_by_policies(pool);
+        self.update_failback_by_policies(pool);
     }
 
     /// Like `update_failback`, but for changes in which no probe result changed.
-    pub(super) fn leave_by_policies(&mut self, pool: &Pool) {
+    pub(super) fn update_failback_by_policies(&mut self, pool: &Pool) {
         let config = Arc::clone(&self.config);
         for failover in manual_failovers(&config, &pool.id) {
-            self.leave_by(pool, failover);
+            self.update_failback_by_order(pool, failover);
         }
     }
 
     /// Records the pool's endpoints that just failed while they were taken out, and removes those that have recovered.
-    fn spare(&mut self, pool: &Pool) {
+    fn update_failed_while_out(&mut self, pool: &Pool) {
         let now_ms = self.time_ms;
         for endpoint in &pool.endpoints {
             let health = self.health.agreed.get(&endpoint.id);
@@ -66,7 +66,7 @@ impl State {
     }
 
     /// Updates a pool's failback state according to the failover order of one policy.
-    fn leave_by(&mut self, pool: &Pool, failover: &Failover) {
+    fn update_failback_by_order(&mut self, pool: &Pool, failover: &Failover) {
         let (here, named) = (pool.regions(), failover.regions().collect::<BTreeSet<_>>());
         let in_pool =
             |tier: &[RegionId]| here.iter().copied().filter(|r| tier.contains(r)).collect();
@@ -88,13 +88,13 @@ impl State {
         let lost =
             before.filter(|id| self.is_lost(pool, id) && !self.awaits_failback(&pool.id, id));
         changes.extend(lost.map(|region| (*region, true)));
-        for (region, is_left) in changes {
-            let (key, left) =
+        for (region, is_waiting) in changes {
+            let (key, waiting) =
                 ((pool.id.clone(), region.clone()), Arc::make_mut(&mut self.awaiting_failback));
-            if is_left {
-                left.insert(key, self.time_ms);
+            if is_waiting {
+                waiting.insert(key, self.time_ms);
             } else {
-                left.remove(&key);
+                waiting.remove(&key);
             }
         }
     }
@@ -105,12 +105,12 @@ impl State {
         &self,
         pool: &Pool,
         tiers: &[Vec<&RegionId>],
-        may: impl Fn(&RegionId) -> bool,
+        is_eligible: impl Fn(&RegionId) -> bool,
     ) -> Option<usize> {
-        let first = |least: u16| {
+        let first = |min_weight: u16| {
             let takes = |region: &&RegionId| {
-                may(region)
-                    && self.share(pool, region) >= least
+                is_eligible(region)
+                    && self.share(pool, region) >= min_weight
                     && self.region_in(pool, region).is_up()
             };
             tiers.iter().position(|tier| tier.iter().any(takes))
@@ -138,16 +138,16 @@ impl State {
     }
 
     /// Cancels the failovers of a pool since `since_ms`, after the brake has identified them as a false alarm.
-    pub(crate) fn forget_left(&mut self, pool: &PoolId, since_ms: u64) {
-        let is_false = |of: &PoolId, at_ms: u64| of == pool && at_ms >= since_ms;
-        if self.awaiting_failback.iter().any(|((of, _), at_ms)| is_false(of, *at_ms)) {
+    pub(crate) fn cancel_failovers_since(&mut self, pool: &PoolId, since_ms: u64) {
+        let is_false = |pool_id: &PoolId, at_ms: u64| pool_id == pool && at_ms >= since_ms;
+        if self.awaiting_failback.iter().any(|((pool_id, _), at_ms)| is_false(pool_id, *at_ms)) {
             Arc::make_mut(&mut self.awaiting_failback)
-                .retain(|(of, _), at_ms| !is_false(of, *at_ms));
+                .retain(|(pool_id, _), at_ms| !is_false(pool_id, *at_ms));
         }
     }
 
     /// Removes the failback entries that the current configuration no longer requires.
-    pub(crate) fn drop_left(&mut self) {
+    pub(crate) fn prune_awaiting_failback(&mut self) {
         let config = Arc::clone(&self.config);
         let waits = |pool: &PoolId, region: &RegionId| {
             let has_region = config.pools.get(pool).is_some_and(|p| p.regions().contains(region));
@@ -173,7 +173,7 @@ fn manual_failovers<'c>(
     config: &'c Config,
     pool: &PoolId,
 ) -> impl Iterator<Item = &'c Failover> + use<'c> {
-    let policies = config.names.index().of_pool(pool);
+    let policies = config.names.index().for_pool(pool);
     let failovers = policies.filter_map(|id| config.policies.get(id)?.failover());
     failovers.filter(|failover| failover.is_manual())
 }
@@ -186,8 +186,10 @@ pub(super) fn pools_without_policy(config: &Config) -> BTreeSet<PoolId> {
 
 /// Returns whether every policy used with a pool withholds traffic from the region while it awaits failback.
 pub(super) fn is_awaited_by_all(config: &Config, pool: &PoolId, region: &RegionId) -> bool {
-    config.names.index().of_pool(pool).all(|id| {
+    config.names.index().for_pool(pool).all(|id| {
         let failover = config.policies.get(id).and_then(|policy| policy.failover());
-        failover.is_some_and(|of| of.is_manual() && of.regions().any(|named| named == region))
+        failover.is_some_and(|failover| {
+            failover.is_manual() && failover.regions().any(|named| named == region)
+        })
     })
 }

@@ -1,6 +1,6 @@
 //! Tests for which regions await a manual failback after each kind of change.
 
-use crate::bench::{Bench, clear, golden, put, record, region, say, weigh};
+use crate::bench::{Bench, clear, golden, put, record, region, set_override, weigh};
 use crate::{Command, Generation, OverrideKind, RefusalCode, Reply, Report, Resume};
 
 const DOCUMENT: &str = r#"
@@ -54,13 +54,13 @@ impl Bench {
     }
 
     /// Returns the regions that await failback and their failover times.
-    fn left_since(&self) -> Vec<(&str, u64)> {
+    fn waiting_since(&self) -> Vec<(&str, u64)> {
         let left = self.state.awaiting_failback.iter();
         left.map(|((_, region), at)| (region.as_str(), *at)).collect()
     }
 
-    fn left(&self) -> Vec<&str> {
-        self.left_since().into_iter().map(|(region, _)| region).collect()
+    fn waiting(&self) -> Vec<&str> {
+        self.waiting_since().into_iter().map(|(region, _)| region).collect()
     }
 }
 
@@ -70,34 +70,40 @@ fn resume(region: &str, pool: Option<&str>) -> Command {
 }
 
 #[test]
-fn a_region_is_left_for_another_and_stays_so_until_it_is_resumed() {
+fn failed_over_region_waits_until_resumed() {
     let mut bench = all_up();
-    assert!(bench.left().is_empty());
+    assert!(bench.waiting().is_empty());
     let fra = resume("fra", None);
     bench.refused_because(&fra, RefusalCode::NotFound, "is not waiting for failback");
     // A region that no tier lists never awaits failback.
     bench.votes(&[("f1", false), ("s1", false)]);
     let since_ms = bench.state.time_ms;
-    assert_eq!(bench.left_since(), [("fra", since_ms)]);
+    assert_eq!(bench.waiting_since(), [("fra", since_ms)]);
     bench.refused_because(fra, RefusalCode::Conflict, "still down in pool web");
     bench.votes(&[("f1", true)]);
     bench.votes(&[("f1", false)]);
-    assert_eq!(bench.left_since(), [("fra", since_ms)], "the time of the first failover is kept");
+    assert_eq!(
+        bench.waiting_since(),
+        [("fra", since_ms)],
+        "the time of the first failover is kept"
+    );
     bench.votes(&[("f1", true)]);
     bench.refused_because(resume("fra", Some("app")), RefusalCode::NotFound, "of pool app");
     bench.done(resume("fra", Some("web")));
-    assert!(bench.left().is_empty());
-    let told = bench.audited();
-    assert_eq!((told.change.as_str(), told.reason.as_str()), ("resume fra --pool web", "INC-1"));
-    assert_eq!(told.before, "waiting for failback in web");
-    assert_eq!(told.after, "not waiting for failback");
+    assert!(bench.waiting().is_empty());
+    let entry = bench.last_audit_entry();
+    assert_eq!((entry.change.as_str(), entry.reason.as_str()), ("resume fra --pool web", "INC-1"));
+    assert_eq!(entry.before, "waiting for failback in web");
+    assert_eq!(entry.after, "not waiting for failback");
 }
 
 #[test]
-fn a_region_that_is_resumed_starts_slowly_if_nobody_was_led_there() {
+fn resume_uses_slow_start_if_region_had_no_traffic() {
     let slow = DOCUMENT.replace("brake = \"off\"", "brake = \"off\"\nslow_start = \"10s\"");
-    let led = "[[names]]\nname = \"all.g.example\"\npool = \"web\"\n";
-    for (text, kept) in [(slow.clone(), 100), (slow + led, 1_000), (DOCUMENT.into(), 1_000)] {
+    let unordered_name = "[[names]]\nname = \"all.g.example\"\npool = \"web\"\n";
+    for (text, kept) in
+        [(slow.clone(), 100), (slow + unordered_name, 1_000), (DOCUMENT.into(), 1_000)]
+    {
         let mut bench = cluster();
         bench.put(&text);
         bench.votes(&[("f1", true), ("i1", true)]);
@@ -105,111 +111,111 @@ fn a_region_that_is_resumed_starts_slowly_if_nobody_was_led_there() {
         bench.votes(&[("f1", true)]);
         // Each report takes one second, so any slow start from the recovery is over by the end.
         (0..11).for_each(|_| bench.votes(&[("i1", true)]));
-        assert_eq!(bench.kept("fra"), 1_000);
+        assert_eq!(bench.kept_share("fra"), 1_000);
         bench.done(resume("fra", None));
-        assert_eq!(bench.kept("fra"), kept, "{text}");
+        assert_eq!(bench.kept_share("fra"), kept, "{text}");
     }
 }
 
 #[test]
-fn nothing_is_left_while_there_is_nothing_to_leave_it_for() {
+fn no_failover_without_an_alternative() {
     let mut bench = all_up();
     bench.votes(&[("f1", false), ("i1", false), ("s1", false)]);
-    assert!(bench.left().is_empty());
+    assert!(bench.waiting().is_empty());
     // The first region to recover takes the traffic, and the preferred region then awaits failback.
     bench.votes(&[("i1", true)]);
-    assert_eq!(bench.left(), ["fra"]);
+    assert_eq!(bench.waiting(), ["fra"]);
 }
 
 #[test]
-fn a_standby_that_blips_is_there_when_it_is_needed() {
+fn briefly_failed_standby_stays_available() {
     let mut bench = all_up();
     bench.votes(&[("i1", false)]);
-    assert!(bench.left().is_empty(), "fra served all the time");
+    assert!(bench.waiting().is_empty(), "fra served all the time");
     bench.votes(&[("i1", true)]);
     let since_ms = 1_000 * (bench.state.index + 1);
     bench.votes(&[("f1", false)]);
-    assert_eq!(bench.left_since(), [("fra", since_ms)]);
+    assert_eq!(bench.waiting_since(), [("fra", since_ms)]);
 }
 
 #[test]
-fn a_region_that_is_sound_but_drained_takes_no_traffic() {
+fn standby_fails_over_while_primary_is_drained() {
     let mut bench = all_up();
-    bench.done(say(region("fra"), OverrideKind::Drain, None));
+    bench.done(set_override(region("fra"), OverrideKind::Drain, None));
     bench.votes(&[("i1", false)]);
     bench.votes(&[("i1", true)]);
-    assert_eq!(bench.left(), ["iad"]);
+    assert_eq!(bench.waiting(), ["iad"]);
 }
 
 #[test]
-fn what_an_operator_says_of_a_region_goes_before_its_probes() {
+fn overrides_take_precedence_over_probes_for_failback() {
     // An operator forces up a region whose probes are wrong.
     let mut bench = all_up();
-    bench.done(say(region("fra"), OverrideKind::ForceUp, None));
+    bench.done(set_override(region("fra"), OverrideKind::ForceUp, None));
     bench.votes(&[("f1", false)]);
-    assert!(bench.left().is_empty());
+    assert!(bench.waiting().is_empty());
     // In the opposite order, a region that failed over and is then forced up can be resumed.
     let mut bench = all_up();
     bench.votes(&[("f1", false)]);
-    bench.done(say(region("fra"), OverrideKind::ForceUp, None));
+    bench.done(set_override(region("fra"), OverrideKind::ForceUp, None));
     bench.done(resume("fra", None));
     // A region that is rebooted while drained does not await failback.
-    bench.done(say(region("iad"), OverrideKind::Drain, None));
+    bench.done(set_override(region("iad"), OverrideKind::Drain, None));
     bench.votes(&[("i1", false)]);
-    assert!(bench.left().is_empty());
+    assert!(bench.waiting().is_empty());
 }
 
 #[test]
-fn a_standby_of_weight_0_takes_the_traffic_and_keeps_it() {
+fn zero_weight_standby_takes_and_keeps_traffic() {
     let mut bench = cluster();
     bench.put(&DOCUMENT.replace("id = \"iad\"", "id = \"iad\", weight = 0"));
     bench.votes(&[("f1", true), ("i1", true), ("s1", false)]);
     bench.votes(&[("f1", false)]);
     bench.votes(&[("f1", true)]);
     bench.votes(&[("s1", false)]);
-    assert_eq!(bench.left(), ["fra"]);
+    assert_eq!(bench.waiting(), ["fra"]);
 }
 
 #[test]
-fn a_region_that_has_to_take_the_traffic_back_waits_no_more() {
+fn region_that_must_serve_stops_waiting() {
     let mut bench = cluster();
     bench.votes(&[("f1", true), ("i1", true), ("s1", false)]);
     bench.votes(&[("f1", false)]);
     bench.votes(&[("f1", true)]);
-    assert_eq!(bench.left(), ["fra"]);
+    assert_eq!(bench.waiting(), ["fra"]);
     // No other region is up, so fra serves again and keeps serving after iad recovers.
     bench.votes(&[("i1", false)]);
-    assert!(bench.left().is_empty());
+    assert!(bench.waiting().is_empty());
     bench.votes(&[("i1", true)]);
-    assert!(bench.left().is_empty());
+    assert!(bench.waiting().is_empty());
     // The same applies if a third region is healthy but drained.
     bench.votes(&[("f1", false)]);
     bench.votes(&[("f1", true), ("s1", true)]);
-    bench.done(say(region("sin"), OverrideKind::Drain, None));
-    assert_eq!(bench.left().len(), 1);
+    bench.done(set_override(region("sin"), OverrideKind::Drain, None));
+    assert_eq!(bench.waiting().len(), 1);
     bench.votes(&[("i1", false)]);
-    assert!(bench.left().is_empty());
+    assert!(bench.waiting().is_empty());
 }
 
 #[test]
-fn what_steps_in_for_drained_regions_waits_again_once_they_are_back() {
+fn stand_in_for_drained_regions_keeps_waiting() {
     let mut bench = all_up();
     bench.votes(&[("f1", false)]);
     bench.votes(&[("f1", true)]);
     for id in ["iad", "sin"] {
-        bench.done(say(region(id), OverrideKind::Drain, None));
+        bench.done(set_override(region(id), OverrideKind::Drain, None));
     }
     // Reports in the meantime change nothing, even if a drained region is restarted.
     bench.votes(&[("s1", true)]);
     bench.votes(&[("i1", false)]);
     bench.votes(&[("i1", true)]);
-    assert_eq!(bench.left(), ["fra"]);
+    assert_eq!(bench.waiting(), ["fra"]);
     bench.done(clear(region("iad")));
-    assert_eq!(bench.left(), ["fra"]);
+    assert_eq!(bench.waiting(), ["fra"]);
 }
 
 #[test]
-fn of_those_that_wait_one_of_weight_0_comes_last() {
+fn waiting_region_of_zero_weight_comes_last() {
     let pool = "id = \"web\"\nweights = { fra = 0, iad = 1, sin = 1 }";
     let without_share = put(&DOCUMENT.replace("id = \"web\"", pool));
     [weigh("fra", 0), without_share].into_iter().for_each(comes_last);
@@ -219,17 +225,17 @@ fn comes_last(without_weight: Command) {
     let mut bench = all_up();
     bench.votes(&[("f1", false), ("i1", false)]);
     bench.votes(&[("f1", true), ("i1", true)]);
-    assert_eq!(bench.left(), ["fra", "iad"]);
+    assert_eq!(bench.waiting(), ["fra", "iad"]);
     bench.done(without_weight);
     bench.votes(&[("s1", false)]);
-    assert_eq!(bench.left(), ["fra"]);
+    assert_eq!(bench.waiting(), ["fra"]);
 }
 
 #[test]
-fn what_is_started_anew_while_it_is_drained_comes_back_by_itself() {
+fn region_restarted_while_drained_returns_automatically() {
     for is_up_first in [true, false] {
         let mut bench = all_up();
-        bench.done(say(region("fra"), OverrideKind::Drain, None));
+        bench.done(set_override(region("fra"), OverrideKind::Drain, None));
         bench.votes(&[("f1", false)]);
         if is_up_first {
             bench.votes(&[("f1", true)]);
@@ -237,26 +243,26 @@ fn what_is_started_anew_while_it_is_drained_comes_back_by_itself() {
         bench.done(clear(region("fra")));
         bench.votes(&[("i1", true)]);
         bench.votes(&[("f1", true)]);
-        assert!(bench.left().is_empty(), "{is_up_first}");
+        assert!(bench.waiting().is_empty(), "{is_up_first}");
         // A later failure without a drain causes a failover.
         bench.votes(&[("f1", false)]);
-        assert_eq!(bench.left().len(), 1);
+        assert_eq!(bench.waiting().len(), 1);
     }
 }
 
 #[test]
-fn what_died_while_the_others_were_drained_is_left_once_one_is_back() {
+fn failover_is_recorded_when_alternative_returns() {
     let mut bench = all_up();
     for id in ["iad", "sin"] {
-        bench.done(say(region(id), OverrideKind::Drain, None));
+        bench.done(set_override(region(id), OverrideKind::Drain, None));
     }
     bench.votes(&[("f1", false)]);
-    assert!(bench.left().is_empty());
+    assert!(bench.waiting().is_empty());
     bench.done(clear(region("iad")));
     let since_ms = bench.state.time_ms;
-    assert_eq!(bench.left_since(), [("fra", since_ms)]);
+    assert_eq!(bench.waiting_since(), [("fra", since_ms)]);
     bench.votes(&[("f1", true)]);
-    assert_eq!(bench.left_since(), [("fra", since_ms)]);
+    assert_eq!(bench.waiting_since(), [("fra", since_ms)]);
 }
 
 /// Returns every vote, override, resume and weight command that can change which region takes the traffic.
@@ -268,8 +274,8 @@ fn all_changes() -> Vec<Command> {
     let votes = ["f1", "i1", "s1"].into_iter().flat_map(|id| [vote(id, false), vote(id, true)]);
     let of_region = |id: &str| {
         [
-            say(region(id), OverrideKind::Drain, None),
-            say(region(id), OverrideKind::ForceUp, None),
+            set_override(region(id), OverrideKind::Drain, None),
+            set_override(region(id), OverrideKind::ForceUp, None),
             weigh(id, 0),
             weigh(id, None),
             resume(id, None),
@@ -282,7 +288,7 @@ fn all_changes() -> Vec<Command> {
 /// The failback state must be complete after each command. Otherwise it would depend on when the next unrelated report
 /// arrives.
 #[test]
-fn what_is_left_is_known_at_once_after_every_three_changes() {
+fn failback_state_is_current_after_any_three_changes() {
     let mut first = all_up();
     first.votes(&[("f1", false)]);
     let (mut states, changes) = (vec![all_up().state, first.state], all_changes());
@@ -307,7 +313,7 @@ fn what_is_left_is_known_at_once_after_every_three_changes() {
 }
 
 #[test]
-fn what_waits_no_more_by_the_configuration_is_let_go_of() {
+fn config_change_drops_obsolete_failback_entries() {
     for text in [
         DOCUMENT.replace(", resume = \"manual\"", ""),
         DOCUMENT.replace("policy = \"order\"", ""),
@@ -316,11 +322,11 @@ fn what_waits_no_more_by_the_configuration_is_let_go_of() {
         let mut bench = cluster();
         bench.votes(&[("f1", true), ("i1", true)]);
         bench.votes(&[("f1", false)]);
-        assert_eq!(bench.left().len(), 1);
+        assert_eq!(bench.waiting().len(), 1);
         bench.put(DOCUMENT);
-        assert_eq!(bench.left().len(), 1);
+        assert_eq!(bench.waiting().len(), 1);
         bench.put(&text);
-        assert!(bench.left().is_empty(), "{text}");
+        assert!(bench.waiting().is_empty(), "{text}");
     }
 }
 

@@ -23,11 +23,11 @@ mod manual_failback_tests;
 mod slow_start_tests;
 
 pub use clear_override::ClearOverride;
-pub use endpoint_state::{EndpointState, Why};
+pub use endpoint_state::{EndpointState, StateSource};
 pub use manual_failback::AwaitingFailback;
 pub use overrides::{Override, OverrideKind, OverrideTarget};
 pub use reductions::Cause;
-pub use region_in_pool::{RegionInPool, WhyOut};
+pub use region_in_pool::{OutReason, RegionInPool};
 pub use resume::Resume;
 pub use set_load_shedding::SetLoadShedding;
 pub use set_override::SetOverride;

@@ -2,7 +2,7 @@
 
 use super::{ClearOverride, SetOverride};
 use crate::command::change::{Scope, or_none};
-use crate::expiry::Ended;
+use crate::expiry::Expired;
 use crate::{Command, Reply, Revision, State};
 use gslb_model::limits::OVERRIDE_MS_MAX;
 use gslb_model::{Config, EndpointId, PoolId, RegionId};
@@ -59,13 +59,13 @@ impl OverrideTarget {
         if self.exists(config) {
             return Ok(());
         }
-        let what = match self {
+        let message = match self {
             Self::Pool(pool, region) => {
                 format!("there is no pool {pool} with endpoints in region {region}")
             }
             target => format!("there is no {target}"),
         };
-        refuse!(NotFound, what)
+        refuse!(NotFound, message)
     }
 
     pub(super) fn scope(&self, state: &State) -> Scope {
@@ -73,7 +73,9 @@ impl OverrideTarget {
             Self::Region(region) => Scope::Traffic(region.clone(), None),
             Self::Pool(pool, region) => Scope::Traffic(region.clone(), Some(pool.clone())),
             Self::Endpoint(id) => match state.config.endpoint(id) {
-                Some((pool, of)) => Scope::Within(of.region.clone(), Some(pool.id.clone())),
+                Some((pool, endpoint)) => {
+                    Scope::Within(endpoint.region.clone(), Some(pool.id.clone()))
+                }
                 None => Scope::Regions(Vec::new()),
             },
         }
@@ -110,49 +112,49 @@ impl State {
         Some(OverrideTarget::Endpoint(endpoint.id.clone()))
     }
 
-    pub(crate) fn first_override_end(&self) -> Option<u64> {
-        self.overrides.values().filter_map(|of| of.expires_ms).min()
+    pub(crate) fn next_override_expiry(&self) -> Option<u64> {
+        self.overrides.values().filter_map(|entry| entry.expires_ms).min()
     }
 
-    pub(crate) fn end_overrides(&mut self) -> Vec<Ended> {
+    pub(crate) fn expire_overrides(&mut self) -> Vec<Expired> {
         let now = self.time_ms;
         let has_ended = |o: &Override| o.expires_ms.is_some_and(|at| at <= now);
-        let ended = self.overrides.iter().filter(|(_, of)| has_ended(of));
-        let (scopes, ended): (Vec<Scope>, Vec<Ended>) = ended
-            .map(|(target, of)| {
-                let was = self.override_told(target);
-                (target.scope(self), (format!("{} {target}", of.kind), was))
+        let ended = self.overrides.iter().filter(|(_, entry)| has_ended(entry));
+        let (scopes, ended): (Vec<Scope>, Vec<Expired>) = ended
+            .map(|(target, entry)| {
+                let before = self.describe_override(target);
+                (target.scope(self), (format!("{} {target}", entry.kind), before))
             })
             .unzip();
         if !ended.is_empty() {
             Arc::make_mut(&mut self.overrides).retain(|_, o| !has_ended(o));
             match scopes.as_slice() {
-                [one] => self.follow(one),
-                _ => self.follow(&Scope::Cluster),
+                [one] => self.reconcile_pools(one),
+                _ => self.reconcile_pools(&Scope::Cluster),
             }
         }
         ended
     }
 
     /// Describes an override for the audit trail. Returns "none" if it does not exist.
-    pub(crate) fn override_told(&self, target: &OverrideTarget) -> String {
-        let told = |of: &Override| {
-            let end = match of.expires_ms {
+    pub(crate) fn describe_override(&self, target: &OverrideTarget) -> String {
+        let describe = |entry: &Override| {
+            let end = match entry.expires_ms {
                 Some(at) => format!("until {at} ms"),
                 None => "until cleared".to_owned(),
             };
-            format!("{} {end}, by {}: {}", of.kind, of.owner, of.reason)
+            format!("{} {end}, by {}: {}", entry.kind, entry.owner, entry.reason)
         };
-        or_none(self.overrides.get(target).map(told))
+        or_none(self.overrides.get(target).map(describe))
     }
 
     pub(super) fn override_command(&self, target: &OverrideTarget) -> Command {
         let target = target.clone();
         match self.overrides.get(&target) {
             None => Command::ClearOverride(ClearOverride { target, reason: String::new() }),
-            Some(of) => {
-                let (kind, reason) = (of.kind, of.reason.clone());
-                let for_ms = of.expires_ms.map(|at| at.saturating_sub(self.time_ms));
+            Some(entry) => {
+                let (kind, reason) = (entry.kind, entry.reason.clone());
+                let for_ms = entry.expires_ms.map(|at| at.saturating_sub(self.time_ms));
                 Command::SetOverride(SetOverride { target, kind, reason, for_ms })
             }
         }
@@ -163,6 +165,6 @@ impl State {
         &self,
         target: &OverrideTarget,
     ) -> (String, Option<Revision>) {
-        (format!("override on {target}"), self.overrides.get(target).map(|of| of.changed))
+        (format!("override on {target}"), self.overrides.get(target).map(|entry| entry.changed))
     }
 }

@@ -3,7 +3,7 @@
 //! Weights do not count as reductions, because they express the operator's intended distribution.
 
 use crate::State;
-use crate::drill::plan::WHOLE;
+use crate::drill::plan::FULL_SHARE;
 use gslb_model::{PoolId, RegionId};
 use std::fmt;
 
@@ -35,22 +35,22 @@ impl State {
         region: &RegionId,
     ) -> impl Iterator<Item = (Cause, u16)> + use<> {
         let drill = self.drill_on(pool, region).map(|drill| (Cause::Drill(drill.id), drill.keep));
-        let capacity = (Cause::Capacity, self.load_kept(region));
-        let slow_start = (Cause::SlowStart, self.started(pool, region));
+        let capacity = (Cause::Capacity, self.load_shedding_share(region));
+        let slow_start = (Cause::SlowStart, self.slow_start_share(pool, region));
         let all = [drill, Some(capacity), Some(slow_start)];
-        all.into_iter().flatten().filter(|(_, kept)| *kept < WHOLE)
+        all.into_iter().flatten().filter(|(_, kept)| *kept < FULL_SHARE)
     }
 
     /// Returns the share of its traffic that a region keeps in a pool after all reductions, per mille. Only a drill can
     /// reduce it to 0.
-    pub fn kept(&self, pool: &PoolId, region: &RegionId) -> u16 {
-        let whole = u32::from(WHOLE);
-        let (mut kept, mut least) = (whole, 1);
+    pub fn kept_share(&self, pool: &PoolId, region: &RegionId) -> u16 {
+        let whole = u32::from(FULL_SHARE);
+        let (mut kept, mut floor) = (whole, 1);
         for (_, part) in self.reductions(pool, region) {
             kept = kept * u32::from(part) / whole;
-            least = least.min(part);
+            floor = floor.min(part);
         }
         // The product never exceeds the full share, so it fits in a `u16`.
-        u16::try_from(kept).unwrap_or(WHOLE).max(least)
+        u16::try_from(kept).unwrap_or(FULL_SHARE).max(floor)
     }
 }

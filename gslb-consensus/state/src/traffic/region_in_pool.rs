@@ -1,7 +1,7 @@
 //! The status of a region in a pool, shared by status reports, explanations, safety rules, drills and answers.
 
 use super::weights::Dial;
-use crate::drill::plan::WHOLE;
+use crate::drill::plan::FULL_SHARE;
 use crate::{EndpointState, State};
 use gslb_model::{Endpoint, Pool, RegionId};
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ pub struct RegionInPool {
 
 /// The reason why no client is steered to a region of a pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WhyOut {
+pub enum OutReason {
     /// Too few of the region's endpoints pass their probes.
     Down,
     /// An operator or a drill has taken the region out.
@@ -45,24 +45,24 @@ impl RegionInPool {
         self.healthy >= self.needs
     }
 
-    pub fn why_out(&self) -> Option<WhyOut> {
+    pub fn out_reason(&self) -> Option<OutReason> {
         match (self.is_up(), self.is_healthy(), self.awaits_failback) {
             (true, _, false) => None,
-            (_, false, _) => Some(WhyOut::Down),
-            (_, true, true) => Some(WhyOut::AwaitsFailback),
-            (false, true, false) => Some(WhyOut::TakenOut),
+            (_, false, _) => Some(OutReason::Down),
+            (_, true, true) => Some(OutReason::AwaitsFailback),
+            (false, true, false) => Some(OutReason::TakenOut),
         }
     }
 
     /// Returns whether the region is in service with its full traffic.
-    pub fn is_whole(&self) -> bool {
-        self.why_out().is_none() && self.kept >= WHOLE
+    pub fn has_full_traffic(&self) -> bool {
+        self.out_reason().is_none() && self.kept >= FULL_SHARE
     }
 }
 
 impl State {
     pub fn regions_in<'p>(&self, pool: &'p Pool) -> BTreeMap<&'p RegionId, RegionInPool> {
-        self.regions_if(pool, |endpoint| self.is_given_out(pool, endpoint))
+        self.regions_if(pool, |endpoint| self.is_endpoint_served(pool, endpoint))
     }
 
     /// Returns the status of each region of a pool, using `is_up` to decide which endpoints are served.
@@ -79,7 +79,9 @@ impl State {
             found.healthy += usize::from(self.health.is_up(&endpoint.id));
             found.declared += 1;
         }
-        regions.values_mut().for_each(|region| region.needs = pool.needs(region.declared));
+        regions
+            .values_mut()
+            .for_each(|region| region.needs = pool.required_endpoints(region.declared));
         regions
     }
 
@@ -87,11 +89,11 @@ impl State {
     pub fn region_in(&self, pool: &Pool, region: &RegionId) -> RegionInPool {
         let mut found = self.empty_region(pool, region);
         for endpoint in pool.endpoints.iter().filter(|endpoint| endpoint.region == *region) {
-            found.up += usize::from(self.is_given_out(pool, endpoint));
+            found.up += usize::from(self.is_endpoint_served(pool, endpoint));
             found.healthy += usize::from(self.health.is_up(&endpoint.id));
             found.declared += 1;
         }
-        found.needs = pool.needs(found.declared);
+        found.needs = pool.required_endpoints(found.declared);
         found
     }
 
@@ -104,12 +106,12 @@ impl State {
             needs: 0,
             weight: self.share(pool, region),
             dial: self.dial(&pool.id, region),
-            kept: self.kept(&pool.id, region),
+            kept: self.kept_share(&pool.id, region),
             awaits_failback: self.awaits_failback(&pool.id, region),
         }
     }
 
-    fn is_given_out(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+    fn is_endpoint_served(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
         self.endpoint_state(pool, endpoint).0 == EndpointState::Up
     }
 }

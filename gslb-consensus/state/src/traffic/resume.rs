@@ -1,7 +1,7 @@
 //! Fails back to a recovered region that waits for an operator.
 
 use super::manual_failback::{is_awaited_by_all, pools_without_policy};
-use crate::command::change::{Change, Scope, Sender, both};
+use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::{Generation, Reply, State};
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_model::{PoolId, RegionId};
@@ -23,19 +23,23 @@ impl Change for Resume {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let told = |state: &State| {
+        let describe = |state: &State| {
             let of_region =
                 state.awaiting_failback.keys().filter(|(_, region)| *region == self.region);
             let pools: Vec<&str> = of_region.map(|(pool, _)| pool.as_str()).collect();
-            let told = pools.join(", ");
+            let pool_list = pools.join(", ");
             match pools.is_empty() {
                 true => worded!(state.generation, "not waiting for failback", "left by no pool"),
                 false => {
-                    worded!(state.generation, "waiting for failback in {told}", "left by {told}")
+                    worded!(
+                        state.generation,
+                        "waiting for failback in {pool_list}",
+                        "left by {pool_list}"
+                    )
                 }
             }
         };
-        both(before, after, told)
+        describe_both(before, after, describe)
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -48,23 +52,24 @@ impl Change for Resume {
                 "to resume needs a reason of 1 to {REASON_LEN_MAX} bytes"
             );
         }
-        let is_meant =
+        let is_selected =
             |(p, r): &(PoolId, RegionId)| r == region && pool.as_ref().is_none_or(|pool| pool == p);
-        let meant: Vec<_> =
-            state.awaiting_failback.keys().filter(|key| is_meant(key)).cloned().collect();
+        let selected: Vec<_> =
+            state.awaiting_failback.keys().filter(|key| is_selected(key)).cloned().collect();
         if !state.config.regions.contains_key(region) {
             refuse!(NotFound, "there is no region {region}");
         }
-        if meant.is_empty() {
-            let of = pool.as_ref().map_or(String::new(), |pool| format!(" of pool {pool}"));
+        if selected.is_empty() {
+            let pool_suffix =
+                pool.as_ref().map_or(String::new(), |pool| format!(" of pool {pool}"));
             refuse!(
                 NotFound,
                 state.generation,
-                "region {region}{of} is not waiting for failback: see gslbctl status",
-                "region {region}{of} was not left: see gslbctl status"
+                "region {region}{pool_suffix} is not waiting for failback: see gslbctl status",
+                "region {region}{pool_suffix} was not left: see gslbctl status"
             );
         }
-        for (id, _) in &meant {
+        for (id, _) in &selected {
             let pool = state.config.pools.get(id);
             if pool.is_some_and(|pool| !state.region_in(pool, region).is_up()) {
                 refuse!(
@@ -75,9 +80,9 @@ impl Change for Resume {
                 );
             }
         }
-        Arc::make_mut(&mut state.awaiting_failback).retain(|key, _| !is_meant(key));
+        Arc::make_mut(&mut state.awaiting_failback).retain(|key, _| !is_selected(key));
         let without_policy = pools_without_policy(&state.config);
-        for (pool, region) in &meant {
+        for (pool, region) in &selected {
             if !without_policy.contains(pool) && is_awaited_by_all(&state.config, pool, region) {
                 state.start_slowly(pool, region);
             }

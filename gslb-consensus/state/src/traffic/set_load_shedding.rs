@@ -1,7 +1,7 @@
 //! The leader sets the share of traffic that overloaded regions keep.
 
-use super::load_shedding::WHOLE;
-use crate::command::change::{Change, Sender, both};
+use super::load_shedding::FULL_SHARE;
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Generation, Reply, State};
 use gslb_model::RegionId;
 use serde::{Deserialize, Serialize};
@@ -14,13 +14,13 @@ pub struct SetLoadShedding {
     /// Kept share by region, from 1 to 999 per mille, so load shedding never removes a region entirely.
     pub kept: BTreeMap<RegionId, u16>,
     /// Description of the load that caused the shedding.
-    pub why: String,
+    pub reason: String,
 }
 
 /// Describes how much traffic each region sheds.
-fn shed(kept: &BTreeMap<RegionId, u16>) -> String {
+fn describe_shedding(kept: &BTreeMap<RegionId, u16>) -> String {
     let shed = |(region, kept): (&RegionId, &u16)| {
-        let shed = WHOLE.saturating_sub(*kept);
+        let shed = FULL_SHARE.saturating_sub(*kept);
         format!("{region} sheds {}.{} %", shed / 10, shed % 10)
     };
     kept.iter().map(shed).collect::<Vec<_>>().join(", ")
@@ -28,7 +28,7 @@ fn shed(kept: &BTreeMap<RegionId, u16>) -> String {
 
 impl SetLoadShedding {
     pub(crate) fn reason(&self) -> &str {
-        &self.why
+        &self.reason
     }
 }
 
@@ -42,7 +42,7 @@ impl Change for SetLoadShedding {
             );
         }
         if generation >= Generation::THIRTEENTH {
-            return format!("load shedding: {}", shed(&self.kept));
+            return format!("load shedding: {}", describe_shedding(&self.kept));
         }
         let kept = self.kept.iter();
         let kept =
@@ -51,7 +51,7 @@ impl Change for SetLoadShedding {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let told = |state: &State| {
+        let describe = |state: &State| {
             let kept = &state.load_shedding;
             if state.generation < Generation::THIRTEENTH {
                 return match kept.is_empty() {
@@ -61,10 +61,10 @@ impl Change for SetLoadShedding {
             }
             match kept.is_empty() {
                 true => "no region sheds load".to_owned(),
-                false => shed(kept),
+                false => describe_shedding(kept),
             }
         };
-        both(before, after, told)
+        describe_both(before, after, describe)
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -72,7 +72,7 @@ impl Change for SetLoadShedding {
             if !state.can_shed_load(region) {
                 refuse!(NotFound, "region {region} has no capacity");
             }
-            if !(1..WHOLE).contains(kept) {
+            if !(1..FULL_SHARE).contains(kept) {
                 refuse!(Invalid, "{kept} is not within 1 to 999");
             }
         }

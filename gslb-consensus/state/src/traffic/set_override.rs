@@ -1,7 +1,7 @@
 //! Sets an override: drain, force up, force down.
 
 use super::{ClearOverride, Override, OverrideKind, OverrideTarget};
-use crate::command::change::{Change, InLog, Scope, Sender, both};
+use crate::command::change::{Change, InLog, Scope, Sender, describe_both};
 use crate::{Command, Generation, Reply, State};
 use gslb_model::limits::{OVERRIDE_MS_MAX, OVERRIDES_MAX, REASON_LEN_MAX};
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ impl Change for SetOverride {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| state.override_told(&self.target))
+        describe_both(before, after, |state| state.describe_override(&self.target))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {

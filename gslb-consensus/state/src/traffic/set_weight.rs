@@ -1,8 +1,8 @@
 //! Sets or clears a runtime weight.
 
 use super::RuntimeWeight;
-use super::weights::Weighed;
-use crate::command::change::{Change, InLog, Scope, Sender, both};
+use super::weights::WeightKey;
+use crate::command::change::{Change, InLog, Scope, Sender, describe_both};
 use crate::command::codec::from_bytes;
 use crate::{Command, Generation, Reply, Revision, State, UnknownFormat};
 use gslb_model::limits::WEIGHT_MAX;
@@ -24,16 +24,16 @@ pub struct SetWeight {
 }
 
 /// Command kind for a weight that is a traffic dial. Its body is the same as for a plain weight.
-const DIAL: u16 = 110;
-const SHARE: u16 = 2;
+const KIND_DIAL: u16 = 110;
+const KIND_SHARE: u16 = 2;
 
 impl InLog for SetWeight {
     fn kind(&self) -> u16 {
-        if self.is_dial() { DIAL } else { SHARE }
+        if self.is_dial() { KIND_DIAL } else { KIND_SHARE }
     }
 
     fn read(kind: u16, body: &[u8]) -> Result<Self, UnknownFormat> {
-        Ok(Self { dial: kind == DIAL, ..from_bytes(kind, body)? })
+        Ok(Self { dial: kind == KIND_DIAL, ..from_bytes(kind, body)? })
     }
 }
 
@@ -47,7 +47,7 @@ impl Change for SetWeight {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| self.told(state))
+        describe_both(before, after, |state| self.describe(state))
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
@@ -70,11 +70,11 @@ impl Change for SetWeight {
             changed: state.revision(),
         });
         let weights = Arc::make_mut(&mut state.weights);
-        weights.put(self.about(), runtime);
+        weights.put(self.key(), runtime);
         if self.is_dial() {
-            weights.dials.insert(self.about());
+            weights.dials.insert(self.key());
         } else {
-            weights.dials.remove(&self.about());
+            weights.dials.remove(&self.key());
         }
         Ok(None)
     }
@@ -86,12 +86,12 @@ impl SetWeight {
     }
 
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
-        let dial = before.weights.dials.contains(&self.about());
-        let (weight, reason) = (self.standing(before).map(|was| was.weight), String::new());
+        let dial = before.weights.dials.contains(&self.key());
+        let (weight, reason) = (self.current(before).map(|was| was.weight), String::new());
         Some(Command::SetWeight(Self { weight, reason, dial, ..self.clone() }))
     }
 
-    fn about(&self) -> Weighed {
+    fn key(&self) -> WeightKey {
         (self.pool.clone(), self.region.clone())
     }
 
@@ -99,13 +99,13 @@ impl SetWeight {
         self.dial && self.weight.is_some()
     }
 
-    pub fn standing<'s>(&self, state: &'s State) -> Option<&'s RuntimeWeight> {
-        state.weights.get(&self.about())
+    pub fn current<'s>(&self, state: &'s State) -> Option<&'s RuntimeWeight> {
+        state.weights.get(&self.key())
     }
 
-    fn told(&self, state: &State) -> String {
+    fn describe(&self, state: &State) -> String {
         let declared = || state.region_weight(&self.region);
-        match (self.standing(state), &self.pool) {
+        match (self.current(state), &self.pool) {
             (Some(runtime), _) => format!("weight {}", runtime.weight),
             (None, None) => format!("weight {} as declared", declared()),
             (None, Some(_)) => format!("weight {} as of the region", declared()),
@@ -116,6 +116,6 @@ impl SetWeight {
     pub(crate) fn last_change(&self, state: &State) -> (String, Option<Revision>) {
         let of_pool = self.pool.as_ref().map_or(String::new(), |pool| format!(" in pool {pool}"));
         let object = format!("runtime weight of {}{of_pool}", self.region);
-        (object, self.standing(state).map(|weight| weight.changed))
+        (object, self.current(state).map(|weight| weight.changed))
     }
 }

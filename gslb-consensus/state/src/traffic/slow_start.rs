@@ -10,7 +10,7 @@
 
 use super::region_in_pool::RegionInPool;
 use crate::drill::PlannedStep;
-use crate::drill::plan::{WHOLE, ramp};
+use crate::drill::plan::{FULL_SHARE, ramp};
 use crate::{EndpointState, State};
 use gslb_model::{Config, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The share of traffic that a region receives immediately after recovering, per mille.
-const FIRST: u16 = 100;
+const INITIAL_SHARE: u16 = 100;
 
 /// The regions of slow-start pools that are out of service or ramping up.
 pub type SlowStarts = BTreeMap<(PoolId, RegionId), SlowStart>;
@@ -33,28 +33,28 @@ pub struct SlowStart {
 
 impl State {
     /// Returns the share of its traffic that slow start allows a region in a pool, per mille.
-    pub fn started(&self, pool: &PoolId, region: &RegionId) -> u16 {
+    pub fn slow_start_share(&self, pool: &PoolId, region: &RegionId) -> u16 {
         if self.slow_starts.is_empty() {
-            return WHOLE;
+            return FULL_SHARE;
         }
         let start = self.slow_starts.get(&(pool.clone(), region.clone()));
-        start.map(|start| start.keep).filter(|keep| *keep > 0).unwrap_or(WHOLE)
+        start.map(|start| start.keep).filter(|keep| *keep > 0).unwrap_or(FULL_SHARE)
     }
 
     /// Returns a copy of the state in which all slow starts have finished.
-    pub fn once_started(&self) -> Self {
+    pub fn without_slow_starts(&self) -> Self {
         Self { slow_starts: Arc::default(), ..self.clone() }
     }
 
     /// Returns when the next slow start step is due, in cluster time (ms since 1970).
-    pub(crate) fn next_start_ms(&self) -> Option<u64> {
+    pub(crate) fn next_slow_start_step_ms(&self) -> Option<u64> {
         self.slow_starts.values().filter_map(|start| start.ahead.first()).map(|s| s.at_ms).min()
     }
 
     /// Executes the slow start steps that are due in cluster time.
-    pub(crate) fn advance_starts(&mut self) {
+    pub(crate) fn advance_slow_starts(&mut self) {
         let now = self.time_ms;
-        if self.next_start_ms().is_none_or(|at| at > now) {
+        if self.next_slow_start_step_ms().is_none_or(|at| at > now) {
             return;
         }
         Arc::make_mut(&mut self.slow_starts).retain(|_, start| {
@@ -62,14 +62,14 @@ impl State {
             if let Some(step) = start.ahead.drain(..due).next_back() {
                 start.keep = step.keep;
             }
-            start.keep < WHOLE
+            start.keep < FULL_SHARE
         });
     }
 
     pub(crate) fn start_slowly(&mut self, pool: &PoolId, region: &RegionId) {
-        let lasts_ms = self.config.pools.get(pool).map_or(0, |pool| pool.slow_start_ms);
-        if lasts_ms > 0 {
-            let start = SlowStart::begin(self.time_ms, lasts_ms);
+        let duration_ms = self.config.pools.get(pool).map_or(0, |pool| pool.slow_start_ms);
+        if duration_ms > 0 {
+            let start = SlowStart::begin(self.time_ms, duration_ms);
             Arc::make_mut(&mut self.slow_starts).insert((pool.clone(), region.clone()), start);
         }
     }
@@ -83,16 +83,16 @@ impl State {
     }
 
     /// Drops the entries of pools that no longer use slow start and of regions that left their pool.
-    pub(super) fn forget_lost_starts(&mut self) {
+    pub(super) fn prune_slow_starts(&mut self) {
         let config = Arc::clone(&self.config);
-        if self.slow_starts.keys().any(|(pool, region)| !has_start(&config, pool, region)) {
+        if self.slow_starts.keys().any(|(pool, region)| !uses_slow_start(&config, pool, region)) {
             Arc::make_mut(&mut self.slow_starts)
-                .retain(|(pool, region), _| has_start(&config, pool, region));
+                .retain(|(pool, region), _| uses_slow_start(&config, pool, region));
         }
     }
 
     /// Records which regions of a pool went out of service or recovered, and begins their slow starts.
-    pub(crate) fn follow_starts(&mut self, pool: &Pool) {
+    pub(crate) fn update_slow_starts(&mut self, pool: &Pool) {
         if pool.slow_start_ms == 0 {
             return;
         }
@@ -126,12 +126,12 @@ impl State {
 
 impl SlowStart {
     /// Begins a slow start with a non-zero share, so that a region that is up is never excluded.
-    fn begin(now_ms: u64, lasts_ms: u64) -> Self {
-        Self { keep: FIRST, ahead: ramp(now_ms, lasts_ms, FIRST, WHOLE) }
+    fn begin(now_ms: u64, duration_ms: u64) -> Self {
+        Self { keep: INITIAL_SHARE, ahead: ramp(now_ms, duration_ms, INITIAL_SHARE, FULL_SHARE) }
     }
 }
 
-fn has_start(config: &Config, pool: &PoolId, region: &RegionId) -> bool {
+fn uses_slow_start(config: &Config, pool: &PoolId, region: &RegionId) -> bool {
     let pool = config.pools.get(pool).filter(|pool| pool.slow_start_ms > 0);
     pool.is_some_and(|pool| pool.regions().contains(region))
 }

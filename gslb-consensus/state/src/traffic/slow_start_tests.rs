@@ -1,7 +1,7 @@
 //! Tests for slow start and for detecting answers that may change soon.
 
 use crate::OverrideKind;
-use crate::bench::{Bench, clear, region, say};
+use crate::bench::{Bench, clear, region, set_override};
 use crate::health::verdict_tests::{ALL, cluster, traffic};
 
 const SLOW: &str = "slow_start = \"10s\"\nbrake = \"off\"";
@@ -9,12 +9,12 @@ const SLOW: &str = "slow_start = \"10s\"\nbrake = \"off\"";
 impl Bench {
     /// Returns the share of its traffic that each region keeps, per mille.
     fn all_kept(&self) -> [u16; 3] {
-        ["fra", "iad", "sin"].map(|region| self.kept(region))
+        ["fra", "iad", "sin"].map(|region| self.kept_share(region))
     }
 
     fn unsettled(&self) -> Option<String> {
         let pool = &self.state.config.pools["web"];
-        self.state.unsettled(pool).map(|why| why.to_string())
+        self.state.unsettled(pool).map(|reason| reason.to_string())
     }
 }
 
@@ -25,7 +25,7 @@ fn up(pool: &str) -> Bench {
 }
 
 #[test]
-fn a_region_that_comes_back_gets_its_answers_in_steps_of_agreed_time() {
+fn recovered_region_ramps_up_in_steps() {
     let mut bench = up(SLOW);
     assert_eq!((bench.all_kept(), bench.state.next_expiry()), ([1_000; 3], None));
     bench.vote(1, false, &["fra-1"]);
@@ -53,7 +53,7 @@ fn a_region_that_comes_back_gets_its_answers_in_steps_of_agreed_time() {
 }
 
 #[test]
-fn who_comes_back_alone_takes_all_at_once() {
+fn slow_start_skipped_when_no_other_region_is_up() {
     let mut bench = up(SLOW);
     bench.vote(1, false, &ALL);
     bench.vote(1, true, &["fra-1", "sin-1"]);
@@ -63,29 +63,32 @@ fn who_comes_back_alone_takes_all_at_once() {
 }
 
 #[test]
-fn an_operator_gives_a_region_back_slowly_too_and_so_does_the_end_of_an_override() {
+fn cleared_or_expired_override_triggers_slow_start() {
     let mut bench = up(SLOW);
-    bench.done(say(region("fra"), OverrideKind::Drain, None));
+    bench.done(set_override(region("fra"), OverrideKind::Drain, None));
     assert_eq!(bench.all_kept(), [1_000; 3]);
     bench.done(clear(region("fra")));
     assert_eq!(bench.all_kept(), [100, 1_000, 1_000]);
     assert_eq!(
-        bench.state.once_started().kept(&"web".parse().unwrap(), &"fra".parse().unwrap()),
+        bench
+            .state
+            .without_slow_starts()
+            .kept_share(&"web".parse().unwrap(), &"fra".parse().unwrap()),
         1_000
     );
-    bench.done(say(region("sin"), OverrideKind::ForceDown, Some(500)));
+    bench.done(set_override(region("sin"), OverrideKind::ForceDown, Some(500)));
     bench.pass(500);
     assert_eq!(bench.all_kept(), [100, 1_000, 100]);
     // Disabling slow start drops the existing entries and records no new ones.
     bench.put(&traffic("", "brake = \"off\""));
     assert_eq!(bench.all_kept(), [1_000; 3]);
-    bench.done(say(region("iad"), OverrideKind::Drain, None));
+    bench.done(set_override(region("iad"), OverrideKind::Drain, None));
     bench.done(clear(region("iad")));
     assert!(bench.all_kept() == [1_000; 3] && bench.state.slow_starts.is_empty());
 }
 
 #[test]
-fn an_endpoint_is_disputed_while_a_probing_node_says_another_thing_than_what_is_agreed() {
+fn endpoint_is_disputed_while_a_vote_differs() {
     let mut bench = cluster(3, "", "");
     let disputed = "the probing nodes do not agree on iad-1";
     assert_eq!(bench.unsettled(), None);
@@ -95,7 +98,7 @@ fn an_endpoint_is_disputed_while_a_probing_node_says_another_thing_than_what_is_
     assert_eq!(bench.unsettled(), None);
     bench.vote(2, false, &["iad-1"]);
     assert_eq!(bench.unsettled().as_deref(), Some(disputed));
-    bench.done(say(region("iad"), OverrideKind::Drain, None));
+    bench.done(set_override(region("iad"), OverrideKind::Drain, None));
     assert_eq!(bench.unsettled(), None, "an override hides the dispute");
     bench.done(clear(region("iad")));
     bench.vote(3, false, &["iad-1"]);
@@ -113,7 +116,7 @@ fn an_endpoint_is_disputed_while_a_probing_node_says_another_thing_than_what_is_
 }
 
 #[test]
-fn after_a_false_alarm_that_the_brake_held_all_regions_are_as_they_were() {
+fn false_alarm_triggers_no_slow_start() {
     let mut bench = up("slow_start = \"10s\"");
     bench.vote(1, false, &["fra-1", "fra-2"]);
     bench.vote(1, false, &["iad-1", "iad-2"]);

@@ -24,10 +24,10 @@ pub struct RuntimeWeight {
 }
 
 /// The target of a runtime weight: a region, optionally limited to one pool.
-pub(crate) type Weighed = (Option<PoolId>, RegionId);
+pub(crate) type WeightKey = (Option<PoolId>, RegionId);
 
 /// The keys of the runtime weights that are traffic dials.
-pub type Dials = BTreeSet<Weighed>;
+pub type Dials = BTreeSet<WeightKey>;
 
 /// The runtime weights of regions, either for all pools or for one pool.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,15 +41,15 @@ pub struct Weights {
 }
 
 impl Weights {
-    pub fn get(&self, (pool, region): &Weighed) -> Option<&RuntimeWeight> {
+    pub fn get(&self, (pool, region): &WeightKey) -> Option<&RuntimeWeight> {
         match pool {
             None => self.regions.get(region),
             Some(pool) => self.pools.get(&(pool.clone(), region.clone())),
         }
     }
 
-    pub(crate) fn put(&mut self, about: Weighed, weight: Option<RuntimeWeight>) {
-        match (about, weight) {
+    pub(crate) fn put(&mut self, key: WeightKey, weight: Option<RuntimeWeight>) {
+        match (key, weight) {
             ((None, region), Some(weight)) => drop(self.regions.insert(region, weight)),
             ((None, region), None) => drop(self.regions.remove(&region)),
             ((Some(pool), region), Some(weight)) => {
@@ -60,17 +60,17 @@ impl Weights {
     }
 
     /// Drops the runtime weights whose configured weight has changed or whose region or pool was removed.
-    pub(crate) fn follow(&mut self, config: &Config) {
-        let stands = |region: &RegionId, weight: &RuntimeWeight| {
+    pub(crate) fn reconcile(&mut self, config: &Config) {
+        let is_valid = |region: &RegionId, weight: &RuntimeWeight| {
             config.regions.get(region).is_some_and(|r| r.weight == weight.declared)
         };
-        self.regions.retain(|region, weight| stands(region, weight));
+        self.regions.retain(|region, weight| is_valid(region, weight));
         self.pools.retain(|(pool, region), weight| {
-            stands(region, weight)
+            is_valid(region, weight)
                 && config.pools.get(pool).is_some_and(|p| p.regions().contains(region))
         });
         let mut dials = std::mem::take(&mut self.dials);
-        dials.retain(|about| self.get(about).is_some());
+        dials.retain(|key| self.get(key).is_some());
         self.dials = dials;
     }
 }
@@ -84,7 +84,7 @@ impl Dial {
 
     /// Computes the dial as the ratio of the runtime weight to the configured weight. If the configured weight is 0,
     /// any non-zero runtime weight keeps all traffic.
-    pub fn of(runtime: u16, declared: u16) -> Self {
+    pub fn from_weights(runtime: u16, declared: u16) -> Self {
         match (runtime, declared) {
             (0, _) => Self(0),
             (_, 0) => Self::WHOLE,
@@ -131,9 +131,9 @@ impl State {
             return Dial::WHOLE;
         }
         let of_pool = (Some(pool.clone()), region.clone());
-        let about = if weights.get(&of_pool).is_some() { of_pool } else { (None, region.clone()) };
-        let runtime = weights.get(&about).filter(|_| weights.dials.contains(&about));
-        runtime.map_or(Dial::WHOLE, |of| Dial::of(of.weight, of.declared))
+        let key = if weights.get(&of_pool).is_some() { of_pool } else { (None, region.clone()) };
+        let runtime = weights.get(&key).filter(|_| weights.dials.contains(&key));
+        runtime.map_or(Dial::WHOLE, |runtime| Dial::from_weights(runtime.weight, runtime.declared))
     }
 
     /// Returns a region's effective weight in pools that have no runtime weight of their own.
@@ -167,9 +167,9 @@ endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
     }
 
     #[test]
-    fn a_weight_is_a_dial_until_it_is_cleared_or_set_as_before() {
+    fn dial_lasts_until_cleared_or_replaced() {
         let state = State { generation: Generation::NEWEST, ..State::default() };
-        let state = state.tried(put(DOCUMENT)).unwrap();
+        let state = state.dry_run(put(DOCUMENT)).unwrap();
         let steps = [
             (set(None, Some(20), true), 200_000),
             // A per-pool weight takes precedence over the region's weight, whether or not either is a dial.
@@ -183,7 +183,7 @@ endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
             (put(&DOCUMENT.replace("weight = 100", "weight = 30")), 1_000_000),
         ];
         steps.into_iter().fold(state, |state, (command, expected)| {
-            let next = state.tried(&command).unwrap();
+            let next = state.dry_run(&command).unwrap();
             assert_eq!(dial(&next), expected, "{}", command.summary());
             assert_eq!(State::decode(&next.encode()), Ok(next.clone()));
             next
@@ -191,9 +191,10 @@ endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
     }
 
     #[test]
-    fn a_weight_of_a_released_version_is_no_dial_in_any_format() {
+    fn weight_from_generation_2_is_never_a_dial() {
         let state = State { generation: Generation::SECOND, ..State::default() };
-        let state = state.tried(put(DOCUMENT)).unwrap().tried(set(None, Some(20), false)).unwrap();
+        let state =
+            state.dry_run(put(DOCUMENT)).unwrap().dry_run(set(None, Some(20), false)).unwrap();
         let mut read = State::decode(&state.encode()).unwrap();
         read.generation = Generation::NEWEST;
         let read = State::decode(&read.encode()).unwrap();
@@ -202,7 +203,7 @@ endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
     }
 
     #[test]
-    fn the_weights_of_a_pool_are_turned_down_as_those_of_its_regions() {
+    fn runtime_weight_scales_pool_weights() {
         let text = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[regions]]\nid = \"sin\"\nweight = 0\n\
                     [[pools]]\nid = \"web\"\nweights = { fra = 3, iad = 1, sin = 2 }\nendpoints = [\n\
                     { id = \"f\", region = \"fra\", address = \"192.0.2.1\" },\n\

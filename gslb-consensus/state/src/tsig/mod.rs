@@ -38,7 +38,7 @@ pub struct KeyScope {
     /// The permitted record types. Empty means all types.
     pub types: BTreeSet<u16>,
     /// Whether the key may also transfer its zones.
-    pub reads: bool,
+    pub allows_transfer: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,7 +72,7 @@ impl FromStr for TsigAlgorithm {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim().trim_end_matches('.').to_ascii_lowercase();
-        let known = Self::ALL.into_iter().find(|of| of.as_str() == text);
+        let known = Self::ALL.into_iter().find(|algorithm| algorithm.as_str() == text);
         known.ok_or_else(|| {
             format!("{text} cannot be used: expected hmac-sha256, hmac-sha384 or hmac-sha512")
         })
@@ -81,12 +81,12 @@ impl FromStr for TsigAlgorithm {
 
 impl KeyScope {
     /// Returns whether the key may change records of this name and type. A type of `None` means all types.
-    pub fn has(&self, zone: &DnsName, name: &DnsName, rtype: Option<u16>) -> bool {
+    pub fn permits(&self, zone: &DnsName, name: &DnsName, rtype: Option<u16>) -> bool {
         let inside: Vec<&[u8]> =
             name.labels().take(name.depth().saturating_sub(zone.depth())).collect();
         let fits = |pattern: &String| {
             let labels = pattern.split('.').filter(|label| *label != "@").map(str::as_bytes);
-            fits(&labels.collect::<Vec<_>>(), &inside)
+            matches_pattern(&labels.collect::<Vec<_>>(), &inside)
         };
         self.zones.contains(zone)
             && name.is_in(zone)
@@ -97,7 +97,7 @@ impl KeyScope {
 
 /// Matches labels against a pattern. Backtracking to the last `*` is enough, because it can match anything that an
 /// earlier `*` could.
-fn fits(pattern: &[&[u8]], labels: &[&[u8]]) -> bool {
+fn matches_pattern(pattern: &[&[u8]], labels: &[&[u8]]) -> bool {
     let (mut at, mut label, mut star) = (0, 0, None);
     while let Some(found) = labels.get(label) {
         match (pattern.get(at), star) {
@@ -123,8 +123,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_for_its_zones_names_and_types() {
-        let set = |of: &[&str]| of.iter().map(|of| (*of).to_owned()).collect::<BTreeSet<_>>();
+    fn key_scope_limits_zones_names_and_types() {
+        let set =
+            |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect::<BTreeSet<_>>();
         let zones: BTreeSet<DnsName> = ["shop.example.".parse().unwrap()].into();
         for (names, name, fits) in [
             (&["_acme-challenge.*"][..], "_acme-challenge", true),
@@ -144,14 +145,14 @@ mod tests {
                 zones: zones.clone(),
                 names: set(names),
                 types: [16].into(),
-                reads: false,
+                allows_transfer: false,
             };
             let name: DnsName =
                 format!("{name}.shop.example.").trim_start_matches('.').parse().unwrap();
             let zone = &"shop.example.".parse().unwrap();
-            assert_eq!(scope.has(zone, &name, Some(16)), fits, "{names:?} {name}");
-            assert!(!scope.has(zone, &name, Some(1)) && !scope.has(zone, &name, None));
-            assert!(!scope.has(&"example.".parse().unwrap(), &name, Some(16)));
+            assert_eq!(scope.permits(zone, &name, Some(16)), fits, "{names:?} {name}");
+            assert!(!scope.permits(zone, &name, Some(1)) && !scope.permits(zone, &name, None));
+            assert!(!scope.permits(&"example.".parse().unwrap(), &name, Some(16)));
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Adds a key for DNS updates, changes it, or removes it.
 
 use super::{KeyScope, TsigAlgorithm, TsigKey};
-use crate::command::change::{Change, Sender, both, or_none};
+use crate::command::change::{Change, Sender, describe_both, or_none};
 use crate::{Command, Generation, Reply, State};
 use gslb_model::DnsName;
 use gslb_model::limits::{SCOPE_MAX, SEALED_LEN_MAX, TOKENS_MAX};
-use gslb_model::zone::type_word;
+use gslb_model::zone::type_mnemonic;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -27,12 +27,12 @@ pub struct NewTsigKey {
 
 impl Change for SetTsigKey {
     fn summary(&self, _: Generation) -> String {
-        let word = if self.key.is_some() { "key" } else { "remove key" };
-        format!("{word} {}", self.name)
+        let action = if self.key.is_some() { "key" } else { "remove key" };
+        format!("{action} {}", self.name)
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| {
+        describe_both(before, after, |state| {
             or_none(
                 state
                     .tsig_keys
@@ -81,8 +81,8 @@ impl std::fmt::Display for KeyScope {
         if self.zones.is_empty() {
             return f.write_str("transfers only");
         }
-        let list = |of: Vec<String>| of.join(", ");
-        let types = list(self.types.iter().map(|rtype| type_word(*rtype)).collect());
+        let list = |items: Vec<String>| items.join(", ");
+        let types = list(self.types.iter().map(|rtype| type_mnemonic(*rtype)).collect());
         let zones = list(self.zones.iter().map(ToString::to_string).collect());
         let types = if types.is_empty() { "all".to_owned() } else { types };
         write!(f, "{types} records")?;
@@ -90,7 +90,7 @@ impl std::fmt::Display for KeyScope {
             write!(f, " of {}", list(self.names.iter().cloned().collect()))?;
         }
         write!(f, " in {zones}")?;
-        if self.reads { f.write_str(", with transfers") } else { Ok(()) }
+        if self.allows_transfer { f.write_str(", with transfers") } else { Ok(()) }
     }
 }
 
@@ -102,18 +102,18 @@ mod tests {
     use crate::tsig::SealTsigKeys;
 
     #[test]
-    fn keys_come_change_and_go() {
+    fn tsig_keys_are_set_resealed_and_removed() {
         let mut bench = Bench::empty(Generation::NEWEST);
         let set = |secret: Option<&[u8]>| {
             let may = KeyScope {
                 zones: ["a.example.".parse().unwrap()].into(),
                 names: ["_acme-challenge.*".to_owned()].into(),
                 types: [16].into(),
-                reads: true,
+                allows_transfer: true,
             };
-            let key = secret.map(|of| NewTsigKey {
+            let key = secret.map(|secret| NewTsigKey {
                 algorithm: TsigAlgorithm::HmacSha256,
-                sealed: of.into(),
+                sealed: secret.into(),
                 may,
             });
             SetTsigKey { name: "acme.".parse().unwrap(), key, reason: "x".to_owned() }
@@ -125,8 +125,9 @@ mod tests {
         );
         bench.refused(Command::SetTsigKey(set(Some(b""))));
         bench.done(Command::SetTsigKey(set(Some(b"one"))));
-        let told = "hmac-sha256 for TXT records of _acme-challenge.* in a.example., with transfers";
-        assert_eq!(bench.audited().after, told);
+        let expected =
+            "hmac-sha256 for TXT records of _acme-challenge.* in a.example., with transfers";
+        assert_eq!(bench.last_audit_entry().after, expected);
         let back = SetTsigKey { reason: String::new(), ..set(Some(b"one")) };
         assert_eq!(set(None).inverse(&bench.state), Some(Command::SetTsigKey(back)));
         let removed = set(Some(b"one")).inverse(&State::default()).unwrap();

@@ -43,7 +43,7 @@ pub use zones::tsig_key::{KeyRequest, RemoveKeyRequest};
 use super::{ErrorBody, ErrorCode, ParentLine};
 use gslb_model::document::units::parse_ms;
 use gslb_model::{DnsName, SigningAlgorithm};
-use gslb_state::dnssec::RecordKey;
+use gslb_state::dnssec::Zsk;
 use gslb_state::{LastChange, Proposal, Revision, State};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -253,7 +253,7 @@ impl Route {
 
 /// The node's state and services that are needed to convert a request into a command.
 #[derive(Clone, Copy)]
-pub struct Asked<'a> {
+pub struct RequestContext<'a> {
     pub state: &'a State,
     /// The DS records observed in each zone's parent, for the zones whose parent this node monitors.
     pub parents: &'a BTreeMap<DnsName, ParentLine>,
@@ -267,11 +267,10 @@ pub trait Keys {
     fn seal_tsig(&self, secret: &[u8]) -> Result<Vec<u8>>;
 
     /// Generates the next key of a signed zone. `algorithm` defaults to the zone's current algorithm.
-    fn next(&self, zone: &DnsName, algorithm: Option<SigningAlgorithm>) -> Result<RecordKey>;
+    fn next_key(&self, zone: &DnsName, algorithm: Option<SigningAlgorithm>) -> Result<Zsk>;
 
     /// Generates the first key of a zone, or imports it from another signer.
-    fn first(&self, algorithm: SigningAlgorithm, import: Option<&ImportedKey>)
-    -> Result<RecordKey>;
+    fn first_key(&self, algorithm: SigningAlgorithm, import: Option<&ImportedKey>) -> Result<Zsk>;
 }
 
 type Result<T, E = RequestError> = std::result::Result<T, E>;
@@ -289,7 +288,7 @@ impl RequestError {
     }
 
     /// Creates a 400 Bad Request error for a malformed or meaningless request.
-    pub fn bad(message: impl Into<String>) -> Self {
+    pub fn bad_request(message: impl Into<String>) -> Self {
         Self::new(400, ErrorCode::BadRequest, message)
     }
 
@@ -300,17 +299,20 @@ impl RequestError {
 
 /// Parses the duration in a request field and returns it in ms.
 pub fn duration(field: &str, text: &str) -> Result<u64> {
-    parse_ms(text).map_err(|error| RequestError::bad(format!("`{field}`: {error}")))
+    parse_ms(text).map_err(|error| RequestError::bad_request(format!("`{field}`: {error}")))
 }
 
 /// Parses the value of a request field. The error message names the field.
-fn parsed<T: FromStr<Err: Display>>(field: &str, text: &str) -> Result<T> {
-    text.parse().map_err(|error| RequestError::bad(format!("`{field}`: {error}")))
+fn parse_field<T: FromStr<Err: Display>>(field: &str, text: &str) -> Result<T> {
+    text.parse().map_err(|error| RequestError::bad_request(format!("`{field}`: {error}")))
 }
 
 /// Parses the value of an optional request field.
-fn optional<T: FromStr<Err: Display>>(field: &str, text: Option<&String>) -> Result<Option<T>> {
-    text.map(|text| parsed(field, text)).transpose()
+fn parse_optional<T: FromStr<Err: Display>>(
+    field: &str,
+    text: Option<&String>,
+) -> Result<Option<T>> {
+    text.map(|text| parse_field(field, text)).transpose()
 }
 
 /// Parses the duration in an optional request field and returns it in ms.
@@ -319,23 +321,26 @@ fn optional_duration(field: &str, text: Option<&String>) -> Result<Option<u64>> 
 }
 
 /// Parses the `expect` field: the revision at which the caller expects the object to have last changed, or `none`.
-fn last_change(expect: Option<&String>) -> Result<Option<LastChange>> {
+fn parse_expect(expect: Option<&String>) -> Result<Option<LastChange>> {
     let Some(text) = expect else { return Ok(None) };
     if text == "none" {
         return Ok(Some(LastChange::NotSet));
     }
-    let bad = |expected| RequestError::bad(format!("`expect` is {text:?}: {expected}, or none"));
+    let bad =
+        |expected| RequestError::bad_request(format!("`expect` is {text:?}: {expected}, or none"));
     text.parse::<Revision>().map(|at| Some(LastChange::At(at))).map_err(bad)
 }
 
 fn zone_name(text: &str) -> Result<DnsName> {
     let name = text.trim().parse::<DnsName>();
-    name.map_err(|error| RequestError::bad(format!("`zone`: {text}: {error}")))
+    name.map_err(|error| RequestError::bad_request(format!("`zone`: {text}: {error}")))
 }
 
 /// Parses the hexadecimal SHA-256 of a token.
 fn sha256(text: &str) -> Result<[u8; 32]> {
     gslb_model::digest::unhex_hash(text).ok_or_else(|| {
-        RequestError::bad("`sha256` must be 64 hexadecimal digits: the SHA-256 of the whole token")
+        RequestError::bad_request(
+            "`sha256` must be 64 hexadecimal digits: the SHA-256 of the whole token",
+        )
     })
 }

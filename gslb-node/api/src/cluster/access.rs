@@ -40,7 +40,8 @@ impl TryFrom<GrantShape> for Grant {
     type Error = String;
 
     fn try_from(shape: GrantShape) -> Result<Self, String> {
-        let mut grant = Self::of(shape.role.parse().map_err(|why| format!("`role`: {why}"))?);
+        let mut grant =
+            Self::new(shape.role.parse().map_err(|reason| format!("`role`: {reason}"))?);
         for zone in &shape.zones {
             let zone = zone.parse().map_err(|error| format!("`zones`: {zone:?}: {error}"))?;
             grant.zones.insert(zone);

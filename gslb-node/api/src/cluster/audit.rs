@@ -1,6 +1,6 @@
 //! The audit trail, which records every accepted change.
 
-use crate::{Consistency, ReadLabel, Verdict, revision};
+use crate::{Consistency, ReadLabel, TrailVerification, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
@@ -74,7 +74,7 @@ pub struct AuditVerdict {
     #[serde(with = "revision")]
     pub revision: Revision,
     #[serde(flatten)]
-    pub verdict: Verdict,
+    pub verdict: TrailVerification,
     /// A description of the records that are missing from the files, and why they have not been fetched yet. Absent if
     /// no records are known to be missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]

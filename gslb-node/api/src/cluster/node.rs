@@ -183,7 +183,7 @@ pub struct Answers {
 impl Answers {
     /// Returns the answers per second over the last 5 s, or over the last minute if the node runs an older release.
     pub fn per_second(&self) -> f64 {
-        self.last_5_s.map_or(self.last_minute as f64 / 60.0, |of| of as f64 / 5.0)
+        self.last_5_s.map_or(self.last_minute as f64 / 60.0, |count| count as f64 / 5.0)
     }
 }
 
@@ -297,8 +297,8 @@ impl SigningReport {
     /// Returns how long the node has served the current keys of `zone`, in seconds.
     pub fn served_for_s(&self, zone: &DnsName) -> u64 {
         let zone = zone.to_string();
-        let changed = self.changed.iter().find(|of| of.zone == zone);
-        changed.map_or(self.for_s, |of| of.for_s)
+        let changed = self.changed.iter().find(|entry| entry.zone == zone);
+        changed.map_or(self.for_s, |entry| entry.for_s)
     }
 }
 

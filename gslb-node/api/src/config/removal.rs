@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// A removal is significant if it exceeds both this percentage of all names and [`SIGNIFICANT_NAMES`].
-const SHARE: usize = 30;
+const SIGNIFICANT_PERCENT: usize = 30;
 /// Number of unqueried names that can always be removed at once, regardless of their share of all names.
-const MANY: usize = 10;
+const SIGNIFICANT_NAMES: usize = 10;
 
 /// The names that would no longer be answered after a configuration change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -35,8 +35,9 @@ pub struct RemovedName {
 impl Removal {
     /// Returns whether clients would notice the removal, or whether it is so large that the wrong file may have been
     /// applied.
-    pub fn is_grave(&self) -> bool {
-        self.queries > 0.0 || (self.names > MANY && self.names * 100 > self.of * SHARE)
+    pub fn is_significant(&self) -> bool {
+        self.queries > 0.0
+            || (self.names > SIGNIFICANT_NAMES && self.names * 100 > self.of * SIGNIFICANT_PERCENT)
     }
 }
 
@@ -44,17 +45,17 @@ impl fmt::Display for Removal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "this removes {} of {} names", self.names, self.of)?;
         if self.queries > 0.0 {
-            write!(f, ", which receive {} queries a second", rate(self.queries))?;
+            write!(f, ", which receive {} queries a second", format_rate(self.queries))?;
         }
-        for (what, lines) in [("zone", &self.zones), ("name", &self.queried)] {
-            for line in lines.iter().take(SHOWN) {
-                write!(f, "\n  {what} {}", line.name)?;
+        for (kind, lines) in [("zone", &self.zones), ("name", &self.queried)] {
+            for line in lines.iter().take(LISTED_MAX) {
+                write!(f, "\n  {kind} {}", line.name)?;
                 if line.queries > 0.0 {
-                    write!(f, ": {} queries a second", rate(line.queries))?;
+                    write!(f, ": {} queries a second", format_rate(line.queries))?;
                 }
             }
-            if lines.len() > SHOWN {
-                write!(f, "\n  and {} more {what}s", lines.len() - SHOWN)?;
+            if lines.len() > LISTED_MAX {
+                write!(f, "\n  and {} more {kind}s", lines.len() - LISTED_MAX)?;
             }
         }
         Ok(())
@@ -62,10 +63,10 @@ impl fmt::Display for Removal {
 }
 
 /// Maximum number of zones, and of names, listed in the message.
-const SHOWN: usize = 5;
+const LISTED_MAX: usize = 5;
 
 /// Formats a query rate with a precision that suits its size.
-fn rate(queries: f64) -> String {
+fn format_rate(queries: f64) -> String {
     match queries {
         10.0.. => format!("{queries:.0}"),
         0.1.. => format!("{queries:.1}"),
@@ -78,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_asked_for_or_much_of_all_is_grave() {
+    fn queried_or_large_removal_is_significant() {
         for (names, of, queries, expected) in [
             (1, 1_000, 0.01, true),
             (10, 10, 0.0, false),
@@ -87,12 +88,12 @@ mod tests {
             (31, 100, 0.0, true),
         ] {
             let removal = Removal { names, of, queries, ..Removal::default() };
-            assert_eq!(removal.is_grave(), expected, "{names} of {of}, {queries}");
+            assert_eq!(removal.is_significant(), expected, "{names} of {of}, {queries}");
         }
     }
 
     #[test]
-    fn what_is_lost_is_told_with_the_most_queried_first_and_a_limit() {
+    fn display_lists_most_queried_names_up_to_limit() {
         let line = |(name, queries): (&str, f64)| RemovedName { name: name.to_owned(), queries };
         let mut removal = Removal {
             names: 12,
@@ -108,7 +109,7 @@ this removes 12 of 15 names, which receive 35 queries a second
   name www.shop.example.: 35 queries a second
   name api.shop.example.: less than 0.1 queries a second";
         assert_eq!(removal.to_string(), text);
-        removal.queried = vec![line(("a.", 1.0)); SHOWN + 2];
+        removal.queried = vec![line(("a.", 1.0)); LISTED_MAX + 2];
         assert!(removal.to_string().ends_with("\n  and 2 more names"), "{removal}");
     }
 }

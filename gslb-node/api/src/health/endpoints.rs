@@ -1,7 +1,7 @@
 //! The health of endpoints, with the verdict of each probing node.
 
 use crate::{FrozenPool, HealthState, OverrideWord, ProbeLine, ProbePhase, ReadLabel, revision};
-use gslb_state::{Revision, Why};
+use gslb_state::{Revision, StateSource};
 use serde::{Deserialize, Serialize};
 
 /// The response to `GET /v1/health`.
@@ -188,16 +188,16 @@ string_enum! {
     }
 }
 
-impl From<Why> for EndpointCause {
-    fn from(cause: Why) -> Self {
+impl From<StateSource> for EndpointCause {
+    fn from(cause: StateSource) -> Self {
         match cause {
-            Why::Probes => Self::Probes,
-            Why::NoVerdictYet => Self::NoVerdictYet,
-            Why::NoMonitor => Self::NoMonitor,
-            Why::OwnOverride => Self::OwnOverride,
-            Why::RegionOverride => Self::RegionOverride,
-            Why::PoolOverride => Self::PoolOverride,
-            Why::Drill => Self::Drill,
+            StateSource::Probes => Self::Probes,
+            StateSource::NoVerdictYet => Self::NoVerdictYet,
+            StateSource::NoMonitor => Self::NoMonitor,
+            StateSource::OwnOverride => Self::OwnOverride,
+            StateSource::RegionOverride => Self::RegionOverride,
+            StateSource::PoolOverride => Self::PoolOverride,
+            StateSource::Drill => Self::Drill,
         }
     }
 }

@@ -27,7 +27,7 @@ pub struct HealthParams {
 }
 
 impl HealthParams {
-    pub fn is_for_some(&self) -> bool {
+    pub fn has_filter(&self) -> bool {
         [&self.region, &self.pool, &self.state].iter().any(|list| !list.is_empty())
     }
 }

@@ -32,11 +32,11 @@ pub enum HealthState {
 
 impl HealthState {
     /// The states by which a list of endpoints can be filtered.
-    pub const OF_ENDPOINTS: [Self; 6] =
+    pub const ENDPOINT_STATES: [Self; 6] =
         [Self::Up, Self::Failing, Self::Down, Self::Unknown, Self::Drained, Self::ForcedDown];
 
     /// Returns the string that represents this state in JSON.
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Up => "up",
             Self::Partial => "partial",
@@ -67,6 +67,6 @@ impl HealthState {
 
 impl fmt::Display for HealthState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.word())
+        f.pad(self.as_str())
     }
 }

@@ -42,7 +42,7 @@ pub struct ClientsNow {
 
 impl ClientsNow {
     /// Describes the clients that get no healthy endpoint, such as `38 % get endpoints that fail, 2 % get no address`.
-    pub fn besides_healthy(&self) -> String {
+    pub fn describe_unhealthy(&self) -> String {
         let parts = [
             (self.failing, "get endpoints that fail"),
             (self.unchecked, "get endpoints without a health check result"),
@@ -50,17 +50,17 @@ impl ClientsNow {
             (self.unanswered, "get no address"),
         ];
         let parts = parts.iter().filter(|(part, _)| *part > 0.0);
-        let told = parts.map(|(part, what)| format!("{} {what}", percent(*part)));
-        told.collect::<Vec<_>>().join(", ")
+        let phrases = parts.map(|(part, label)| format!("{} {label}", percent(*part)));
+        phrases.collect::<Vec<_>>().join(", ")
     }
 
     /// Formats the percentage of clients that get healthy endpoints.
-    pub fn figure(&self) -> String {
+    pub fn healthy_percent_text(&self) -> String {
         if self.unchecked >= 100.0 { "not checked".to_owned() } else { percent(self.healthy) }
     }
 
     /// Summarizes all percentages in one sentence.
-    pub fn in_words(&self) -> String {
+    pub fn describe(&self) -> String {
         let healthy = match self.unchecked >= 100.0 {
             true => String::new(),
             false => format!("{} of clients get healthy endpoints", percent(self.healthy)),
@@ -69,7 +69,7 @@ impl ClientsNow {
             true => format!("{} are away from their usual region", percent(self.away)),
             false => String::new(),
         };
-        let parts = [healthy, self.besides_healthy(), away];
+        let parts = [healthy, self.describe_unhealthy(), away];
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("; ")
     }
 }

@@ -82,8 +82,8 @@ pub struct SiteShare {
 impl ExplainReply {
     /// Returns a sentence that lists the anycast sites for the client's country, or `None` if they are unknown.
     pub fn answering_sites(&self) -> Option<String> {
-        let name = |of: &SiteShare| format!("{} ({:.0} %)", of.site, of.share * 100.0);
-        let sites: Vec<String> = self.sites.iter().map(name).collect();
+        let describe = |site: &SiteShare| format!("{} ({:.0} %)", site.site, site.share * 100.0);
+        let sites: Vec<String> = self.sites.iter().map(describe).collect();
         (!sites.is_empty()).then(|| {
             format!("queries from the same country reach the anycast site {}", sites.join(", "))
         })

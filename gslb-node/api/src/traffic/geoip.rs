@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
 /// The path to which GeoIP files are uploaded, with one `PUT` per file. The file name is appended.
-pub const PLACE_FILES_PATH: &str = "/v1/place-data/files/";
+pub const GEOIP_FILES_PATH: &str = "/v1/place-data/files/";
 
 /// A GeoIP file stored on a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

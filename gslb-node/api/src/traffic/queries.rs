@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of resolvers, and of subnets, that a node lists.
-pub const ASKERS_MAX: usize = 1_000;
+pub const QUERY_SOURCES_MAX: usize = 1_000;
 
 /// The parameters of `GET /v1/queries`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,7 +76,7 @@ pub struct LogGap {
 
 impl Askers {
     /// Lists the `limit` sources with the most queries, and adds the queries of the rest to `others`.
-    pub fn most(mut all: Vec<Asker>, others: u64, limit: usize) -> Self {
+    pub fn top(mut all: Vec<Asker>, others: u64, limit: usize) -> Self {
         all.sort_unstable_by(|a, b| (b.queries, &a.address).cmp(&(a.queries, &b.address)));
         let rest: u64 = all.drain(limit.min(all.len())..).map(|asker| asker.queries).sum();
         Self { listed: all, others: others + rest }

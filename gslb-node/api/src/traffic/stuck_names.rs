@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Maximum number of names listed for each pool.
-const LISTED: usize = 100;
+const LISTED_NAMES_MAX: usize = 100;
 /// Maximum number of names, and of pools, mentioned in one sentence.
-const TOLD: usize = 3;
+const SENTENCE_ITEMS_MAX: usize = 3;
 
 /// The names in a pool that no other region can take over from a region that is taken out of service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,13 +26,13 @@ pub struct StayingNames {
 }
 
 impl StayingNames {
-    pub fn new(of: &StuckNames<'_>) -> Self {
+    pub fn new(stuck: &StuckNames<'_>) -> Self {
         Self {
-            region: of.region.clone(),
-            pool: of.pool.clone(),
-            get: of.get,
-            names: of.names.iter().take(LISTED).map(ToString::to_string).collect(),
-            more: of.names.len().saturating_sub(LISTED),
+            region: stuck.region.clone(),
+            pool: stuck.pool.clone(),
+            get: stuck.get,
+            names: stuck.names.iter().take(LISTED_NAMES_MAX).map(ToString::to_string).collect(),
+            more: stuck.names.len().saturating_sub(LISTED_NAMES_MAX),
         }
     }
 
@@ -42,14 +42,18 @@ impl StayingNames {
     }
 
     /// Returns one sentence for each combination of region and resulting answer, worst first.
-    pub fn in_words(all: &[Self]) -> Vec<String> {
+    pub fn describe(all: &[Self]) -> Vec<String> {
         let mut groups: BTreeMap<_, Vec<&Self>> = BTreeMap::new();
-        for of in all {
-            groups.entry((of.are_answered(), of.get, &of.region)).or_default().push(of);
+        for entry in all {
+            groups.entry((entry.are_answered(), entry.get, &entry.region)).or_default().push(entry);
         }
-        let told = groups.into_iter().map(|((_, get, region), of)| {
-            let pools = listed(of.iter().map(|of| of.pool_in_words()), of.len(), "pools");
-            let what = match get {
+        let sentences = groups.into_iter().map(|((_, get, region), entries)| {
+            let pools = abbreviated_list(
+                entries.iter().map(|entry| entry.describe_pool()),
+                entries.len(),
+                "pools",
+            );
+            let outcome = match get {
                 StillGet::Region => format!("clients of {pools} stay on {region}"),
                 StillGet::RegionV4 => format!("IPv4 clients of {pools} stay on {region}"),
                 StillGet::RegionV6 => format!("IPv6 clients of {pools} stay on {region}"),
@@ -60,26 +64,30 @@ impl StayingNames {
                     format!("clients of {pools} get SERVFAIL while {region} is out")
                 }
             };
-            format!("{what}: no other region can take them")
+            format!("{outcome}: no other region can take them")
         });
-        told.collect()
+        sentences.collect()
     }
 
-    fn pool_in_words(&self) -> String {
+    fn describe_pool(&self) -> String {
         // Show names without the trailing dot, as users type them.
         let names = self.names.iter().map(|name| name.strip_suffix('.').unwrap_or(name).to_owned());
-        let names = listed(names, self.names.len() + self.more, "names");
+        let names = abbreviated_list(names, self.names.len() + self.more, "names");
         format!("pool {} ({names})", self.pool)
     }
 }
 
 /// Joins the first few items with commas, and appends the number of remaining items out of `total`.
-fn listed(things: impl Iterator<Item = String>, all: usize, what: &str) -> String {
-    let first = things.take(TOLD).collect::<Vec<_>>().join(", ");
-    match all.saturating_sub(TOLD) {
+fn abbreviated_list(
+    items: impl Iterator<Item = String>,
+    total: usize,
+    plural_noun: &str,
+) -> String {
+    let first = items.take(SENTENCE_ITEMS_MAX).collect::<Vec<_>>().join(", ");
+    match total.saturating_sub(SENTENCE_ITEMS_MAX) {
         0 => first,
-        1 => format!("{first} and 1 more {}", what.trim_end_matches('s')),
-        more => format!("{first} and {more} more {what}"),
+        1 => format!("{first} and 1 more {}", plural_noun.trim_end_matches('s')),
+        more => format!("{first} and {more} more {plural_noun}"),
     }
 }
 
@@ -98,17 +106,17 @@ mod tests {
     }
 
     #[test]
-    fn pools_and_names_that_stay_are_named_a_few_of_each() {
-        let told = |all: &[StayingNames]| StayingNames::in_words(all);
+    fn description_abbreviates_pools_and_names() {
+        let describe = |all: &[StayingNames]| StayingNames::describe(all);
         let one = staying("old", StillGet::Region, 1, 0);
         assert_eq!(
-            told(std::slice::from_ref(&one)),
+            describe(std::slice::from_ref(&one)),
             ["clients of pool old (n0.old.example) stay on fra: no other region can take them"]
         );
         let many = staying("web", StillGet::RegionV6, 4, 0);
         let lost = staying("api", StillGet::Servfail, 100, 7);
         assert_eq!(
-            told(&[one, many, lost]),
+            describe(&[one, many, lost]),
             [
                 "clients of pool api (n0.api.example, n1.api.example, n2.api.example and 104 more names) get SERVFAIL \
                  while fra is out: no other region can take them",
@@ -119,7 +127,7 @@ mod tests {
         );
         let pools = ["a", "b", "c", "d", "e"].map(|pool| staying(pool, StillGet::Region, 1, 0));
         assert_eq!(
-            told(&pools),
+            describe(&pools),
             [
                 "clients of pool a (n0.a.example), pool b (n0.b.example), pool c (n0.c.example) and 2 more pools stay on \
               fra: no other region can take them"

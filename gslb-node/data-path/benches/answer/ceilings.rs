@@ -25,7 +25,7 @@ impl Ceilings {
     }
 
     /// Returns the instruction limit of the benchmark `name`.
-    pub(crate) fn of(&self, name: &str) -> Option<u64> {
+    pub(crate) fn get(&self, name: &str) -> Option<u64> {
         self.0.get(name).copied()
     }
 

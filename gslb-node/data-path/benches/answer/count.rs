@@ -8,7 +8,7 @@ use std::process::{Command, ExitCode};
 const COLLECTED: &str = "answer::count::collected";
 
 /// Returns whether valgrind is missing, in which case instructions cannot be counted.
-pub(crate) fn missing() -> bool {
+pub(crate) fn is_valgrind_missing() -> bool {
     !Path::new("/usr/bin/valgrind").exists()
 }
 
@@ -16,14 +16,14 @@ pub(crate) fn missing() -> bool {
 ///
 /// A single callgrind run counts all benchmarks, because their setup takes seconds under callgrind.
 pub(crate) fn instructions(rounds: u32) -> Vec<(String, u64)> {
-    let this = std::env::current_exe().expect("the benchmark binary has a path");
-    let folder = tempfile::tempdir().expect("a temporary directory can be created");
-    let out = folder.path().join("counts");
+    let binary = std::env::current_exe().expect("the benchmark binary has a path");
+    let dir = tempfile::tempdir().expect("a temporary directory can be created");
+    let out = dir.path().join("counts");
     let output = Command::new("valgrind")
         .args(["--tool=callgrind", "--collect-atstart=no"])
         .args(["--toggle-collect", "--dump-after"].map(|flag| format!("{flag}={COLLECTED}")))
         .arg(format!("--callgrind-out-file={}", out.display()))
-        .arg(this)
+        .arg(binary)
         .arg("--count")
         // Disable CPU-specific variants of glibc's copy and compare routines, so that counts do not depend on the CPU.
         .env("GLIBC_TUNABLES", "glibc.cpu.hwcaps=-AVX,-AVX2,-ERMS,-FSRM,-MOVBE")

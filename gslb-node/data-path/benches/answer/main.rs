@@ -40,18 +40,18 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 /// Rounds per instruction count. With this many, the overhead of counting is below one instruction per round.
-const COUNTED: u32 = 200;
+const COUNTED_ROUNDS: u32 = 200;
 
 /// Rounds per timed run, and the number of runs. The fastest run is reported.
-const TIMED: (u32, u32) = (20_000, 7);
+const TIMED_ROUNDS_AND_RUNS: (u32, u32) = (20_000, 7);
 
 fn main() -> ExitCode {
-    let words: Vec<String> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
-    match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
-        [] => table(&Ceilings::read()),
+    let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
+    match args.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
+        [] => print_table(&Ceilings::read()),
         ["--check"] => check(&Ceilings::read()),
         ["--accept"] => accept(),
-        ["--count"] => count::run_counted(COUNTED),
+        ["--count"] => count::run_counted(COUNTED_ROUNDS),
         _ => {
             eprintln!("answer [--check | --accept]");
             ExitCode::from(2)
@@ -60,15 +60,16 @@ fn main() -> ExitCode {
 }
 
 /// Prints the time, instruction count and ceiling of each benchmark.
-fn table(ceilings: &Ceilings) -> ExitCode {
+fn print_table(ceilings: &Ceilings) -> ExitCode {
     println!("{:<36} {:>8} {:>13} {:>8}", "", "ns", "instructions", "ceiling");
-    let counts = if count::missing() { Vec::new() } else { count::instructions(COUNTED) };
+    let counts =
+        if count::is_valgrind_missing() { Vec::new() } else { count::instructions(COUNTED_ROUNDS) };
     for (number, bench) in stages::all().into_iter().enumerate() {
         let counted = counts.get(number).map_or("-".to_owned(), |(_, count)| count.to_string());
-        let ceiling = ceilings.of(&bench.name).map_or("-".to_owned(), |count| count.to_string());
-        println!("{:<36} {:>8.1} {counted:>13} {ceiling:>8}", bench.name, timed(&bench));
+        let ceiling = ceilings.get(&bench.name).map_or("-".to_owned(), |count| count.to_string());
+        println!("{:<36} {:>8.1} {counted:>13} {ceiling:>8}", bench.name, ns_per_round(&bench));
     }
-    if count::missing() {
+    if count::is_valgrind_missing() {
         println!(
             "instructions are not counted: valgrind is not installed (apt-get install valgrind)"
         );
@@ -78,15 +79,15 @@ fn table(ceilings: &Ceilings) -> ExitCode {
 
 /// Fails if any benchmark exceeds its instruction ceiling.
 fn check(ceilings: &Ceilings) -> ExitCode {
-    if count::missing() {
+    if count::is_valgrind_missing() {
         println!(
             "instruction counts: SKIPPED, valgrind is not installed (apt-get install valgrind)"
         );
         return ExitCode::SUCCESS;
     }
     let (mut passed, mut failed) = (0, 0);
-    for (name, counted) in count::instructions(COUNTED) {
-        let Some(ceiling) = ceilings.of(&name) else {
+    for (name, counted) in count::instructions(COUNTED_ROUNDS) {
+        let Some(ceiling) = ceilings.get(&name) else {
             println!("{name}: {counted} instructions, but no ceiling in ceilings.txt");
             failed += 1;
             continue;
@@ -109,17 +110,17 @@ fn check(ceilings: &Ceilings) -> ExitCode {
 
 /// Writes the current instruction counts as the new ceilings.
 fn accept() -> ExitCode {
-    Ceilings::write(count::instructions(COUNTED).into_iter());
+    Ceilings::write(count::instructions(COUNTED_ROUNDS).into_iter());
     ExitCode::SUCCESS
 }
 
 /// Returns the nanoseconds per round of the fastest run, because other load on the machine can only add time.
-fn timed(bench: &Bench) -> f64 {
-    let (rounds, times) = TIMED;
+fn ns_per_round(bench: &Bench) -> f64 {
+    let (rounds, runs) = TIMED_ROUNDS_AND_RUNS;
     let run = |_| {
         let begin = Instant::now();
         bench.run(rounds);
         begin.elapsed().as_secs_f64() * 1e9 / f64::from(rounds)
     };
-    (0..times).map(run).fold(f64::INFINITY, f64::min)
+    (0..runs).map(run).fold(f64::INFINITY, f64::min)
 }

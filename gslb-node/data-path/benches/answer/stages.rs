@@ -32,8 +32,9 @@ impl Bench {
 /// Returns all benchmarks.
 pub(crate) fn all() -> Vec<Bench> {
     let mut benches = vec![decode(), lookup(), decide()];
-    benches
-        .extend(kinds::kinds().into_iter().map(|(kind, query)| whole(kind, &query, Engine::new())));
+    benches.extend(
+        kinds::kinds().into_iter().map(|(kind, query)| full_answer(kind, &query, Engine::new())),
+    );
     let with_signatures = [
         ("signed", "b.z.example"),
         ("signed, steered", "www.z.example"),
@@ -41,11 +42,11 @@ pub(crate) fn all() -> Vec<Bench> {
     ];
     benches.extend(with_signatures.map(|(kind, name)| {
         let engine = Engine { published: signed(Signed::Plainly), ..Engine::new() };
-        whole(kind, &ask(name, rtype::A).opt(1232, 0, 0x80), engine)
+        full_answer(kind, &ask(name, rtype::A).opt(1232, 0, 0x80), engine)
     }));
     let updated = kinds::updated();
     benches.extend(kinds::kinds_after_update().into_iter().map(|(kind, query)| {
-        whole(kind, &query, Engine { published: updated.clone(), ..Engine::new() })
+        full_answer(kind, &query, Engine { published: updated.clone(), ..Engine::new() })
     }));
     benches
 }
@@ -91,10 +92,10 @@ fn decide() -> Bench {
     })
 }
 
-fn whole(kind: &str, query: &Ask, engine: Engine) -> Bench {
+fn full_answer(kind: &str, query: &Ask, engine: Engine) -> Bench {
     let query = query.bytes();
     // Like a moderately loaded node, sample only a few queries for the demand statistics.
-    engine.worker.samples().note_one_in(1_000);
+    engine.worker.samples().sample_one_in(1_000);
     let engine = RefCell::new((engine, vec![0; 2048]));
     Bench::new(format!("answer {kind}"), move |rounds| {
         let (engine, buffer) = &mut *engine.borrow_mut();

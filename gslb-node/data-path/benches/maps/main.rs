@@ -8,7 +8,7 @@
 use geo::{PlaceTable, Prefix};
 use gslb_data_path::compile::Compiler;
 use gslb_model::document;
-use gslb_model::latency::{ByClients, Clients, Extra, Measured, Row};
+use gslb_model::latency::{ByClients, Clients, ExtraRtt, Measured, Row};
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, Generation, State};
 use std::fmt::Write as _;
@@ -23,30 +23,32 @@ mod region_sets;
 const REGIONS: u8 = 64;
 /// Number of networks with measured RTTs. At four rows each, this is close to the limit of the replicated latency
 /// table.
-const MEASURED: u32 = 62_000;
-const MOST_S: f64 = 3.0;
+const MEASURED_NETWORKS: u32 = 62_000;
+const DURATION_MAX_S: f64 = 3.0;
 
 fn main() {
     // Skip flags, because Cargo passes `--bench`.
     let files: Vec<String> =
-        std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
+        std::env::args().skip(1).filter(|arg| !arg.starts_with("--")).collect();
     if !files.is_empty() {
         return region_sets::run(&files);
     }
     let bytes = made_up::city();
-    let places = PlaceTable::from_bytes(&[("the database is valid", &bytes)]).expect("it is sound");
-    let places = Arc::new(places);
-    let (v4, v6) = places.ranges();
-    println!("{} networks, {} places, {REGIONS} regions", v4 + v6, places.places().len());
+    let geoip = PlaceTable::from_bytes(&[("the database is valid", &bytes)]).expect("it is sound");
+    let geoip = Arc::new(geoip);
+    let (v4, v6) = geoip.ranges();
+    println!("{} networks, {} places, {REGIONS} regions", v4 + v6, geoip.places().len());
     let mut is_slow = false;
-    for (filter, networks) in [("proximity", 0), ("latency", 0), ("latency", MEASURED)] {
+    for (filter, networks) in [("proximity", 0), ("latency", 0), ("latency", MEASURED_NETWORKS)] {
         let mut state = state(filter);
         Arc::make_mut(&mut state.latency).measured = Arc::new(measured(networks, 4));
         let begin = Instant::now();
-        Compiler::new(1).compile(&state, &places).expect("the state is valid");
+        Compiler::new(1).compile(&state, &geoip).expect("the state is valid");
         let took = begin.elapsed().as_secs_f64();
-        is_slow |= took > MOST_S;
-        println!("{filter:<9} {networks:>6} measured networks {took:>6.2} s, at most {MOST_S}");
+        is_slow |= took > DURATION_MAX_S;
+        println!(
+            "{filter:<9} {networks:>6} measured networks {took:>6.2} s, at most {DURATION_MAX_S}"
+        );
     }
     assert!(!is_slow, "compilation takes too long");
 }
@@ -71,9 +73,12 @@ fn state(filter: &str) -> State {
 }
 
 fn state_of(text: &str) -> State {
-    let config = document::read(text, None, &|_| Err(String::new())).expect("the traffic file is valid");
+    let config =
+        document::read(text, None, &|_| Err(String::new())).expect("the traffic file is valid");
     let empty = State { generation: Generation::NEWEST, ..State::default() };
-    empty.tried(Command::PutConfig(PutConfig::new(config.into()))).expect("the configuration is accepted")
+    empty
+        .dry_run(Command::PutConfig(PutConfig::new(config.into())))
+        .expect("the configuration is accepted")
 }
 
 /// Returns measured RTTs for `networks` networks, each to `rows_each` regions.
@@ -86,7 +91,7 @@ fn measured(networks: u32, rows_each: u8) -> Measured {
         let clients = Clients::Prefix(Prefix::containing(address, 24).expect("24 is a length"));
         for other in 0..rows_each {
             let region = (n as u8).wrapping_mul(7).wrapping_add(other * 2) % REGIONS;
-            let value = Extra { tenths: (n % 300) as i16 - 50, connections: 100, hour: 1 };
+            let value = ExtraRtt { tenths: (n % 300) as i16 - 50, connections: 100, hour: 1 };
             rows.push(Row { clients, region, value });
         }
     }

@@ -11,7 +11,7 @@
 
 use crate::{REGIONS, measured, state_of};
 use geo::PlaceTable;
-use gslb_data_path::answer::{Identity, Meta, Staleness, Verdict, Worker, answer};
+use gslb_data_path::answer::{Disposition, Identity, Meta, Staleness, Worker, answer};
 use gslb_data_path::compile::{Compiler, Published};
 use gslb_data_path::wire::code::rtype;
 use gslb_data_path::wire::records::request;
@@ -49,7 +49,7 @@ pub(crate) fn run(files: &[String]) {
 }
 
 fn measure(kind: &str, files: &[String]) {
-    let places = Arc::new(PlaceTable::load(files).expect("the files are GeoIP databases"));
+    let geoip = Arc::new(PlaceTable::load(files).expect("the files are GeoIP databases"));
     let load_s = cpu_s();
     let mut state = state_of(&traffic(kind));
     if kind == "latency" {
@@ -58,19 +58,19 @@ fn measure(kind: &str, files: &[String]) {
         Arc::make_mut(&mut state.latency).measured = Arc::new(measured);
     }
     let mut compiler = Compiler::new(1);
-    let published = compiler.compile(&state, &places).expect("the state is valid");
+    let published = compiler.compile(&state, &geoip).expect("the state is valid");
     query_ns(&published, 0, 1);
     let (cpu_s, mib, peak_mib) = (cpu_s(), status_mib("VmRSS:"), status_mib("VmHWM:"));
     let drained = drained(&state);
     let begin = Instant::now();
-    compiler.compile(&drained, &places).expect("the state is valid");
+    compiler.compile(&drained, &geoip).expect("the state is valid");
     let drain_ms = begin.elapsed().as_secs_f64() * 1e3;
-    let (v4, v6) = places.ranges();
+    let (v4, v6) = geoip.ranges();
     println!(
         "{kind:<9} {mib:.0} MiB, peak {peak_mib:.0}; {cpu_s:.1} s of CPU, {load_s:.1} of them to load {} ranges and {} \
          locations; {} own tables; drain {drain_ms:.0} ms; query {:.0} ns with an own table, {:.0} ns without",
         v4 + v6,
-        places.places().len(),
+        geoip.places().len(),
         published.maps.len(),
         query_ns(&published, 0, QUERIES),
         query_ns(&published, SETS - 1, QUERIES),
@@ -103,10 +103,11 @@ fn traffic(kind: &str) -> String {
 }
 
 fn filters(kind: &str) -> String {
-    let regions = |n: usize| (0..8).map(|of| format!("r{}", n % 8 * 8 + of)).collect::<Vec<_>>();
+    let regions =
+        |n: usize| (0..8).map(|offset| format!("r{}", n % 8 * 8 + offset)).collect::<Vec<_>>();
     match kind {
         "geo" => {
-            let countries = geo::country::all().into_iter().filter_map(|place| place.country);
+            let countries = geo::country::all().into_iter().filter_map(|location| location.country);
             let rule = |(n, country)| {
                 format!("{{ country = \"{country}\", regions = {:?} }},", regions(n))
             };
@@ -140,7 +141,7 @@ fn drained(state: &State) -> State {
         reason: "bench".into(),
         for_ms: Some(60_000),
     };
-    state.tried(Command::SetOverride(drain)).expect("other regions are left")
+    state.dry_run(Command::SetOverride(drain)).expect("other regions are left")
 }
 
 /// Returns the mean time in ns to answer a query for the name of a region set, with sources spread over all of IPv4.
@@ -151,10 +152,15 @@ fn query_ns(published: &Published, set: usize, queries: u32) -> f64 {
     for n in 0..queries {
         buffer.iter_mut().zip(&query).for_each(|(to, from)| *to = *from);
         let source = Ipv4Addr::from_bits(n.wrapping_mul(0x9e37_79b9)).into();
-        let meta =
-            Meta { source, tcp: false, now_s: 1, stale: Staleness::Fresh, signatures_ended: false };
+        let meta = Meta {
+            source,
+            tcp: false,
+            now_s: 1,
+            stale: Staleness::Fresh,
+            signatures_expired: false,
+        };
         let verdict = answer(&mut worker, published, &mut buffer, query.len(), &meta);
-        assert!(matches!(verdict, Verdict::Send(length) if length > query.len()));
+        assert!(matches!(verdict, Disposition::Send(length) if length > query.len()));
     }
     begin.elapsed().as_secs_f64() * 1e9 / f64::from(queries)
 }

@@ -13,7 +13,7 @@ use crate::wire::edns::Edns;
 use crate::wire::name;
 
 /// Bytes before the RDATA of a record whose owner is a compression pointer.
-const FIXED: usize = 12;
+const RECORD_HEADER_LENGTH: usize = 12;
 
 /// Chooses the steered answer that follows the CNAME records, and stores the ID of that answer in `chosen`.
 #[cold]
@@ -35,7 +35,7 @@ pub(super) fn follow<'a>(
     let stored = (published.names.body(alias.aliases), published.names.body(alias.nodata));
     if let (Some(aliases), Some(nodata)) = stored {
         reply.content = match reply.content {
-            Content::Body(then) => Content::Alias(aliases, then),
+            Content::Body(target_body) => Content::Alias(aliases, target_body),
             Content::NoRecords(_, ttl_s) => Content::NoRecords(nodata, ttl_s),
             other => other,
         };
@@ -49,26 +49,26 @@ pub(super) fn follow<'a>(
 #[inline(never)]
 pub(super) fn write<T: Tail>(
     aliases: &StoredBody<'_>,
-    then: &StoredBody<'_>,
+    target_body: &StoredBody<'_>,
     out: &mut [u8],
     end: usize,
     name_length: usize,
     turn: u32,
     tail: &T,
 ) -> Option<(usize, [u16; 3])> {
-    let [before, ..] = aliases.counts;
+    let [alias_count, ..] = aliases.counts;
     let start = aliases.write(out, name_length, turn)?;
-    let owner = last_target(out.get(..start)?, before, end)?;
-    let length = then.write(out.get_mut(start..)?, name_length, turn)?;
-    let [own, ..] = then.counts;
-    let (length, counts) = tail.write(out, start + length, [before + own, 0, 0])?;
+    let owner = last_target(out.get(..start)?, alias_count, end)?;
+    let length = target_body.write(out.get_mut(start..)?, name_length, turn)?;
+    let [target_count, ..] = target_body.counts;
+    let (length, counts) = tail.write(out, start + length, [alias_count + target_count, 0, 0])?;
     // The steered records were encoded with a pointer to the query name as their owner, so patch each owner.
     let ([all, ..], mut at) = (counts, start);
-    for _ in before..all {
-        let head = out.get_mut(at..)?.first_chunk_mut::<FIXED>()?;
+    for _ in alias_count..all {
+        let head = out.get_mut(at..)?.first_chunk_mut::<RECORD_HEADER_LENGTH>()?;
         let [o0, o1, .., l0, l1] = head;
         [*o0, *o1] = owner;
-        at += FIXED + usize::from(u16::from_be_bytes([*l0, *l1]));
+        at += RECORD_HEADER_LENGTH + usize::from(u16::from_be_bytes([*l0, *l1]));
     }
     Some((length, counts))
 }

@@ -11,7 +11,7 @@ pub(super) struct Cookies {
     /// Version of the secrets, which lets the caller detect that they need updating.
     version: u32,
     /// The cookie in the response to the most recent query that had a cookie.
-    given: [u8; LENGTH],
+    last_sent: [u8; LENGTH],
     /// Whether the most recent cookie contained a valid server cookie.
     is_known: bool,
 }
@@ -29,13 +29,13 @@ impl Worker {
 
     /// Returns the most recently sent cookie, and whether the query for it had a valid server cookie.
     pub fn last_cookie(&self) -> (Option<&[u8; LENGTH]>, bool) {
-        let Cookies { secrets, given, is_known, .. } = &self.cookies;
+        let Cookies { secrets, last_sent: given, is_known, .. } = &self.cookies;
         (secrets.as_ref().map(|_| given), *is_known)
     }
 
     /// Verifies the cookie whose data starts at offset `at` of the query. Returns the response cookie and the result of
     /// the verification, or `None` if the client gets no cookie.
-    pub(super) fn look_at_cookie(
+    pub(super) fn check_cookie(
         &self,
         query: &[u8],
         at: usize,
@@ -52,8 +52,8 @@ impl Worker {
     #[inline(never)]
     pub(super) fn answer_cookie(&mut self, query: &[u8], at: usize, meta: &Meta) -> bool {
         self.cookies.is_known = false;
-        let Some((given, sender)) = self.look_at_cookie(query, at, meta) else { return false };
-        self.cookies.given = given;
+        let Some((cookie, sender)) = self.check_cookie(query, at, meta) else { return false };
+        self.cookies.last_sent = cookie;
         self.cookies.is_known = sender == Sender::Known;
         self.counters.count_cookie(sender);
         true

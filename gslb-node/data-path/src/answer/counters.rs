@@ -19,7 +19,7 @@ pub const COOKIES: [&str; 3] = ["new", "known", "unknown"];
 
 /// Number of region counters. Regions with a higher index share the last counter. Indexes are never reused, so this
 /// limit applies to all regions in the lifetime of the process, not to a single configuration.
-const COUNTED: usize = 1024;
+const REGION_COUNTERS: usize = 1024;
 
 /// A counter that one thread increments and other threads read.
 ///
@@ -81,7 +81,7 @@ struct Regions(Box<[Count]>);
 
 impl Default for Regions {
     fn default() -> Self {
-        Self((0..COUNTED).map(|_| Count::default()).collect())
+        Self((0..REGION_COUNTERS).map(|_| Count::default()).collect())
     }
 }
 
@@ -99,7 +99,7 @@ impl Counters {
     }
 
     /// Returns the number of steered answers that pointed to `region`.
-    pub fn of_region(&self, region: u16) -> u64 {
+    pub fn steered_to(&self, region: u16) -> u64 {
         self.region(region).map_or(0, Count::get)
     }
 
@@ -161,6 +161,6 @@ impl Counters {
 
     #[inline]
     fn region(&self, region: u16) -> Option<&Count> {
-        self.regions.0.get(usize::from(region).min(COUNTED - 1))
+        self.regions.0.get(usize::from(region).min(REGION_COUNTERS - 1))
     }
 }

@@ -22,7 +22,11 @@ impl ParsedQuery {
 /// Truncates the worker's most recent response, in `buffer`, to its question and sets TC. Returns the new length, or
 /// `None` if there is no question.
 #[cold]
-pub fn cut_short(worker: &Worker, buffer: &mut [u8], parsed_query: &ParsedQuery) -> Option<usize> {
+pub fn truncate_response(
+    worker: &Worker,
+    buffer: &mut [u8],
+    parsed_query: &ParsedQuery,
+) -> Option<usize> {
     let end = parsed_query.question?.end();
     let edns = parsed_query.edns.ok().flatten();
     // Keep the cookie, because a client that returns it is exempt from rate limiting.

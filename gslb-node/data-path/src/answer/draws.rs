@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn both_address_types_draw_alike_within_a_window_on_every_node() {
+    fn a_and_aaaa_draws_match_across_nodes() {
         let (mut here, mut there) = (Draws::new(None), Draws::new(None));
         let aaaa = Draw { qtype: rtype::AAAA, now_s: QUERY.now_s + 1, ..QUERY };
         for _ in 0..10 {
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn workers_of_a_node_do_not_repeat_each_other() {
+    fn workers_do_not_repeat_draws() {
         let shared = Arc::new(SharedSequences::default());
         let mut workers: Vec<Draws> = (0..16).map(|_| Draws::new(Some(shared.clone()))).collect();
         assert_eq!(workers[3].next(QUERY), workers[9].next(Draw { qtype: rtype::AAAA, ..QUERY }));
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_of_other_prefixes_differ() {
+    fn different_prefixes_hash_differently() {
         let v4 = IpAddr::from([192, 0, 2, 0]);
         let v6 = IpAddr::from([0, 0, 0, 0, 0, 0, 0xc000, 0x200]);
         let all = [client(v4, 24), client(v4, 25), client(v6, 24)];

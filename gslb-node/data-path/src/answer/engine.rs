@@ -32,7 +32,7 @@ pub struct Meta {
     pub now_s: u64,
     pub stale: Staleness,
     /// Whether the DNSSEC signatures of the serving set have expired.
-    pub signatures_ended: bool,
+    pub signatures_expired: bool,
 }
 
 /// How a node answers while it is cut off from the cluster.
@@ -47,7 +47,7 @@ pub enum Staleness {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum Disposition {
     /// Send the response, which is this many bytes at the start of the buffer.
     Send(usize),
     /// Send no response, because the message is not a query.
@@ -67,13 +67,13 @@ pub fn answer(
     buffer: &mut [u8],
     length: usize,
     meta: &Meta,
-) -> Verdict {
+) -> Disposition {
     let mut parsed_query = worker.parsed_query.take().unwrap_or_default();
     parsed_query.read(buffer.get(..length).unwrap_or_default(), published.names.seed);
     parsed_query.find(&published.names);
-    let verdict = answer_parsed(worker, published, buffer, meta, &parsed_query);
+    let disposition = answer_parsed(worker, published, buffer, meta, &parsed_query);
     worker.parsed_query = Some(parsed_query);
-    verdict
+    disposition
 }
 
 /// Like [`answer`], but for a message that has already been parsed and looked up in the same serving set.
@@ -84,9 +84,9 @@ pub fn answer_parsed(
     buffer: &mut [u8],
     meta: &Meta,
     parsed_query: &ParsedQuery,
-) -> Verdict {
+) -> Disposition {
     let Some(question) = &parsed_query.question else {
-        return answer_unread(worker, buffer, meta, parsed_query);
+        return answer_without_question(worker, buffer, meta, parsed_query);
     };
     if (rtype::TKEY..=rtype::AXFR).contains(&question.qtype) {
         return slow(worker);
@@ -103,24 +103,24 @@ pub fn answer_parsed(
             (edns.as_ref(), reply)
         }
     };
-    let verdict = reply.write(worker, buffer, question.end(), edns, meta, &Unsigned);
-    serial::renewed(&published.names, parsed_query, buffer, verdict)
+    let disposition = reply.write(worker, buffer, question.end(), edns, meta, &Unsigned);
+    serial::with_current_soa(&published.names, parsed_query, buffer, disposition)
 }
 
 /// Handles a message that has no parsable question.
 #[cold]
-fn answer_unread(
+fn answer_without_question(
     worker: &mut Worker,
     buffer: &mut [u8],
     meta: &Meta,
     parsed_query: &ParsedQuery,
-) -> Verdict {
+) -> Disposition {
     let is_query = |header: &Header| header.flags & header::QR == 0;
     let Some(header) = parsed_query.header.filter(is_query) else {
         worker.counters.dropped.add();
-        return Verdict::Drop;
+        return Disposition::Drop;
     };
-    if header.asks_nothing() {
+    if header.is_cookie_only() {
         return answer_cookie(worker, buffer, meta, parsed_query).unwrap_or_else(|| slow(worker));
     }
     if !header.is_plain() {
@@ -144,11 +144,11 @@ fn answer_cookie(
     buffer: &mut [u8],
     meta: &Meta,
     parsed_query: &ParsedQuery,
-) -> Option<Verdict> {
+) -> Option<Disposition> {
     let edns = parsed_query.edns.as_ref().ok()?.as_ref()?;
     let at = edns.cookie.filter(|_| edns.version == 0 && !edns.malformed)?;
     let at = header::LENGTH + usize::from(at.get());
-    let (_, sender) = worker.look_at_cookie(buffer, at, meta)?;
+    let (_, sender) = worker.check_cookie(buffer, at, meta)?;
     let code = if sender == Sender::Unverified { rcode::BADCOOKIE } else { rcode::NOERROR };
     Some(Reply::without_question(code).write(
         worker,
@@ -161,7 +161,7 @@ fn answer_cookie(
 }
 
 /// Overwrites a query whose handling panicked with SERVFAIL, so that the client does not wait for a timeout.
-pub fn refuse_by_panic(worker: &mut Worker, buffer: &mut [u8], meta: &Meta) -> Verdict {
+pub fn servfail_after_panic(worker: &mut Worker, buffer: &mut [u8], meta: &Meta) -> Disposition {
     worker.counters.panics.add();
     Reply::without_question(rcode::SERVFAIL).write(
         worker,
@@ -173,9 +173,9 @@ pub fn refuse_by_panic(worker: &mut Worker, buffer: &mut [u8], meta: &Meta) -> V
     )
 }
 
-fn slow(worker: &Worker) -> Verdict {
+fn slow(worker: &Worker) -> Disposition {
     worker.counters.slow.add();
-    Verdict::Slow
+    Disposition::Slow
 }
 
 /// Chooses the reply, first by checking the query itself and then by its name. For a steered name, stores the ID of the
@@ -252,10 +252,10 @@ fn refuse_without_records<'a>() -> Reply<'a> {
 #[cold]
 fn other_class<'a>(worker: &Worker, question: &Question, name: &'a NameBuffer) -> Reply<'a> {
     let name = name.get(..question.name_length.into()).unwrap_or_default();
-    let told = [rtype::TXT, rtype::ANY].contains(&question.qtype)
+    let is_identity_query = [rtype::TXT, rtype::ANY].contains(&question.qtype)
         && question.qclass == class::CH
         && worker.identity.chaos(name).is_some();
-    if !told {
+    if !is_identity_query {
         return Reply::error(rcode::REFUSED);
     }
     Reply { flags: header::AA, content: Content::Chaos(name), ..Reply::error(rcode::NOERROR) }
@@ -263,7 +263,7 @@ fn other_class<'a>(worker: &Worker, question: &Question, name: &'a NameBuffer) -
 
 /// Returns the answer that a sticky client is pinned to, and the ECS scope prefix length of that answer.
 #[inline(never)]
-fn keep(
+fn draw_sticky(
     row: &StickyRow,
     key: u64,
     subnet: Option<(IpAddr, u8)>,
@@ -319,10 +319,11 @@ pub(super) fn steer<'a>(
     let drawn = if !steered.table.is_weighted(class) {
         steered.table.only(class)
     } else if let Some(row) = steered.table.sticky(class) {
-        let (kept, length) = keep(row, published.draw_key, subnet, meta.source, qtype);
+        let (sticky_answer, length) =
+            draw_sticky(row, published.draw_key, subnet, meta.source, qtype);
         // With a shorter scope prefix, resolvers would serve the sticky answer to other clients.
         scope = length.max(scope);
-        kept
+        sticky_answer
     } else {
         let (address, length) = subnet.unwrap_or((meta.source, u8::MAX));
         let client = draws::client(address, length);
@@ -347,7 +348,7 @@ pub(super) fn steer<'a>(
     };
     let region = if qtype == rtype::AAAA { drawn.aaaa_region } else { drawn.region };
     worker.counters.count_region(region);
-    worker.see(steered.key, subnet.map_or(meta.source, |(address, _)| address), qtype);
+    worker.maybe_sample(steered.key, subnet.map_or(meta.source, |(address, _)| address), qtype);
     let mut reply = match drawn.answers {
         Answers::Nodata { ttl_s } => Reply::no_records(published.names.nodata(id), ttl_s, scope),
         Answers::Addresses { .. } | Answers::Alias(_) | Answers::Servfail => {

@@ -3,7 +3,7 @@
 use crate::wire::code::{class, rtype};
 
 /// Maximum length of an identity string, in bytes. Longer strings are truncated.
-const LONGEST: usize = 64;
+const TEXT_LENGTH_MAX: usize = 64;
 
 /// The name and version that a node discloses in DNS responses. By default it discloses neither.
 #[derive(Clone, Debug, Default)]
@@ -17,11 +17,11 @@ impl Identity {
     /// Creates an identity that returns `name` for NSID, `id.server.` and `hostname.bind.`, and `version` for
     /// `version.bind.` and `version.server.`.
     pub fn new(name: Option<&str>, version: Option<&str>) -> Self {
-        let cut = |text: &str| text.bytes().take(LONGEST).collect::<Box<[u8]>>();
+        let truncate = |text: &str| text.bytes().take(TEXT_LENGTH_MAX).collect::<Box<[u8]>>();
         Self {
-            nsid: name.map(cut),
-            id_server: name.map(|text| txt_body(&cut(text))),
-            version: version.map(|text| txt_body(&cut(text))),
+            nsid: name.map(truncate),
+            id_server: name.map(|text| txt_body(&truncate(text))),
+            version: version.map(|text| txt_body(&truncate(text))),
         }
     }
 
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_configured_is_told() {
+    fn only_configured_identity_is_disclosed() {
         let identity = Identity::new(Some(&"n".repeat(100)), None);
         assert_eq!(identity.nsid().map(<[u8]>::len), Some(64));
         let body = identity.chaos(b"\x02id\x06server\0").unwrap();

@@ -37,10 +37,10 @@ mod signed;
 mod worker;
 
 pub use counters::Counters;
-pub use cut_short::cut_short;
+pub use cut_short::truncate_response;
 pub use draws::SharedSequences;
-pub use engine::{Meta, Staleness, Verdict, answer, answer_parsed, refuse_by_panic};
+pub use engine::{Disposition, Meta, Staleness, answer, answer_parsed, servfail_after_panic};
 pub use identity::Identity;
-pub use parsed_query::{Incoming, ParsedQuery, look_at_all};
+pub use parsed_query::{Incoming, ParsedQuery, parse_batch};
 pub use sampled_queries::SampleRing;
 pub use worker::Worker;

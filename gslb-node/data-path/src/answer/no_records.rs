@@ -6,7 +6,7 @@ use crate::compile::bodies::StoredBody;
 use crate::wire::name;
 
 /// Bytes between the owner name of a record and its RDATA.
-const FIXED: usize = 10;
+const FIXED_FIELDS_LENGTH: usize = 10;
 
 /// Writes the zone's negative response and caps the TTLs of its SOA and denial records at `ttl_s`, which limits
 /// negative caching (RFC 2308 5, RFC 8198 5.4). Signatures are valid for any TTL up to their original TTL (RFC 4035
@@ -26,13 +26,13 @@ pub(super) fn write<T: Tail>(
     let ([answers, authorities, _], mut at) = (counts, 0);
     for number in 0..answers + authorities {
         at += name::encoded_length(out.get(at..length)?)?;
-        let head = out.get_mut(at..length)?.first_chunk_mut::<FIXED>()?;
+        let head = out.get_mut(at..length)?.first_chunk_mut::<FIXED_FIELDS_LENGTH>()?;
         let [_, _, _, _, ttl @ .., l0, l1] = head;
         // CNAME records in the answer section keep their TTL.
         if number >= answers {
             *ttl = u32::from_be_bytes(*ttl).min(ttl_s).to_be_bytes();
         }
-        at += FIXED + usize::from(u16::from_be_bytes([*l0, *l1]));
+        at += FIXED_FIELDS_LENGTH + usize::from(u16::from_be_bytes([*l0, *l1]));
     }
     Some((length, counts))
 }

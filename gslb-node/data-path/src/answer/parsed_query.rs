@@ -59,7 +59,7 @@ impl ParsedQuery {
     /// Parses the OPT record of a query that contains nothing else.
     #[cold]
     fn read_without_question(&mut self, message: &[u8]) {
-        if self.header.is_some_and(Header::asks_nothing) {
+        if self.header.is_some_and(Header::is_cookie_only) {
             self.edns = Edns::read(message.get(header::LENGTH..).unwrap_or_default()).map(Some);
         }
     }
@@ -101,25 +101,25 @@ impl ParsedQuery {
 /// 4. for a steered name, load its entry, its decision table and the root node for the client's address
 /// 5. load the rows of the decision table and the client's class
 #[inline]
-pub fn look_at_all<'m>(
+pub fn parse_batch<'m>(
     parsed_queries: &mut [ParsedQuery],
     published: &Published,
     messages: impl Iterator<Item = Incoming<'m>> + Clone,
 ) {
     let names = &published.names;
     let mut count = 0;
-    for (parsed_query, message) in parsed_queries.iter_mut().zip(messages.clone()).take(MOST) {
+    for (parsed_query, message) in parsed_queries.iter_mut().zip(messages.clone()).take(BATCH_MAX) {
         parsed_query.read(message.bytes, names.seed);
         count += 1;
     }
     let parsed_queries = parsed_queries.get_mut(..count).unwrap_or_default();
-    let mut homes = [Names::NOWHERE; MOST];
+    let mut homes = [Names::NOWHERE; BATCH_MAX];
     for (home, parsed_query) in homes.iter_mut().zip(&*parsed_queries) {
         *home = parsed_query.question.map_or(Names::NOWHERE, |question| names.home(question.hash));
     }
     let read = homes.iter().take(count).fold(0, |read, home| read ^ names.warm(*home));
     std::hint::black_box(read);
-    let mut clients = [None; MOST];
+    let mut clients = [None; BATCH_MAX];
     let mut any = false;
     for ((client, parsed_query), message) in
         clients.iter_mut().zip(&mut *parsed_queries).zip(messages)
@@ -140,7 +140,7 @@ pub fn look_at_all<'m>(
 fn warm_steered(
     published: &Published,
     parsed_queries: &[ParsedQuery],
-    clients: &[Option<Home>; MOST],
+    clients: &[Option<Home>; BATCH_MAX],
 ) {
     let mut read = 0;
     for (client, parsed_query) in clients.iter().zip(parsed_queries) {
@@ -155,4 +155,4 @@ fn warm_steered(
 }
 
 /// Maximum number of messages in a batch.
-pub const MOST: usize = 64;
+pub const BATCH_MAX: usize = 64;

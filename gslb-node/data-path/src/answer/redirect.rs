@@ -11,24 +11,24 @@ use super::signed;
 use super::worker::Worker;
 use crate::compile::names::{Dname, Redirect, Slot};
 use crate::compile::{Names, Published};
-use crate::wire::body::{FURTHEST, compressed_names};
+use crate::wire::body::{POINTER_MAX, compressed_names};
 use crate::wire::code::{class, rcode, rtype};
 use crate::wire::question::Question;
 use crate::wire::{header, name};
 
 /// Bytes before the RDATA of a record whose owner is a compression pointer.
-const FIXED: usize = 12;
+const RECORD_HEADER_LENGTH: usize = 12;
 
 /// Maximum size of the records in a DNAME response, in bytes. If the records of the substituted name do not fit, the
 /// resolver queries that name itself.
-pub(super) const ROOM: usize = 4_096;
+pub(super) const RECORDS_LENGTH_MAX: usize = 4_096;
 
 /// Maximum number of DNAME records in one response. Resolvers follow the rest of a longer chain themselves.
-const DEPTH: usize = 4;
+const CHAIN_LENGTH_MAX: usize = 4;
 
 /// Length and section counts of the records that [`follow`] stored in the worker.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Followed {
+pub(super) struct DnameRecords {
     pub(super) length: usize,
     pub(super) counts: [u16; 3],
 }
@@ -36,7 +36,7 @@ pub(super) struct Followed {
 /// Position of a name in the message. Its first `length` bytes are at offset `start`, and the remainder is at offset
 /// `rest`.
 #[derive(Clone, Copy)]
-struct Place {
+struct NamePosition {
     start: usize,
     length: usize,
     rest: usize,
@@ -44,12 +44,12 @@ struct Place {
 
 /// The records of a DNAME response under construction.
 struct Records {
-    bytes: [u8; ROOM],
-    written: Followed,
+    bytes: [u8; RECORDS_LENGTH_MAX],
+    written: DnameRecords,
     /// Offset in the message at which the records will start.
     start: usize,
     /// Position of the next name to resolve.
-    name: Place,
+    name: NamePosition,
 }
 
 /// Builds the reply for a name below a DNAME record, and stores its records in the worker.
@@ -63,18 +63,22 @@ pub(super) fn follow<'a>(
     meta: &Meta,
 ) -> Reply<'a> {
     let Some(question) = parsed_query.question else { return Reply::error(rcode::SERVFAIL) };
-    let name = Place { start: header::LENGTH, length: name::MAX_LENGTH, rest: 0 };
-    let mut records =
-        Records { bytes: [0; ROOM], written: Followed::default(), start: question.end(), name };
+    let name = NamePosition { start: header::LENGTH, length: name::MAX_LENGTH, rest: 0 };
+    let mut records = Records {
+        bytes: [0; RECORDS_LENGTH_MAX],
+        written: DnameRecords::default(),
+        start: question.end(),
+        name,
+    };
     let Some(reply) = records.add_all(worker, published, dname, parsed_query, meta) else {
         return Reply::error(rcode::SERVFAIL);
     };
     if reply.code == rcode::SERVFAIL {
         return reply;
     }
-    let own = records.bytes.get(..records.written.length).unwrap_or_default();
-    if let Some(to) = worker.followed.get_mut(..own.len()) {
-        to.copy_from_slice(own);
+    let written = records.bytes.get(..records.written.length).unwrap_or_default();
+    if let Some(to) = worker.dname_buffer.get_mut(..written.len()) {
+        to.copy_from_slice(written);
     }
     Reply { flags: header::AA, content: Content::Redirect(dname, records.written), ..reply }
 }
@@ -87,23 +91,23 @@ impl Records {
         worker: &mut Worker,
         published: &'a Published,
         mut dname: &'a Dname,
-        asked: &ParsedQuery,
+        original: &ParsedQuery,
         meta: &Meta,
     ) -> Option<Reply<'static>> {
-        let (names, mut query) = (&published.names, asked.clone());
-        let zone = names.zone(&asked.name, &asked.question?);
-        let mut seen = [None; DEPTH];
-        for depth in 0..DEPTH {
+        let (names, mut query) = (&published.names, original.clone());
+        let zone = names.zone(&original.name, &original.question?);
+        let mut seen = [None; CHAIN_LENGTH_MAX];
+        for depth in 0..CHAIN_LENGTH_MAX {
             *seen.get_mut(depth)? = query.found;
             let question = query.question?;
             let name = query.name.get(..question.name_length.into())?;
-            let kept = name.get(..name.len().checked_sub(dname.owner_length.into())?)?;
-            let target = self.add_dname(dname, kept.len(), wants_signatures(asked))?;
-            if kept.len() + dname.target.len() > name::MAX_LENGTH {
+            let prefix = name.get(..name.len().checked_sub(dname.owner_length.into())?)?;
+            let target = self.add_dname(dname, prefix.len(), wants_signatures(original))?;
+            if prefix.len() + dname.target.len() > name::MAX_LENGTH {
                 return Some(Reply::error(rcode::YXDOMAIN));
             }
-            self.add_alias(dname.ttl, kept, target)?;
-            query = query.renamed([kept, &dname.target], names)?;
+            self.add_alias(dname.ttl, prefix, target)?;
+            query = query.renamed([prefix, &dname.target], names)?;
             let is_inside = names.zone(&query.name, &query.question?) == zone;
             let is_answered = [rtype::CNAME, rtype::ANY].contains(&question.qtype);
             if is_answered || !is_inside || seen.contains(&query.found) {
@@ -114,7 +118,7 @@ impl Records {
                 _ => None,
             };
             let Some(Redirect::Below(next)) = next else {
-                let end = self.add_end(worker, published, &query, meta);
+                let end = self.add_final_answer(worker, published, &query, meta);
                 return end.or(Some(Reply::error(rcode::NOERROR)));
             };
             dname = next;
@@ -124,8 +128,8 @@ impl Records {
 
     /// Adds the DNAME record, whose owner is the current name without its first `prefix_length` bytes. Returns the
     /// message offset of the DNAME target.
-    fn add_dname(&mut self, dname: &Dname, kept: usize, is_signed: bool) -> Option<usize> {
-        let owner = self.name.of(kept);
+    fn add_dname(&mut self, dname: &Dname, prefix_length: usize, is_signed: bool) -> Option<usize> {
+        let owner = self.name.suffix_offset(prefix_length);
         let target = self.add(owner, rtype::DNAME, dname.ttl, [&dname.target, &[]])?;
         for signature in dname.signatures.iter().filter(|_| is_signed) {
             self.add(owner, rtype::RRSIG, dname.ttl, [signature, &[]])?;
@@ -134,9 +138,9 @@ impl Records {
     }
 
     /// Adds the synthesized CNAME record, which needs no signature (RFC 6672 5.3.1).
-    fn add_alias(&mut self, ttl: u32, kept: &[u8], target: usize) -> Option<()> {
-        let start = self.add(self.name.start, rtype::CNAME, ttl, [kept, &pointer(target)?])?;
-        self.name = Place { start, length: kept.len(), rest: target };
+    fn add_alias(&mut self, ttl: u32, prefix: &[u8], target: usize) -> Option<()> {
+        let start = self.add(self.name.start, rtype::CNAME, ttl, [prefix, &pointer(target)?])?;
+        self.name = NamePosition { start, length: prefix.len(), rest: target };
         Some(())
     }
 
@@ -145,8 +149,8 @@ impl Records {
         let [start, rest] = data;
         let length = u16::try_from(start.len() + rest.len()).ok()?.to_be_bytes();
         let (rtype, class, ttl) = (rtype.to_be_bytes(), class::IN.to_be_bytes(), ttl.to_be_bytes());
-        let Followed { length: at, counts: [answers, ..] } = &mut self.written;
-        let data_at = self.start + *at + FIXED;
+        let DnameRecords { length: at, counts: [answers, ..] } = &mut self.written;
+        let data_at = self.start + *at + RECORD_HEADER_LENGTH;
         for part in [&pointer(owner)?[..], &rtype, &class, &ttl, &length, start, rest] {
             self.bytes.get_mut(*at..*at + part.len())?.copy_from_slice(part);
             *at += part.len();
@@ -157,7 +161,7 @@ impl Records {
 
     /// Adds the answer for the last name of the chain. Returns `None` if that name is delegated or its records do not
     /// fit.
-    fn add_end(
+    fn add_final_answer(
         &mut self,
         worker: &mut Worker,
         published: &Published,
@@ -171,9 +175,9 @@ impl Records {
         let (length, counts) = if wants_signatures(query) {
             let signatures;
             (end, signatures) = signed::sign(published, query, &question, end, chosen);
-            end.content(worker, out, question.end(), turn, &signatures)?
+            end.write_records(worker, out, question.end(), turn, &signatures)?
         } else {
-            end.content(worker, out, question.end(), turn, &Unsigned)?
+            end.write_records(worker, out, question.end(), turn, &Unsigned)?
         };
         if end.flags & header::AA == 0 && end.code == rcode::NOERROR {
             return None;
@@ -181,7 +185,7 @@ impl Records {
         let (name, start) = (self.name, self.start + at);
         move_pointers(out.get_mut(..length)?, |to| match to.checked_sub(question.end()) {
             Some(in_records) => start + in_records,
-            None => name.of(to.saturating_sub(header::LENGTH)),
+            None => name.suffix_offset(to.saturating_sub(header::LENGTH)),
         })?;
         self.written.length += length;
         self.written.counts.iter_mut().zip(counts).for_each(|(all, more)| *all += more);
@@ -190,9 +194,9 @@ impl Records {
     }
 }
 
-impl Place {
+impl NamePosition {
     /// Returns the message offset of the suffix that remains after the first `skipped` bytes of the name.
-    fn of(self, skipped: usize) -> usize {
+    fn suffix_offset(self, skipped: usize) -> usize {
         skipped.checked_sub(self.length).map_or(self.start + skipped, |more| self.rest + more)
     }
 }
@@ -201,9 +205,9 @@ impl ParsedQuery {
     /// Returns a copy of this query whose name is the concatenation of `parts`.
     fn renamed(&self, parts: [&[u8]; 2], names: &Names) -> Option<Self> {
         let Question { qtype, qclass, .. } = self.question?;
-        let [kept, target] = parts;
+        let [prefix, target] = parts;
         let (mut message, mut at) = ([0; header::LENGTH + name::MAX_LENGTH + 4], header::LENGTH);
-        for part in [kept, target, &qtype.to_be_bytes(), &qclass.to_be_bytes()] {
+        for part in [prefix, target, &qtype.to_be_bytes(), &qclass.to_be_bytes()] {
             message.get_mut(at..at + part.len())?.copy_from_slice(part);
             at += part.len();
         }
@@ -226,7 +230,7 @@ fn move_pointers(records: &mut [u8], moved: impl Fn(usize) -> usize) -> Option<(
             0 => return Some(at + 1),
             0xc0.. => {
                 let both = records.get_mut(at..)?.first_chunk_mut::<2>()?;
-                *both = pointer(moved(usize::from(u16::from_be_bytes(*both)) & FURTHEST))?;
+                *both = pointer(moved(usize::from(u16::from_be_bytes(*both)) & POINTER_MAX))?;
                 return Some(at + 2);
             }
             length => at += 1 + usize::from(length),
@@ -245,5 +249,5 @@ fn move_pointers(records: &mut [u8], moved: impl Fn(usize) -> usize) -> Option<(
 
 /// Encodes a compression pointer to the message offset `to` (RFC 1035 4.1.4).
 pub(super) fn pointer(to: usize) -> Option<[u8; 2]> {
-    (to <= FURTHEST).then(|| (0xc000 | to as u16).to_be_bytes())
+    (to <= POINTER_MAX).then(|| (0xc000 | to as u16).to_be_bytes())
 }

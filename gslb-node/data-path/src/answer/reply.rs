@@ -1,7 +1,7 @@
 //! Writes a response over its query, in place. The question is left untouched, which preserves 0x20 case randomization.
 
-use super::engine::{Meta, Staleness, Verdict};
-use super::redirect::Followed;
+use super::engine::{Disposition, Meta, Staleness};
+use super::redirect::DnameRecords;
 use super::worker::Worker;
 use super::{alias, no_records};
 use crate::compile::bodies::StoredBody;
@@ -18,7 +18,7 @@ pub(super) struct Reply<'a> {
     pub(super) code: u16,
     pub(super) content: Content<'a>,
     /// Whether the response includes the question. `false` if the question could not be parsed.
-    pub(super) question: bool,
+    pub(super) has_question: bool,
     pub(super) scope: u8,
     pub(super) ede: Option<&'static Ede>,
 }
@@ -31,7 +31,7 @@ pub(super) enum Content<'a> {
     /// The node's identity record for this CHAOS name.
     Chaos(&'a [u8]),
     /// The records that were stored in the worker for a name below this DNAME record.
-    Redirect(&'a Dname, Followed),
+    Redirect(&'a Dname, DnameRecords),
     /// CNAME records, and the answer of the steered name at the end of their chain.
     Alias(StoredBody<'a>, StoredBody<'a>),
 }
@@ -55,12 +55,12 @@ impl Tail for Unsigned {
 
 impl<'a> Reply<'a> {
     pub(super) fn error(code: u16) -> Self {
-        Self { flags: 0, code, content: Content::Nothing, question: true, scope: 0, ede: None }
+        Self { flags: 0, code, content: Content::Nothing, has_question: true, scope: 0, ede: None }
     }
 
     /// Creates a reply without a question section, for a query whose question is missing or malformed.
     pub(super) fn without_question(code: u16) -> Self {
-        Self { question: false, ..Self::error(code) }
+        Self { has_question: false, ..Self::error(code) }
     }
 
     /// Creates a reply from a stored body. A missing body gives SERVFAIL, which is either requested by a policy or
@@ -104,7 +104,7 @@ impl<'a> Reply<'a> {
         edns: Option<&Edns>,
         meta: &Meta,
         tail: &impl Tail,
-    ) -> Verdict {
+    ) -> Disposition {
         let limit = match edns {
             _ if meta.tcp => u16::MAX,
             None => PLAIN_UDP,
@@ -118,9 +118,9 @@ impl<'a> Reply<'a> {
         let opt = edns.map(|edns| self.opt(worker, edns, meta, has_cookie));
         let limit = buffer.len().min(limit.into());
         let room = limit.saturating_sub(opt.as_ref().map_or(0, OptReply::length));
-        let Some(out) = buffer.get_mut(end..room) else { return Verdict::Drop };
+        let Some(out) = buffer.get_mut(end..room) else { return Disposition::Drop };
         let mut flags = self.flags;
-        let (written, mut counts) = match self.content(worker, out, end, turn, tail) {
+        let (written, mut counts) = match self.write_records(worker, out, end, turn, tail) {
             Some(written) => written,
             None => {
                 flags |= header::TC;
@@ -130,23 +130,23 @@ impl<'a> Reply<'a> {
         };
         let mut length = end + written;
         if let Some(opt) = &opt {
-            let Some(out) = buffer.get_mut(length..limit) else { return Verdict::Drop };
-            let Some(written) = opt.write(out) else { return Verdict::Drop };
+            let Some(out) = buffer.get_mut(length..limit) else { return Disposition::Drop };
+            let Some(written) = opt.write(out) else { return Disposition::Drop };
             length += written;
             let [_, _, additionals] = &mut counts;
             *additionals = additionals.saturating_add(1);
         }
         let [answers, authorities, additionals] = counts;
-        let questions = u16::from(self.question);
+        let questions = u16::from(self.has_question);
         let counts = [questions, answers, authorities, additionals];
         header::write_answer(buffer, flags, self.code, counts);
         worker.counters.count_code(self.code);
-        Verdict::Send(length)
+        Disposition::Send(length)
     }
 
     /// Writes the records that follow the question. Returns `None` if they do not fit.
     #[inline(always)]
-    pub(super) fn content<T: Tail>(
+    pub(super) fn write_records<T: Tail>(
         &self,
         worker: &Worker,
         out: &mut [u8],
@@ -169,12 +169,12 @@ impl<'a> Reply<'a> {
                 out.get_mut(..record.len())?.copy_from_slice(record);
                 Some((record.len(), [1, 0, 0]))
             }
-            Content::Redirect(_, Followed { length, counts }) => {
-                out.get_mut(..*length)?.copy_from_slice(worker.followed.get(..*length)?);
+            Content::Redirect(_, DnameRecords { length, counts }) => {
+                out.get_mut(..*length)?.copy_from_slice(worker.dname_buffer.get(..*length)?);
                 Some((*length, *counts))
             }
-            Content::Alias(aliases, then) => {
-                alias::write(aliases, then, out, end, name_length, turn, tail)
+            Content::Alias(aliases, target_body) => {
+                alias::write(aliases, target_body, out, end, name_length, turn, tail)
             }
         }
     }

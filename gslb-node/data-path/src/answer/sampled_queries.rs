@@ -4,21 +4,21 @@ use crate::demand::{ClientPrefix, SampledQuery};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 /// Capacity of the sample ring. Further samples are dropped while the ring is full.
-const PLACES: u32 = 1_024;
+const CAPACITY: u32 = 1_024;
 
 /// A wait-free ring buffer of sampled queries, with one writer (the worker) and one reader.
 #[derive(Debug)]
 pub struct SampleRing {
     /// Sampling interval: one in this many queries is sampled. 0 disables sampling.
-    every: AtomicU32,
+    interval: AtomicU32,
     /// The worker's next write position. It only increases, and wraps on overflow.
     written: AtomicU32,
     taken: AtomicU32,
-    places: Box<[Place]>,
+    slots: Box<[SampleSlot]>,
 }
 
 #[derive(Debug, Default)]
-struct Place {
+struct SampleSlot {
     name: AtomicU64,
     client: AtomicU64,
     qtype: AtomicU32,
@@ -27,25 +27,25 @@ struct Place {
 impl Default for SampleRing {
     fn default() -> Self {
         Self {
-            every: AtomicU32::new(1),
+            interval: AtomicU32::new(1),
             written: AtomicU32::new(0),
             taken: AtomicU32::new(0),
-            places: (0..PLACES).map(|_| Place::default()).collect(),
+            slots: (0..CAPACITY).map(|_| SampleSlot::default()).collect(),
         }
     }
 }
 
 impl SampleRing {
     /// Makes the worker sample one in `interval` queries. 0 disables sampling.
-    pub fn note_one_in(&self, every: u32) {
-        self.every.store(every, Ordering::Relaxed);
+    pub fn sample_one_in(&self, interval: u32) {
+        self.interval.store(interval, Ordering::Relaxed);
     }
 
     /// Returns whether sampling is enabled and the ring has a free slot.
     pub(super) fn has_room(&self) -> bool {
         let (written, taken) =
             (self.written.load(Ordering::Relaxed), self.taken.load(Ordering::Acquire));
-        self.every.load(Ordering::Relaxed) > 0 && written.wrapping_sub(taken) < PLACES
+        self.interval.load(Ordering::Relaxed) > 0 && written.wrapping_sub(taken) < CAPACITY
     }
 
     /// Moves all pending samples to `into`. Only one thread may call this at a time.
@@ -53,12 +53,12 @@ impl SampleRing {
         let written = self.written.load(Ordering::Acquire);
         let mut next = self.taken.load(Ordering::Relaxed);
         while next != written {
-            if let Some(place) = self.place(next) {
+            if let Some(slot) = self.slot(next) {
                 into.push(SampledQuery {
-                    name: place.name.load(Ordering::Relaxed),
-                    client: ClientPrefix(place.client.load(Ordering::Relaxed)),
+                    name: slot.name.load(Ordering::Relaxed),
+                    client: ClientPrefix(slot.client.load(Ordering::Relaxed)),
                     // The cast is lossless, because the value was stored from a `u16`.
-                    qtype: place.qtype.load(Ordering::Relaxed) as u16,
+                    qtype: slot.qtype.load(Ordering::Relaxed) as u16,
                 });
             }
             next = next.wrapping_add(1);
@@ -67,15 +67,15 @@ impl SampleRing {
     }
 
     /// Adds a sample to the ring. Returns `false` if the ring is full.
-    pub(super) fn note(&self, sampled: &SampledQuery) -> bool {
+    pub(super) fn push(&self, sampled: &SampledQuery) -> bool {
         let at = self.written.load(Ordering::Relaxed);
-        if at.wrapping_sub(self.taken.load(Ordering::Acquire)) >= PLACES {
+        if at.wrapping_sub(self.taken.load(Ordering::Acquire)) >= CAPACITY {
             return false;
         }
-        if let Some(place) = self.place(at) {
-            place.name.store(sampled.name, Ordering::Relaxed);
-            place.client.store(sampled.client.0, Ordering::Relaxed);
-            place.qtype.store(sampled.qtype.into(), Ordering::Relaxed);
+        if let Some(slot) = self.slot(at) {
+            slot.name.store(sampled.name, Ordering::Relaxed);
+            slot.client.store(sampled.client.0, Ordering::Relaxed);
+            slot.qtype.store(sampled.qtype.into(), Ordering::Relaxed);
             self.written.store(at.wrapping_add(1), Ordering::Release);
         }
         true
@@ -84,22 +84,22 @@ impl SampleRing {
     /// Returns the number of queries until the next sample, or `None` if sampling is disabled. The distance averages
     /// the sampling interval, but varies with `random` so that it cannot lock on to a periodic query pattern.
     pub(super) fn distance(&self, random: u32) -> Option<u32> {
-        let every = self.every.load(Ordering::Relaxed);
-        (every > 0).then(|| 1 + random % every.saturating_mul(2).saturating_sub(1))
+        let interval = self.interval.load(Ordering::Relaxed);
+        (interval > 0).then(|| 1 + random % interval.saturating_mul(2).saturating_sub(1))
     }
 
-    fn place(&self, at: u32) -> Option<&Place> {
-        self.places.get((at % PLACES) as usize)
+    fn slot(&self, at: u32) -> Option<&SampleSlot> {
+        self.slots.get((at % CAPACITY) as usize)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::asked;
+    use crate::tests::sampled_a_query;
 
     fn sampled(name: u64) -> SampledQuery {
-        SampledQuery { qtype: 28, ..asked(name, "192.0.2.1") }
+        SampledQuery { qtype: 28, ..sampled_a_query(name, "192.0.2.1") }
     }
 
     fn taken(ring: &SampleRing) -> Vec<u64> {
@@ -110,32 +110,32 @@ mod tests {
     }
 
     #[test]
-    fn what_is_noted_is_taken_once_and_in_order_and_what_finds_no_room_is_lost() {
+    fn ring_keeps_order_and_drops_overflow() {
         let ring = SampleRing::default();
         assert!(taken(&ring).is_empty());
         for round in 0..3 {
             let first = round * 10_000;
-            let noted = (first..first + 2_000).filter(|name| ring.note(&sampled(*name)));
+            let pushed = (first..first + 2_000).filter(|name| ring.push(&sampled(*name)));
             assert!(ring.has_room());
-            assert_eq!(noted.count(), PLACES as usize);
+            assert_eq!(pushed.count(), CAPACITY as usize);
             assert!(!ring.has_room());
-            let kept: Vec<u64> = (first..first + u64::from(PLACES)).collect();
-            assert_eq!(taken(&ring), kept);
+            let expected: Vec<u64> = (first..first + u64::from(CAPACITY)).collect();
+            assert_eq!(taken(&ring), expected);
             assert!(taken(&ring).is_empty());
         }
     }
 
     #[test]
-    fn distances_are_even_around_what_was_asked_for() {
+    fn sample_distances_average_the_interval() {
         let ring = SampleRing::default();
         assert_eq!(ring.distance(u32::MAX), Some(1), "every query is sampled by default");
-        ring.note_one_in(10);
+        ring.sample_one_in(10);
         let all: Vec<u32> = (0..1_900).filter_map(|n| ring.distance(n)).collect();
         assert_eq!((all.iter().min(), all.iter().max()), (Some(&1), Some(&19)));
         assert_eq!(all.iter().sum::<u32>(), 19_000);
-        ring.note_one_in(u32::MAX);
+        ring.sample_one_in(u32::MAX);
         assert!(ring.distance(u32::MAX).is_some());
-        ring.note_one_in(0);
+        ring.sample_one_in(0);
         assert_eq!((ring.distance(7), ring.has_room()), (None, false));
     }
 }

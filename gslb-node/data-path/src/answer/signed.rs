@@ -1,6 +1,6 @@
 //! Responses from signed zones to queries with the DO bit (RFC 4035 3.1). All signatures are computed in advance.
 
-use super::engine::{Meta, Verdict, reply};
+use super::engine::{Disposition, Meta, reply};
 use super::parsed_query::ParsedQuery;
 use super::reply::{Content, Reply, Tail};
 use super::serial;
@@ -14,12 +14,12 @@ use crate::wire::edns::Edns;
 use crate::wire::question::Question;
 
 /// Number of trailing bytes that identify a signature uniquely.
-const SIGNATURE: usize = 32;
+const SIGNATURE_SUFFIX_LENGTH: usize = 32;
 
 /// The signatures and denial proofs that follow the body of a signed response.
 pub(super) struct Signatures<'a> {
     /// The RRSIG records of the answer, unless the body already contains them.
-    own: RecordBytes<'a>,
+    rrsigs: RecordBytes<'a>,
     proofs: Proofs,
     names: &'a Names,
     /// Length of the query name. The owner names of the proofs contain compression pointers into that name.
@@ -29,7 +29,7 @@ pub(super) struct Signatures<'a> {
 impl<'a> Signatures<'a> {
     fn none(published: &'a Published) -> Self {
         let own = RecordBytes::default();
-        Self { own, proofs: [None; 3], names: &published.names, name_length: 0 }
+        Self { rrsigs: own, proofs: [None; 3], names: &published.names, name_length: 0 }
     }
 }
 
@@ -42,16 +42,16 @@ pub(super) fn answer(
     parsed_query: &ParsedQuery,
     question: &Question,
     edns: &Edns,
-) -> Verdict {
+) -> Disposition {
     let mut chosen = None;
     let mut reply = reply(worker, published, question, parsed_query, meta, &mut chosen);
     // Pass the reply by value. If its address escaped, every reply would have to live in memory instead of registers.
-    if meta.signatures_ended {
+    if meta.signatures_expired {
         reply = refuse_signed(published, parsed_query, reply);
     }
     let (reply, signatures) = sign(published, parsed_query, question, reply, chosen);
-    let verdict = reply.write(worker, buffer, question.end(), Some(edns), meta, &signatures);
-    serial::renewed(&published.names, parsed_query, buffer, verdict)
+    let disposition = reply.write(worker, buffer, question.end(), Some(edns), meta, &signatures);
+    serial::with_current_soa(&published.names, parsed_query, buffer, disposition)
 }
 
 /// Replaces a reply that would carry expired signatures with SERVFAIL, so that resolvers try another node.
@@ -64,7 +64,7 @@ fn refuse_signed<'a>(
     let is_signed = match &reply.content {
         Content::Body(body) | Content::NoRecords(body, _) => {
             let steered = parsed_query.steered(published);
-            body.signed().is_some() || steered.is_some_and(|of| of.signed.is_some())
+            body.signed().is_some() || steered.is_some_and(|steered| steered.signed.is_some())
         }
         Content::Alias(aliases, _) => aliases.signed().is_some(),
         Content::Redirect(redirect, _) => !redirect.signatures.is_empty(),
@@ -88,16 +88,24 @@ pub(super) fn sign<'a>(
 ) -> (Reply<'a>, Signatures<'a>) {
     let body = match &reply.content {
         Content::Body(body) | Content::NoRecords(body, _) => body,
-        Content::Alias(aliases, then) => {
-            let (aliases, then) = (*aliases, *then);
-            return sign_alias(published, parsed_query, question, reply, aliases, then, chosen);
+        Content::Alias(aliases, target_body) => {
+            let (aliases, target_body) = (*aliases, *target_body);
+            return sign_alias(
+                published,
+                parsed_query,
+                question,
+                reply,
+                aliases,
+                target_body,
+                chosen,
+            );
         }
         _ => return (reply, Signatures::none(published)),
     };
     let steered = parsed_query.steered(published);
-    let (own, proof) = match (steered.and_then(|of| of.signed.as_ref()), chosen) {
+    let (rrsigs, proof) = match (steered.and_then(|steered| steered.signed.as_ref()), chosen) {
         (Some(signed), Some(answer)) => {
-            let own = match signed.of(answer) {
+            let own = match signed.get(answer) {
                 Some(own) => own,
                 None => {
                     let Some((body, own)) = signed.stand_in(answer) else {
@@ -107,7 +115,7 @@ pub(super) fn sign<'a>(
                     own
                 }
             };
-            (own, if signed.is_wildcard { Proof::Wildcard } else { Proof::Whole })
+            (own, if signed.is_wildcard { Proof::Wildcard } else { Proof::NotNeeded })
         }
         // The answer is static, or the steered name currently has no records.
         _ => {
@@ -124,11 +132,16 @@ pub(super) fn sign<'a>(
     let mut proofs = published.names.proofs(&parsed_query.name, question, proof);
     if let ([first, ..], Content::Body(body)) = (&mut proofs, &reply.content)
         && proof == Proof::Wildcard
-        && first.and_then(|id| published.names.proof(id)).is_some_and(|of| has(body, of.records()))
+        && first
+            .and_then(|id| published.names.proof(id))
+            .is_some_and(|record| contains_proof(body, record.records()))
     {
         *first = None;
     }
-    (reply, Signatures { own, proofs, names: &published.names, name_length: question.name_length })
+    (
+        reply,
+        Signatures { rrsigs, proofs, names: &published.names, name_length: question.name_length },
+    )
 }
 
 /// Like `sign`, but for a CNAME chain that ends at a steered name.
@@ -139,7 +152,7 @@ fn sign_alias<'a>(
     question: &Question,
     mut reply: Reply<'a>,
     aliases: StoredBody<'a>,
-    then: StoredBody<'a>,
+    target_body: StoredBody<'a>,
     chosen: Option<AnswerId>,
 ) -> (Reply<'a>, Signatures<'a>) {
     let Some((proof, aliases)) = aliases.signed() else {
@@ -155,22 +168,32 @@ fn sign_alias<'a>(
     };
     let signed = steered.and_then(|steered| steered.signed.as_ref());
     let found = signed.zip(chosen).and_then(|(signed, answer)| {
-        signed.of(answer).map(|own| (then, own)).or_else(|| signed.stand_in(answer))
+        signed.get(answer).map(|own| (target_body, own)).or_else(|| signed.stand_in(answer))
     });
-    let Some((then, own)) = found else {
+    let Some((target_body, own)) = found else {
         return (Reply::error(rcode::SERVFAIL), Signatures::none(published));
     };
-    reply.content = Content::Alias(aliases, then);
+    reply.content = Content::Alias(aliases, target_body);
     let proofs = published.names.proofs(&parsed_query.name, question, proof);
-    (reply, Signatures { own, proofs, names: &published.names, name_length: question.name_length })
+    (
+        reply,
+        Signatures {
+            rrsigs: own,
+            proofs,
+            names: &published.names,
+            name_length: question.name_length,
+        },
+    )
 }
 
 /// Returns whether a body already contains a proof, added for another name. The proof is recognized by the end of its
 /// signature.
-fn has(body: &StoredBody<'_>, proof: &[u8]) -> bool {
+fn contains_proof(body: &StoredBody<'_>, proof: &[u8]) -> bool {
     let [_, authorities, _] = body.counts;
-    let signature = proof.last_chunk::<SIGNATURE>().filter(|_| authorities > 0);
-    signature.is_some_and(|own| body.records().windows(SIGNATURE).any(|part| part == own))
+    let signature = proof.last_chunk::<SIGNATURE_SUFFIX_LENGTH>().filter(|_| authorities > 0);
+    signature.is_some_and(|suffix| {
+        body.records().windows(SIGNATURE_SUFFIX_LENGTH).any(|part| part == suffix)
+    })
 }
 
 impl Tail for Signatures<'_> {
@@ -181,7 +204,7 @@ impl Tail for Signatures<'_> {
         mut at: usize,
         [mut answers, mut authorities, additionals]: [u16; 3],
     ) -> Option<(usize, [u16; 3])> {
-        let RecordBytes { bytes, count } = self.own;
+        let RecordBytes { bytes, count } = self.rrsigs;
         if !bytes.is_empty() {
             out.get_mut(at..at + bytes.len())?.copy_from_slice(bytes);
             at += bytes.len();
@@ -189,7 +212,7 @@ impl Tail for Signatures<'_> {
         }
         for id in self.proofs.iter().flatten() {
             let proof = self.names.proof(*id)?;
-            at = proof.write_behind(out, at, self.name_length.into())?;
+            at = proof.write_after(out, at, self.name_length.into())?;
             let [count, ..] = proof.counts;
             authorities += count;
         }

@@ -14,7 +14,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 /// Number of queries after which a worker retries sampling when it is disabled or the ring is full.
-const LOOK_AGAIN: u32 = 1_000;
+const SAMPLING_RETRY_QUERIES: u32 = 1_000;
 
 /// The state of one thread of the data path. No two threads share one.
 #[derive(Debug)]
@@ -22,15 +22,15 @@ pub struct Worker {
     /// Scratch space for [`answer`](super::answer()), which parses its own message.
     pub(super) parsed_query: Option<Box<ParsedQuery>>,
     /// The records of the most recent response for a name below a DNAME record.
-    pub(super) followed: Box<[u8; redirect::ROOM]>,
+    pub(super) dname_buffer: Box<[u8; redirect::RECORDS_LENGTH_MAX]>,
     pub(super) draws: Draws,
     pub(super) identity: Arc<Identity>,
     pub(super) counters: Arc<Counters>,
     pub(super) cookies: Cookies,
     samples: Arc<SampleRing>,
-    statics: Arc<SampleRing>,
+    static_samples: Arc<SampleRing>,
     /// Number of steered queries until the next sample.
-    until_noted: u32,
+    until_sample: u32,
     turn: u32,
 }
 
@@ -39,14 +39,14 @@ impl Worker {
     pub fn new(identity: Arc<Identity>) -> Self {
         Self {
             parsed_query: Some(Box::default()),
-            followed: Box::new([0; redirect::ROOM]),
+            dname_buffer: Box::new([0; redirect::RECORDS_LENGTH_MAX]),
             draws: Draws::new(None),
             identity,
             counters: Arc::default(),
             cookies: Cookies::default(),
             samples: Arc::default(),
-            statics: Arc::default(),
-            until_noted: 1,
+            static_samples: Arc::default(),
+            until_sample: 1,
             turn: 0,
         }
     }
@@ -66,24 +66,24 @@ impl Worker {
     }
 
     /// Returns the ring that receives samples of queries for names that are not steered. These samples omit the client.
-    pub fn statics(&self) -> &Arc<SampleRing> {
-        &self.statics
+    pub fn static_samples(&self) -> &Arc<SampleRing> {
+        &self.static_samples
     }
 
     /// Samples one query of a batch, if its name is not steered. With one sample per batch, the cost is negligible
     /// under high load.
     #[inline]
-    pub fn note_static(&mut self, names: &Names, batch: &[ParsedQuery]) {
-        if self.statics.has_room()
+    pub fn sample_static(&mut self, names: &Names, batch: &[ParsedQuery]) {
+        if self.static_samples.has_room()
             && let Some(turn) = (self.next_turn() as usize).checked_rem(batch.len())
             && let Some(parsed_query) = batch.get(turn)
         {
-            self.note_name(names, parsed_query);
+            self.sample_static_name(names, parsed_query);
         }
     }
 
     #[cold]
-    fn note_name(&self, names: &Names, parsed_query: &ParsedQuery) {
+    fn sample_static_name(&self, names: &Names, parsed_query: &ParsedQuery) {
         let (Some(Slot::Body(_) | Slot::Redirect(_)), Some(question)) =
             (parsed_query.found, &parsed_query.question)
         else {
@@ -91,27 +91,31 @@ impl Worker {
         };
         if let Some(owner) = names.owner(&parsed_query.name, question) {
             let (name, qtype) = (Steered::key_of(owner), question.qtype);
-            let nobody = ClientPrefix::of(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
-            self.statics.note(&SampledQuery { name, client: nobody, qtype });
+            let no_client = ClientPrefix::from_address(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
+            self.static_samples.push(&SampledQuery { name, client: no_client, qtype });
         }
     }
 
     /// Counts a steered query, and samples it if the next sample is due.
     #[inline]
-    pub(super) fn see(&mut self, name: u64, client: IpAddr, qtype: u16) {
-        self.until_noted = self.until_noted.saturating_sub(1);
-        if self.until_noted == 0 {
-            self.note(&SampledQuery { name, client: ClientPrefix::of(client), qtype });
+    pub(super) fn maybe_sample(&mut self, name: u64, client: IpAddr, qtype: u16) {
+        self.until_sample = self.until_sample.saturating_sub(1);
+        if self.until_sample == 0 {
+            self.push_sample(&SampledQuery {
+                name,
+                client: ClientPrefix::from_address(client),
+                qtype,
+            });
         }
     }
 
     #[cold]
-    fn note(&mut self, sampled: &SampledQuery) {
+    fn push_sample(&mut self, sampled: &SampledQuery) {
         let turn = self.next_turn();
-        self.until_noted = match self.samples.distance(turn) {
-            Some(distance) if self.samples.note(sampled) => distance,
+        self.until_sample = match self.samples.distance(turn) {
+            Some(distance) if self.samples.push(sampled) => distance,
             // Sampling is disabled or the ring is full, so retry later.
-            _ => LOOK_AGAIN,
+            _ => SAMPLING_RETRY_QUERIES,
         };
     }
 

@@ -1,16 +1,16 @@
 //! An arena of pre-encoded response bodies. Each body is stored next to the lookup data that refers to it.
 
-use crate::wire::body::{Body, FURTHEST, Rotation};
+use crate::wire::body::{Body, POINTER_MAX, Rotation};
 use crate::wire::{header, name};
 
 /// Length of the header that precedes each body in the arena.
-const HEAD: usize = 18;
+const HEADER_LENGTH: usize = 18;
 /// Offset of the flags and RCODE byte within the header of a body.
-const CODE: usize = 16;
+const CODE_OFFSET: usize = 16;
 
 /// Bodies up to this length are copied as one fixed-size block. A fixed-size copy takes a few instructions, whereas a
 /// variable-size copy needs a function call.
-const BLOCK: usize = 64;
+const BLOCK_LENGTH: usize = 64;
 
 /// Offset of a body in its [`BodyArena`]. An ID is valid only for the arena that issued it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -29,7 +29,7 @@ pub struct ArenaFull;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Proof {
     /// No proof is needed.
-    Whole,
+    NotNeeded,
     /// A proof that the query name does not exist, because the answer comes from a wildcard.
     Wildcard,
     /// Like `Wildcard`, but omitted if the proof is the wildcard's own denial record, which the body already contains.
@@ -89,7 +89,7 @@ impl BodyArenaBuilder {
     }
 
     /// Returns the arena's buffer, for appending other data between the bodies.
-    pub(super) fn lay(&mut self) -> &mut Vec<u8> {
+    pub(super) fn buffer_mut(&mut self) -> &mut Vec<u8> {
         &mut self.bytes
     }
 
@@ -119,7 +119,7 @@ impl BodyArenaBuilder {
         proof: Proof,
     ) -> Result<BodyId, ArenaFull> {
         let id = self.add(plain)?;
-        if let Some(code) = self.bytes.get_mut(id.0 as usize - self.start + CODE) {
+        if let Some(code) = self.bytes.get_mut(id.0 as usize - self.start + CODE_OFFSET) {
             *code |= SIGNED;
         }
         self.bytes.push(proof as u8);
@@ -129,7 +129,7 @@ impl BodyArenaBuilder {
 
     pub fn finish(mut self) -> BodyArena {
         // Pad the arena, so that a full block can be read starting at any body.
-        self.bytes.extend([0; BLOCK]);
+        self.bytes.extend([0; BLOCK_LENGTH]);
         BodyArena { bytes: self.bytes.into_boxed_slice() }
     }
 }
@@ -146,9 +146,9 @@ impl BodyArena {
         let mut at = 0;
         std::iter::from_fn(move || {
             let id = BodyId(u32::try_from(at).ok()?);
-            let is_there = at + HEAD + BLOCK <= self.bytes.len();
+            let is_there = at + HEADER_LENGTH + BLOCK_LENGTH <= self.bytes.len();
             let body = self.get(id).filter(|_| is_there)?;
-            at += HEAD + body.end();
+            at += HEADER_LENGTH + body.end();
             Some(id)
         })
     }
@@ -169,7 +169,7 @@ impl<'a> StoredBody<'a> {
     /// Parses the body at the start of `stored`.
     #[inline]
     pub(super) fn at(stored: &'a [u8]) -> Option<Self> {
-        let (head, rest) = stored.split_first_chunk::<HEAD>()?;
+        let (head, rest) = stored.split_first_chunk::<HEADER_LENGTH>()?;
         let [l0, l1, a0, a1, n0, n1, r0, r1, s0, s1, c0, c1, z0, z1, f0, f1, code, base] = *head;
         Some(Self {
             flags: (code >> 5) & 0x07,
@@ -195,10 +195,10 @@ impl<'a> StoredBody<'a> {
 
     /// Returns the signed version of the body, and the proof that must be added to it.
     pub fn signed(&self) -> Option<(Proof, Self)> {
-        let behind = self.rest.get(self.end()..).filter(|_| self.has_signatures)?;
-        let (proof, body) = behind.split_first()?;
+        let following = self.rest.get(self.end()..).filter(|_| self.has_signatures)?;
+        let (proof, body) = following.split_first()?;
         let proof = match proof {
-            0 => Proof::Whole,
+            0 => Proof::NotNeeded,
             1 => Proof::Wildcard,
             2 => Proof::OtherThanWildcard,
             _ => Proof::Negative,
@@ -222,8 +222,8 @@ impl StoredBody<'_> {
         if length > out.len() {
             return None;
         }
-        match (self.rest.first_chunk::<BLOCK>(), out.first_chunk_mut::<BLOCK>()) {
-            (Some(from), Some(to)) if length <= BLOCK => *to = *from,
+        match (self.rest.first_chunk::<BLOCK_LENGTH>(), out.first_chunk_mut::<BLOCK_LENGTH>()) {
+            (Some(from), Some(to)) if length <= BLOCK_LENGTH => *to = *from,
             _ => out.get_mut(..length)?.copy_from_slice(self.rest.get(..length)?),
         }
         if self.rotation.count > 1 {
@@ -238,12 +238,12 @@ impl StoredBody<'_> {
     /// Copies the body to offset `at` in `out`, after other records, and returns the end offset. All compression
     /// pointers of the body must be relocatable, and its records must not rotate.
     #[inline]
-    pub fn write_behind(&self, out: &mut [u8], at: usize, name_length: usize) -> Option<usize> {
+    pub fn write_after(&self, out: &mut [u8], at: usize, name_length: usize) -> Option<usize> {
         let (records, positions) = self.rest.split_at_checked(self.length.into())?;
         let delta = name_length.checked_sub(self.base_length.into())?;
-        let own = header::LENGTH + usize::from(self.base_length) + 4;
-        if own + delta + at > FURTHEST {
-            return self.write_out_of_reach(out, at, name_length);
+        let records_start = header::LENGTH + usize::from(self.base_length) + 4;
+        if records_start + delta + at > POINTER_MAX {
+            return self.write_with_repeated_owner(out, at, name_length);
         }
         let to = out.get_mut(at..at + records.len())?;
         to.copy_from_slice(records);
@@ -251,9 +251,9 @@ impl StoredBody<'_> {
         for position in positions {
             let position = usize::from(u16::from_le_bytes(*position));
             let pointer = to.get_mut(position..)?.first_chunk_mut::<2>()?;
-            let was = usize::from(u16::from_be_bytes(*pointer));
-            let by = if was & FURTHEST < own { delta } else { delta + at };
-            *pointer = ((was + by) as u16).to_be_bytes();
+            let old_pointer = usize::from(u16::from_be_bytes(*pointer));
+            let shift = if old_pointer & POINTER_MAX < records_start { delta } else { delta + at };
+            *pointer = ((old_pointer + shift) as u16).to_be_bytes();
         }
         Some(at + records.len())
     }
@@ -262,7 +262,12 @@ impl StoredBody<'_> {
     /// owner name.
     #[cold]
     #[inline(never)]
-    fn write_out_of_reach(&self, out: &mut [u8], at: usize, name_length: usize) -> Option<usize> {
+    fn write_with_repeated_owner(
+        &self,
+        out: &mut [u8],
+        at: usize,
+        name_length: usize,
+    ) -> Option<usize> {
         self.write(out.get_mut(at..)?, name_length, 0)?;
         let (mut rest, mut end) = (self.records(), at);
         let owner = at..at + name::encoded_length(rest)?;
@@ -291,8 +296,8 @@ impl StoredBody<'_> {
         let from = self.rest.get(set.clone())?;
         let to = out.get_mut(set)?;
         match size {
-            A_SIZE => turn_records::<A_SIZE>(from, to, first),
-            AAAA_SIZE => turn_records::<AAAA_SIZE>(from, to, first),
+            A_SIZE => rotate_records::<A_SIZE>(from, to, first),
+            AAAA_SIZE => rotate_records::<AAAA_SIZE>(from, to, first),
             _ => {
                 let (late, early) = from.split_at_checked(first * size)?;
                 let (head, tail) = to.split_at_mut_checked(early.len())?;
@@ -327,7 +332,7 @@ const AAAA_SIZE: usize = 12 + 16;
 
 /// Copies fixed-size records in rotated order, starting with the record at index `first`.
 #[inline]
-fn turn_records<const SIZE: usize>(from: &[u8], to: &mut [u8], first: usize) {
+fn rotate_records<const SIZE: usize>(from: &[u8], to: &mut [u8], first: usize) {
     let ((from, _), (to, _)) = (from.as_chunks::<SIZE>(), to.as_chunks_mut::<SIZE>());
     let (late, early) = from.split_at_checked(first).unwrap_or((from, &[]));
     for (to, from) in to.iter_mut().zip(early.iter().chain(late)) {
@@ -351,10 +356,10 @@ mod tests {
     }
 
     #[test]
-    fn a_body_comes_back_as_it_went_in() {
+    fn body_round_trips() {
         let mut builder = BodyArenaBuilder::default();
         builder.add(&addresses(1)).unwrap();
-        builder.lay().extend(b"between");
+        builder.buffer_mut().extend(b"between");
         let two = builder.add(&addresses(2)).unwrap();
         let arena = builder.finish();
         let stored = arena.get(two).unwrap();
@@ -364,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_with_signatures_stands_behind_a_body() {
+    fn signed_version_follows_plain_body() {
         let mut builder = BodyArenaBuilder::default();
         let one = builder.add_signed(&addresses(2), &addresses(3), Proof::Wildcard).unwrap();
         let two = builder.add(&addresses(1)).unwrap();
@@ -375,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn every_record_comes_first_equally_often_whatever_its_size() {
+    fn rotation_is_uniform_for_all_record_sizes() {
         for rdata_length in [4, 16, 7] {
             let mut encoder = BodyEncoder::new(&[0]);
             let rdatas = (0..5_u8).map(|n| vec![n; rdata_length]);
@@ -398,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_fits_exactly_or_not_at_all() {
+    fn write_needs_room_for_whole_body() {
         for count in [1, 3, 5] {
             let mut builder = BodyArenaBuilder::default();
             let id = builder.add(&addresses(count)).unwrap();

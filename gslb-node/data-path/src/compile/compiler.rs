@@ -1,14 +1,14 @@
 //! Compiles the committed state and the GeoIP database into the serving set, rebuilding only the parts that changed.
 
 use super::decision::answer_bodies::AnswerBodies;
-use super::decision::decisions::every_region;
-use super::decision::table::TableFault;
+use super::decision::decisions::encode_all_regions;
+use super::decision::table::TableError;
 use super::dnssec::signed_names::{SignedNames, SigningBacklog, SigningLimit};
 use super::dnssec::signing::{Signer, ZoneKey, ZoneKeys};
 use super::maps::{Map, Maps, MissingMap, TableLimits};
 use super::pool::declared_names::DeclaredNames;
 use super::published::{Published, Revision, Steered};
-use super::zone::build::ZoneFault;
+use super::zone::build::ZoneError;
 use super::zone::built_names::BuiltNames;
 use super::zone::inputs::Inputs;
 use super::zone::steered_ids::SteeredIds;
@@ -26,23 +26,23 @@ const CACHED_BODIES_MAX: usize = 64;
 
 /// An error in compiling a state. For a state that passed model validation, such an error is a bug.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum CompileFault {
-    Zone(ZoneFault),
-    Table(DnsName, TableFault),
-    Places(OverlayError),
+pub enum CompileError {
+    Zone(ZoneError),
+    Table(DnsName, TableError),
+    GeoIp(OverlayError),
 }
 
-impl fmt::Display for CompileFault {
+impl fmt::Display for CompileError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Zone(fault) => fault.fmt(f),
-            Self::Table(name, fault) => write!(f, "{name}: {fault}"),
-            Self::Places(fault) => fault.fmt(f),
+            Self::Zone(error) => error.fmt(f),
+            Self::Table(name, error) => write!(f, "{name}: {error}"),
+            Self::GeoIp(error) => error.fmt(f),
         }
     }
 }
 
-impl std::error::Error for CompileFault {}
+impl std::error::Error for CompileError {}
 
 /// Compiles successive states and caches the parts that stay the same. Clones share the cached data.
 #[derive(Clone, Debug, Default)]
@@ -50,11 +50,11 @@ pub struct Compiler {
     seed: u64,
     /// Region IDs by region index. The list is append-only, because counters refer to regions by index.
     regions: Vec<RegionId>,
-    places: Option<LaidPlaces>,
+    geoip: Option<PatchedGeoIp>,
     maps: Maps,
     pub(super) table_limits: TableLimits,
     /// The GeoIP database that a trial has prepared for the next state, with the class maps built from it.
-    next_places: Option<(LaidPlaces, Maps)>,
+    next_geoip: Option<(PatchedGeoIp, Maps)>,
     declared: DeclaredNames,
     names: Option<BuiltNames>,
     /// The names that a trial has compiled for a state that may be committed next.
@@ -65,10 +65,10 @@ pub struct Compiler {
 }
 
 #[derive(Clone, Debug)]
-struct LaidPlaces {
+struct PatchedGeoIp {
     base: Arc<PlaceTable>,
-    patches: Arc<Vec<gslb_model::PlacePatch>>,
-    laid: Arc<PlaceTable>,
+    patches: Arc<Vec<gslb_model::LocationOverride>>,
+    patched: Arc<PlaceTable>,
 }
 
 impl Compiler {
@@ -84,12 +84,13 @@ impl Compiler {
     }
 
     /// Adopts the results that a clone of this compiler has built in the trial of a possible next state.
-    pub fn take_over(&mut self, tried: Self) {
-        let laid = |of: &Self| of.places.as_ref().map(|places| Arc::as_ptr(&places.laid));
-        if laid(self) == laid(&tried) {
-            self.maps.take_over(tried.maps);
-        } else if let Some(places) = tried.places {
-            self.next_places = Some((places, tried.maps));
+    pub fn adopt_trial(&mut self, tried: Self) {
+        let geoip_ptr =
+            |compiler: &Self| compiler.geoip.as_ref().map(|places| Arc::as_ptr(&places.patched));
+        if geoip_ptr(self) == geoip_ptr(&tried) {
+            self.maps.adopt_trial(tried.maps);
+        } else if let Some(places) = tried.geoip {
+            self.next_geoip = Some((places, tried.maps));
         }
         self.tried_names = tried.names;
     }
@@ -99,7 +100,7 @@ impl Compiler {
     ///
     /// # Errors
     /// Fails if a key can no longer sign.
-    pub fn compile_all_names(&mut self) -> Result<(), ZoneFault> {
+    pub fn compile_all_names(&mut self) -> Result<(), ZoneError> {
         self.tried_names = None;
         if let Some(known) = self.names.take() {
             self.names = Some(BuiltNames::new(self.seed, known.inputs)?);
@@ -111,11 +112,11 @@ impl Compiler {
     /// changed.
     pub fn catch_up(&mut self, later: &Self) {
         let both = self.names.take().zip(later.names.as_ref());
-        self.names = both.and_then(|(own, later)| own.changed(&later.inputs));
+        self.names = both.and_then(|(own, later)| own.updated(&later.inputs));
     }
 
     /// Adopts the names of a clone, if they have a smaller overlay and differ from the current names only in records.
-    pub fn take_over_names(&mut self, copy: Self) {
+    pub fn adopt_names(&mut self, copy: Self) {
         if let (Some(own), Some(other)) = (&mut self.names, copy.names)
             && other.names.overlay_size() < own.names.overlay_size()
             && other.inputs.are_like(&own.inputs)
@@ -132,9 +133,9 @@ impl Compiler {
         &mut self,
         state: &State,
         places: &Arc<PlaceTable>,
-    ) -> Result<Published, CompileFault> {
+    ) -> Result<Published, CompileError> {
         let mut published = self.update(state, places)?;
-        self.sign(&mut published, SigningLimit::All).map_err(CompileFault::Zone)?;
+        self.sign(&mut published, SigningLimit::All).map_err(CompileError::Zone)?;
         Ok(published)
     }
 
@@ -149,24 +150,24 @@ impl Compiler {
         &mut self,
         state: &State,
         places: &Arc<PlaceTable>,
-    ) -> Result<Published, CompileFault> {
-        let laid = self.places(state, places)?;
+    ) -> Result<Published, CompileError> {
+        let geoip = self.patched_geoip(state, places)?;
         for id in state.config.regions.keys() {
             if !self.regions.contains(id) {
                 self.regions.push(id.clone());
             }
         }
-        let BuiltNames { names, ids, .. } = self.names(state).map_err(CompileFault::Zone)?;
+        let BuiltNames { names, ids, .. } = self.names(state).map_err(CompileError::Zone)?;
         loop {
-            let missing = self.maps.follow(state, &laid, self.table_limits);
+            let missing = self.maps.reconcile(state, &geoip, self.table_limits);
             if missing.is_empty() {
                 break;
             }
             self.maps.add(missing.into_iter().map(MissingMap::build).collect());
         }
-        let mut steered = self.declared.update(state, laid, &self.regions, &self.maps)?;
+        let mut steered = self.declared.update(state, geoip, &self.regions, &self.maps)?;
         add_copies(&ids, &mut steered);
-        self.signed.update(state, &self.keys, &ids, &mut steered).map_err(CompileFault::Zone)?;
+        self.signed.update(state, &self.keys, &ids, &mut steered).map_err(CompileError::Zone)?;
         let regions: Vec<Box<str>> = self.regions.iter().map(|r| r.as_str().into()).collect();
         Ok(Published {
             revision: Revision { history: state.history, index: state.index },
@@ -186,7 +187,7 @@ impl Compiler {
         &mut self,
         published: &mut Published,
         limit: SigningLimit,
-    ) -> Result<(), ZoneFault> {
+    ) -> Result<(), ZoneError> {
         self.signed.sign(&mut published.steered, limit)
     }
 
@@ -207,18 +208,20 @@ impl Compiler {
         let copies = self.names.iter().flat_map(|known| known.ids.copies());
         let copies = copies.filter(|copy| copy.rtype.is_none());
         let copies =
-            copies.filter_map(|copy| Some((copy.name, *declared.get(copy.of.0 as usize)?)));
+            copies.filter_map(|copy| Some((copy.name, *declared.get(copy.original.0 as usize)?)));
         let mut bodies = HashMap::new();
         let names = state.config.names.iter().chain(copies);
         for (owner, name) in names.take_while(|_| !is_cancelled.load(Ordering::Relaxed)) {
             let Some((apex, key)) = signing_key(state, &self.keys, owner) else { continue };
             let Some((source, ttl)) = self.declared.source(name) else { continue };
-            let most = source.policy.as_ref().map_or(ANSWERS_MAX, |policy| policy.max_answers);
+            let max_answers =
+                source.policy.as_ref().map_or(ANSWERS_MAX, |policy| policy.max_answers);
             if bodies.len() == CACHED_BODIES_MAX {
                 bodies.clear();
             }
             let bodies = bodies.entry(std::ptr::from_ref(source));
-            let bodies = bodies.or_insert_with(|| every_region(&source.view, most.into(), ttl));
+            let bodies =
+                bodies.or_insert_with(|| encode_all_regions(&source.view, max_answers.into(), ttl));
             // Ignore signing errors here. They are reported when the answer is actually needed.
             for (_, (rtype, ttl), rdatas) in bodies.iter().flat_map(AnswerBodies::rrsets) {
                 let _ = Signer { apex, key }.sign(owner.wire(), rtype, ttl, &rdatas);
@@ -235,9 +238,9 @@ impl Compiler {
         &mut self,
         state: &State,
         places: &Arc<PlaceTable>,
-    ) -> Result<Vec<MissingMap>, CompileFault> {
-        let laid = self.places(state, places)?;
-        Ok(self.maps.follow(state, &laid, self.table_limits))
+    ) -> Result<Vec<MissingMap>, CompileError> {
+        let geoip = self.patched_geoip(state, places)?;
+        Ok(self.maps.reconcile(state, &geoip, self.table_limits))
     }
 
     pub fn add_maps(&mut self, maps: Vec<Map>) {
@@ -245,38 +248,42 @@ impl Compiler {
     }
 
     /// Returns the GeoIP database, overlaid with the locations that the operator has declared for prefixes.
-    pub fn places(
+    pub fn patched_geoip(
         &mut self,
         state: &State,
         base: &Arc<PlaceTable>,
-    ) -> Result<Arc<PlaceTable>, CompileFault> {
+    ) -> Result<Arc<PlaceTable>, CompileError> {
         let patches = &state.config.places;
-        let fits = |of: &LaidPlaces| Arc::ptr_eq(&of.base, base) && of.patches == *patches;
-        if let Some(known) = self.places.as_ref().filter(|known| fits(known)) {
-            return Ok(known.laid.clone());
+        let fits =
+            |cached: &PatchedGeoIp| Arc::ptr_eq(&cached.base, base) && cached.patches == *patches;
+        if let Some(known) = self.geoip.as_ref().filter(|known| fits(known)) {
+            return Ok(known.patched.clone());
         }
-        if let Some((places, maps)) = self.next_places.take_if(|(places, _)| fits(places)) {
+        if let Some((places, maps)) = self.next_geoip.take_if(|(places, _)| fits(places)) {
             self.maps = maps;
-            return Ok(self.places.insert(places).laid.clone());
+            return Ok(self.geoip.insert(places).patched.clone());
         }
-        let laid = if patches.is_empty() {
+        let patched = if patches.is_empty() {
             base.clone()
         } else {
-            Arc::new(base.with_overlay(&overlay(patches)).map_err(CompileFault::Places)?)
+            Arc::new(base.with_overlay(&overlay(patches)).map_err(CompileError::GeoIp)?)
         };
         self.maps = Maps::default();
-        self.places =
-            Some(LaidPlaces { base: base.clone(), patches: patches.clone(), laid: laid.clone() });
-        Ok(laid)
+        self.geoip = Some(PatchedGeoIp {
+            base: base.clone(),
+            patches: patches.clone(),
+            patched: patched.clone(),
+        });
+        Ok(patched)
     }
 
-    fn names(&mut self, state: &State) -> Result<BuiltNames, ZoneFault> {
+    fn names(&mut self, state: &State) -> Result<BuiltNames, ZoneError> {
         let known = self.names.as_ref();
-        let inputs = Inputs::of(state, &self.keys, known.map(|of| &of.inputs));
+        let inputs = Inputs::of(state, &self.keys, known.map(|built| &built.inputs));
         // Keep the names from a trial until the configuration changes.
-        let is_same_config = known.is_some_and(|of| of.inputs.have_zones_of(state));
+        let is_same_config = known.is_some_and(|built| built.inputs.has_same_zones(state));
         let tried = self.tried_names.take_if(|_| !is_same_config);
-        let built = match known.into_iter().chain(&tried).find_map(|known| known.changed(&inputs)) {
+        let built = match known.into_iter().chain(&tried).find_map(|known| known.updated(&inputs)) {
             Some(built) => built,
             None => BuiltNames::new(self.seed, inputs)?,
         };
@@ -290,9 +297,9 @@ fn add_copies(ids: &SteeredIds, steered: &mut Vec<Steered>) {
     let (table, bodies) = (Arc::default(), Arc::default());
     steered.resize(ids.count as usize, Steered { map: None, table, bodies, key: 0, signed: None });
     for copy in ids.copies() {
-        let original = steered.get(copy.of.0 as usize).cloned();
-        if let (Some(original), Some(own)) = (original, steered.get_mut(copy.id.0 as usize)) {
-            *own = original;
+        let original = steered.get(copy.original.0 as usize).cloned();
+        if let (Some(original), Some(entry)) = (original, steered.get_mut(copy.id.0 as usize)) {
+            *entry = original;
         }
     }
 }
@@ -311,8 +318,8 @@ fn draw_key(state: &State) -> u64 {
     u64::from(state.history).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
-fn overlay(patches: &[gslb_model::PlacePatch]) -> Vec<(geo::Prefix, PlacePatch)> {
-    let patch = |p: &gslb_model::PlacePatch| {
+fn overlay(patches: &[gslb_model::LocationOverride]) -> Vec<(geo::Prefix, PlacePatch)> {
+    let patch = |p: &gslb_model::LocationOverride| {
         let patch = PlacePatch {
             continent: p.continent,
             country: p.country,

@@ -4,7 +4,7 @@ use super::Compiler;
 use super::decision::table::Answers;
 use super::dnssec::signing::{Cds, Sign, ZoneKey};
 use super::published::{Published, Steered};
-use crate::tests::{TWO_REGIONS, agree, explained, state};
+use crate::tests::{TWO_REGIONS, explained, set_health, state};
 use geo::PlaceTable;
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, Drill, State};
@@ -12,20 +12,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-struct Bench {
+struct Fixture {
     state: State,
     compiler: Compiler,
     places: Arc<PlaceTable>,
 }
 
-impl Bench {
+impl Fixture {
     fn new(configuration: &str) -> Self {
         let places = Arc::new(PlaceTable::empty());
         Self { state: state(configuration), compiler: Compiler::new(1), places }
     }
 
     fn vote(&mut self, endpoint: &str, up: bool) {
-        agree(&mut self.state, &[endpoint], up);
+        set_health(&mut self.state, &[endpoint], up);
         self.state.index += 1;
     }
 
@@ -42,8 +42,8 @@ impl Bench {
     /// same shares.
     fn shares(&mut self, name: &str, client: &str) -> Vec<(String, f64)> {
         let published = self.compile();
-        let laid = self.compiler.places(&self.state, &self.places).unwrap();
-        let explained = explained(&self.state, &laid, name, client).unwrap();
+        let geoip = self.compiler.patched_geoip(&self.state, &self.places).unwrap();
+        let explained = explained(&self.state, &geoip, name, client).unwrap();
         let steered = self.steered(&published, &explained.steered.to_string());
         let class = class(&published, steered, client);
         assert_eq!(class, explained.class);
@@ -54,7 +54,7 @@ impl Bench {
             .map(|(region, share)| (published.regions[usize::from(region)].to_string(), share))
             .collect();
         shares.sort_by(|a, b| a.0.cmp(&b.0));
-        let told: Vec<(String, f64)> = explained
+        let explained_shares: Vec<(String, f64)> = explained
             .regions
             .into_iter()
             .filter(|r| r.share > 0.0)
@@ -63,8 +63,9 @@ impl Bench {
         // Allow a small error, because blended shares are rounded to multiples of 2^-28.
         let close =
             |(a, b): (&(String, f64), &(String, f64))| a.0 == b.0 && (a.1 - b.1).abs() < 1e-6;
-        let same = shares.len() == told.len() && shares.iter().zip(&told).all(close);
-        assert!(same, "{shares:?} {told:?}");
+        let same = shares.len() == explained_shares.len()
+            && shares.iter().zip(&explained_shares).all(close);
+        assert!(same, "{shares:?} {explained_shares:?}");
         shares
     }
 }
@@ -80,47 +81,47 @@ fn only(region: &str) -> Vec<(String, f64)> {
 }
 
 #[test]
-fn clients_are_led_by_place_and_move_when_a_region_goes_down() {
-    let mut bench = Bench::new(TWO_REGIONS);
-    assert_eq!(bench.shares("near.g.example", "10.1.2.3"), only("fra"));
-    assert_eq!(bench.shares("near.g.example", "10.2.2.3"), only("iad"));
-    assert_eq!(bench.shares("rule.g.example", "10.1.2.3"), only("iad"));
-    assert_eq!(bench.shares("rule.g.example", "10.2.2.3"), only("fra"));
-    bench.vote("f1", false);
-    assert_eq!(bench.shares("near.g.example", "10.1.2.3"), only("fra"), "one of two is left");
-    bench.vote("f2", false);
-    assert_eq!(bench.shares("near.g.example", "10.1.2.3"), only("iad"));
-    bench.vote("i1", false);
+fn clients_are_steered_by_location_and_fail_over() {
+    let mut fixture = Fixture::new(TWO_REGIONS);
+    assert_eq!(fixture.shares("near.g.example", "10.1.2.3"), only("fra"));
+    assert_eq!(fixture.shares("near.g.example", "10.2.2.3"), only("iad"));
+    assert_eq!(fixture.shares("rule.g.example", "10.1.2.3"), only("iad"));
+    assert_eq!(fixture.shares("rule.g.example", "10.2.2.3"), only("fra"));
+    fixture.vote("f1", false);
+    assert_eq!(fixture.shares("near.g.example", "10.1.2.3"), only("fra"), "one of two is left");
+    fixture.vote("f2", false);
+    assert_eq!(fixture.shares("near.g.example", "10.1.2.3"), only("iad"));
+    fixture.vote("i1", false);
     assert_eq!(
-        bench.shares("near.g.example", "10.1.2.3"),
+        fixture.shares("near.g.example", "10.1.2.3"),
         only("fra"),
         "all down: all are served, in policy order"
     );
 }
 
 #[test]
-fn an_unknown_place_and_a_name_without_policy_are_spread_by_weight() {
-    let mut bench = Bench::new(TWO_REGIONS);
+fn unknown_location_or_no_policy_uses_weights() {
+    let mut fixture = Fixture::new(TWO_REGIONS);
     let even = vec![("fra".to_owned(), 0.5), ("iad".to_owned(), 0.5)];
-    assert_eq!(bench.shares("near.g.example", "203.0.113.1"), even);
-    assert_eq!(bench.shares("x.any.g.example", "10.1.2.3"), even);
+    assert_eq!(fixture.shares("near.g.example", "203.0.113.1"), even);
+    assert_eq!(fixture.shares("x.any.g.example", "10.1.2.3"), even);
     let region = "fra".parse().unwrap();
     let (weight, reason) = (Some(0), String::new());
     let weight = SetWeight { region, pool: None, weight, reason, dial: false };
-    bench.state = bench.state.tried(Command::SetWeight(weight)).unwrap();
-    assert_eq!(bench.shares("x.any.g.example", "10.1.2.3"), only("iad"));
-    assert_eq!(bench.shares("near.g.example", "10.1.2.3"), only("iad"));
+    fixture.state = fixture.state.dry_run(Command::SetWeight(weight)).unwrap();
+    assert_eq!(fixture.shares("x.any.g.example", "10.1.2.3"), only("iad"));
+    assert_eq!(fixture.shares("near.g.example", "10.1.2.3"), only("iad"));
 }
 
 #[test]
-fn what_did_not_change_is_kept() {
-    let mut bench = Bench::new(TWO_REGIONS);
-    let first = bench.compile();
-    let again = bench.compile();
+fn unchanged_parts_are_reused() {
+    let mut fixture = Fixture::new(TWO_REGIONS);
+    let first = fixture.compile();
+    let again = fixture.compile();
     assert!(Arc::ptr_eq(&first.names, &again.names) && Arc::ptr_eq(&first.maps[0], &again.maps[0]));
     assert!(Arc::ptr_eq(&first.steered[0].table, &again.steered[0].table));
-    bench.vote("f1", false);
-    let flipped = bench.compile();
+    fixture.vote("f1", false);
+    let flipped = fixture.compile();
     assert!(flipped.revision > again.revision);
     assert!(
         Arc::ptr_eq(&first.names, &flipped.names) && Arc::ptr_eq(&first.maps[0], &flipped.maps[0])
@@ -129,7 +130,7 @@ fn what_did_not_change_is_kept() {
 }
 
 #[test]
-fn pools_that_differ_in_their_addresses_only_share_their_table() {
+fn pools_differing_only_in_addresses_share_table() {
     let others = r#"
         [[pools]]
         id = "like"
@@ -149,9 +150,9 @@ fn pools_that_differ_in_their_addresses_only_share_their_table() {
         format!("{{ name = \"{pool}.g.example\", pool = \"{pool}\", policy = \"near\" }},")
     });
     let text = TWO_REGIONS.replace("names = [", &format!("names = [{}", names.concat()));
-    let mut bench = Bench::new(&format!("{text}{others}"));
-    let published = bench.compile();
-    let steered = |name: &str| bench.steered(&published, &format!("{name}.g.example."));
+    let mut fixture = Fixture::new(&format!("{text}{others}"));
+    let published = fixture.compile();
+    let steered = |name: &str| fixture.steered(&published, &format!("{name}.g.example."));
     assert!(Arc::ptr_eq(&steered("near").table, &steered("like").table));
     assert!(!Arc::ptr_eq(&steered("near").table, &steered("odd").table));
     // A client near Frankfurt gets all addresses of that region, and no others.
@@ -169,9 +170,9 @@ fn pools_that_differ_in_their_addresses_only_share_their_table() {
 }
 
 #[test]
-fn names_of_equal_pool_and_policy_share_their_table_and_map() {
-    let mut bench = Bench::new(TWO_REGIONS);
-    let published = bench.compile();
+fn same_pool_and_policy_share_table_and_map() {
+    let mut fixture = Fixture::new(TWO_REGIONS);
+    let published = fixture.compile();
     let maps: Vec<Option<u16>> = published.steered.iter().map(|s| s.map).collect();
     // The names are sorted: *.any, near, rule. Class maps are numbered in the order of pool and policy.
     assert_eq!(maps, [None, Some(1), Some(0)]);
@@ -179,11 +180,11 @@ fn names_of_equal_pool_and_policy_share_their_table_and_map() {
 }
 
 #[test]
-fn explain_takes_the_wildcard_of_the_closest_encloser_only() {
-    let mut bench = Bench::new(TWO_REGIONS);
-    let laid = bench.compiler.places(&bench.state, &bench.places).unwrap();
+fn explain_matches_only_closest_encloser_wildcard() {
+    let mut fixture = Fixture::new(TWO_REGIONS);
+    let geoip = fixture.compiler.patched_geoip(&fixture.state, &fixture.places).unwrap();
     let steered = |name: &str| {
-        explained(&bench.state, &laid, name, "10.1.2.3").map(|e| e.steered.to_string())
+        explained(&fixture.state, &geoip, name, "10.1.2.3").map(|e| e.steered.to_string())
     };
     let wildcard = Some("*.any.g.example.".to_owned());
     assert_eq!(steered("x.any.g.example"), wildcard);
@@ -193,10 +194,10 @@ fn explain_takes_the_wildcard_of_the_closest_encloser_only() {
     assert_eq!(steered("x.g.example"), None);
 }
 
-impl Bench {
+impl Fixture {
     /// Starts a drill in which fra keeps `per_mille` thousandths of its traffic.
-    fn keep(&mut self, per_mille: u16) {
-        let drill = Drill::seen(1, "fra".parse().unwrap(), None, per_mille);
+    fn start_drill(&mut self, per_mille: u16) {
+        let drill = Drill::minimal(1, "fra".parse().unwrap(), None, per_mille);
         Arc::make_mut(&mut self.state.drills).running.insert(1, drill);
     }
 
@@ -207,39 +208,45 @@ impl Bench {
 }
 
 #[test]
-fn a_drill_takes_its_part_of_a_region_whatever_the_policy() {
-    let mut bench = Bench::new(TWO_REGIONS);
+fn drill_reduces_region_share_under_any_policy() {
+    let mut fixture = Fixture::new(TWO_REGIONS);
     // The names are steered by distance, by rule and by weight. The last value is the share of fra without a drill.
     let names = [
         ("near.g.example", "10.1.0.1", 1.0),
         ("rule.g.example", "10.2.0.1", 1.0),
         ("x.any.g.example", "10.1.0.1", 0.5),
     ];
-    for (name, client, without) in names {
-        for kept in [1_000_u16, 900, 333, 1, 0] {
-            bench.keep(kept);
-            let expected = without * f64::from(kept) / 1_000.0;
-            let share = bench.share_of(name, client, "fra");
-            assert!((share - expected).abs() < 1e-6, "{name} keeps {kept}: {share} {expected}");
-            let other = bench.share_of(name, client, "iad");
-            assert!((share + other - 1.0).abs() < 1e-6, "{name}: the shifted traffic goes to iad: {other}");
+    for (name, client, normal_share) in names {
+        for per_mille in [1_000_u16, 900, 333, 1, 0] {
+            fixture.start_drill(per_mille);
+            let expected = normal_share * f64::from(per_mille) / 1_000.0;
+            let share = fixture.share_of(name, client, "fra");
+            assert!(
+                (share - expected).abs() < 1e-6,
+                "{name} keeps {per_mille}: {share} {expected}"
+            );
+            let other = fixture.share_of(name, client, "iad");
+            assert!(
+                (share + other - 1.0).abs() < 1e-6,
+                "{name}: the shifted traffic goes to iad: {other}"
+            );
         }
     }
     // The drill does not affect clients that are not steered to fra.
-    bench.keep(500);
-    assert!((bench.share_of("near.g.example", "10.2.0.1", "iad") - 1.0).abs() < 1e-9);
+    fixture.start_drill(500);
+    assert!((fixture.share_of("near.g.example", "10.2.0.1", "iad") - 1.0).abs() < 1e-9);
 }
 
 #[test]
-fn the_shares_of_regions_follow_what_is_decided() {
-    let mut bench = Bench::new(TWO_REGIONS);
-    let before = bench.compile().shares();
+fn region_shares_reflect_decisions() {
+    let mut fixture = Fixture::new(TWO_REGIONS);
+    let before = fixture.compile().shares();
     assert_eq!(before.values().sum::<u16>(), 1_000, "{before:?}");
-    bench.keep(0);
-    assert_eq!(bench.compile().shares(), [("fra".into(), 0), ("iad".into(), 1_000)].into());
+    fixture.start_drill(0);
+    assert_eq!(fixture.compile().shares(), [("fra".into(), 0), ("iad".into(), 1_000)].into());
 }
 
-impl Bench {
+impl Fixture {
     /// Returns the region shares of A queries and of AAAA queries, and the percentage of draws that pick the same
     /// region for both types.
     fn by_type(&mut self, client: &str) -> (String, String, f64) {
@@ -258,41 +265,41 @@ impl Bench {
             *aaaa.entry(region(drawn.aaaa_region)).or_default() += 1;
             same += f64::from(drawn.region == drawn.aaaa_region) / DRAWS as f64;
         }
-        let told = |shares: BTreeMap<String, u64>| {
+        let describe = |shares: BTreeMap<String, u64>| {
             let share = |(region, count): (String, u64)| format!("{region} {}", (count + 5) / 10);
             shares.into_iter().map(share).collect::<Vec<_>>().join(", ")
         };
-        (told(a), told(aaaa), (same * 100.0).round())
+        (describe(a), describe(aaaa), (same * 100.0).round())
     }
 }
 
 #[test]
-fn each_address_family_is_answered_from_the_regions_that_serve_it() {
+fn each_family_uses_regions_that_serve_it() {
     // fra has no IPv6 endpoint, and iad has one endpoint of each family.
     let i1 = r#"{ id = "i1", region = "iad", address = "192.0.2.3" },"#;
     let i6 = r#"{ id = "i6", region = "iad", address = "2001:db8::3" },"#;
     let text = TWO_REGIONS.replace(i1, &[i1, i6].concat());
-    let mut bench = Bench::new(&text);
+    let mut fixture = Fixture::new(&text);
     let near_fra = "10.1.0.1";
-    assert_eq!(bench.by_type(near_fra), ("fra 100".into(), "iad 100".into(), 0.0));
-    assert_eq!(bench.by_type("10.2.0.1"), ("iad 100".into(), "iad 100".into(), 100.0));
+    assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "iad 100".into(), 0.0));
+    assert_eq!(fixture.by_type("10.2.0.1"), ("iad 100".into(), "iad 100".into(), 100.0));
     // With weighted steering, clients that get iad for A also get iad for AAAA.
-    bench = Bench::new(&text.replace(
+    fixture = Fixture::new(&text.replace(
         r#"[{ kind = "proximity" }]"#,
         r#"[{ kind = "geo", rules = [{ country = "JP", regions = ["fra"] }] }]"#,
     ));
-    assert_eq!(bench.by_type(near_fra), ("fra 50, iad 50".into(), "iad 100".into(), 50.0));
+    assert_eq!(fixture.by_type(near_fra), ("fra 50, iad 50".into(), "iad 100".into(), 50.0));
 
     // With an IPv6 endpoint, fra serves both families until that endpoint goes down.
     let both = text.replace(r#"address = "192.0.2.2" },"#, r#"address = "2001:db8::2" },"#);
-    bench = Bench::new(&both);
-    assert_eq!(bench.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
-    bench.vote("f2", false);
-    assert_eq!(bench.by_type(near_fra), ("fra 100".into(), "iad 100".into(), 0.0));
+    fixture = Fixture::new(&both);
+    assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
+    fixture.vote("f2", false);
+    assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "iad 100".into(), 0.0));
     // With all IPv6 endpoints down, AAAA queries are still answered, because the types of a name must not depend on
     // health.
-    bench.vote("i6", false);
-    assert_eq!(bench.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
+    fixture.vote("i6", false);
+    assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
 }
 
 /// Counts its signatures, and cancels pre-signing after `cancel_after` of them.
@@ -313,8 +320,8 @@ impl Sign for CancellingSigner {
 
 #[test]
 fn cancelled_presigning_stops_after_the_current_name() {
-    let mut bench = Bench::new(TWO_REGIONS);
-    bench.compile();
+    let mut fixture = Fixture::new(TWO_REGIONS);
+    fixture.compile();
     let mut count_signatures = |cancel_after: usize| {
         let signer = Arc::new(CancellingSigner {
             cancel_after,
@@ -326,14 +333,14 @@ fn cancelled_presigning_stops_after_the_current_name() {
             inception: 0,
             expiration: 1,
             cds: Cds::None,
-            hashes_names: false,
+            uses_nsec3: false,
             signer: signer.clone(),
             second: None,
-            for_records: None,
-            published: None,
+            zsk: None,
+            published_zsk: None,
         };
-        bench.compiler.set_keys(Arc::new([("g.example".parse().unwrap(), Some(key))].into()));
-        bench.compiler.sign_ahead(&bench.state, &signer.is_cancelled);
+        fixture.compiler.set_keys(Arc::new([("g.example".parse().unwrap(), Some(key))].into()));
+        fixture.compiler.sign_ahead(&fixture.state, &signer.is_cancelled);
         signer.signatures.load(Ordering::Relaxed)
     };
     assert_eq!(count_signatures(0), 0);

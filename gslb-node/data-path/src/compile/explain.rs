@@ -91,51 +91,52 @@ struct Classified {
 
 fn classify(
     state: &State,
-    places: &Arc<PlaceTable>,
+    geoip: &Arc<PlaceTable>,
     source: &AnswerSource,
-    asker: Asker,
+    origin: Asker,
     lookup: Lookup,
 ) -> Classified {
-    let (key, classifier) = MapKeys::new(state).of(source.policy.as_ref(), &source.view.pool);
-    if !classifier.is_by_place() {
+    let (key, classifier) =
+        MapKeys::new(state).key_and_classifier(source.policy.as_ref(), &source.view.pool);
+    if !classifier.is_location_dependent() {
         return Classified::default();
     }
     if lookup == Lookup::OwnTable
-        && let Some(own) = OwnTable::build(&classifier, places)
+        && let Some(own) = OwnTable::build(&classifier, geoip)
     {
-        let (class, scope) = asker.class(&own.table);
+        let (class, scope) = origin.class(&own.table);
         let ranks = own.classes.get(usize::from(class)).cloned().unwrap_or_default();
         return Classified { class, scope, ranks };
     }
-    let ranker = Rankers::default().get(key, &classifier, places, &[]);
+    let ranker = Rankers::default().get(key, &classifier, geoip, &[]);
     let mut ranks = RankBuffer::default();
-    let scope = match asker {
-        Asker::Subnet { resolver, .. } => ranker.rank(asker.subnet(), resolver, &mut ranks),
+    let scope = match origin {
+        Asker::Subnet { resolver, .. } => ranker.rank(origin.subnet(), resolver, &mut ranks),
         Asker::Source(address) => {
             ranker.rank(None, address, &mut ranks);
-            ranker.rank(asker.subnet(), address, &mut RankBuffer::default())
+            ranker.rank(origin.subnet(), address, &mut RankBuffer::default())
         }
     };
     Classified { class: 0, scope, ranks: ranks.to_ranks() }
 }
 
 /// Returns a representative client address in a country.
-pub fn client_in(places: &PlaceTable, country: Country) -> Option<IpAddr> {
-    places.example_in(country).or_else(|| PlaceTable::builtin().example_in(country))
+pub fn client_in(geoip: &PlaceTable, country: Country) -> Option<IpAddr> {
+    geoip.example_in(country).or_else(|| PlaceTable::builtin().example_in(country))
 }
 
 /// The regions of a pool that are chosen for a client, for each address family.
-struct Given<'v> {
+struct Chosen<'v> {
     view: &'v PoolView,
     v4: Vec<Part>,
     v6: Vec<Part>,
-    asked: Kind,
+    query_kind: Kind,
 }
 
-impl<'v> Given<'v> {
-    fn new(decider: &Decider<'v>, ranks: &Ranks, asked: Kind) -> Self {
+impl<'v> Chosen<'v> {
+    fn new(decider: &Decider<'v>, ranks: &Ranks, query_kind: Kind) -> Self {
         let [v4, v6] = [Kind::V4, Kind::V6].map(|kind| decider.parts(ranks, kind));
-        Self { view: decider.view, v4, v6, asked }
+        Self { view: decider.view, v4, v6, query_kind }
     }
 
     fn parts(&self, kind: Kind) -> &[Part] {
@@ -149,7 +150,7 @@ impl<'v> Given<'v> {
             let here =
                 move |part: &&Part| part.choice.candidates.iter().any(|c| c.region == region);
             let parts = self.parts(kind).iter().filter(here);
-            parts.flat_map(move |part| self.view.given(region, part.choice.basis, kind))
+            parts.flat_map(move |part| self.view.served_endpoints(region, part.choice.basis, kind))
         };
         kinds.flat_map(of_kind).map(|endpoint| endpoint.id.as_str()).collect()
     }
@@ -160,34 +161,34 @@ impl<'v> Given<'v> {
 /// `geoip` must be the GeoIP database with the operator's prefixes applied, as used to build the serving set.
 pub fn explain(
     state: &State,
-    places: &Arc<PlaceTable>,
+    geoip: &Arc<PlaceTable>,
     name: &DnsName,
-    asker: Asker,
+    origin: Asker,
     kind: Kind,
     lookup: Lookup,
 ) -> Option<Explanation> {
-    let client = asker.address();
+    let client = origin.address();
     let steered = find(state, name)?;
-    let answer_source = AnswerSource::of_name(state, steered)?;
+    let answer_source = AnswerSource::for_name(state, steered)?;
     let (view, policy) = (&*answer_source.view, answer_source.policy.as_deref());
     let pool = &view.pool;
-    let (place, prefix) = places.place_of(client);
-    let Classified { class, scope, ranks } = classify(state, places, &answer_source, asker, lookup);
+    let (location, prefix) = geoip.place_of(client);
+    let Classified { class, scope, ranks } = classify(state, geoip, &answer_source, origin, lookup);
     // Sticky answers depend on the client's /24 or /48, so the scope is at least that long.
-    let kept = if policy.is_some_and(Policy::is_sticky) {
+    let sticky_scope = if policy.is_some_and(Policy::is_sticky) {
         if client.is_ipv4() { 24 } else { 48 }
     } else {
         0
     };
-    let scope = scope.max(kept);
+    let scope = scope.max(sticky_scope);
     let (outcome, all_down_answer) = answer_source.outcome_for(&ranks);
-    let nothing = Given { view, v4: Vec::new(), v6: Vec::new(), asked: kind };
+    let nothing = Chosen { view, v4: Vec::new(), v6: Vec::new(), query_kind: kind };
     let (own, fallback) = match &outcome {
         Outcome::Regions(decider) => {
-            let given = Given::new(decider, &ranks, kind);
+            let chosen = Chosen::new(decider, &ranks, kind);
             match all_down_answer {
-                Some(AllDownAnswer::Fallback) => (nothing, Some(fallback_pool(state, &given))),
-                _ => (given, None),
+                Some(AllDownAnswer::Fallback) => (nothing, Some(fallback_pool(state, &chosen))),
+                _ => (chosen, None),
             }
         }
         Outcome::Addresses(addresses) => {
@@ -204,25 +205,27 @@ pub fn explain(
         pool: pool.id.to_string(),
         policy: steered.policy.as_ref().map(ToString::to_string),
         ttl: if unsettled.is_some() { steered.ttl_min() } else { steered.ttl },
-        ttl_why: unsettled.filter(|_| steered.ttl_min() < steered.ttl).map(|why| why.to_string()),
+        ttl_why: unsettled
+            .filter(|_| steered.ttl_min() < steered.ttl)
+            .map(|reason| reason.to_string()),
         max_answers: policy.map_or(ANSWERS_MAX, |policy| policy.max_answers),
         client,
-        place: place.clone(),
+        place: location.clone(),
         place_prefix: prefix.to_string(),
         class,
         scope,
         revision: state.revision(),
         steps: steps(view, policy, &trace(policy, &view.regions(), &view.status, &ranks)),
         basis: decision_basis(&Decider::new(view, policy).parts(&ranks, kind)),
-        all_down: all_down_answer.map(|all_down_answer| all_down_answer.word().into()),
+        all_down: all_down_answer.map(|all_down_answer| all_down_answer.keyword().into()),
         regions: regions(state, view, &own),
         fallback,
     })
 }
 
-fn fallback_pool(state: &State, given: &Given<'_>) -> ExplainedFallback {
-    let pool = Some(given.view.pool.id.to_string());
-    ExplainedFallback { pool, regions: regions(state, given.view, given), addresses: Vec::new() }
+fn fallback_pool(state: &State, chosen: &Chosen<'_>) -> ExplainedFallback {
+    let pool = Some(chosen.view.pool.id.to_string());
+    ExplainedFallback { pool, regions: regions(state, chosen.view, chosen), addresses: Vec::new() }
 }
 
 /// Returns the steered name that answers `name`: an exact match, or the wildcard at its closest encloser (RFC 4592
@@ -261,9 +264,9 @@ fn decision_basis(parts: &[Part]) -> DecisionBasis {
 
 fn steps(view: &PoolView, policy: Option<&Policy>, steps: &[Step]) -> Vec<ExplainedStep> {
     let id = |region: usize| view.regions.get(region).map_or(String::new(), |r| r.id.to_string());
-    let each = |word: &str, numbers: Vec<u16>| {
+    let each = |label: &str, numbers: Vec<u16>| {
         let numbers = numbers.iter().enumerate();
-        numbers.map(|(region, number)| format!("{} {word} {number}", id(region))).collect()
+        numbers.map(|(region, number)| format!("{} {label} {number}", id(region))).collect()
     };
     let step = |(n, step): (usize, &Step)| {
         let tiers = step.tiers.iter().map(|t| t.iter().map(id).collect()).collect();
@@ -274,7 +277,9 @@ fn steps(view: &PoolView, policy: Option<&Policy>, steps: &[Step]) -> Vec<Explai
             (Some(ranks), _) => each("rank", ranks.iter().copied().map(u16::from).collect()),
             (None, Some(Filter::Failover(failover))) => stage_notes(view, policy, failover),
             (None, Some(_)) => Vec::new(),
-            (None, None) => each("weight", view.status.iter().map(|of| of.weight).collect()),
+            (None, None) => {
+                each("weight", view.status.iter().map(|status| status.weight).collect())
+            }
         };
         ExplainedStep { filter: step.filter.into(), tiers, notes }
     };
@@ -308,23 +313,28 @@ fn stage_notes(view: &PoolView, policy: Option<&Policy>, failover: &Failover) ->
 }
 
 /// Returns the reason why a region of a pool is out of service or keeps only part of its traffic.
-fn against(state: &State, view: &PoolView, position: usize) -> Option<String> {
+fn reduction_reason(state: &State, view: &PoolView, position: usize) -> Option<String> {
     let (pool, status) = (&view.pool, view.status.get(position)?);
     let region = &view.regions.get(position)?.id;
     if !status.up {
         let here = view.endpoints_in(position);
         let states = here.map(|(endpoint, _)| state.endpoint_state(pool, endpoint));
-        let (worst, why) = states.max_by_key(|(of, _)| *of)?;
-        return Some(format!("is {worst} ({why})"));
+        let (worst, reason) = states.max_by_key(|(state, _)| *state)?;
+        return Some(format!("is {worst} ({reason})"));
     }
     let reasons: Vec<String> =
         state.reductions(&pool.id, region).map(|(cause, _)| cause.to_string()).collect();
-    let keeps = format!("keeps {} of its traffic", format_per_mille(status.kept));
-    (status.kept < WHOLE).then(|| format!("{keeps}: {}", reasons.join(" and ")))
+    let keeps = format!("keeps {} of its traffic", format_per_mille(status.kept_per_mille));
+    (status.kept_per_mille < WHOLE).then(|| format!("{keeps}: {}", reasons.join(" and ")))
 }
 
 /// Returns the reason why a region that is up gets no queries of this address family.
-fn against_kind(view: &PoolView, serving: &Serving, region: usize, kind: Kind) -> Option<String> {
+fn family_exclusion_reason(
+    view: &PoolView,
+    serving: &Serving,
+    region: usize,
+    kind: Kind,
+) -> Option<String> {
     let is_out = view.status.get(region)?.up && serving.regions.get(region) == Some(&false);
     let (family, rtype) = if kind == Kind::V6 { ("IPv6", "AAAA") } else { ("IPv4", "A") };
     is_out.then(|| format!("has no {family} endpoint that is up, so it gets no {rtype} queries"))
@@ -332,17 +342,18 @@ fn against_kind(view: &PoolView, serving: &Serving, region: usize, kind: Kind) -
 
 /// Describes the current state of a pool's regions. Shares and served endpoints come from `chosen`, which may use
 /// another view of the same pool.
-fn regions(state: &State, view: &PoolView, by: &Given<'_>) -> Vec<ExplainedRegion> {
-    let shares = shares(by.parts(by.asked));
-    let held: BTreeSet<&EndpointId> = state.held_by_brake(&view.pool.id).into_iter().collect();
-    let (checks, serving) = (Checks::agreed(state), view.serving(by.asked));
+fn regions(state: &State, view: &PoolView, chosen: &Chosen<'_>) -> Vec<ExplainedRegion> {
+    let shares = shares(chosen.parts(chosen.query_kind));
+    let frozen_ids: BTreeSet<&EndpointId> =
+        state.held_by_brake(&view.pool.id).into_iter().collect();
+    let (checks, serving) = (Checks::from_state(state), view.serving(chosen.query_kind));
     let region = |(n, (region, status)): (usize, (&Arc<Region>, &RegionStatus))| {
-        let given = by.endpoints(n);
+        let served = chosen.endpoints(n);
         let here = || view.endpoints_in(n).map(|(endpoint, _)| endpoint);
         let endpoints = here().map(|e| {
-            let (endpoint_state, why) = state.endpoint_state(&view.pool, e);
+            let (endpoint_state, reason) = state.endpoint_state(&view.pool, e);
             let fails = checks.result(&view.pool, &e.id) == CheckResult::Failing;
-            let word = match endpoint_state {
+            let state_name = match endpoint_state {
                 EndpointState::Up if fails => FAILING.to_owned(),
                 other => other.to_string(),
             };
@@ -350,14 +361,14 @@ fn regions(state: &State, view: &PoolView, by: &Given<'_>) -> Vec<ExplainedRegio
                 id: e.id.to_string(),
                 target: e.target.to_string(),
                 weight: e.weight,
-                state: match held.contains(&e.id) {
-                    true => format!("{word} (frozen by the brake)"),
-                    false => format!("{word} ({why})"),
+                state: match frozen_ids.contains(&e.id) {
+                    true => format!("{state_name} (frozen by the brake)"),
+                    false => format!("{state_name} ({reason})"),
                 },
-                given: given.contains(&e.id.as_str()),
+                given: served.contains(&e.id.as_str()),
             }
         });
-        let frozen = here().filter(|e| held.contains(&e.id)).count();
+        let frozen = here().filter(|e| frozen_ids.contains(&e.id)).count();
         let by_brake = || {
             format!(
                 "has {frozen} failed endpoints that the mass-failure brake keeps in the answers"
@@ -368,11 +379,11 @@ fn regions(state: &State, view: &PoolView, by: &Given<'_>) -> Vec<ExplainedRegio
             weight: status.weight,
             up: status.up,
             share: shares.get(&n).copied().unwrap_or(0.0),
-            left: status.left,
+            left: status.awaits_failback,
             drill: state.drill_on(&view.pool.id, &region.id).map(|drill| drill.id),
-            kept_per_mille: status.kept,
-            against: against(state, view, n)
-                .or_else(|| against_kind(view, serving.as_ref()?, n, by.asked))
+            kept_per_mille: status.kept_per_mille,
+            against: reduction_reason(state, view, n)
+                .or_else(|| family_exclusion_reason(view, serving.as_ref()?, n, chosen.query_kind))
                 .or_else(|| (frozen > 0).then(by_brake)),
             endpoints: endpoints.collect(),
         }

@@ -41,7 +41,7 @@ pub use pool::{pool_view, shortage, subtract};
 pub use zone::built_names;
 
 pub use bodies::BodyId;
-pub use compiler::{CompileFault, Compiler};
+pub use compiler::{CompileError, Compiler};
 pub use decision::all_down_answer::AllDownAnswer;
 pub use decision::answer_bodies::{AnswerBodies, AnswerBodiesBuilder, AnswerId};
 pub use decision::answer_source::{AnswerSource, Decider, Group, Outcome, names_by_group};
@@ -53,7 +53,7 @@ pub use pool::steered_records::SteeredRecords;
 pub use published::{Published, Steered};
 pub use signing::{Sign, Signing, ZoneKey, ZoneKeys};
 pub use subtract::OwnVerdicts;
-pub use zone::build::{SteeredSource, ZoneFault, ZoneSource};
+pub use zone::build::{SteeredSource, ZoneError, ZoneSource};
 
 #[cfg(test)]
 mod compiler_tests;

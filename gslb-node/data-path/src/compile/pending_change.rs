@@ -14,7 +14,7 @@ pub fn has_same_structure(one: &State, other: &State) -> bool {
     one.history == other.history
         && Arc::ptr_eq(&one.config, &other.config)
         && Arc::ptr_eq(&one.serials, &other.serials)
-        && Arc::ptr_eq(&one.single_records, &other.single_records)
+        && Arc::ptr_eq(&one.dynamic_records, &other.dynamic_records)
         && Arc::ptr_eq(&one.secondary_zones, &other.secondary_zones)
         && Arc::ptr_eq(&one.hosts, &other.hosts)
         && Arc::ptr_eq(&one.dnssec, &other.dnssec)
@@ -62,7 +62,7 @@ pub fn with_zones_of(latest: &State, active: &State) -> Combined {
         config: Arc::clone(&active.config),
         config_index: active.config_index,
         serials: Arc::clone(&active.serials),
-        single_records: Arc::clone(&active.single_records),
+        dynamic_records: Arc::clone(&active.dynamic_records),
         secondary_zones: Arc::clone(&active.secondary_zones),
         hosts: Arc::clone(&active.hosts),
         ..latest.clone()
@@ -73,9 +73,9 @@ pub fn with_zones_of(latest: &State, active: &State) -> Combined {
     let pending = &*latest.config;
     keep_endpoint_states(&mut state, active, pending);
     keep_weights(&mut state, active, pending);
-    let is_gone = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
-    keep(&mut state.slow_starts, &active.slow_starts, is_gone);
-    keep(&mut state.awaiting_failback, &active.awaiting_failback, is_gone);
+    let is_removed = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
+    keep(&mut state.slow_starts, &active.slow_starts, is_removed);
+    keep(&mut state.awaiting_failback, &active.awaiting_failback, is_removed);
     keep(&mut state.load_shedding, &active.load_shedding, |id| !pending.regions.contains_key(id));
     keep(&mut state.overrides, &active.overrides, |target| !target.exists(pending));
     let defers_override = defer_overrides(&mut state, active, latest);
@@ -134,10 +134,10 @@ fn copy_entry<V: Clone>(
 /// Keeps the runtime weights that the pending configuration clears, because they must stay in effect until it is
 /// served.
 fn keep_weights(state: &mut State, active: &State, pending: &Config) {
-    let of_regions = active.weights.regions.iter().map(|(region, set)| (None, region, set));
-    let of_pools =
+    let region_weights = active.weights.regions.iter().map(|(region, set)| (None, region, set));
+    let pool_weights =
         active.weights.pools.iter().map(|((pool, region), set)| (Some(pool), region, set));
-    for (pool, region, set) in of_regions.chain(of_pools) {
+    for (pool, region, set) in region_weights.chain(pool_weights) {
         let stays = pending.regions.get(region).is_some_and(|new| new.weight == set.declared)
             && pool.is_none_or(|pool| pending.pool_reaches(pool, region));
         let target = (pool.cloned(), region.clone());
@@ -219,12 +219,12 @@ fn affected_pools<'c>(config: &'c Config, target: &OverrideTarget) -> Vec<&'c Ar
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{TWO_REGIONS, agree, state, with_override};
+    use crate::tests::{TWO_REGIONS, set_health, state, with_override};
     use gslb_state::command::{PutConfig, SetWeight};
     use gslb_state::{Command, EndpointState};
 
     fn applied(before: &State, configuration: &str) -> State {
-        before.tried(Command::PutConfig(PutConfig::new(state(configuration).config))).unwrap()
+        before.dry_run(Command::PutConfig(PutConfig::new(state(configuration).config))).unwrap()
     }
 
     fn endpoint_state(state: &State, id: &str) -> EndpointState {
@@ -238,7 +238,7 @@ mod tests {
     fn new_health_applies_to_the_active_configuration() {
         let active = state(TWO_REGIONS);
         let mut latest = applied(&active, &TWO_REGIONS.replace(F2, ""));
-        agree(&mut latest, &["i1"], false);
+        set_health(&mut latest, &["i1"], false);
         assert!(!has_same_structure(&latest, &active) && !has_same_traffic(&latest, &active));
         let combined = with_structure_of(&latest, &active).state;
         assert!(has_same_structure(&combined, &active));
@@ -248,7 +248,7 @@ mod tests {
     #[test]
     fn removed_endpoint_stays_down_or_drained() {
         let mut down = state(TWO_REGIONS);
-        agree(&mut down, &["f2"], false);
+        set_health(&mut down, &["f2"], false);
         let drained = with_override(&state(TWO_REGIONS), "f2", OverrideKind::Drain);
         for (active, expected) in [(down, EndpointState::Sick), (drained, EndpointState::Drained)] {
             let latest = applied(&active, &TWO_REGIONS.replace(F2, ""));
@@ -257,12 +257,12 @@ mod tests {
     }
 
     #[test]
-    fn probes_of_a_new_address_do_not_apply_to_the_old_one() {
+    fn new_address_health_does_not_affect_old_address() {
         for (was_up, expected) in [(true, EndpointState::Up), (false, EndpointState::Sick)] {
             let mut active = state(TWO_REGIONS);
-            agree(&mut active, &["f2"], was_up);
+            set_health(&mut active, &["f2"], was_up);
             let mut latest = applied(&active, &TWO_REGIONS.replace("192.0.2.2", "192.0.2.9"));
-            agree(&mut latest, &["f2"], !was_up);
+            set_health(&mut latest, &["f2"], !was_up);
             assert_eq!(endpoint_state(&with_structure_of(&latest, &active).state, "f2"), expected);
             let latest = with_override(&latest, "f2", OverrideKind::Drain);
             let combined = with_structure_of(&latest, &active).state;
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn runtime_weight_lasts_until_the_new_declared_weight_is_served() {
+    fn runtime_weight_lasts_until_config_is_served() {
         let fra: RegionId = "fra".parse().unwrap();
         let set = SetWeight {
             region: fra.clone(),
@@ -280,7 +280,7 @@ mod tests {
             reason: "t".into(),
             dial: false,
         };
-        let active = state(TWO_REGIONS).tried(Command::SetWeight(set)).unwrap();
+        let active = state(TWO_REGIONS).dry_run(Command::SetWeight(set)).unwrap();
         let latest =
             applied(&active, &TWO_REGIONS.replace(r#"id = "fra","#, r#"id = "fra", weight = 7,"#));
         assert_eq!(latest.region_weight(&fra), 7);
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn drain_waits_only_in_pools_whose_replacement_region_is_pending() {
+    fn drain_deferred_only_where_replacement_is_pending() {
         let small = |more: &str| {
             let only = r#"{ id = "s1", region = "fra", address = "192.0.2.7" }"#;
             format!("{TWO_REGIONS}[[pools]]\nid = \"small\"\nendpoints = [{only}{more}]\n")

@@ -11,7 +11,7 @@ use gslb_state::State;
 use std::collections::{BTreeMap, HashMap};
 
 /// Maximum number of cells that [`Cells::largest`] keeps.
-const LARGEST: usize = 4_096;
+const LARGEST_CELLS_MAX: usize = 4_096;
 
 /// The demand of one or more nodes, by pool, policy and client class. It does not depend on health, weights or steering
 /// decisions.
@@ -35,8 +35,8 @@ impl Cells {
     pub fn new(tally: &Tally, state: &State) -> Self {
         let mut projector = Projector::new(state);
         let mut sums: HashMap<Group<'_>, HashMap<Ranks, f64>> = HashMap::new();
-        for (name, place, rate) in tally.lines() {
-            if let Some((group, ranks)) = projector.ranks(name, place) {
+        for (name, location, rate) in tally.lines() {
+            if let Some((group, ranks)) = projector.ranks(name, location) {
                 *sums.entry(group).or_default().entry(ranks).or_default() += rate;
             }
         }
@@ -48,20 +48,20 @@ impl Cells {
     }
 
     /// Returns synthetic demand of one query per second for each steered name, spread evenly over all countries.
-    pub fn alike(state: &State) -> Self {
+    pub fn uniform(state: &State) -> Self {
         let config = &state.config;
         let countries = geo::country::all();
         // Many pools have the same regions, so rank each region set only once.
         let mut ranked: HashMap<MapKey, Vec<Cell>> = HashMap::new();
         let (mut keys, mut groups) = (MapKeys::new(state), BTreeMap::new());
         for ((pool, policy), names) in names_by_group(config) {
-            let Some(of) = config.pools.get(pool) else { continue };
+            let Some(declared_pool) = config.pools.get(pool) else { continue };
             let rules = policy.and_then(|id| config.policies.get(id));
-            let (key, classifier) = keys.of(rules, of);
+            let (key, classifier) = keys.key_and_classifier(rules, declared_pool);
             let classes = ranked.entry(key).or_insert_with(|| {
                 let mut sums: HashMap<Ranks, f64> = HashMap::new();
-                for place in &countries {
-                    *sums.entry(classifier.ranks(place)).or_default() +=
+                for location in &countries {
+                    *sums.entry(classifier.ranks(location)).or_default() +=
                         1.0 / countries.len() as f64;
                 }
                 cells(sums)
@@ -76,12 +76,13 @@ impl Cells {
     pub fn largest(&self) -> Self {
         let mut largest = self.clone();
         let mut rates: Vec<f64> = self.groups.values().flatten().map(|(_, rate)| *rate).collect();
-        if rates.len() <= LARGEST {
+        if rates.len() <= LARGEST_CELLS_MAX {
             return largest;
         }
-        let (more, least, _) = rates.select_nth_unstable_by(LARGEST - 1, |a, b| b.total_cmp(a));
+        let (more, least, _) =
+            rates.select_nth_unstable_by(LARGEST_CELLS_MAX - 1, |a, b| b.total_cmp(a));
         // Cells that tie with the smallest retained rate fill the remaining room.
-        let mut room = LARGEST - more.iter().filter(|rate| **rate > *least).count();
+        let mut room = LARGEST_CELLS_MAX - more.iter().filter(|rate| **rate > *least).count();
         for cells in largest.groups.values_mut() {
             cells.retain(|(_, rate)| {
                 let is_last = *rate <= *least;
@@ -113,24 +114,25 @@ impl Cells {
     }
 
     /// Like `loads`, but separately for each of the `pools_max` busiest pools.
-    pub fn loads_by_pool(&self, state: &State, most: usize) -> BTreeMap<PoolId, Loads> {
+    pub fn loads_by_pool(&self, state: &State, pools_max: usize) -> BTreeMap<PoolId, Loads> {
         let mut queries: BTreeMap<&PoolId, f64> = BTreeMap::new();
         for ((pool, _), cells) in self.classes() {
             *queries.entry(pool).or_default() += cells.iter().map(|(_, rate)| rate).sum::<f64>();
         }
         let mut pools: Vec<(&PoolId, f64)> = queries.into_iter().collect();
         pools.sort_by(|a, b| b.1.total_cmp(&a.1));
-        pools.truncate(most);
+        pools.truncate(pools_max);
         let mut deciders = Deciders::new(state);
-        let of_pool = |(pool, _): (&PoolId, f64)| {
+        let pool_loads = |(pool, _): (&PoolId, f64)| {
             let mut loads = Loads::new();
-            let own = self.groups.range((pool.clone(), None)..).take_while(|(of, _)| of.0 == *pool);
+            let own =
+                self.groups.range((pool.clone(), None)..).take_while(|(key, _)| key.0 == *pool);
             for ((pool, policy), cells) in own {
                 add_loads(&mut deciders, (pool, policy.as_ref()), cells, &mut loads);
             }
             (pool.clone(), loads)
         };
-        pools.into_iter().map(of_pool).collect()
+        pools.into_iter().map(pool_loads).collect()
     }
 
     /// Returns how the demand moves between regions when `now` changes to `after`. Both states must have the same
@@ -139,14 +141,14 @@ impl Cells {
         let mut shift = Shift::default();
         let (mut now, mut after) = (Deciders::new(now), Deciders::new(after));
         for (group, cells) in self.classes() {
-            let (Some(before), Some(then)) = (now.get(group), after.get(group)) else {
+            let (Some(before), Some(later)) = (now.get(group), after.get(group)) else {
                 continue;
             };
-            let is_same = before.decides_like(then);
+            let is_same = before.has_same_inputs(later);
             for (ranks, rate) in cells {
-                let one = before.shares(ranks);
-                let other = if is_same { one.clone() } else { then.shares(ranks) };
-                shift.count(*rate, Some(&one), Some(&other));
+                let old_shares = before.shares(ranks);
+                let new_shares = if is_same { old_shares.clone() } else { later.shares(ranks) };
+                shift.count(*rate, Some(&old_shares), Some(&new_shares));
             }
         }
         shift
@@ -175,16 +177,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_asked_for_most_is_kept_whatever_comes_before_it() {
+    fn largest_keeps_busiest_cells_in_any_order() {
         let cell = |rate| (Ranks::new(), rate);
         let group = |id: &str| (id.parse().unwrap(), None);
         let groups = BTreeMap::from([
-            (group("a"), vec![cell(1.0); LARGEST + 10]),
+            (group("a"), vec![cell(1.0); LARGEST_CELLS_MAX + 10]),
             (group("b"), vec![cell(9.0), cell(0.5)]),
         ]);
         let largest = Cells { groups, ..Cells::default() }.largest();
         let kept = largest.groups.values().map(Vec::len).collect::<Vec<_>>();
-        assert_eq!(kept, [LARGEST - 1, 1]);
-        assert!((largest.queries() - (LARGEST as f64 + 8.0)).abs() < 1e-6);
+        assert_eq!(kept, [LARGEST_CELLS_MAX - 1, 1]);
+        assert!((largest.queries() - (LARGEST_CELLS_MAX as f64 + 8.0)).abs() < 1e-6);
     }
 }

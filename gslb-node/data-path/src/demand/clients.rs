@@ -2,8 +2,8 @@
 //! address.
 
 use super::cells::Cells;
-use super::decider::{Deciders, Given, share_of};
-use super::moved::usual;
+use super::decider::{AnswerContent, Deciders, share_of};
+use super::moved::baseline_state;
 use crate::compile::{Group, names_by_group};
 use gslb_model::{DnsName, EndpointId, Pool, RegionId, SteeredName};
 use gslb_state::{CheckResult, Checks, EndpointState, State};
@@ -53,14 +53,15 @@ impl ClientAnswers {
         checks: &Checks,
         servfail: &BTreeSet<DnsName>,
     ) -> Option<Self> {
-        let (usual, all) = (usual(state), cells.queries());
-        let refused = refused(state, servfail);
+        let (baseline, all) = (baseline_state(state), cells.queries());
+        let refused = fraction_in_zones(state, servfail);
         let mut found = Self::default();
-        let (mut deciders, mut usual_deciders) = (Deciders::new(state), Deciders::new(&usual));
+        let (mut deciders, mut baseline_deciders) =
+            (Deciders::new(state), Deciders::new(&baseline));
         for (group, classes) in cells.classes() {
             let Some(pool) = state.config.pools.get(group.0) else { continue };
             let refused = refused.get(&group).copied().unwrap_or_default();
-            if is_plain(state, pool, checks) {
+            if is_fully_healthy(state, pool, checks) {
                 let part = classes.iter().map(|(_, rate)| rate).sum::<f64>() / all;
                 let shares = &mut found.shares;
                 shares.unanswered += part * refused;
@@ -69,13 +70,14 @@ impl ClientAnswers {
                     part * (1.0 - refused);
                 continue;
             }
-            let (Some(now), Some(before)) = (deciders.get(group), usual_deciders.get(group)) else {
+            let (Some(now), Some(before)) = (deciders.get(group), baseline_deciders.get(group))
+            else {
                 continue;
             };
             for (ranks, queries) in classes {
                 found.shares.unanswered += queries / all * refused;
                 let part = queries / all * (1.0 - refused);
-                found.count(&now.given(ranks), checks, part);
+                found.count(&now.answer_content(ranks), checks, part);
                 let (now, before) = (now.shares(ranks), before.shares(ranks));
                 let lost =
                     before.iter().map(|(region, share)| (share - share_of(&now, region)).max(0.0));
@@ -85,12 +87,12 @@ impl ClientAnswers {
         (all > 0.0).then_some(found)
     }
 
-    fn count(&mut self, given: &Given<'_>, checks: &Checks, part: f64) {
+    fn count(&mut self, content: &AnswerContent<'_>, checks: &Checks, part: f64) {
         let shares = &mut self.shares;
-        match given {
-            Given::Nothing => shares.unanswered += part,
-            Given::Addresses => shares.fallback += part,
-            Given::Endpoints { pool, of, is_fallback } => {
+        match content {
+            AnswerContent::Nothing => shares.unanswered += part,
+            AnswerContent::Addresses => shares.fallback += part,
+            AnswerContent::Endpoints { pool, endpoints: of, is_fallback } => {
                 for (endpoint, share) in of {
                     let part = part * share;
                     let result = checks.result(pool, &endpoint.id);
@@ -110,7 +112,7 @@ impl ClientAnswers {
 }
 
 /// Returns, for each pool and policy, the fraction of its names that are in `zones`.
-fn refused<'a>(state: &'a State, zones: &BTreeSet<DnsName>) -> BTreeMap<Group<'a>, f64> {
+fn fraction_in_zones<'a>(state: &'a State, zones: &BTreeSet<DnsName>) -> BTreeMap<Group<'a>, f64> {
     if zones.is_empty() {
         return BTreeMap::new();
     }
@@ -124,7 +126,7 @@ fn refused<'a>(state: &'a State, zones: &BTreeSet<DnsName>) -> BTreeMap<Group<'a
 
 /// Returns whether a whole pool is served as declared and passes its checks. Its client classes then need not be
 /// evaluated individually.
-fn is_plain(state: &State, pool: &Pool, checks: &Checks) -> bool {
+fn is_fully_healthy(state: &State, pool: &Pool, checks: &Checks) -> bool {
     let is_good = |result| matches!(result, CheckResult::Passing | CheckResult::Unchecked);
     let mut endpoints = pool.endpoints.iter();
     let weights = &state.weights;
@@ -135,13 +137,16 @@ fn is_plain(state: &State, pool: &Pool, checks: &Checks) -> bool {
     endpoints.all(|endpoint| {
         state.endpoint_state(pool, endpoint).0 == EndpointState::Up
             && is_good(checks.result(pool, &endpoint.id))
-    }) && state.regions_in(pool).iter().all(|(region, of)| of.is_whole() && !is_set(region))
+    }) && state
+        .regions_in(pool)
+        .iter()
+        .all(|(region, summary)| summary.has_full_traffic() && !is_set(region))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{self, agree, with_override};
+    use crate::tests::{self, set_health, with_override};
     use gslb_state::OverrideKind;
 
     const TRAFFIC: &str = r#"
@@ -165,26 +170,27 @@ mod tests {
 
     fn state(up: [bool; 2]) -> State {
         let mut state = tests::state(TRAFFIC);
-        ["f1", "i1"].iter().zip(up).for_each(|(id, up)| agree(&mut state, &[id], up));
+        ["f1", "i1"].iter().zip(up).for_each(|(id, up)| set_health(&mut state, &[id], up));
         state
     }
 
-    fn found(state: &State, servfail: &[&str]) -> ClientAnswers {
+    fn summary(state: &State, servfail: &[&str]) -> ClientAnswers {
         let zones = servfail.iter().map(|zone| zone.parse().unwrap()).collect();
-        ClientAnswers::new(&Cells::alike(state), state, &Checks::agreed(state), &zones).unwrap()
+        ClientAnswers::new(&Cells::uniform(state), state, &Checks::from_state(state), &zones)
+            .unwrap()
     }
 
     #[test]
-    fn clients_are_counted_by_what_they_get() {
+    fn clients_are_counted_by_answer_kind() {
         let near = |share: f64, wanted: f64| (share - wanted).abs() < 1e-9;
-        let well = found(&state([true, true]), &[]).shares;
-        assert!(near(well.healthy, 1.0) && near(well.away, 0.0), "{well:?}");
-        let moved = found(&state([false, true]), &[]).shares;
+        let healthy = summary(&state([true, true]), &[]).shares;
+        assert!(near(healthy.healthy, 1.0) && near(healthy.away, 0.0), "{healthy:?}");
+        let moved = summary(&state([false, true]), &[]).shares;
         assert!(near(moved.healthy, 1.0) && near(moved.away, 1.0), "{moved:?}");
-        let half = found(&state([true, true]), &["b.example"]).shares;
+        let half = summary(&state([true, true]), &["b.example"]).shares;
         assert!(near(half.healthy, 0.5) && near(half.unanswered, 0.5), "{half:?}");
         let forced = with_override(&state([false, true]), "fra", OverrideKind::ForceUp);
-        let forced = found(&forced, &[]);
+        let forced = summary(&forced, &[]);
         assert!(near(forced.shares.failing, 1.0), "{forced:?}");
         assert_eq!(forced.failing, BTreeSet::from(["f1".parse().unwrap()]));
     }

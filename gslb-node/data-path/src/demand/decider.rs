@@ -18,7 +18,7 @@ pub(super) fn share_of(shares: &Shares, region: &RegionId) -> f64 {
     shares.iter().find(|(id, _)| id == region).map_or(0.0, |(_, share)| *share)
 }
 
-pub(super) enum Given<'d> {
+pub(super) enum AnswerContent<'d> {
     /// The answer has no address.
     Nothing,
     /// The answer has the policy's fallback addresses for a total outage.
@@ -26,7 +26,7 @@ pub(super) enum Given<'d> {
     Endpoints {
         pool: &'d Pool,
         /// The endpoints and their shares, which add up to 1.
-        of: Vec<(&'d Endpoint, f64)>,
+        endpoints: Vec<(&'d Endpoint, f64)>,
         /// Whether the pool is the fallback pool for a total outage.
         is_fallback: bool,
     },
@@ -73,7 +73,7 @@ enum Decision {
 impl Decider {
     /// Creates the decider for a pool and policy, or returns `None` if the pool does not exist.
     pub(super) fn new(state: &State, group: Group<'_>) -> Option<Self> {
-        let answer_source = AnswerSource::of(state, group)?;
+        let answer_source = AnswerSource::for_group(state, group)?;
         let (policy, pool) = (answer_source.policy.as_ref(), &answer_source.view.pool);
         let classifier = Classifier::new(state, policy, pool);
         let outcome = match answer_source.outcome() {
@@ -96,13 +96,13 @@ impl Decider {
     }
 
     /// Returns whether both deciders derive their answers from the same inputs.
-    pub(super) fn decides_like(&self, other: &Self) -> bool {
+    pub(super) fn has_same_inputs(&self, other: &Self) -> bool {
         self.answer_source == other.answer_source
     }
 
     /// Returns whether both deciders choose the same regions for every class, regardless of the endpoints in those
     /// regions.
-    fn chooses_like(&self, other: &Self) -> bool {
+    fn chooses_same_regions(&self, other: &Self) -> bool {
         let (PoolOutcome::Regions(a), PoolOutcome::Regions(b)) = (&self.outcome, &other.outcome)
         else {
             return false;
@@ -113,43 +113,43 @@ impl Decider {
     }
 
     /// Ranks the regions for clients at a location.
-    pub(super) fn ranks(&self, place: &Place) -> Ranks {
-        self.classifier.ranks(place)
+    pub(super) fn ranks(&self, location: &Place) -> Ranks {
+        self.classifier.ranks(location)
     }
 
     /// Returns the content of the answers to clients with these ranks.
-    pub(super) fn given(&mut self, ranks: &Ranks) -> Given<'_> {
+    pub(super) fn answer_content(&mut self, ranks: &Ranks) -> AnswerContent<'_> {
         let decision = self.decision(ranks);
         let (pool, parts, aaaa_parts) = match (&self.outcome, &*decision) {
             (PoolOutcome::Regions(pool), Decision::Regions { parts, aaaa_parts, .. }) => {
                 (pool, parts, aaaa_parts)
             }
-            (_, Decision::Addresses) => return Given::Addresses,
-            _ => return Given::Nothing,
+            (_, Decision::Addresses) => return AnswerContent::Addresses,
+            _ => return AnswerContent::Nothing,
         };
-        let mut of = Vec::new();
+        let mut endpoints = Vec::new();
         for kind in &pool.kinds {
             let parts = aaaa_parts.as_ref().filter(|_| *kind == Kind::V6).unwrap_or(parts);
             let whole = parts.iter().map(|part| part.part).sum::<u64>().max(1) as f64;
             for part in parts {
                 // Split the share evenly, because a dual-stack client queries all address families.
                 let share = part.part as f64 / whole / pool.kinds.len() as f64;
-                for (region, of_region) in shares(slice::from_ref(part)) {
-                    let given = pool.view.given(region, part.choice.basis, *kind);
+                for (region, region_share) in shares(slice::from_ref(part)) {
+                    let served = pool.view.served_endpoints(region, part.choice.basis, *kind);
                     let weights: u32 =
-                        given.iter().map(|endpoint| u32::from(endpoint.weight)).sum();
-                    let count = given.len() as f64;
-                    of.extend(given.into_iter().map(|endpoint| {
-                        let own = match weights {
+                        served.iter().map(|endpoint| u32::from(endpoint.weight)).sum();
+                    let count = served.len() as f64;
+                    endpoints.extend(served.into_iter().map(|endpoint| {
+                        let endpoint_share = match weights {
                             0 => 1.0 / count,
                             all => f64::from(endpoint.weight) / f64::from(all),
                         };
-                        (endpoint, share * of_region * own)
+                        (endpoint, share * region_share * endpoint_share)
                     }));
                 }
             }
         }
-        Given::Endpoints { pool: &pool.view.pool, of, is_fallback: pool.is_fallback }
+        AnswerContent::Endpoints { pool: &pool.view.pool, endpoints, is_fallback: pool.is_fallback }
     }
 
     /// Returns the shares of the regions in the answers to clients with these ranks.
@@ -188,7 +188,7 @@ impl PoolRegions {
             Some(_) => return Decision::Nothing,
             None => {}
         }
-        let aaaa_parts = (!decider.is_alike()).then(|| decider.parts(ranks, Kind::V6));
+        let aaaa_parts = (!decider.is_family_independent()).then(|| decider.parts(ranks, Kind::V6));
         let mut all = shares(&parts);
         if let Some(aaaa_parts) = &aaaa_parts {
             // Count each family as half, because most clients are dual-stack and query both.
@@ -205,7 +205,7 @@ impl PoolRegions {
 }
 
 /// Number of deciders that keep their decisions for reuse by later pools. It bounds memory use.
-const RECENT: usize = 8;
+const RECENT_MAX: usize = 8;
 
 /// The deciders of one state. A pool reuses the decisions of a recent pool with the same regions, health and policy.
 pub(super) struct Deciders<'s> {
@@ -222,11 +222,11 @@ impl<'s> Deciders<'s> {
     /// Returns the decider for a pool and policy, or `None` if the pool does not exist.
     pub(super) fn get(&mut self, group: Group<'_>) -> Option<&mut Decider> {
         let mut decider = Decider::new(self.state, group)?;
-        let alike = self.recent.iter().position(|recent| recent.chooses_like(&decider));
+        let alike = self.recent.iter().position(|recent| recent.chooses_same_regions(&decider));
         if let Some(alike) = alike.and_then(|at| self.recent.remove(at)) {
             decider.known = alike.known;
         }
-        self.recent.truncate(RECENT - 1);
+        self.recent.truncate(RECENT_MAX - 1);
         self.recent.push_front(decider);
         self.recent.front_mut()
     }
@@ -239,7 +239,7 @@ mod tests {
     use gslb_state::OverrideKind;
 
     #[test]
-    fn pools_share_decisions_only_while_their_regions_are_in_the_same_state() {
+    fn pools_share_decisions_only_with_equal_health() {
         let pool = |n: usize| {
             format!(
                 r#"{{ id = "p{n}", endpoints = [{{ id = "f{n}", region = "fra", address = "192.0.2.1{n}" }},
@@ -258,9 +258,12 @@ mod tests {
         {
             let decider = deciders.get((&pool.parse().unwrap(), None)).unwrap();
             assert_eq!(decider.known.len(), inherited, "{pool}");
-            let Given::Endpoints { of, .. } = decider.given(&ranks) else { panic!("{pool}") };
-            let given: Vec<&str> = of.iter().map(|(endpoint, _)| endpoint.id.as_str()).collect();
-            assert_eq!(given.join(" "), endpoints);
+            let AnswerContent::Endpoints { endpoints: of, .. } = decider.answer_content(&ranks)
+            else {
+                panic!("{pool}")
+            };
+            let ids: Vec<&str> = of.iter().map(|(endpoint, _)| endpoint.id.as_str()).collect();
+            assert_eq!(ids.join(" "), endpoints);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Computes the flows of queries from client countries to regions.
 
 use super::decider::share_of;
-use super::moved::usual;
+use super::moved::baseline_state;
 use super::projector::Projector;
 use super::tally::Tally;
 use gslb_api::TrafficFlow;
@@ -20,21 +20,22 @@ pub struct Flows {
 
 /// Returns the flows from countries to regions that result from the measured demand.
 pub fn flows(tally: &Tally, state: &State) -> Flows {
-    let usual = usual(state);
-    let (mut now, mut before) = (Projector::new(state), Projector::new(&usual));
+    let baseline = baseline_state(state);
+    let (mut now, mut before) = (Projector::new(state), Projector::new(&baseline));
     let (mut all, mut sums) = (0.0, BTreeMap::<(String, RegionId), (f64, f64)>::new());
     let mut by_name = BTreeMap::<u64, f64>::new();
-    for (name, place, rate) in tally.lines() {
-        let Some(shares) = now.shares(name, place) else { continue };
+    for (name, location, rate) in tally.lines() {
+        let Some(shares) = now.shares(name, location) else { continue };
         all += rate;
         *by_name.entry(name).or_default() += rate;
-        let own = before.shares(name, place);
+        let baseline_shares = before.shares(name, location);
         for (region, share) in shares.iter().filter(|(_, share)| *share > 0.0) {
-            let own = own.as_ref().map_or(0.0, |own| share_of(own, region));
-            let country = place.country.map_or_else(|| "--".to_owned(), |c| c.to_string());
+            let baseline_share =
+                baseline_shares.as_ref().map_or(0.0, |shares| share_of(shares, region));
+            let country = location.country.map_or_else(|| "--".to_owned(), |c| c.to_string());
             let (queries, away) = sums.entry((country, region.clone())).or_default();
             *queries += rate * share;
-            *away += rate * (share - own).max(0.0);
+            *away += rate * (share - baseline_share).max(0.0);
         }
     }
     let flow =

@@ -9,16 +9,17 @@ use std::collections::BTreeMap;
 
 /// Forecasts how the measured demand moves when the state changes from `now` to `after`.
 pub fn forecast(tally: &Tally, now: &State, after: &State) -> Forecast {
-    let (mut before, mut then) = (Projector::new(now), Projector::new(after));
+    let (mut before, mut later) = (Projector::new(now), Projector::new(after));
     let (mut shift, mut moved) = (Shift::default(), BTreeMap::new());
-    for (name, place, rate) in tally.lines() {
-        let (one, other) = (before.shares(name, place), then.shares(name, place));
-        if one.is_none() && other.is_none() {
+    for (name, location, rate) in tally.lines() {
+        let (old_shares, new_shares) =
+            (before.shares(name, location), later.shares(name, location));
+        if old_shares.is_none() && new_shares.is_none() {
             continue;
         }
-        let elsewhere = shift.count(rate, one.as_ref(), other.as_ref());
+        let elsewhere = shift.count(rate, old_shares.as_ref(), new_shares.as_ref());
         if elsewhere > 0.0 {
-            let country = place.country.map_or_else(|| "--".to_owned(), |c| c.to_string());
+            let country = location.country.map_or_else(|| "--".to_owned(), |c| c.to_string());
             *moved.entry(country).or_default() += elsewhere;
         }
     }
@@ -37,7 +38,7 @@ mod tests {
     use super::*;
     use crate::compile::{Compiler, Steered};
     use crate::demand::{Flows, Sample};
-    use crate::tests::{TWO_REGIONS, asked, explained, state, with_override};
+    use crate::tests::{TWO_REGIONS, explained, sampled_a_query, state, with_override};
     use geo::PlaceTable;
     use gslb_model::{DnsName, RegionId};
     use gslb_state::command::SetWeight;
@@ -46,20 +47,20 @@ mod tests {
 
     fn world() -> (State, Arc<PlaceTable>) {
         let state = state(TWO_REGIONS);
-        let places = Compiler::new(1).places(&state, &Arc::new(PlaceTable::empty())).unwrap();
-        (state, places)
+        let geoip = Compiler::new(1).patched_geoip(&state, &Arc::new(PlaceTable::empty())).unwrap();
+        (state, geoip)
     }
 
-    fn tally(places: &PlaceTable, seen: &[(&str, &str, usize)]) -> Tally {
+    fn tally(geoip: &PlaceTable, seen: &[(&str, &str, usize)]) -> Tally {
         let mut sample = Sample::default();
         let mut all = Vec::new();
         for (name, client, times) in seen {
             let name: DnsName = name.parse().unwrap();
-            let sampled = asked(Steered::key_of(name.wire()), client);
+            let sampled = sampled_a_query(Steered::key_of(name.wire()), client);
             all.extend(std::iter::repeat_n(sampled, *times));
         }
         sample.add(1, all.len() as u64 * 10, &all);
-        Tally::new(&sample, places)
+        Tally::new(&sample, geoip)
     }
 
     fn load(forecast: &Forecast, region: &str) -> (f64, f64) {
@@ -69,34 +70,34 @@ mod tests {
     }
 
     #[test]
-    fn a_drain_moves_those_who_were_led_there_and_nobody_else() {
-        let (now, places) = world();
+    fn drain_moves_only_clients_of_drained_region() {
+        let (now, geoip) = world();
         let seen = [
             ("near.g.example", "10.1.0.1", 3),
             ("near.g.example", "10.2.0.1", 2),
             ("*.any.g.example", "10.9.0.1", 4),
             ("gone.g.example", "10.1.0.1", 7),
         ];
-        let mut tally = tally(&places, &seen);
-        let then = with_override(&now, "fra", OverrideKind::Drain);
-        let told = forecast(&tally, &now, &then);
+        let mut tally = tally(&geoip, &seen);
+        let drained = with_override(&now, "fra", OverrideKind::Drain);
+        let result = forecast(&tally, &now, &drained);
         // fra gets 30 queries from Germany and half of the 40 that are spread by weight. The name that is not steered
         // is ignored.
-        assert_eq!((told.queries.round(), told.samples), (90.0, 16));
-        assert_eq!((load(&told, "fra"), load(&told, "iad")), ((50.0, 0.0), (40.0, 90.0)));
-        let moved: Vec<_> = told.moved.iter().map(|(c, q)| (c.as_str(), q.round())).collect();
+        assert_eq!((result.queries.round(), result.samples), (90.0, 16));
+        assert_eq!((load(&result, "fra"), load(&result, "iad")), ((50.0, 0.0), (40.0, 90.0)));
+        let moved: Vec<_> = result.moved.iter().map(|(c, q)| (c.as_str(), q.round())).collect();
         assert_eq!(moved, [("--", 20.0), ("DE", 30.0)]);
         tally.add(tally.clone());
-        let both = forecast(&tally, &now, &then);
+        let both = forecast(&tally, &now, &drained);
         assert_eq!((both.queries, load(&both, "iad").1), (180.0, 180.0));
     }
 
     #[test]
-    fn flows_tell_who_is_away_from_the_usual_region() {
-        let (now, places) = world();
+    fn flows_report_clients_away_from_usual_region() {
+        let (now, geoip) = world();
         let seen = [("near.g.example", "10.1.0.1", 3), ("near.g.example", "10.2.0.1", 1)];
-        let tally = tally(&places, &seen);
-        let told = |state: &State| -> Vec<(String, String, f64, f64)> {
+        let tally = tally(&geoip, &seen);
+        let flows_in = |state: &State| -> Vec<(String, String, f64, f64)> {
             let Flows { queries, busiest_name, flows } = crate::demand::flows(&tally, state);
             assert_eq!(queries.round(), 40.0);
             assert_eq!(busiest_name.as_deref(), Some("near.g.example."));
@@ -108,25 +109,28 @@ mod tests {
         let flow = |country: &str, region: &str, queries, away| {
             (country.to_owned(), region.to_owned(), queries, away)
         };
-        assert_eq!(told(&now), [flow("DE", "fra", 30.0, 0.0), flow("US", "iad", 10.0, 0.0)]);
+        assert_eq!(flows_in(&now), [flow("DE", "fra", 30.0, 0.0), flow("US", "iad", 10.0, 0.0)]);
         let drained = with_override(&now, "fra", OverrideKind::Drain);
-        assert_eq!(told(&drained), [flow("DE", "iad", 30.0, 30.0), flow("US", "iad", 10.0, 0.0)]);
+        assert_eq!(
+            flows_in(&drained),
+            [flow("DE", "iad", 30.0, 30.0), flow("US", "iad", 10.0, 0.0)]
+        );
     }
 
     #[test]
-    fn a_drill_that_ramps_takes_its_part() {
-        let (now, places) = world();
-        let tally = tally(&places, &[("near.g.example", "10.1.0.1", 10)]);
+    fn ramping_drill_moves_its_share() {
+        let (now, geoip) = world();
+        let tally = tally(&geoip, &[("near.g.example", "10.1.0.1", 10)]);
         let mut half = now.clone();
-        let drill = Drill::seen(1, "fra".parse().unwrap(), None, 300);
+        let drill = Drill::minimal(1, "fra".parse().unwrap(), None, 300);
         Arc::make_mut(&mut half.drills).running.insert(1, drill);
-        let told = forecast(&tally, &now, &half);
-        assert_eq!((load(&told, "fra"), load(&told, "iad")), ((100.0, 30.0), (0.0, 70.0)));
+        let result = forecast(&tally, &now, &half);
+        assert_eq!((load(&result, "fra"), load(&result, "iad")), ((100.0, 30.0), (0.0, 70.0)));
     }
 
     #[test]
-    fn shares_are_those_that_explain_tells() {
-        let (state, places) = world();
+    fn forecast_shares_match_explain() {
+        let (state, geoip) = world();
         let weight = SetWeight {
             region: "fra".parse().unwrap(),
             pool: None,
@@ -134,15 +138,15 @@ mod tests {
             reason: String::new(),
             dial: false,
         };
-        let after = state.tried(Command::SetWeight(weight)).unwrap();
+        let after = state.dry_run(Command::SetWeight(weight)).unwrap();
         for name in ["near.g.example", "*.any.g.example"] {
             for client in ["10.1.0.1", "10.2.0.1", "10.9.0.1", "2001:db8::1"] {
-                let both = forecast(&tally(&places, &[(name, client, 1)]), &state, &after);
-                for (state, told) in [(&state, 0), (&after, 1)] {
-                    let explained = explained(state, &places, name, client);
+                let both = forecast(&tally(&geoip, &[(name, client, 1)]), &state, &after);
+                for (state, index) in [(&state, 0), (&after, 1)] {
+                    let explained = explained(state, &geoip, name, client);
                     for region in explained.unwrap().regions {
                         let (now, then) = load(&both, region.id.as_str());
-                        let share = [now, then][told] / 10.0;
+                        let share = [now, then][index] / 10.0;
                         assert!((share - region.share).abs() < 0.001, "{name} {client}: {share}");
                     }
                 }

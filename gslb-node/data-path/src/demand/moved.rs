@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Smallest change in a region's share of a client's answers that counts as a move.
-const NOTICED: f64 = 0.01;
+const SHARE_CHANGE_MIN: f64 = 0.01;
 /// Maximum number of geo rules per region for which a sample client location is checked.
-const PLACES: usize = 8;
+const RULE_LOCATIONS_MAX: usize = 8;
 
 /// The clients of one region that are being steered to other regions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub struct Moved<'s> {
 }
 
 /// Returns the baseline of a state: everything is up, nothing is taken out of service, and the declared weights apply.
-pub(super) fn usual(state: &State) -> State {
+pub(super) fn baseline_state(state: &State) -> State {
     State {
         health: Arc::default(),
         overrides: Arc::default(),
@@ -40,51 +40,51 @@ pub(super) fn usual(state: &State) -> State {
 /// Returns the clients that are steered away, grouped by the region that they would get with everything up and in
 /// service. A runtime weight takes a region out of service only if it is 0. Any other runtime weight is a dial.
 pub fn moved(state: &State) -> Vec<Moved<'_>> {
-    let usual = usual(state);
+    let baseline = baseline_state(state);
     let mut found: BTreeMap<&RegionId, (Vec<&DnsName>, BTreeMap<RegionId, f64>)> = BTreeMap::new();
     for (group, names) in names_by_group(&state.config) {
         let Some(pool) = state.config.pools.get(group.0) else { continue };
-        let short = short_regions(state, pool);
+        let short = reduced_regions(state, pool);
         if short.is_empty() {
             continue;
         }
-        let deciders = [&usual, state].map(|state| Decider::new(state, group));
-        let [Some(mut usual), Some(mut now)] = deciders else { continue };
+        let deciders = [&baseline, state].map(|state| Decider::new(state, group));
+        let [Some(mut baseline), Some(mut now)] = deciders else { continue };
         let policy = group.1.and_then(|id| state.config.policies.get(id)).map(AsRef::as_ref);
         for region in short {
-            let lost = clients_of(state, policy, region).find_map(|place| {
-                let ranks = now.ranks(&place);
-                let (before, after) = (usual.shares(&ranks), now.shares(&ranks));
-                (share_of(&before, region) - share_of(&after, region) > NOTICED)
+            let lost = sample_locations(state, policy, region).find_map(|location| {
+                let ranks = now.ranks(&location);
+                let (before, after) = (baseline.shares(&ranks), now.shares(&ranks));
+                (share_of(&before, region) - share_of(&after, region) > SHARE_CHANGE_MIN)
                     .then_some((before, after))
             });
             let Some((before, after)) = lost else { continue };
-            let (of, instead) = found.entry(region).or_default();
-            of.extend(names.iter().map(|name| &name.name));
+            let (affected_names, instead) = found.entry(region).or_default();
+            affected_names.extend(names.iter().map(|name| &name.name));
             for (other, part) in after.iter() {
                 let more = part - share_of(&before, other);
-                if more > NOTICED {
+                if more > SHARE_CHANGE_MIN {
                     *instead.entry(other.clone()).or_default() += more * names.len() as f64;
                 }
             }
         }
     }
-    let told = found.into_iter().map(|(region, (names, instead))| {
+    let moved = found.into_iter().map(|(region, (names, instead))| {
         let mut instead: Vec<(RegionId, f64)> = instead.into_iter().collect();
         instead.sort_by(|a, b| b.1.total_cmp(&a.1));
         Moved { region, names, instead: instead.into_iter().map(|(region, _)| region).collect() }
     });
-    told.collect()
+    moved.collect()
 }
 
 /// Returns the regions of a pool that are out of service or keep only part of their traffic.
-fn short_regions<'s>(state: &State, pool: &'s Pool) -> Vec<&'s RegionId> {
+fn reduced_regions<'s>(state: &State, pool: &'s Pool) -> Vec<&'s RegionId> {
     let declared = |region: &RegionId| {
         let own = || state.config.regions.get(region).map_or(0, |region| region.weight);
         pool.weights.get(region).copied().unwrap_or_else(own)
     };
-    let is_short = |(region, of): &(&RegionId, RegionInPool)| {
-        !of.is_whole() || (of.weight == 0 && declared(region) > 0)
+    let is_short = |(region, summary): &(&RegionId, RegionInPool)| {
+        !summary.has_full_traffic() || (summary.weight == 0 && declared(region) > 0)
     };
     let regions = state.regions_in(pool).into_iter();
     regions.filter(is_short).map(|(region, _)| region).collect()
@@ -92,7 +92,7 @@ fn short_regions<'s>(state: &State, pool: &'s Pool) -> Vec<&'s RegionId> {
 
 /// Returns sample client locations that may be steered to a region: one for each geo rule that names the region, widest
 /// first, then the region's own location.
-fn clients_of<'s>(
+fn sample_locations<'s>(
     state: &State,
     policy: Option<&'s Policy>,
     region: &'s RegionId,
@@ -107,8 +107,10 @@ fn clients_of<'s>(
     let mut naming: Vec<&GeoRule> = rules.filter(|rule| rule.regions.contains(region)).collect();
     naming.sort_by_key(|rule| rule.places.narrowness());
     let own = here.clone();
-    let within =
-        naming.into_iter().take(PLACES).map(move |rule| inside(&rule.places, here.clone()));
+    let within = naming
+        .into_iter()
+        .take(RULE_LOCATIONS_MAX)
+        .map(move |rule| inside(&rule.places, here.clone()));
     within.chain([own])
 }
 

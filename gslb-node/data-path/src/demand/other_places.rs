@@ -12,12 +12,13 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 /// Compares steering under the GeoIP databases `now` and `new`. Both must have the operator's prefixes applied.
-pub fn place_diff(state: &State, sample: &Sample, now: &PlaceTable, new: &PlaceTable) -> PlaceDiff {
+pub fn geoip_diff(state: &State, sample: &Sample, now: &PlaceTable, new: &PlaceTable) -> PlaceDiff {
     let (mut projector, mut shift) = (Projector::new(state), Shift::default());
     let (mut moved, mut moves) = (BTreeMap::new(), BTreeMap::new());
     for (query, rate) in sample.rates() {
-        let places = [now, new].map(|table| table.place_of(query.client.address()).0);
-        let [Some(before), Some(after)] = places.map(|place| projector.shares(query.name, place))
+        let locations = [now, new].map(|table| table.place_of(query.client.address()).0);
+        let [Some(before), Some(after)] =
+            locations.map(|location| projector.shares(query.name, location))
         else {
             continue;
         };
@@ -25,15 +26,15 @@ pub fn place_diff(state: &State, sample: &Sample, now: &PlaceTable, new: &PlaceT
         if elsewhere == 0.0 {
             continue;
         }
-        let [place, _] = places;
-        *moved.entry(code(place.country)).or_default() += elsewhere;
+        let [location, _] = locations;
+        *moved.entry(code(location.country)).or_default() += elsewhere;
         // Attribute each region's loss to the regions that gain, in proportion to their gains.
         for (from, had) in before.iter() {
             for (to, has) in after.iter() {
                 let (lost, gained) = (had - share_of(&after, from), has - share_of(&before, to));
                 if lost > 1e-9 && gained > 1e-9 {
-                    let way = moves.entry((from.clone(), to.clone())).or_insert(0.0);
-                    *way += rate * lost * (rate * gained / elsewhere);
+                    let flow = moves.entry((from.clone(), to.clone())).or_insert(0.0);
+                    *flow += rate * lost * (rate * gained / elsewhere);
                 }
             }
         }
@@ -41,7 +42,7 @@ pub fn place_diff(state: &State, sample: &Sample, now: &PlaceTable, new: &PlaceT
     let forecast = Forecast {
         covers_s: sample.covers_s(),
         samples: sample.len() as u64,
-        seen: sample.seen(),
+        seen: sample.represented_queries(),
         queries: shift.queries,
         regions: shift.regions,
         moved,
@@ -77,7 +78,7 @@ fn countries(now: &PlaceTable, new: &PlaceTable) -> (u64, Vec<CountryMove>) {
         example,
     };
     let mut moves: Vec<CountryMove> = moves.into_iter().map(line).collect();
-    moves.sort_by_key(|of| Reverse(of.addresses));
+    moves.sort_by_key(|country_move| Reverse(country_move.addresses));
     (known, moves)
 }
 
@@ -89,11 +90,11 @@ fn code(country: Option<Country>) -> String {
 mod tests {
     use super::*;
     use crate::compile::Steered;
-    use crate::tests::{TWO_REGIONS, asked, name, state};
+    use crate::tests::{TWO_REGIONS, name, sampled_a_query, state};
     use geo::PlacePatch;
 
     #[test]
-    fn clients_that_other_data_places_elsewhere_move_by_their_policy() {
+    fn relocated_clients_move_by_policy() {
         let table = |rows: &[(&str, &str)]| {
             let patch = |(prefix, country): &(&str, &str)| {
                 let patch = PlacePatch { country: country.parse().ok(), ..PlacePatch::default() };
@@ -106,13 +107,17 @@ mod tests {
             table(&[("198.18.0.0/16", "DE"), ("198.18.4.0/23", "US"), ("192.0.2.0/24", "FR")]);
         let (rule, mut sample) = (Steered::key_of(&name("rule.g.example")), Sample::default());
         let clients = ["198.18.1.1", "198.18.5.1", "198.18.6.1", "192.0.2.1"];
-        sample.add(1, 40, &clients.map(|client| asked(rule, client)));
-        let diff = place_diff(&state(TWO_REGIONS), &sample, &now, &new);
+        sample.add(1, 40, &clients.map(|client| sampled_a_query(rule, client)));
+        let diff = geoip_diff(&state(TWO_REGIONS), &sample, &now, &new);
         let (from, to) = ("iad".parse().unwrap(), "fra".parse().unwrap());
         assert_eq!(diff.moves, [RegionMove { from, to, queries: 10.0 }]);
         assert_eq!((diff.forecast.queries, diff.forecast.moved["DE"]), (40.0, 10.0));
-        let line =
-            |of: &CountryMove| format!("{} {} {} {}", of.from, of.to, of.addresses, of.example);
+        let line = |country_move: &CountryMove| {
+            format!(
+                "{} {} {} {}",
+                country_move.from, country_move.to, country_move.addresses, country_move.example
+            )
+        };
         let lines: Vec<String> = diff.countries.iter().map(line).collect();
         assert_eq!(lines, ["DE US 512 198.18.4.0/23", "-- FR 256 192.0.2.0/24"]);
         assert_eq!(diff.addresses, 65_536 + 256);

@@ -28,17 +28,17 @@ impl<'s> Projector<'s> {
     }
 
     /// Returns the region shares in the answers to a client at a location, or `None` if the name is not steered.
-    pub fn shares(&mut self, name: u64, place: &Place) -> Option<Shares> {
+    pub fn shares(&mut self, name: u64, location: &Place) -> Option<Shares> {
         let (_, decider) = self.decider(name)?;
-        let ranks = decider.ranks(place);
+        let ranks = decider.ranks(location);
         Some(decider.shares(&ranks))
     }
 
     /// Returns the pool, policy and region ranks that determine the answers to a client at a location, or `None` if the
     /// name is not steered.
-    pub(super) fn ranks(&mut self, name: u64, place: &Place) -> Option<(Group<'s>, Ranks)> {
+    pub(super) fn ranks(&mut self, name: u64, location: &Place) -> Option<(Group<'s>, Ranks)> {
         let (group, decider) = self.decider(name)?;
-        Some((group, decider.ranks(place)))
+        Some((group, decider.ranks(location)))
     }
 
     fn decider(&mut self, name: u64) -> Option<(Group<'s>, &mut Decider)> {

@@ -60,7 +60,7 @@ impl Sample {
     }
 
     /// Returns the total number of queries that the sample represents.
-    pub fn seen(&self) -> u64 {
+    pub fn represented_queries(&self) -> u64 {
         self.entries.iter().map(|entry| f64::from(entry.queries)).sum::<f64>().round() as u64
     }
 
@@ -76,10 +76,10 @@ impl Sample {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::asked;
+    use crate::tests::sampled_a_query;
 
-    fn seen(name: u64, count: usize) -> Vec<SampledQuery> {
-        vec![asked(name, "192.0.2.1"); count]
+    fn samples(name: u64, count: usize) -> Vec<SampledQuery> {
+        vec![sampled_a_query(name, "192.0.2.1"); count]
     }
 
     fn rate(sample: &Sample, name: u64) -> f64 {
@@ -87,12 +87,12 @@ mod tests {
     }
 
     #[test]
-    fn each_sample_stands_for_its_part_of_the_queries() {
+    fn samples_represent_their_share_of_queries() {
         let mut sample = Sample::default();
         assert_eq!((sample.covers_s(), sample.is_empty()), (0, true));
-        sample.add(100, 1_000, &[seen(1, 3), seen(2, 1)].concat());
+        sample.add(100, 1_000, &[samples(1, 3), samples(2, 1)].concat());
         assert!((rate(&sample, 1) - 750.0).abs() < 1e-3 && (rate(&sample, 2) - 250.0).abs() < 1e-3);
-        assert_eq!(sample.seen(), 1_000);
+        assert_eq!(sample.represented_queries(), 1_000);
         // A second without queries still counts, which halves the rate.
         sample.add(101, 0, &[]);
         assert_eq!(sample.covers_s(), 2);
@@ -100,21 +100,21 @@ mod tests {
     }
 
     #[test]
-    fn what_is_older_than_the_window_is_forgotten() {
+    fn old_samples_expire() {
         let mut sample = Sample::default();
-        sample.add(100, 50, &seen(1, 5));
+        sample.add(100, 50, &samples(1, 5));
         for second in 101..=100 + WINDOW_S {
-            sample.add(second, 10, &seen(2, 1));
+            sample.add(second, 10, &samples(2, 1));
         }
         assert_eq!((sample.covers_s(), rate(&sample, 1)), (WINDOW_S, 0.0));
         assert!((rate(&sample, 2) - 10.0).abs() < 1e-2);
     }
 
     #[test]
-    fn a_full_sample_covers_less_time_and_tells_the_same_rate() {
+    fn full_sample_shortens_window_and_keeps_rate() {
         let mut sample = Sample::default();
         for second in 1..=100 {
-            sample.add(second, 5_000, &seen(1, 1_000));
+            sample.add(second, 5_000, &samples(1, 1_000));
         }
         assert!(sample.len() <= SAMPLE_MAX && sample.len() > SAMPLE_MAX - 1_000);
         assert_eq!(sample.covers_s(), 65);

@@ -13,7 +13,7 @@ const V6_MARK: u64 = 1 << 63;
 pub struct ClientPrefix(pub(crate) u64);
 
 impl ClientPrefix {
-    pub fn of(address: IpAddr) -> Self {
+    pub fn from_address(address: IpAddr) -> Self {
         match address {
             IpAddr::V4(v4) => Self(u64::from(v4.to_bits() >> (32 - V4_BITS))),
             // The IPv6 flag does not overlap the 56 prefix bits.
@@ -48,8 +48,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_prefix_keeps_the_first_24_or_56_bits_and_its_family() {
-        for (address, kept) in [
+    fn prefix_keeps_family_and_leading_bits() {
+        for (address, expected) in [
             ("203.0.113.77", "203.0.113.0"),
             ("0.0.0.1", "0.0.0.0"),
             ("255.255.255.255", "255.255.255.0"),
@@ -57,8 +57,8 @@ mod tests {
             ("::1", "::"),
             ("ffff:ffff:ffff:ffff:ffff::", "ffff:ffff:ffff:ff00::"),
         ] {
-            let prefix = ClientPrefix::of(address.parse().unwrap());
-            assert_eq!(prefix.address().to_string(), kept);
+            let prefix = ClientPrefix::from_address(address.parse().unwrap());
+            assert_eq!(prefix.address().to_string(), expected);
         }
     }
 }

@@ -19,19 +19,24 @@ pub struct Shift {
 impl Shift {
     /// Adds `rate` queries per second, with their region shares `before` and `after` the change. Returns the rate that
     /// moves.
-    pub(super) fn count(&mut self, rate: f64, one: Option<&Shares>, other: Option<&Shares>) -> f64 {
+    pub(super) fn count(
+        &mut self,
+        rate: f64,
+        before: Option<&Shares>,
+        after: Option<&Shares>,
+    ) -> f64 {
         self.queries += rate;
-        let of = |shares: Option<&Shares>, region: &RegionId| {
+        let share_in = |shares: Option<&Shares>, region: &RegionId| {
             shares.map_or(0.0, |shares| share_of(shares, region))
         };
         // Queries that a region loses count as moved, even if they are no longer answered.
         let mut moved = 0.0;
-        for (region, share) in one.into_iter().flat_map(|shares| shares.iter()) {
+        for (region, share) in before.into_iter().flat_map(|shares| shares.iter()) {
             self.load(region).now += rate * share;
-            let lost = rate * (share - of(other, region));
+            let lost = rate * (share - share_in(after, region));
             moved += if lost > 1e-9 * rate { lost } else { 0.0 };
         }
-        for (region, share) in other.into_iter().flat_map(|shares| shares.iter()) {
+        for (region, share) in after.into_iter().flat_map(|shares| shares.iter()) {
             self.load(region).after += rate * share;
         }
         self.moved += moved;

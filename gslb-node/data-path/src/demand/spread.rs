@@ -15,40 +15,40 @@ use gslb_state::State;
 use std::collections::BTreeMap;
 
 /// Maximum number of iterations for redistributing shed load.
-const ROUNDS: usize = 24;
+const ROUNDS_MAX: usize = 24;
 /// Number of bisection steps for the fill level, which find the level to about 1 %.
-const HALVINGS: usize = 8;
+const BISECTION_STEPS: usize = 8;
 /// Overload factor that is too small to act on: half a percent.
-const CLOSE: f64 = 1.005;
+const TOLERANCE_FACTOR: f64 = 1.005;
 /// The share that a region keeps if it sheds nothing, in per mille.
 const WHOLE: u16 = 1_000;
 
 /// The share of its traffic that each region keeps, in per mille. A region without an entry keeps all of it.
-pub type Kept = BTreeMap<RegionId, u16>;
+pub type KeptShares = BTreeMap<RegionId, u16>;
 
 /// Returns the share that each region must keep so that no region exceeds its capacity.
 ///
 /// Each region keeps at least 1 per mille, so load alone never takes a region out of service.
-pub fn spread(cells: &Cells, state: &State) -> Kept {
+pub fn spread(cells: &Cells, state: &State) -> KeptShares {
     let declared = capacities(state);
-    let whole = cells.loads(&state.with_load_shedding(Kept::new()));
-    let over = |region: &RegionId, most: f64| load(&whole, region) / most;
-    if declared.iter().all(|(region, most)| over(region, *most) <= CLOSE) {
-        return Kept::new();
+    let unshed = cells.loads(&state.with_load_shedding(KeptShares::new()));
+    let over = |region: &RegionId, capacity: f64| load(&unshed, region) / capacity;
+    if declared.iter().all(|(region, capacity)| over(region, *capacity) <= TOLERANCE_FACTOR) {
+        return KeptShares::new();
     }
-    let vessel = |(region, most): (RegionId, f64)| {
-        let least = Kept::from([(region.clone(), 1)]);
-        let stays = load(&cells.loads(&state.with_load_shedding(least)), &region);
-        (region, RegionCapacity { most: most.max(stays), stays })
+    let to_capacity = |(region, capacity): (RegionId, f64)| {
+        let least = KeptShares::from([(region.clone(), 1)]);
+        let immovable = load(&cells.loads(&state.with_load_shedding(least)), &region);
+        (region, RegionCapacity { answers_max: capacity.max(immovable), immovable })
     };
-    let vessels: BTreeMap<_, _> = declared.into_iter().map(vessel).collect();
-    let mut fits = pour(cells, state, &vessels, 1.0);
+    let limits: BTreeMap<_, _> = declared.into_iter().map(to_capacity).collect();
+    let mut fits = fill_to_level(cells, state, &limits, 1.0);
     if fits.is_none() {
-        let fullest = vessels.iter().map(|(region, vessel)| over(region, vessel.most));
+        let fullest = limits.iter().map(|(region, limit)| over(region, limit.answers_max));
         let (mut low, mut high) = (1.0, fullest.fold(1.0, f64::max));
-        for _ in 0..HALVINGS {
+        for _ in 0..BISECTION_STEPS {
             let level = (low + high) / 2.0;
-            match pour(cells, state, &vessels, level) {
+            match fill_to_level(cells, state, &limits, level) {
                 Some(kept) => (high, fits) = (level, Some(kept)),
                 None => low = level,
             }
@@ -59,27 +59,27 @@ pub fn spread(cells: &Cells, state: &State) -> Kept {
 
 struct RegionCapacity {
     /// The region's capacity, in answers per second.
-    most: f64,
+    answers_max: f64,
     /// Answers per second that no other region can take. This load stays, and is no reason to overload the other
     /// regions.
-    stays: f64,
+    immovable: f64,
 }
 
 /// Returns the shares to keep so that no region exceeds `level` times its capacity, or `None` if the demand is too high
 /// for that.
-fn pour(
+fn fill_to_level(
     cells: &Cells,
     state: &State,
-    vessels: &BTreeMap<RegionId, RegionCapacity>,
+    limits: &BTreeMap<RegionId, RegionCapacity>,
     level: f64,
-) -> Option<Kept> {
-    let mut kept = Kept::new();
-    for _ in 0..ROUNDS {
+) -> Option<KeptShares> {
+    let mut kept = KeptShares::new();
+    for _ in 0..ROUNDS_MAX {
         let loads = cells.loads(&state.with_load_shedding(kept.clone()));
         let mut is_full = false;
-        for (region, RegionCapacity { most, stays }) in vessels {
-            let (load, room) = (load(&loads, region), most * level);
-            if load <= room * CLOSE {
+        for (region, RegionCapacity { answers_max: capacity, immovable: stays }) in limits {
+            let (load, room) = (load(&loads, region), capacity * level);
+            if load <= room * TOLERANCE_FACTOR {
                 continue;
             }
             is_full = true;
@@ -109,23 +109,24 @@ pub fn capacities(state: &State) -> BTreeMap<RegionId, f64> {
 /// change, after it, and at capacity.
 ///
 /// Each state is paired with the demand as grouped by its own configuration.
-pub fn overloaded(now: (&Cells, &State), then: (&Cells, &State)) -> Vec<(RegionId, [f64; 3])> {
-    let most = capacities(then.1);
-    if most.is_empty() {
+pub fn overloaded(now: (&Cells, &State), after: (&Cells, &State)) -> Vec<(RegionId, [f64; 3])> {
+    let limits = capacities(after.1);
+    if limits.is_empty() {
         return Vec::new();
     }
-    let [now, then] = [now, then].map(|(cells, state)| cells.loads(state));
+    let [now, after] = [now, after].map(|(cells, state)| cells.loads(state));
     // Accept a change that does not increase the total overload, such as a region returning while the others are
     // overloaded.
     let excess = |loads: &Loads| -> f64 {
-        most.iter().map(|(region, most)| (load(loads, region) - most).max(0.0)).sum()
+        limits.iter().map(|(region, capacity)| (load(loads, region) - capacity).max(0.0)).sum()
     };
-    if excess(&then) <= excess(&now) {
+    if excess(&after) <= excess(&now) {
         return Vec::new();
     }
-    let over = most.into_iter().filter_map(|(region, most)| {
-        let (now, then) = (load(&now, &region), load(&then, &region));
-        (then > most && then > now * CLOSE).then_some((region, [now, then, most]))
+    let over = limits.into_iter().filter_map(|(region, capacity)| {
+        let (now, after_load) = (load(&now, &region), load(&after, &region));
+        (after_load > capacity && after_load > now * TOLERANCE_FACTOR)
+            .then_some((region, [now, after_load, capacity]))
     });
     over.collect()
 }
@@ -135,7 +136,7 @@ mod tests {
     use super::*;
     use crate::compile::{Compiler, Steered};
     use crate::demand::{Sample, Tally};
-    use crate::tests::{self, asked, with_override};
+    use crate::tests::{self, sampled_a_query, with_override};
     use geo::PlaceTable;
     use gslb_model::DnsName;
     use gslb_state::OverrideKind;
@@ -167,88 +168,93 @@ mod tests {
 
     /// Returns the demand for the given queries per second of each name.
     fn cells(state: &State, queries: &[(&str, u64)]) -> Cells {
-        let places = Compiler::new(1).places(state, &Arc::new(PlaceTable::empty())).unwrap();
+        let geoip = Compiler::new(1).patched_geoip(state, &Arc::new(PlaceTable::empty())).unwrap();
         let mut all = Tally::default();
         for (name, queries) in queries {
             let name: DnsName = format!("{name}.g.example").parse().unwrap();
-            let one = asked(Steered::key_of(name.wire()), "192.0.2.1");
+            let sampled = sampled_a_query(Steered::key_of(name.wire()), "192.0.2.1");
             let mut sample = Sample::default();
-            sample.add(1, *queries, &[one]);
-            all.add(Tally::new(&sample, &places));
+            sample.add(1, *queries, &[sampled]);
+            all.add(Tally::new(&sample, &geoip));
         }
         Cells::new(&all, state)
     }
 
-    fn out(state: &State, region: &str) -> State {
+    fn drained(state: &State, region: &str) -> State {
         with_override(state, region, OverrideKind::Drain)
     }
 
     /// Returns the load of each region after load shedding.
-    fn after(state: &State, asked: &[(&str, u64)]) -> [f64; 3] {
-        let cells = cells(state, asked);
+    fn loads_after_shedding(state: &State, demand: &[(&str, u64)]) -> [f64; 3] {
+        let cells = cells(state, demand);
         let loads = cells.loads(&state.with_load_shedding(spread(&cells, state)));
-        assert!((loads.values().sum::<f64>() - cells.queries()).abs() < 1e-6, "no queries are lost");
+        assert!(
+            (loads.values().sum::<f64>() - cells.queries()).abs() < 1e-6,
+            "no queries are lost"
+        );
         ["a", "b", "c"].map(|id| load(&loads, &id.parse().unwrap()).round())
     }
 
     #[test]
-    fn what_is_too_much_for_one_runs_over_into_the_next() {
-        let vessels = world([Some(100), Some(50), Some(1_000)]);
-        for (asked, expected) in [
+    fn excess_load_overflows_to_next_region() {
+        let state = world([Some(100), Some(50), Some(1_000)]);
+        for (demand, expected) in [
             (90, [90.0, 0.0, 0.0]),
             (140, [100.0, 40.0, 0.0]),
             (200, [100.0, 50.0, 50.0]),
             (1_150, [100.0, 50.0, 1_000.0]),
         ] {
-            let got = after(&vessels, &[("order", asked)]);
-            let close =
-                got.iter().zip(expected).all(|(got, of)| (got - of).abs() <= asked as f64 / 100.0);
-            assert!(close, "{asked}: {got:?}, expected {expected:?}");
+            let got = loads_after_shedding(&state, &[("order", demand)]);
+            let close = got
+                .iter()
+                .zip(expected)
+                .all(|(got, wanted)| (got - wanted).abs() <= demand as f64 / 100.0);
+            assert!(close, "{demand}: {got:?}, expected {expected:?}");
         }
     }
 
     #[test]
-    fn what_is_too_much_for_all_fills_all_alike() {
-        let vessels = world([Some(100), Some(50), Some(50)]);
-        let [a, b, c] = after(&vessels, &[("order", 400)]);
+    fn total_overload_is_shared_proportionally() {
+        let state = world([Some(100), Some(50), Some(50)]);
+        let [a, b, c] = loads_after_shedding(&state, &[("order", 400)]);
         assert!((190.0..=210.0).contains(&a), "{a} {b} {c}");
         assert!((90.0..=110.0).contains(&b) && (90.0..=110.0).contains(&c), "{a} {b} {c}");
         // A region without a declared capacity takes all remaining load.
         let one = world([Some(100), Some(50), None]);
-        let [a, b, c] = after(&one, &[("order", 400)]);
+        let [a, b, c] = loads_after_shedding(&one, &[("order", 400)]);
         assert!(a <= 101.0 && b <= 51.0 && c >= 248.0, "{a} {b} {c}");
     }
 
     #[test]
-    fn a_dead_region_is_followed_and_the_last_one_keeps_all() {
-        let vessels = world([Some(100), Some(60), Some(100)]);
-        let [a, b, c] = after(&out(&vessels, "a"), &[("order", 100)]);
+    fn drained_region_overflows_and_last_keeps_all() {
+        let state = world([Some(100), Some(60), Some(100)]);
+        let [a, b, c] = loads_after_shedding(&drained(&state, "a"), &[("order", 100)]);
         assert!(a == 0.0 && b <= 61.0 && c >= 39.0, "{a} {b} {c}");
-        let last = out(&out(&vessels, "a"), "c");
-        assert_eq!(spread(&cells(&last, &[("order", 900)]), &last), Kept::new());
+        let last = drained(&drained(&state, "a"), "c");
+        assert_eq!(spread(&cells(&last, &[("order", 900)]), &last), KeptShares::new());
     }
 
     #[test]
-    fn what_has_nowhere_else_to_go_does_not_fill_the_others() {
-        let vessels = world([Some(100), Some(100), Some(100)]);
-        let asked = [("fixed", 300), ("even", 90)];
-        let [a, b, c] = after(&vessels, &asked);
+    fn immovable_load_does_not_overload_others() {
+        let state = world([Some(100), Some(100), Some(100)]);
+        let demand = [("fixed", 300), ("even", 90)];
+        let [a, b, c] = loads_after_shedding(&state, &demand);
         assert!((300.0..310.0).contains(&a) && b <= 100.0 && c <= 100.0, "{a} {b} {c}");
     }
 
     #[test]
-    fn only_a_change_that_makes_it_worse_is_told() {
+    fn only_worsening_changes_are_reported() {
         let now = world([Some(100), Some(50), None]);
-        let asked = cells(&now, &[("order", 80)]);
-        let told = |now: &State, then: &State| overloaded((&asked, now), (&asked, then));
-        assert_eq!(told(&now, &out(&now, "a")), [("b".parse().unwrap(), [0.0, 80.0, 50.0])]);
-        assert_eq!(told(&out(&now, "a"), &now), []);
-        assert_eq!(told(&out(&now, "a"), &out(&now, "c")), []);
+        let demand = cells(&now, &[("order", 80)]);
+        let report = |now: &State, after: &State| overloaded((&demand, now), (&demand, after));
+        assert_eq!(report(&now, &drained(&now, "a")), [("b".parse().unwrap(), [0.0, 80.0, 50.0])]);
+        assert_eq!(report(&drained(&now, "a"), &now), []);
+        assert_eq!(report(&drained(&now, "a"), &drained(&now, "c")), []);
         // b and c are overloaded while a is drained. The return of a is not reported, although a will be overloaded
         // too.
         let small = world([Some(100), Some(50), Some(50)]);
-        let asked = cells(&small, &[("order", 120)]);
-        let back = overloaded((&asked, &out(&small, "a")), (&asked, &small));
+        let demand = cells(&small, &[("order", 120)]);
+        let back = overloaded((&demand, &drained(&small, "a")), (&demand, &small));
         assert_eq!(back, []);
     }
 }

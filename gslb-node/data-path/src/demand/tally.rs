@@ -23,7 +23,7 @@ pub struct Tally {
 }
 
 /// A thinned tally keeps one non-steered name for every this many steered lines that it may have.
-const STATICS: usize = 4;
+const LINES_PER_STATIC_NAME: usize = 4;
 
 /// The queries for one name from one location.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -36,10 +36,10 @@ struct Line {
 }
 
 impl Tally {
-    pub fn new(sample: &Sample, places: &PlaceTable) -> Self {
+    pub fn new(sample: &Sample, geoip: &PlaceTable) -> Self {
         let mut sums: HashMap<(u64, &Place), f64> = HashMap::new();
         for (sampled, rate) in sample.rates() {
-            let (place, _) = places.place_of(sampled.client.address());
+            let (place, _) = geoip.place_of(sampled.client.address());
             *sums.entry((sampled.name, place)).or_default() += rate;
         }
         let line = |((name, place), queries): ((u64, &Place), f64)| Line {
@@ -50,7 +50,7 @@ impl Tally {
         Self {
             covers_s: sample.covers_s(),
             samples: sample.len() as u64,
-            seen: sample.seen(),
+            seen: sample.represented_queries(),
             lines: sums.into_iter().map(line).collect(),
             statics: Vec::new(),
         }
@@ -59,15 +59,15 @@ impl Tally {
     /// Adds the demand for names that are not steered, from their separate sample.
     pub fn with_statics(mut self, sample: &Sample) -> Self {
         let mut names: HashMap<u64, f64> = HashMap::new();
-        sample.rates().for_each(|(seen, rate)| *names.entry(seen.name).or_default() += rate);
+        sample.rates().for_each(|(query, rate)| *names.entry(query.name).or_default() += rate);
         self.statics = names.into_iter().collect();
         self
     }
 
     /// Encodes the tally for sending to another node.
     pub fn encode(&self) -> Vec<u8> {
-        let told = postcard::to_stdvec(self).unwrap_or_default();
-        postcard::to_extend(&self.statics, told).unwrap_or_default()
+        let bytes = postcard::to_stdvec(self).unwrap_or_default();
+        postcard::to_extend(&self.statics, bytes).unwrap_or_default()
     }
 
     /// Decodes the output of [`Self::encode`], from this version or the previous one.
@@ -77,15 +77,15 @@ impl Tally {
     }
 
     /// Reduces the tally to at most `lines_max` lines. Each remaining line absorbs the rates of its dropped neighbours.
-    pub fn thinned(mut self, most: usize) -> Self {
+    pub fn thinned(mut self, lines_max: usize) -> Self {
         self.statics.sort_unstable_by(|a, b| b.1.total_cmp(&a.1).then(a.0.cmp(&b.0)));
-        self.statics.truncate(most / STATICS);
-        if self.lines.len() <= most {
+        self.statics.truncate(lines_max / LINES_PER_STATIC_NAME);
+        if self.lines.len() <= lines_max {
             return self;
         }
         // Sort by name and then location, so that neighbouring lines tend to share a name and a country.
         self.lines.sort_unstable_by(|a, b| (a.name, &a.place).cmp(&(b.name, &b.place)));
-        let step = self.lines.iter().map(|line| line.queries).sum::<f64>() / most as f64;
+        let step = self.lines.iter().map(|line| line.queries).sum::<f64>() / lines_max as f64;
         let (mut passed, mut steps) = (0.0, 0.0);
         self.lines.retain_mut(|line| {
             passed += line.queries;
@@ -129,7 +129,7 @@ impl Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::asked;
+    use crate::tests::sampled_a_query;
 
     fn line(name: u64, country: &str, queries: f64) -> Line {
         let place = Place { country: Some(country.parse().unwrap()), ..Place::default() };
@@ -137,15 +137,15 @@ mod tests {
     }
 
     fn rate(tally: &Tally, fits: impl Fn(u64, &str) -> bool) -> f64 {
-        let of = |(name, place, rate): (u64, &Place, f64)| {
-            fits(name, place.country.unwrap().as_str()).then_some(rate)
+        let matching_rate = |(name, location, rate): (u64, &Place, f64)| {
+            fits(name, location.country.unwrap().as_str()).then_some(rate)
         };
-        tally.lines().filter_map(of).sum()
+        tally.lines().filter_map(matching_rate).sum()
     }
 
     #[test]
-    fn clients_of_one_place_are_one_line() {
-        let sampled = |name, n: u8| asked(name, &format!("10.1.{n}.1"));
+    fn clients_of_one_location_share_a_line() {
+        let sampled = |name, n: u8| sampled_a_query(name, &format!("10.1.{n}.1"));
         let mut sample = Sample::default();
         sample.add(1, 60, &[sampled(1, 1), sampled(1, 2), sampled(2, 3)]);
         let tally = Tally::new(&sample, &PlaceTable::empty());
@@ -156,24 +156,27 @@ mod tests {
     }
 
     #[test]
-    fn names_that_are_not_steered_are_told_behind_the_rest_and_the_most_queried_are_kept() {
-        let sampled = |name| asked(name, "0.0.0.0");
+    fn static_names_are_appended_and_thinned() {
+        let sampled = |name| sampled_a_query(name, "0.0.0.0");
         let mut sample = Sample::default();
         sample.add(1, 60, &[sampled(1), sampled(2), sampled(2)]);
         let tally = Tally { lines: vec![line(7, "DE", 5.0)], ..Tally::default() };
         let tally = tally.with_statics(&sample);
-        let told = Tally::decode(&tally.encode()).unwrap();
-        assert_eq!(told.by_name(), HashMap::from([(7, 5.0), (1, 20.0), (2, 40.0)]));
+        let decoded = Tally::decode(&tally.encode()).unwrap();
+        assert_eq!(decoded.by_name(), HashMap::from([(7, 5.0), (1, 20.0), (2, 40.0)]));
         // An older version ignores the non-steered names when decoding, and sends none.
         let old: Tally = postcard::from_bytes(&tally.encode()).unwrap();
         assert_eq!(old.by_name(), HashMap::from([(7, 5.0)]));
         assert_eq!(Tally::decode(&postcard::to_stdvec(&tally).unwrap()), Some(old));
         assert_eq!(Tally::decode(&[]), None);
-        assert_eq!(tally.thinned(STATICS).by_name(), HashMap::from([(7, 5.0), (2, 40.0)]));
+        assert_eq!(
+            tally.thinned(LINES_PER_STATIC_NAME).by_name(),
+            HashMap::from([(7, 5.0), (2, 40.0)])
+        );
     }
 
     #[test]
-    fn few_lines_tell_nearly_the_same_of_every_name_and_country() {
+    fn thinning_preserves_name_and_country_shares() {
         let countries = ["DE", "FR", "US", "SG", "JP"];
         // One line has a tenth of all queries, and many small lines have the rest.
         let small = |n: usize| line(n as u64 % 50, countries[n * 7 % 5], (n % 3 + 1) as f64);
@@ -185,12 +188,22 @@ mod tests {
         let all = rate(&whole, |_, _| true);
         assert!((rate(&few, |_, _| true) - all).abs() < 1e-6 * all);
         for country in ["DE", "FR", "US", "SG", "JP", "BR"] {
-            let of = |tally: &Tally| rate(tally, |_, from| from == country) / all;
-            assert!((of(&few) - of(&whole)).abs() < 0.02, "{country}: {} {}", of(&few), of(&whole));
+            let share = |tally: &Tally| rate(tally, |_, from| from == country) / all;
+            assert!(
+                (share(&few) - share(&whole)).abs() < 0.02,
+                "{country}: {} {}",
+                share(&few),
+                share(&whole)
+            );
         }
         for name in 0..50 {
-            let of = |tally: &Tally| rate(tally, |of, _| of == name) / all;
-            assert!((of(&few) - of(&whole)).abs() < 0.005, "{name}: {} {}", of(&few), of(&whole));
+            let share = |tally: &Tally| rate(tally, |key, _| key == name) / all;
+            assert!(
+                (share(&few) - share(&whole)).abs() < 0.005,
+                "{name}: {} {}",
+                share(&few),
+                share(&whole)
+            );
         }
         assert_eq!(whole.clone().thinned(3_001), whole);
     }

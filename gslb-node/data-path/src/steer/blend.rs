@@ -20,11 +20,11 @@ use std::collections::BTreeMap;
 pub const WHOLE: u16 = 1_000;
 
 /// Fixed-point value that represents all answers of a class while they are being split.
-const ALL: u64 = 1 << 40;
+const ALL_ANSWERS: u64 = 1 << 40;
 
 /// Smallest part that is split further, 1/512 of all answers. It bounds the work regardless of how many regions are
 /// ramping.
-const FINEST: u64 = ALL >> 9;
+const SPLIT_PART_MIN: u64 = ALL_ANSWERS >> 9;
 
 /// A choice of regions and the share of the answers that use it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -46,7 +46,7 @@ pub(super) type Portions = SmallVec<[Portion; 512]>;
 
 /// A part of the answers that still has to be split.
 #[derive(Clone, Copy)]
-struct Open {
+struct PendingPart {
     part: u64,
     /// Ramping regions that count as out of service for these answers.
     out: RegionSet,
@@ -67,7 +67,7 @@ pub(super) fn portions(
     each: &mut dyn FnMut(Portion),
 ) {
     let health = Health::new(status);
-    let ramping = RegionSet::filter(status, |region| (1..WHOLE).contains(&region.kept));
+    let ramping = RegionSet::filter(status, |region| (1..WHOLE).contains(&region.kept_per_mille));
     if stages.is_none()
         && ramping.is_empty()
         && status.iter().all(|region| region.dial == Dial::WHOLE)
@@ -98,30 +98,31 @@ fn share_out(
     };
     let basis = choose(tiers, health).basis;
     let mut other = Portions::new();
-    let mut open: PerRegion<Open> = PerRegion::new();
-    open.push(Open { part: ALL, out: RegionSet::default(), ramping });
-    while let Some(Open { part, out, ramping }) = open.pop() {
+    let mut pending: PerRegion<PendingPart> = PerRegion::new();
+    pending.push(PendingPart { part: ALL_ANSWERS, out: RegionSet::default(), ramping });
+    while let Some(PendingPart { part, out, ramping }) = pending.pop() {
         // Leave the traffic in place rather than move it to regions that are down, taken out by an operator, or
         // awaiting manual failback.
         let health = health.with_out(out);
         choices(tiers, health, stages, &mut other);
         let is_worse = choose(tiers, health).basis > basis || (waits(&other) && !waits(&whole));
         let next = if is_worse { &whole } else { &other };
-        let splits =
-            next.iter().find_map(|one| one.selection.regions.intersection(ramping).iter().next());
-        match splits.filter(|_| !is_worse && part >= FINEST) {
+        let splits = next
+            .iter()
+            .find_map(|portion| portion.selection.regions.intersection(ramping).iter().next());
+        match splits.filter(|_| !is_worse && part >= SPLIT_PART_MIN) {
             Some(at) => {
                 let region = RegionSet::from_iter([at]);
-                let per_mille = health.status.get(at).map_or(0, |region| region.kept);
+                let per_mille = health.status.get(at).map_or(0, |region| region.kept_per_mille);
                 let kept = part / u64::from(WHOLE) * u64::from(per_mille);
-                open.push(Open { part: part - kept, out: out.union(region), ramping });
-                open.push(Open { part: kept, out, ramping: ramping.without(region) });
+                pending.push(PendingPart { part: part - kept, out: out.union(region), ramping });
+                pending.push(PendingPart { part: kept, out, ramping: ramping.without(region) });
             }
             None => {
-                let sum = next.iter().map(|one| one.part).sum::<u64>().max(1);
-                for one in next {
-                    let part = u128::from(part) * u128::from(one.part) / u128::from(sum);
-                    each(Portion { part: u64::try_from(part).unwrap_or(ALL), ..*one });
+                let sum = next.iter().map(|portion| portion.part).sum::<u64>().max(1);
+                for portion in next {
+                    let part = u128::from(part) * u128::from(portion.part) / u128::from(sum);
+                    each(Portion { part: u64::try_from(part).unwrap_or(ALL_ANSWERS), ..*portion });
                 }
             }
         }
@@ -135,7 +136,7 @@ fn choices(tiers: &Tiers, health: Health<'_>, stages: Option<&Stages>, portions:
         Some(stages) => stages.share(tiers, health, portions),
         None => portions.push(Portion { selection: choose(tiers, health), part: 1 }),
     }
-    let health = stages.map_or(health, |stages| stages.without_left(tiers, health));
+    let health = stages.map_or(health, |stages| stages.without_awaiting_failback(tiers, health));
     turn_down(portions, tiers, health, stages);
 }
 
@@ -175,17 +176,21 @@ mod tests {
     use crate::steer::tiers;
 
     /// Returns the share of each region, in per mille.
-    fn told(weights: &[u16], regions: &[RegionStatus], kept: &[u16]) -> Vec<u16> {
+    fn per_mille_shares(weights: &[u16], regions: &[RegionStatus], kept: &[u16]) -> Vec<u16> {
         let regions = regions.iter().zip(weights).zip(kept);
         let regions: Vec<RegionStatus> = regions
-            .map(|((of, weight), kept)| RegionStatus { weight: *weight, kept: *kept, ..*of })
+            .map(|((status, weight), kept)| RegionStatus {
+                weight: *weight,
+                kept_per_mille: *kept,
+                ..*status
+            })
             .collect();
         let parts = blend(&tiers(None, &[], &regions, &vec![]), &regions, None);
         percent(&parts, regions.len()).iter().map(|share| (share * 10.0).round() as u16).collect()
     }
 
     #[test]
-    fn a_ramping_region_is_chosen_in_its_part_only() {
+    fn ramping_region_keeps_only_its_part() {
         for (health, kept, expected) in [
             ([UP; 3], [1_000, 1_000, 1_000], [500, 500, 0]),
             ([UP; 3], [0, 1_000, 1_000], [500, 500, 0]),
@@ -199,17 +204,21 @@ mod tests {
             ([UP; 3], [300, 400, 1_000], [240, 340, 420]),
         ] {
             // The last region has weight 0, so it is used only if no other region is left.
-            assert_eq!(told(&[5, 5, 0], &health, &kept), expected, "{health:?} {kept:?}");
+            assert_eq!(
+                per_mille_shares(&[5, 5, 0], &health, &kept),
+                expected,
+                "{health:?} {kept:?}"
+            );
         }
     }
 
     #[test]
-    fn however_many_regions_ramp_each_gives_its_part_away() {
-        let shares = told(&[10, 10, 10, 10, 10, 10, 10, 10, 0], &[UP; 9], &[500; 9]);
+    fn many_ramping_regions_each_shed_their_part() {
+        let shares = per_mille_shares(&[10, 10, 10, 10, 10, 10, 10, 10, 0], &[UP; 9], &[500; 9]);
         assert!(shares[..8].iter().all(|share| (124..=125).contains(share)), "{shares:?}");
         let mut kept = [500; 8];
         kept[7] = 1_000;
-        let shares = told(&[10; 8], &[UP; 8], &kept);
+        let shares = per_mille_shares(&[10; 8], &[UP; 8], &kept);
         // The non-ramping region competes with 0 to 7 others, so it gets (1 - 2^-8) / 4 of the answers.
         assert_eq!(shares, [107, 107, 107, 107, 107, 107, 107, 249]);
     }

@@ -17,10 +17,10 @@ pub struct RegionStatus {
     /// The fraction to which the region's weight is turned down.
     pub dial: Dial,
     /// The share of its traffic that the region keeps, in per mille. Drills, load shedding and slow start reduce it.
-    pub kept: u16,
+    pub kept_per_mille: u16,
     /// Whether traffic failed over from the region and has not been resumed. This matters only if the policy uses
     /// manual failback.
-    pub left: bool,
+    pub awaits_failback: bool,
 }
 
 /// The health basis on which regions were chosen, from best to worst.
@@ -103,7 +103,7 @@ mod tests {
     use crate::steer::tiers;
 
     #[test]
-    fn every_state_of_two_tiers_has_its_declared_choice() {
+    fn choice_for_each_health_of_two_tiers() {
         // Region 1 has weight 0, which puts it in a second tier after region 0.
         let two = tiers(None, &[], &[UP, RegionStatus { weight: 0, ..UP }], &vec![]);
         for (regions, region, basis) in [

@@ -71,7 +71,7 @@ impl Classifier {
     /// Returns the location-dependent filters.
     pub fn filters(&self) -> impl Iterator<Item = &Filter> {
         let all = self.policy.iter().flat_map(|policy| &policy.filters);
-        all.filter(|filter| filter.is_by_place())
+        all.filter(|filter| filter.depends_on_location())
     }
 
     /// Attributes the subsequent work of a trial to the policy.
@@ -81,7 +81,7 @@ impl Classifier {
         }
     }
 
-    pub fn is_by_place(&self) -> bool {
+    pub fn is_location_dependent(&self) -> bool {
         self.filters().next().is_some()
     }
 
@@ -143,7 +143,7 @@ impl Classifier {
     /// location.
     ///
     /// Returns `None` if there are more than `classes_max` classes.
-    pub fn build(&self, places: &PlaceTable, classes_max: u16) -> Option<(ClassTable, Vec<Ranks>)> {
+    pub fn build(&self, geoip: &PlaceTable, classes_max: u16) -> Option<(ClassTable, Vec<Ranks>)> {
         self.attribute_work();
         let mut numbers: HashMap<Box<[u8]>, u16> = HashMap::new();
         let (mut classes, mut buffer, mut is_full) = (Vec::new(), RankBuffer::default(), false);
@@ -164,8 +164,8 @@ impl Classifier {
         };
         let networks: Vec<Prefix> = self.named_networks().chain(self.measured_networks()).collect();
         let table = match networks.is_empty() {
-            true => ClassTable::build(places, |place| class(place, None)),
-            false => ClassTable::build_by_network(places, &networks, class),
+            true => ClassTable::build(geoip, |place| class(place, None)),
+            false => ClassTable::build_by_network(geoip, &networks, class),
         };
         (!is_full).then_some((table, classes))
     }
@@ -222,7 +222,7 @@ mod tests {
         [("a", 0), ("b", 10), ("c", 20), ("d", 30), ("x", 80), ("y", 90), ("z", 100)];
 
     #[test]
-    fn the_nearest_of_a_group_comes_first_however_many_of_others_are_nearer() {
+    fn proximity_ranks_within_each_geo_group() {
         let (mut regions, mut endpoints) = (String::new(), String::new());
         for (id, lon) in REGIONS {
             regions += &format!("{{ id = \"{id}\", location = {{ lat = 0.0, lon = {lon}.0 }} }},");

@@ -112,24 +112,28 @@ impl Decision<'_> {
             return;
         }
         // If RTTs are measured, the row of second choices follows the rows of all filters.
-        let by_place = policy.filters.iter().filter(|filter| filter.is_by_place()).count();
-        let Some(worth_measuring) = ranks.rows().nth(by_place) else { return };
-        let (mut given, mut whole, mut is_regular) = (RegionSet::default(), 0, true);
+        let filter_rows =
+            policy.filters.iter().filter(|filter| filter.depends_on_location()).count();
+        let Some(worth_measuring) = ranks.rows().nth(filter_rows) else { return };
+        let (mut chosen, mut whole, mut is_regular) = (RegionSet::default(), 0, true);
         self.for_each(|Portion { selection, part }| {
-            given = given.union(selection.regions);
+            chosen = chosen.union(selection.regions);
             whole += part;
             is_regular &= selection.is_regular();
         });
         let is_second = |region: &usize| {
             let takes_all = |status: &RegionStatus| {
-                status.up && !status.left && status.kept == WHOLE && status.dial == Dial::WHOLE
+                status.up
+                    && !status.awaits_failback
+                    && status.kept_per_mille == WHOLE
+                    && status.dial == Dial::WHOLE
             };
             worth_measuring.get(*region) == Some(&1)
                 && self.tiers.weight(*region) > 0
                 && self.status.get(*region).is_some_and(takes_all)
         };
         let regions: RegionSet =
-            self.tiers.regions().without(given).iter().filter(is_second).collect();
+            self.tiers.regions().without(chosen).iter().filter(is_second).collect();
         if is_regular && !regions.is_empty() {
             let selection = Selection { basis: Basis::Up, regions, is_last_resort: false };
             self.explored_percent = percent.into();

@@ -20,7 +20,7 @@ use gslb_state::Dial;
 /// traffic passed on by earlier groups.
 struct Group {
     selection: Selection,
-    lets_in: u16,
+    accepted_per_mille: u16,
 }
 
 /// Changes the portions of a class so that each group keeps only what its dials allow.
@@ -44,15 +44,15 @@ pub(super) fn turn_down(
     // The first `unseen` portions belong to groups that have not been processed yet. The results are appended after
     // them.
     let (mut unseen, mut passed_on) = (portions.len(), 0);
-    for Group { selection, lets_in } in groups(tiers, health, stages) {
+    for Group { selection, accepted_per_mille: lets_in } in groups(tiers, health, stages) {
         let position = portions.iter().take(unseen).position(|own| own.selection == selection);
-        let of_health = position.map_or(0, |at| portions.remove(at).part);
+        let by_health = position.map_or(0, |at| portions.remove(at).part);
         unseen -= usize::from(position.is_some());
-        let let_in = passed_on * u64::from(lets_in) / u64::from(WHOLE);
-        let comes = of_health + let_in;
-        let part = comes * u64::from(dial_of(selection, health.status).millionths())
+        let accepted = passed_on * u64::from(lets_in) / u64::from(WHOLE);
+        let incoming = by_health + accepted;
+        let part = incoming * u64::from(dial_of(selection, health.status).millionths())
             / u64::from(Dial::WHOLE.millionths());
-        passed_on = passed_on - let_in + comes - part;
+        passed_on = passed_on - accepted + incoming - part;
         if part > 0 {
             portions.push(Portion { selection, part });
         }
@@ -79,17 +79,23 @@ fn groups(
     health: Health<'_>,
     stages: Option<&Stages>,
 ) -> impl Iterator<Item = Group> {
-    let lets_in =
+    let accepted_by =
         move |stage: &Stage| stages.map_or(WHOLE, |stages| stages.kept_with(stage, health));
     // If no failover tier has enough endpoints up, only the order of the tiers matters.
-    let by_health = stages.is_some_and(|of| of.stages.iter().any(|stage| lets_in(stage) > 0));
-    let mut left = health;
+    let by_health =
+        stages.is_some_and(|stages| stages.stages.iter().any(|stage| accepted_by(stage) > 0));
+    let mut remaining = health;
     std::iter::from_fn(move || {
-        let selection = Some(choose(tiers, left)).filter(|selection| selection.is_regular())?;
+        let selection =
+            Some(choose(tiers, remaining)).filter(|selection| selection.is_regular())?;
         let stage = stages.and_then(|stages| stages.stage_of(selection));
         let regions = selection.regions;
-        left = left.with_down(stage.map_or(regions, |stage| regions.intersection(stage.regions)));
-        Some(Group { selection, lets_in: stage.filter(|_| by_health).map_or(WHOLE, lets_in) })
+        remaining =
+            remaining.with_down(stage.map_or(regions, |stage| regions.intersection(stage.regions)));
+        Some(Group {
+            selection,
+            accepted_per_mille: stage.filter(|_| by_health).map_or(WHOLE, accepted_by),
+        })
     })
 }
 
@@ -126,18 +132,18 @@ mod tests {
                 |((up, kept), (declared, runtime)): ((&bool, &u16), &(u16, u16))| RegionStatus {
                     endpoints: (usize::from(*up) * 10, 10),
                     weight: *runtime,
-                    dial: Dial::of(*runtime, *declared),
-                    kept: *kept,
+                    dial: Dial::from_weights(*runtime, *declared),
+                    kept_per_mille: *kept,
                     ..if *up { UP } else { SICK }
                 };
             let status: Vec<RegionStatus> =
                 self.up.iter().zip(&self.kept).zip(&self.weights).map(status).collect();
-            let stages = Stages::of(policy.failover(), &all, &status);
+            let stages = Stages::from_failover(policy.failover(), &all, &status);
             let tiers = tiers(Some(&policy), &all, &status, &vec![self.ranks.clone(); 3]);
             blend(&tiers, &status, stages.as_ref())
         }
 
-        fn told(&self) -> Vec<f64> {
+        fn percent_shares(&self) -> Vec<f64> {
             percent(&self.parts(), self.ranks.len())
         }
     }
@@ -157,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_keeps_what_its_highest_dial_lets_it_and_the_rest_goes_on() {
+    fn group_keeps_highest_dial_and_passes_rest() {
         let whole = (100, 100);
         for (ranks, weights, expected) in [
             // The first two regions are tied, and the third comes next.
@@ -179,12 +185,16 @@ mod tests {
             ([0, 0, 1], [whole, (100, 300), whole], [25.0, 75.0, 0.0]),
             ([0, 1, 2], [(3, 1), whole, whole], [33.33, 66.67, 0.0]),
         ] {
-            assert_eq!(World::new(&ranks, &weights).told(), expected, "{ranks:?} {weights:?}");
+            assert_eq!(
+                World::new(&ranks, &weights).percent_shares(),
+                expected,
+                "{ranks:?} {weights:?}"
+            );
         }
     }
 
     #[test]
-    fn a_dial_acts_alike_under_every_filter_and_a_plain_weight_is_left_alone() {
+    fn dial_acts_the_same_under_every_filter() {
         let whole = (100, 100);
         let weights = [(100, 20), whole, whole];
         let geo = Filter::Geo(Geo::default());
@@ -204,46 +214,46 @@ mod tests {
             (two(&tiers, &Filter::Proximity), [0, 1, 2], [20.0, 80.0, 0.0]),
             (two(&Filter::Proximity, &tiers), [1, 0, 1], [0.0, 100.0, 0.0]),
         ] {
-            let words: Vec<&str> = filters.iter().map(Filter::word).collect();
+            let filter_names: Vec<&str> = filters.iter().map(Filter::keyword).collect();
             let world = World { filters: filters.clone(), ..World::new(&ranks, &weights) };
-            assert_eq!(world.told(), expected, "{words:?} {ranks:?}");
+            assert_eq!(world.percent_shares(), expected, "{filter_names:?} {ranks:?}");
         }
     }
 
     #[test]
-    fn what_is_down_is_passed_over_and_a_drill_acts_first() {
+    fn dial_skips_down_regions_and_follows_drill() {
         let whole = (100, 100);
-        let of = |up: [bool; 3], kept: [u16; 3]| World {
+        let world = |up: [bool; 3], kept: [u16; 3]| World {
             up: up.to_vec(),
             kept: kept.to_vec(),
             ..World::new(&[0, 1, 2], &[(100, 20), whole, whole])
         };
         let none = [1_000; 3];
-        assert_eq!(of([true, false, true], none).told(), [20.0, 0.0, 80.0]);
-        assert_eq!(of([false, true, true], none).told(), [0.0, 100.0, 0.0]);
-        assert_eq!(of([true, false, false], none).told(), [100.0, 0.0, 0.0]);
-        assert_eq!(of([false; 3], none).told(), [100.0, 0.0, 0.0]);
+        assert_eq!(world([true, false, true], none).percent_shares(), [20.0, 0.0, 80.0]);
+        assert_eq!(world([false, true, true], none).percent_shares(), [0.0, 100.0, 0.0]);
+        assert_eq!(world([true, false, false], none).percent_shares(), [100.0, 0.0, 0.0]);
+        assert_eq!(world([false; 3], none).percent_shares(), [100.0, 0.0, 0.0]);
         // For half of the answers, region a is available and keeps a fifth. For the other half, it counts as down.
-        assert_eq!(of([true; 3], [500, 1_000, 1_000]).told(), [10.0, 90.0, 0.0]);
-        assert_eq!(of([true; 3], [1_000, 500, 1_000]).told(), [20.0, 40.0, 40.0]);
+        assert_eq!(world([true; 3], [500, 1_000, 1_000]).percent_shares(), [10.0, 90.0, 0.0]);
+        assert_eq!(world([true; 3], [1_000, 500, 1_000]).percent_shares(), [20.0, 40.0, 40.0]);
     }
 
     #[test]
-    fn a_dial_makes_no_failover_tier_less_healthy() {
+    fn dial_does_not_reduce_tier_health() {
         // The tier of a and b needs all its endpoints up, and they are.
         let filters = vec![order(&["a b", "c"], Spill::Proportion, 100)];
         let weights = [(100, 1), (100, 100), (100, 100)];
         let world = World { filters, ..World::new(&[0; 3], &weights) };
-        assert_eq!(world.told(), [0.99, 99.01, 0.0]);
+        assert_eq!(world.percent_shares(), [0.99, 99.01, 0.0]);
         let half = World { up: vec![true, false, true], ..world };
         // Half of the tier is up, so it keeps half of the traffic. The dial of region a keeps 1 % of that half.
-        assert_eq!(half.told(), [0.5, 0.0, 99.5]);
+        assert_eq!(half.percent_shares(), [0.5, 0.0, 99.5]);
     }
 
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(7), ..ProptestConfig::default() })]
         #[test]
-        fn all_is_answered_and_a_first_region_gets_its_dial(
+        fn dialed_shares_sum_to_one_on_usable_regions(
             ranks in prop::collection::vec(0_u8..3, 4),
             weights in prop::collection::vec((0_u16..=3, 0_u16..=3), 4),
             up in prop::collection::vec(prop::bool::ANY, 4),

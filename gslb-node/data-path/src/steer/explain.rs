@@ -21,15 +21,20 @@ pub fn explain(
     policy: Option<&Policy>,
     regions: &[&Region],
     status: &[RegionStatus],
-    by_place: &Ranks,
+    location_ranks: &Ranks,
 ) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut tiers = Tiers::new(status);
-    let mut ranks = by_place.rows().peekable();
+    let mut ranks = location_ranks.rows().peekable();
     for filter in policy.map_or(&[][..], |p| &p.filters) {
-        let shown = if filter.is_by_place() { ranks.peek().map(|row| row.to_vec()) } else { None };
+        let shown =
+            if filter.depends_on_location() { ranks.peek().map(|row| row.to_vec()) } else { None };
         tiers.apply(filter, regions, status, &mut ranks);
-        steps.push(Step { filter: filter.word(), ranks: shown, tiers: tiers.groups().collect() });
+        steps.push(Step {
+            filter: filter.keyword(),
+            ranks: shown,
+            tiers: tiers.groups().collect(),
+        });
     }
     tiers.finish();
     steps.push(Step { filter: "weights", ranks: None, tiers: tiers.groups().collect() });

@@ -23,7 +23,7 @@ pub struct MapKey {
 pub struct Digest(u128);
 
 impl Digest {
-    fn of(value: &impl Serialize) -> Self {
+    fn compute(value: &impl Serialize) -> Self {
         // Encoding into a vector fails only for sequences of unknown length, which the model does not have.
         let bytes = postcard::to_allocvec(value).unwrap_or_default();
         Self(SipHasher13::new().hash(&bytes).as_u128())
@@ -44,19 +44,23 @@ impl<'s> MapKeys<'s> {
     }
 
     /// Returns the region set key of a policy and pool, and the corresponding classifier.
-    pub fn of(&mut self, policy: Option<&'s Arc<Policy>>, pool: &Pool) -> (MapKey, Classifier) {
+    pub fn key_and_classifier(
+        &mut self,
+        policy: Option<&'s Arc<Policy>>,
+        pool: &Pool,
+    ) -> (MapKey, Classifier) {
         let classifier = Classifier::new(self.state, policy, pool);
         let filters = *self.filters.entry(policy.map(|policy| &policy.id)).or_insert_with(|| {
             let filters: Vec<&Filter> = classifier.filters().collect();
-            Digest::of(&(filters, classifier.answers_all()))
+            Digest::compute(&(filters, classifier.answers_all()))
         });
         let measured = policy.and_then(|policy| policy.latency()).map(|_| {
-            *self.measured.get_or_insert_with(|| Digest::of(&*self.state.latency.measured))
+            *self.measured.get_or_insert_with(|| Digest::compute(&*self.state.latency.measured))
         });
         let regions = classifier.regions().iter();
         let regions: Vec<_> =
             regions.map(|region| (&region.id, region.location, region.bias)).collect();
-        let key = MapKey { filters, measured, regions: Digest::of(&regions) };
+        let key = MapKey { filters, measured, regions: Digest::compute(&regions) };
         (key, classifier)
     }
 }

@@ -32,7 +32,7 @@ pub struct Stages {
 impl Stages {
     /// Builds the tiers of a failover filter. Returns `None` for a plain order, in which one tier at a time gets all
     /// traffic.
-    pub fn of(
+    pub fn from_failover(
         failover: Option<&Failover>,
         regions: &[&Region],
         status: &[RegionStatus],
@@ -41,7 +41,7 @@ impl Stages {
         let stages = failover.tiers.iter().map(|tier| {
             let regions = RegionSet::filter(regions, |region| tier.regions.contains(&region.id));
             let count = regions.iter().filter_map(|at| Some(status.get(at)?.endpoints.1)).sum();
-            Stage { regions, needs: tier.needs(count) }
+            Stage { regions, needs: tier.required_endpoints(count) }
         });
         Some(Self {
             stages: stages.filter(|stage| !stage.regions.is_empty()).collect(),
@@ -53,7 +53,7 @@ impl Stages {
 
     /// Returns the regions that await manual failback.
     pub(super) fn waiting(&self, status: &[RegionStatus]) -> RegionSet {
-        RegionSet::filter(status, |region| self.is_manual && region.left)
+        RegionSet::filter(status, |region| self.is_manual && region.awaits_failback)
     }
 
     /// Returns the number of a tier's endpoints that are up, counting only regions that are up.
@@ -69,7 +69,9 @@ impl Stages {
     fn up_with(&self, stage: &Stage, health: Health<'_>) -> usize {
         let up = stage.regions.intersection(health.up).iter();
         let up = up.filter_map(|region| health.status.get(region));
-        up.filter(|region| !(self.is_manual && region.left)).map(|region| region.endpoints.0).sum()
+        up.filter(|region| !(self.is_manual && region.awaits_failback))
+            .map(|region| region.endpoints.0)
+            .sum()
     }
 
     pub(super) fn kept_with(&self, stage: &Stage, health: Health<'_>) -> u16 {
@@ -89,7 +91,7 @@ impl Stages {
     /// last tier passes on, or that would go to regions with weight 0, returns to the tiers that keep some. If no tier
     /// keeps any, because none is healthy enough or all healthy regions await manual failback, only the order matters.
     pub(super) fn share(&self, tiers: &Tiers, health: Health<'_>, portions: &mut Portions) {
-        let whole = choose(tiers, self.without_left(tiers, health));
+        let whole = choose(tiers, self.without_awaiting_failback(tiers, health));
         if whole.basis == Basis::Up {
             self.cascade(tiers, health, portions);
         }
@@ -108,7 +110,11 @@ impl Stages {
 
     /// Marks the regions that await manual failback as down. They stay down even if no tier has enough endpoints, as
     /// long as another region that the client may use is up.
-    pub(super) fn without_left<'s>(&self, tiers: &Tiers, health: Health<'s>) -> Health<'s> {
+    pub(super) fn without_awaiting_failback<'s>(
+        &self,
+        tiers: &Tiers,
+        health: Health<'s>,
+    ) -> Health<'s> {
         let others = health.with_down(self.waiting(health.status));
         if tiers.regions().intersection(others.up).is_empty() { health } else { others }
     }
@@ -158,7 +164,7 @@ mod tests {
         let all = regions(status.len());
         let all: Vec<&Region> = all.iter().collect();
         let policy = policy(vec![Filter::Failover(failover.clone())]);
-        let stages = Stages::of(Some(failover), &all, status).unwrap();
+        let stages = Stages::from_failover(Some(failover), &all, status).unwrap();
         (tiers(Some(&policy), &all, status, &vec![]), stages)
     }
 
@@ -167,25 +173,25 @@ mod tests {
         stages.share(tiers, Health::new(status), &mut portions);
         portions
             .iter()
-            .map(|one| Part { choice: tiers.choice(one.selection), part: one.part })
+            .map(|portion| Part { choice: tiers.choice(portion.selection), part: portion.part })
             .collect()
     }
 
     /// Returns the status of regions with ten endpoints each, of which `up` gives the number that are up.
     fn status(up: &[usize], weights: &[u16]) -> Vec<RegionStatus> {
-        let of = |(up, weight): (&usize, &u16)| RegionStatus {
+        let to_status = |(up, weight): (&usize, &u16)| RegionStatus {
             up: *up > 0,
             endpoints: (*up, 10),
             weight: *weight,
             ..UP
         };
-        up.iter().zip(weights).map(of).collect()
+        up.iter().zip(weights).map(to_status).collect()
     }
 
     /// Returns a tier of these regions that needs `percent` of its endpoints up.
     fn tier(ids: &str, percent: u8) -> FailoverTier {
         let regions = ids.split(' ').map(|id| id.parse().unwrap()).collect();
-        FailoverTier { min_share: Share::try_from(percent).unwrap(), ..FailoverTier::of(regions) }
+        FailoverTier { min_share: Share::try_from(percent).unwrap(), ..FailoverTier::new(regions) }
     }
 
     fn failover(tiers: Vec<FailoverTier>, spill: Spill, trickle: u16) -> Failover {
@@ -193,13 +199,13 @@ mod tests {
     }
 
     /// Returns the share of each region, in percent.
-    fn told(failover: &Failover, regions: &[RegionStatus]) -> Vec<f64> {
+    fn percent_shares(failover: &Failover, regions: &[RegionStatus]) -> Vec<f64> {
         let (tiers, stages) = world(failover, regions);
         percent(&blend(&tiers, regions, Some(&stages)), regions.len())
     }
 
     #[test]
-    fn a_tier_that_lacks_endpoints_hands_over_all_or_what_it_lacks() {
+    fn short_tier_spills_all_or_proportionally() {
         let (all, part) = (Spill::All, Spill::Proportion);
         let two = |spill| failover(vec![tier("a b", 50), tier("c", 0)], spill, 0);
         let three = |spill| failover(vec![tier("a", 100), tier("b", 100), tier("c", 0)], spill, 0);
@@ -224,13 +230,13 @@ mod tests {
             // No region is up.
             (strict(part), vec![0, 0], vec![100.0, 0.0]),
         ] {
-            let told = told(&failover, &status(&up, &[100; 3]));
-            assert_eq!(told, expected, "{failover:?} {up:?}");
+            let got = percent_shares(&failover, &status(&up, &[100; 3]));
+            assert_eq!(got, expected, "{failover:?} {up:?}");
         }
     }
 
     #[test]
-    fn a_trickle_goes_to_the_next_tier_and_never_to_one_of_weight_zero() {
+    fn trickle_goes_to_next_weighted_tier() {
         let order =
             |trickle| failover(vec![tier("a", 0), tier("b", 0), tier("c", 0)], Spill::All, trickle);
         for (trickle, up, weights, expected) in [
@@ -242,20 +248,20 @@ mod tests {
             (20, [10, 10, 10], [5, 0, 0], [100.0, 0.0, 0.0]),
             (20, [10, 10, 10], [0, 5, 5], [0.0, 98.0, 2.0]),
         ] {
-            let told = told(&order(trickle), &status(&up, &weights));
-            assert_eq!(told, expected, "{trickle} {up:?} {weights:?}");
+            let got = percent_shares(&order(trickle), &status(&up, &weights));
+            assert_eq!(got, expected, "{trickle} {up:?} {weights:?}");
         }
         // Traffic that a short tier spills counts towards the trickle.
         let both = failover(vec![tier("a", 100), tier("b", 0)], Spill::Proportion, 20);
-        assert_eq!(told(&both, &status(&[9, 10], &[5, 5])), [90.0, 10.0]);
-        assert_eq!(told(&both, &status(&[10, 10], &[5, 5])), [98.0, 2.0]);
+        assert_eq!(percent_shares(&both, &status(&[9, 10], &[5, 5])), [90.0, 10.0]);
+        assert_eq!(percent_shares(&both, &status(&[10, 10], &[5, 5])), [98.0, 2.0]);
         // A tier with too few endpoints up is preferred to a tier with weight 0.
         let short = failover(vec![tier("a", 60), tier("b", 0)], Spill::All, 0);
-        assert_eq!(told(&short, &status(&[2, 10], &[5, 0])), [100.0, 0.0]);
+        assert_eq!(percent_shares(&short, &status(&[2, 10], &[5, 0])), [100.0, 0.0]);
     }
 
     #[test]
-    fn a_region_that_was_left_is_chosen_only_if_nothing_else_is_up() {
+    fn region_awaiting_failback_is_last_resort() {
         let manual = Failover {
             resume: Return::Manual,
             ..failover(vec![tier("a b", 0), tier("c", 0)], Spill::All, 0)
@@ -270,25 +276,25 @@ mod tests {
             (&auto, [1, 0, 1], [true, false, false], vec![(0, 0.5), (2, 0.5)]),
         ] {
             let mut regions = status(&up, &[5; 3]);
-            regions.iter_mut().zip(left).for_each(|(region, left)| region.left = left);
+            regions.iter_mut().zip(left).for_each(|(region, left)| region.awaits_failback = left);
             let (tiers, stages) = world(failover, &regions);
-            let told: Vec<_> = shares(&parts(&stages, &tiers, &regions)).into_iter().collect();
-            assert_eq!(told, expected, "{up:?} {left:?}");
+            let got: Vec<_> = shares(&parts(&stages, &tiers, &regions)).into_iter().collect();
+            assert_eq!(got, expected, "{up:?} {left:?}");
         }
     }
 
     #[test]
-    fn a_drill_of_a_region_takes_its_endpoints_from_the_tier_too() {
+    fn drill_also_reduces_tier_health() {
         let two = failover(vec![tier("a b", 100), tier("c", 0)], Spill::Proportion, 0);
         // Region b keeps 40 %. That part is steered with both regions up, and the rest with half of the tier up.
         let mut regions = status(&[10; 3], &[5; 3]);
-        regions[1].kept = 400;
-        assert_eq!(told(&two, &regions), [50.0, 20.0, 30.0]);
+        regions[1].kept_per_mille = 400;
+        assert_eq!(percent_shares(&two, &regions), [50.0, 20.0, 30.0]);
     }
 
     proptest! {
         #[test]
-        fn parts_are_the_whole_and_lead_to_what_is_up(
+        fn parts_sum_to_unit_and_use_healthy_regions(
             up in prop::collection::vec(0_usize..=10, 5),
             weights in prop::collection::vec(0_u16..3, 5),
             needs in prop::collection::vec(0_u8..=100, 3),
@@ -305,7 +311,7 @@ mod tests {
             );
             let mut regions = status(&up, &weights);
             for (region, kept) in regions.iter_mut().zip(kept) {
-                (region.servable, region.kept) = (region.endpoints.0 > 2, kept);
+                (region.servable, region.kept_per_mille) = (region.endpoints.0 > 2, kept);
             }
             let (tiers, stages) = world(&failover, &regions);
             let parts = parts(&stages, &tiers, &regions);

@@ -11,8 +11,8 @@ pub(super) const UP: RegionStatus = RegionStatus {
     endpoints: (1, 1),
     weight: 1,
     dial: Dial::WHOLE,
-    kept: WHOLE,
-    left: false,
+    kept_per_mille: WHOLE,
+    awaits_failback: false,
 };
 pub(super) const SICK: RegionStatus = RegionStatus { up: false, ..UP };
 pub(super) const OUT: RegionStatus = RegionStatus { servable: false, ..SICK };

@@ -39,9 +39,9 @@ pub fn tiers(
     ranks: &impl RankRows,
 ) -> Tiers {
     let mut tiers = Tiers::new(status);
-    let mut by_place = ranks.rows();
+    let mut location_ranks = ranks.rows();
     for filter in policy.map_or(&[][..], |p| &p.filters) {
-        tiers.apply(filter, regions, status, &mut by_place);
+        tiers.apply(filter, regions, status, &mut location_ranks);
     }
     tiers.finish();
     tiers
@@ -65,11 +65,11 @@ impl Tiers {
         filter: &Filter,
         regions: &[&Region],
         status: &[RegionStatus],
-        by_place: &mut impl Iterator<Item = &'r [u8]>,
+        location_ranks: &mut impl Iterator<Item = &'r [u8]>,
     ) {
         let fixed;
-        let ranks = if filter.is_by_place() {
-            Some(by_place.next().unwrap_or_default())
+        let ranks = if filter.depends_on_location() {
+            Some(location_ranks.next().unwrap_or_default())
         } else {
             fixed = filter.ranks(regions, &Place::default());
             fixed.as_deref()
@@ -160,17 +160,17 @@ impl Tiers {
 
 /// Scale factor for weights, so that a small weight that is turned down keeps some precision. The largest weight, 1000,
 /// still fits in `u16`.
-const PARTS: u16 = 60;
+const WEIGHT_SCALE: u16 = 60;
 
 /// Returns a region's weight for a client class, scaled by [`WEIGHT_SCALE`]. This is the rule's weight multiplied by
 /// the dial, or the region's own weight if no rule sets one.
-fn weight_for(of: &Candidate, weights: &[u8], status: &[RegionStatus]) -> u16 {
-    let declared = weights.get(of.region).copied().filter(|weight| *weight != OWN_WEIGHT);
-    let Some(declared) = declared.filter(|_| of.weight > 0) else {
-        return of.weight.saturating_mul(PARTS);
+fn weight_for(candidate: &Candidate, weights: &[u8], status: &[RegionStatus]) -> u16 {
+    let declared = weights.get(candidate.region).copied().filter(|weight| *weight != OWN_WEIGHT);
+    let Some(declared) = declared.filter(|_| candidate.weight > 0) else {
+        return candidate.weight.saturating_mul(WEIGHT_SCALE);
     };
-    let dial = status.get(of.region).map_or(Dial::WHOLE, |region| region.dial);
-    let whole = u64::from(declared) * u64::from(PARTS);
+    let dial = status.get(candidate.region).map_or(Dial::WHOLE, |region| region.dial);
+    let whole = u64::from(declared) * u64::from(WEIGHT_SCALE);
     let part = whole * u64::from(dial.millionths()) / u64::from(Dial::WHOLE.millionths());
     u16::try_from(part).unwrap_or(u16::MAX).max(u16::from(declared > 0))
 }
@@ -182,11 +182,12 @@ mod tests {
     use crate::steer::tests::{UP, policy, regions};
     use gslb_model::Failover;
 
-    fn order(filters: Vec<Filter>, weights: &[u16], by_place: &Ranks) -> Vec<Vec<usize>> {
+    fn order(filters: Vec<Filter>, weights: &[u16], location_ranks: &Ranks) -> Vec<Vec<usize>> {
         let regions = regions(3);
         let regions: Vec<&Region> = regions.iter().collect();
-        let status: Vec<_> = weights.iter().map(|of| RegionStatus { weight: *of, ..UP }).collect();
-        let tiers = tiers(Some(&policy(filters)), &regions, &status, by_place);
+        let status: Vec<_> =
+            weights.iter().map(|weight| RegionStatus { weight: *weight, ..UP }).collect();
+        let tiers = tiers(Some(&policy(filters)), &regions, &status, location_ranks);
         tiers.groups().map(|tier| tier.iter().collect()).collect()
     }
 
@@ -196,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_filter_splits_only_what_the_ones_before_left_tied() {
+    fn filter_splits_only_tied_regions() {
         let ranks = vec![vec![1, 0, 0]];
         assert_eq!(
             order(vec![Filter::Proximity, failover(&["c", "b", "a"])], &[1; 3], &ranks),
@@ -218,10 +219,10 @@ mod tests {
     }
 
     #[test]
-    fn some_clients_have_weights_of_their_own_and_a_region_that_is_turned_down_stays_so() {
+    fn rule_weights_respect_dial() {
         let regions = regions(3);
         let regions: Vec<&Region> = regions.iter().collect();
-        let half = RegionStatus { weight: 50, dial: Dial::of(50, 100), ..UP };
+        let half = RegionStatus { weight: 50, dial: Dial::from_weights(50, 100), ..UP };
         let status = [RegionStatus { weight: 100, ..UP }, half, RegionStatus { weight: 2, ..UP }];
         let policy = policy(vec![Filter::Weights(Default::default())]);
         let shared = |weights: Vec<u8>| {
@@ -236,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn weight_zero_comes_only_when_nothing_else_is_left() {
+    fn weight_zero_is_last_resort() {
         assert_eq!(order(vec![failover(&["a", "b"])], &[0, 5, 5], &vec![]), [[1], [2], [0]]);
         assert_eq!(order(vec![], &[0, 0, 0], &vec![]), [[0, 1, 2]]);
     }

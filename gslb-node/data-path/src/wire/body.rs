@@ -14,7 +14,7 @@ use super::{header, name};
 use std::collections::HashMap;
 
 /// Highest offset that a compression pointer can address (14 bits). The limit also applies after shifting.
-pub const FURTHEST: usize = 0x3fff;
+pub const POINTER_MAX: usize = 0x3fff;
 
 /// Maximum length of a body: a TCP message minus the header, the longest question and an OPT record.
 pub const MAX_LENGTH: usize = 65_535 - 12 - 259 - 512;
@@ -208,11 +208,11 @@ impl<'b> BodyEncoder<'b> {
             }
             if let Some(target) = self.target(suffix) {
                 self.fixups.push(u16::try_from(self.bytes.len()).unwrap_or(u16::MAX));
-                self.bytes.extend((0xc000 | (target & FURTHEST) as u16).to_be_bytes());
+                self.bytes.extend((0xc000 | (target & POINTER_MAX) as u16).to_be_bytes());
                 return;
             }
             let at = body_at + self.bytes.len();
-            if at + name::MAX_LENGTH - self.base.len() <= FURTHEST {
+            if at + name::MAX_LENGTH - self.base.len() <= POINTER_MAX {
                 self.known.insert(suffix.to_vec(), at);
             }
             self.bytes.push(*length);
@@ -238,7 +238,7 @@ mod tests {
     use crate::tests::name;
 
     #[test]
-    fn names_point_into_the_question_and_into_the_body() {
+    fn names_are_compressed_against_question_and_body() {
         let base = name("example.com");
         let mut encoder = BodyEncoder::new(&base);
         let targets = [name("ns1.example.com"), name("ns2.ns1.example.com")];
@@ -249,7 +249,11 @@ mod tests {
         assert_eq!(body.bytes, expected);
         assert_eq!(body.fixups, [16, 34]);
         assert_eq!(body.counts, [2, 0, 0]);
-        assert_eq!(body.rotation, Rotation::default(), "an RRset that pointers refer to is not rotated");
+        assert_eq!(
+            body.rotation,
+            Rotation::default(),
+            "an RRset that pointers refer to is not rotated"
+        );
     }
 
     #[test]
@@ -264,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_past_the_reach_of_pointers_is_written_out() {
+    fn names_beyond_pointer_range_are_uncompressed() {
         let base = name("example.com");
         let mut encoder = BodyEncoder::new(&base);
         let text = [255; 200];
@@ -286,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn more_than_a_message_holds_is_refused() {
+    fn oversized_body_is_rejected() {
         let base = name("example.com");
         let mut encoder = BodyEncoder::new(&base);
         for _ in 0..400 {

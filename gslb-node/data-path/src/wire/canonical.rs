@@ -6,7 +6,8 @@ use std::borrow::Cow;
 
 /// Rare types whose RDATA names are lowercased for signing. Each entry has the type number, the offset of the first
 /// name, and the number of names.
-const RARE: [(u16, usize, usize); 5] = [(17, 0, 2), (18, 2, 1), (21, 2, 1), (26, 2, 2), (36, 2, 1)];
+const RARE_TYPES: [(u16, usize, usize); 5] =
+    [(17, 0, 2), (18, 2, 1), (21, 2, 1), (26, 2, 2), (36, 2, 1)];
 const NAPTR: u16 = 35;
 
 /// Returns the RDATA with its embedded names in lowercase, for the types that require this.
@@ -17,7 +18,7 @@ pub fn rdata(rtype: u16, rdata: &[u8]) -> Cow<'_, [u8]> {
         rtype::SOA => (0, 2),
         rtype::SRV => (6, 1),
         NAPTR => (naptr_name(rdata), 1),
-        other => match RARE.iter().find(|(rare, ..)| *rare == other) {
+        other => match RARE_TYPES.iter().find(|(rare, ..)| *rare == other) {
             Some((_, before, names)) => (*before, *names),
             None => return Cow::Borrowed(rdata),
         },
@@ -43,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_in_lower_case_where_signatures_want_it() {
+    fn embedded_names_are_lowercased() {
         for (rtype, given, wanted) in [
             (rtype::NS, &b"\x02NS\x01Z\0"[..], &b"\x02ns\x01z\0"[..]),
             (rtype::MX, b"AB\x01M\0", b"AB\x01m\0"),

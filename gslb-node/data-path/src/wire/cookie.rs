@@ -12,16 +12,16 @@ use std::net::IpAddr;
 pub const LENGTH: usize = 24;
 
 /// Length of a client cookie.
-const CLIENT: usize = 8;
+const CLIENT_LENGTH: usize = 8;
 
 /// Period for which one secret is used to create cookies, in seconds.
 pub const PERIOD_S: u32 = 86_400;
 
 /// Accepted age of a server cookie, in seconds. A negative age allows for clock skew (RFC 9018 4.3).
-const AGE_S: std::ops::RangeInclusive<i32> = -300..=3_600;
+const VALID_AGE_S: std::ops::RangeInclusive<i32> = -300..=3_600;
 
 /// Age after which the client gets a new server cookie, in seconds.
-const RENEWED_S: i32 = 1_800;
+const RENEW_AFTER_S: i32 = 1_800;
 
 /// The cookie secrets for yesterday, today and tomorrow. A cookie's timestamp determines which secret it was created
 /// with.
@@ -58,49 +58,50 @@ impl CookieSecrets {
         client: IpAddr,
         now_s: u64,
     ) -> Option<([u8; LENGTH], Sender)> {
-        let (own, server) = sent.split_first_chunk::<CLIENT>()?;
+        let (client_cookie, server) = sent.split_first_chunk::<CLIENT_LENGTH>()?;
         let now_s = now_s as u32;
-        let (server, sender) = match <&[u8; LENGTH - CLIENT]>::try_from(server) {
-            Ok(server) => match self.age_of(server, own, client, now_s) {
-                Some(..=RENEWED_S) => (*server, Sender::Known),
-                Some(_) => (self.make(own, [1, 0, 0, 0], now_s, client), Sender::Known),
-                None => (self.make(own, [1, 0, 0, 0], now_s, client), Sender::Unverified),
+        let (server, sender) = match <&[u8; LENGTH - CLIENT_LENGTH]>::try_from(server) {
+            Ok(server) => match self.age_of(server, client_cookie, client, now_s) {
+                Some(..=RENEW_AFTER_S) => (*server, Sender::Known),
+                Some(_) => (self.make(client_cookie, [1, 0, 0, 0], now_s, client), Sender::Known),
+                None => (self.make(client_cookie, [1, 0, 0, 0], now_s, client), Sender::Unverified),
             },
             Err(_) => {
                 let sender = if server.is_empty() { Sender::New } else { Sender::Unverified };
-                (self.make(own, [1, 0, 0, 0], now_s, client), sender)
+                (self.make(client_cookie, [1, 0, 0, 0], now_s, client), sender)
             }
         };
-        let mut given = [0; LENGTH];
-        let (head, tail) = given.split_first_chunk_mut::<CLIENT>()?;
-        *head = *own;
+        let mut response = [0; LENGTH];
+        let (head, tail) = response.split_first_chunk_mut::<CLIENT_LENGTH>()?;
+        *head = *client_cookie;
         tail.copy_from_slice(&server);
-        Some((given, sender))
+        Some((response, sender))
     }
 
     /// Returns the age of a server cookie in seconds, or `None` if the cookie is invalid or has expired.
     fn age_of(
         &self,
-        server: &[u8; LENGTH - CLIENT],
-        own: &[u8; CLIENT],
+        server: &[u8; LENGTH - CLIENT_LENGTH],
+        client_cookie: &[u8; CLIENT_LENGTH],
         client: IpAddr,
         now_s: u32,
     ) -> Option<i32> {
         let (head, rest) = server.split_first_chunk::<4>()?;
         let at_s = u32::from_be_bytes(*rest.first_chunk()?);
         let age_s = now_s.wrapping_sub(at_s) as i32;
-        let is_good = AGE_S.contains(&age_s) && self.make(own, *head, at_s, client) == *server;
+        let is_good = VALID_AGE_S.contains(&age_s)
+            && self.make(client_cookie, *head, at_s, client) == *server;
         is_good.then_some(age_s)
     }
 
     /// Computes the server cookie for a client and timestamp. `head` holds the version and reserved bytes.
     fn make(
         &self,
-        own: &[u8; CLIENT],
+        client_cookie: &[u8; CLIENT_LENGTH],
         head: [u8; 4],
         at_s: u32,
         client: IpAddr,
-    ) -> [u8; LENGTH - CLIENT] {
+    ) -> [u8; LENGTH - CLIENT_LENGTH] {
         // A node that has received no new secrets for days keeps using the last secret.
         let number = (at_s / PERIOD_S).saturating_sub(self.first).min(2);
         let secret = self.secrets.get(number as usize).unwrap_or(&[0; 16]);
@@ -112,13 +113,13 @@ impl CookieSecrets {
                 length += part.len();
             }
         };
-        [&own[..], &head, &at].into_iter().for_each(&mut put);
+        [&client_cookie[..], &head, &at].into_iter().for_each(&mut put);
         match client {
             IpAddr::V4(v4) => put(&v4.octets()),
             IpAddr::V6(v6) => put(&v6.octets()),
         }
         let hash = SipHasher24::new_with_key(secret).hash(text.get(..length).unwrap_or_default());
-        let mut cookie = [0; LENGTH - CLIENT];
+        let mut cookie = [0; LENGTH - CLIENT_LENGTH];
         let parts = head.into_iter().chain(at).chain(hash.to_le_bytes());
         cookie.iter_mut().zip(parts).for_each(|(to, byte)| *to = byte);
         cookie
@@ -141,7 +142,7 @@ mod tests {
     }
 
     /// Test vectors from RFC 9018 appendix A: secret, client address, client cookie, time and server cookie.
-    const GIVEN: [(&str, &str, &str, u64, &str); 2] = [
+    const RFC_VECTORS: [(&str, &str, &str, u64, &str); 2] = [
         (
             "e5e973e5a6b2a43f48e7dc849e37bfcf",
             "198.51.100.100",
@@ -159,17 +160,18 @@ mod tests {
     ];
 
     #[test]
-    fn cookies_are_those_of_the_standard_and_known_until_they_are_old() {
-        for (secret, client, own, at_s, server) in GIVEN {
+    fn cookies_match_rfc_vectors_and_expire() {
+        for (secret, client, client_cookie, at_s, server) in RFC_VECTORS {
             let (secret, client) = (bytes(secret), client.parse().unwrap());
             let secrets = CookieSecrets::around(at_s, |_| secret);
-            let (given, sender) = secrets.answer(&bytes::<8>(own), client, at_s).unwrap();
-            assert_eq!(HEXLOWER.encode(&given), format!("{own}{server}"));
+            let (response, sender) =
+                secrets.answer(&bytes::<8>(client_cookie), client, at_s).unwrap();
+            assert_eq!(HEXLOWER.encode(&response), format!("{client_cookie}{server}"));
             assert_eq!(sender, Sender::New);
             // Check the ages at which the cookie is kept, renewed and rejected.
-            let at = |now_s| secrets.answer(&given, client, now_s).unwrap();
+            let at = |now_s| secrets.answer(&response, client, now_s).unwrap();
             for now_s in [at_s - 300, at_s, at_s + 1_800] {
-                assert_eq!(at(now_s), (given, Sender::Known));
+                assert_eq!(at(now_s), (response, Sender::Known));
             }
             for (now_s, sender) in [
                 (at_s + 1_801, Sender::Known),
@@ -178,12 +180,12 @@ mod tests {
                 (at_s - 301, Sender::Unverified),
             ] {
                 let (renewed, now) = at(now_s);
-                assert!(renewed != given && now == sender, "{now_s}");
+                assert!(renewed != response && now == sender, "{now_s}");
             }
-            let other = secrets.answer(&given, "192.0.2.9".parse().unwrap(), at_s).unwrap().1;
+            let other = secrets.answer(&response, "192.0.2.9".parse().unwrap(), at_s).unwrap().1;
             assert_eq!(other, Sender::Unverified);
             for at in 0..LENGTH {
-                let mut forged = given;
+                let mut forged = response;
                 forged[at] ^= 1;
                 assert_eq!(secrets.answer(&forged, client, at_s).unwrap().1, Sender::Unverified);
             }
@@ -191,18 +193,18 @@ mod tests {
     }
 
     #[test]
-    fn a_cookie_outlives_the_day_of_its_secret() {
+    fn cookie_survives_secret_rotation() {
         let secret = |day: u32| [day as u8; 16];
         let midnight = u64::from(PERIOD_S) * 20_000;
         let (before, after) = (midnight - 10, midnight + 10);
         let client = "192.0.2.1".parse().unwrap();
         let (yesterday, today) =
             (CookieSecrets::around(before, secret), CookieSecrets::around(after, secret));
-        let (given, _) = yesterday.answer(&[1; 8], client, before).unwrap();
-        assert_eq!(today.answer(&given, client, after), Some((given, Sender::Known)));
+        let (response, _) = yesterday.answer(&[1; 8], client, before).unwrap();
+        assert_eq!(today.answer(&response, client, after), Some((response, Sender::Known)));
         // A cookie from a node whose clock is already in the next day is also accepted.
-        let (given, _) = today.answer(&[1; 8], client, after).unwrap();
-        assert_eq!(yesterday.answer(&given, client, before), Some((given, Sender::Known)));
+        let (response, _) = today.answer(&[1; 8], client, after).unwrap();
+        assert_eq!(yesterday.answer(&response, client, before), Some((response, Sender::Known)));
         assert_eq!(today.answer(&[1; 7], client, after), None);
     }
 }

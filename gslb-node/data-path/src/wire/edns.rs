@@ -32,13 +32,14 @@ pub enum NotEdns {
 }
 
 /// Length of an OPT record without its options.
-const FIXED: usize = 11;
+const FIXED_LENGTH: usize = 11;
 
 impl Edns {
     /// Parses an additional section that consists of a single OPT record.
     #[inline]
     pub fn read(additional: &[u8]) -> Result<Self, NotEdns> {
-        let (fixed, options) = additional.split_first_chunk::<FIXED>().ok_or(NotEdns::Malformed)?;
+        let (fixed, options) =
+            additional.split_first_chunk::<FIXED_LENGTH>().ok_or(NotEdns::Malformed)?;
         let [owner, t0, t1, p0, p1, _, version, flags, _, l0, l1] = *fixed;
         if owner != 0 || u16::from_be_bytes([t0, t1]) != rtype::OPT {
             return Err(NotEdns::OtherRecord);
@@ -54,7 +55,7 @@ impl Edns {
             ..Self::default()
         };
         if version == 0 && !options.is_empty() && edns.read_options(options).is_none() {
-            if asks_zone_version(options) {
+            if has_zone_version(options) {
                 return Err(NotEdns::OtherRecord);
             }
             edns.malformed = true;
@@ -79,10 +80,14 @@ impl Edns {
                 option::ZONE_VERSION => return None,
                 // Only the first cookie option is used (RFC 7873 5.2).
                 option::COOKIE if self.cookie.is_none() => {
-                    let at = FIXED + options.len() - after.len() - data.len();
-                    let is_one = matches!(data.len(), 8 | 16..=40);
-                    self.cookie =
-                        Some(u16::try_from(at).ok().and_then(NonZero::new).filter(|_| is_one)?);
+                    let at = FIXED_LENGTH + options.len() - after.len() - data.len();
+                    let is_valid_length = matches!(data.len(), 8 | 16..=40);
+                    self.cookie = Some(
+                        u16::try_from(at)
+                            .ok()
+                            .and_then(NonZero::new)
+                            .filter(|_| is_valid_length)?,
+                    );
                 }
                 _ => {}
             }
@@ -93,7 +98,7 @@ impl Edns {
 }
 
 #[cold]
-fn asks_zone_version(options: &[u8]) -> bool {
+fn has_zone_version(options: &[u8]) -> bool {
     last_opt::each_option(options).any(|(code, _)| code == option::ZONE_VERSION)
 }
 
@@ -115,13 +120,13 @@ mod tests {
     }
 
     #[test]
-    fn unknown_options_are_passed_over() {
+    fn unknown_options_are_ignored() {
         let edns = Edns::read(&opt(0, 0, &[0xff, 0xfe, 0, 2, 1, 2, 0, 3, 0, 0])).unwrap();
         assert!(edns.nsid && !edns.malformed);
     }
 
     #[test]
-    fn a_cookie_is_found_behind_other_options() {
+    fn cookie_is_found_after_other_options() {
         let cookie = |length: u8| [vec![0, 10, 0, length], vec![7; length.into()]].concat();
         let with = |length| Edns::read(&opt(0, 0, &[&[0, 3, 0, 0], &cookie(length)[..]].concat()));
         for length in [8, 16, 24, 40] {
@@ -136,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_option_marks_the_record_and_forgets_the_subnet() {
+    fn malformed_option_discards_subnet() {
         let subnet = [0, 8, 0, 7, 0, 1, 24, 0, 192, 0, 2];
         let twice = [subnet, subnet].concat();
         let cut = [&subnet[..], &[0, 9, 0, 200]].concat();
@@ -147,13 +152,13 @@ mod tests {
     }
 
     #[test]
-    fn options_of_a_later_version_are_not_read() {
+    fn options_of_later_versions_are_ignored() {
         let edns = Edns::read(&opt(1, 0, &[9])).unwrap();
         assert_eq!((edns.version, edns.malformed), (1, false));
     }
 
     #[test]
-    fn other_records_and_trailing_bytes_are_told_apart() {
+    fn other_records_differ_from_malformed_opt() {
         let mut tsig = opt(0, 0, &[]);
         tsig[2] = 250;
         assert_eq!(Edns::read(&tsig), Err(NotEdns::OtherRecord));

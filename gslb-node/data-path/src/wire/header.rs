@@ -43,7 +43,7 @@ impl Header {
 
     /// Returns whether this is a standard query with no question and one additional record, as used to request a cookie
     /// (RFC 7873 5.4).
-    pub fn asks_nothing(self) -> bool {
+    pub fn is_cookie_only(self) -> bool {
         self.flags & (QR | OPCODE) == 0 && self.counts == ONE_ADDITIONAL
     }
 
@@ -72,14 +72,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_keeps_id_opcode_and_rd_and_clears_the_rest() {
+    fn response_keeps_id_opcode_and_rd() {
         let mut message = [0xab, 0xcd, 0x81 | 0x28, 0xff, 0, 1, 9, 9, 9, 9, 9, 9];
         write_answer(&mut message, AA, 5, [1, 2, 3, 4]);
         assert_eq!(message, [0xab, 0xcd, 0x80 | 0x28 | 0x04 | 0x01, 5, 0, 1, 0, 2, 0, 3, 0, 4]);
     }
 
     #[test]
-    fn eleven_bytes_are_no_header() {
+    fn short_header_is_rejected() {
         assert_eq!(Header::read(&[0; 11]), None);
         assert!(Header::read(&[0; 12]).is_some());
     }

@@ -15,7 +15,7 @@ pub struct LastOpt {
 impl LastOpt {
     /// Finds the OPT record at the end of a message. Returns `None` if the message ends with another record, such as
     /// TSIG, or uses a later EDNS version.
-    pub fn of(message: &[u8]) -> Option<Self> {
+    pub fn find(message: &[u8]) -> Option<Self> {
         let (counts, _) = message.get(4..LENGTH)?.as_chunks::<2>();
         let [questions, others @ ..] = counts else { return None };
         let mut rest = message.get(LENGTH..)?;
@@ -43,7 +43,7 @@ impl LastOpt {
     /// Appends an option to a message. Does nothing if the message does not end with an OPT record or would exceed
     /// 65,535 bytes.
     pub fn append(message: &mut Vec<u8>, code: u16, data: &[u8]) {
-        let Some(Self { options_at, .. }) = Self::of(message) else { return };
+        let Some(Self { options_at, .. }) = Self::find(message) else { return };
         let Ok(total) = u16::try_from(message.len() + 4 + data.len()) else { return };
         // Both lengths are less than `total`, so the casts are lossless.
         let (options, length) = (total - options_at as u16, data.len() as u16);
@@ -75,10 +75,10 @@ mod tests {
         \xc0\x0c\0\x01\0\x01\0\0\0\x3c\0\x04\xc0\0\x02\x01\0\0\x29\x04\xd0\0\0\0\0\0\0";
 
     #[test]
-    fn nothing_is_added_behind_another_record_or_beyond_the_size_of_a_message() {
+    fn append_skips_signed_or_full_messages() {
         let mut signed = [MESSAGE, b"\0\0\xfa\0\xff\0\0\0\0\0\0"].concat();
         signed[11] = 2;
-        assert_eq!(LastOpt::of(&signed), None);
+        assert_eq!(LastOpt::find(&signed), None);
         let room = 65_535 - MESSAGE.len() - 4;
         for (bytes, length) in [(room, 65_535), (room + 1, MESSAGE.len())] {
             let mut message = MESSAGE.to_vec();
@@ -94,25 +94,25 @@ mod tests {
         })]
 
         #[test]
-        fn options_are_read_as_they_were_added(added in vec((any::<u16>(), vec(any::<u8>(), 0..20)), 0..5)) {
+        fn appended_options_round_trip(added in vec((any::<u16>(), vec(any::<u8>(), 0..20)), 0..5)) {
             let mut message = MESSAGE.to_vec();
             added.iter().for_each(|(code, data)| LastOpt::append(&mut message, *code, data));
-            let opt = LastOpt::of(&message).unwrap();
+            let opt = LastOpt::find(&message).unwrap();
             let read: Vec<_> = opt.options(&message).map(|(code, data)| (code, data.to_vec())).collect();
             prop_assert_eq!((opt.payload, read), (1232, added));
         }
 
         #[test]
-        fn a_damaged_message_stays_as_it_is_or_gets_the_option(
+        fn append_to_damaged_message_is_all_or_nothing(
             changes in vec((0..MESSAGE.len(), any::<u8>()), 1..4),
             cut in 0..3_usize,
         ) {
             let mut message = MESSAGE.to_vec();
             changes.into_iter().for_each(|(at, byte)| message[at] = byte);
             message.truncate(MESSAGE.len() - cut);
-            let (before, has_opt) = (message.clone(), LastOpt::of(&message).is_some());
+            let (before, has_opt) = (message.clone(), LastOpt::find(&message).is_some());
             LastOpt::append(&mut message, 11, &[0, 1]);
-            prop_assert_eq!(LastOpt::of(&message).is_some(), has_opt);
+            prop_assert_eq!(LastOpt::find(&message).is_some(), has_opt);
             prop_assert_eq!(message == before, !has_opt);
         }
     }

@@ -92,14 +92,14 @@ pub fn hash(name: &[u8], seed: u64) -> u64 {
     finish(hash, last_word(tail), name.len())
 }
 
-pub const SORT_KEY: usize = 2 * MAX_LENGTH;
+pub const SORT_KEY_LENGTH: usize = 2 * MAX_LENGTH;
 
 /// Returns a sort key for a lowercase name. The byte order of the keys equals the canonical order of the names.
 ///
 /// The key holds the labels in reverse order, each terminated by 0. The bytes 0 and 1 within a label are escaped as 1 1
 /// and 1 2. The key is written backwards, so that the name is read only once.
-pub fn sort_key<'k>(name: &[u8], key: &'k mut [u8; SORT_KEY]) -> &'k [u8] {
-    let mut begin = SORT_KEY;
+pub fn sort_key<'k>(name: &[u8], key: &'k mut [u8; SORT_KEY_LENGTH]) -> &'k [u8] {
+    let mut begin = SORT_KEY_LENGTH;
     let mut put = |byte: u8| {
         if let Some(to) = key.get_mut(begin.wrapping_sub(1)) {
             *to = byte;
@@ -216,7 +216,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn sort_keys_compare_as_names_do(
+        fn sort_keys_follow_canonical_order(
             a in prop::collection::vec(prop::collection::vec(0_u8..4, 1..3), 0..4),
             b in prop::collection::vec(prop::collection::vec(0_u8..4, 1..3), 0..4),
         ) {
@@ -225,12 +225,12 @@ mod tests {
                 labels.chain([vec![0]]).flatten().collect()
             };
             let (a, b) = (name(&a), name(&b));
-            let key = |name: &[u8]| sort_key(name, &mut [0; SORT_KEY]).to_vec();
+            let key = |name: &[u8]| sort_key(name, &mut [0; SORT_KEY_LENGTH]).to_vec();
             prop_assert_eq!(key(&a).cmp(&key(&b)), canonical_cmp(&a, &b));
         }
 
         #[test]
-        fn lower_casing_and_hashing_agree_with_the_plain_way(
+        fn lower_and_hash_matches_simple_version(
             bytes in prop::collection::vec(any::<u8>(), 0..256),
             start in 8_usize..20,
         ) {
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn every_single_byte_is_lower_cased_as_ascii() {
+    fn every_byte_is_lowercased_as_ascii() {
         for byte in 0..=255_u8 {
             let word = lower_word(u64::from_le_bytes([byte; 8]));
             assert_eq!(word.to_le_bytes(), [byte.to_ascii_lowercase(); 8], "byte {byte}");
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn canonical_order_is_that_of_the_rfc() {
+    fn canonical_order_matches_rfc_example() {
         // The example from RFC 4034 6.1.
         let sorted = [
             "example",
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn ancestors_are_found_on_label_boundaries_only() {
+    fn ancestors_match_on_label_boundaries() {
         assert!(is_at_or_under(&name("a.example.com"), &name("example.com")));
         assert!(is_at_or_under(&name("example.com"), &name("example.com")));
         assert!(!is_at_or_under(&name("aexample.com"), &name("example.com")));
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_measured_up_to_its_limits() {
+    fn name_length_limits_are_enforced() {
         let mut longest = Vec::new();
         for length in [63, 63, 63, 61] {
             longest.push(length);

@@ -68,13 +68,13 @@ impl Options<'_> {
 }
 
 /// Length of an OPT record without its options.
-const FIXED: usize = 11;
+const FIXED_LENGTH: usize = 11;
 
 impl OptReply<'_> {
     /// Returns the number of bytes that [`write`](Self::write) needs.
     #[inline]
     pub fn length(&self) -> usize {
-        FIXED + self.options.as_ref().map_or(0, Options::length)
+        FIXED_LENGTH + self.options.as_ref().map_or(0, Options::length)
     }
 
     /// Writes the record to the start of `out` and returns its length, or `None` if it does not fit.
@@ -82,13 +82,13 @@ impl OptReply<'_> {
     /// A few bytes of `out` beyond the returned length may be overwritten.
     #[inline]
     pub fn write(&self, out: &mut [u8]) -> Option<usize> {
-        let (fixed, rest) = out.split_first_chunk_mut::<FIXED>()?;
+        let (fixed, rest) = out.split_first_chunk_mut::<FIXED_LENGTH>()?;
         let [t0, t1] = rtype::OPT.to_be_bytes();
         let [p0, p1] = PAYLOAD.to_be_bytes();
         let high = (self.rcode >> 4) as u8;
         let dnssec_ok = if self.dnssec_ok { 0x80 } else { 0 };
         *fixed = [0, t0, t1, p0, p1, high, 0, dnssec_ok, 0, 0, 0];
-        let Some(options) = &self.options else { return Some(FIXED) };
+        let Some(options) = &self.options else { return Some(FIXED_LENGTH) };
         let length = options.length();
         if rest.len() < length {
             return None;
@@ -96,7 +96,7 @@ impl OptReply<'_> {
         let [.., l0, l1] = fixed;
         [*l0, *l1] = u16::try_from(length).ok()?.to_be_bytes();
         options.write(rest)?;
-        Some(FIXED + length)
+        Some(FIXED_LENGTH + length)
     }
 
     /// Creates an OPT record without flags or options, for errors found before the options could be parsed.
@@ -150,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn options_are_written_in_full_or_not_at_all() {
+    fn options_are_written_completely_or_fail() {
         let subnet = ClientSubnet::read(&[0, 1, 24, 0, 192, 0, 2]).unwrap();
         let options = Options {
             subnet: Some((subnet, 16)),
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_of_an_extended_error_follows_its_code() {
+    fn ede_text_follows_its_code() {
         let options = Options { ede: Some(&Ede::SERVING_ALL), ..Options::default() };
         let reply = OptReply { options: Some(options), ..OptReply::bare(rcode::NOERROR) };
         let mut out = [0xee; 64];

@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_question_is_read_lower_cased_and_hashed() {
+    fn question_is_lowercased_and_hashed() {
         let mut message = vec![0; 12];
         message.extend(b"\x03wWw\x07eXample\x03COM\0\0\x1c\0\x01rest");
         let mut lowered = [0; 256];

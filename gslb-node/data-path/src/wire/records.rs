@@ -3,7 +3,7 @@
 use super::header::LENGTH;
 use super::name;
 use gslb_model::digest::hex;
-use gslb_model::zone::data_of;
+use gslb_model::zone::parse_rdata;
 use gslb_model::{DnsName, RecordRef};
 
 /// A sequential reader for a DNS message. Each method returns `None` if the message is malformed.
@@ -74,11 +74,11 @@ impl Record<'_> {
     /// Returns the validated RDATA, with its names decompressed and in lowercase, as if read from a zone file.
     pub fn data(&self) -> Result<Vec<u8>, String> {
         let data = self.uncompressed().ok_or("its data is cut short")?;
-        data_of(self.rtype, &format!("\\# {} {}", data.len(), hex(&data)))
+        parse_rdata(self.rtype, &format!("\\# {} {}", data.len(), hex(&data)))
     }
 
     fn uncompressed(&self) -> Option<Vec<u8>> {
-        let behind_text =
+        let skip_string =
             |at: usize, _| Some(at + 1 + usize::from(*self.message.get(self.data_at + at)?));
         // For types whose RDATA may contain compressed names, find the offset of the first name and the number of names
         // (RFC 3597 4).
@@ -88,7 +88,7 @@ impl Record<'_> {
             15 | 18 | 21 | 36 => (2, 1),
             26 => (2, 2),
             33 => (6, 1),
-            35 => ((0..3).try_fold(4, behind_text)?, 1),
+            35 => ((0..3).try_fold(4, skip_string)?, 1),
             _ => (0, 0),
         };
         let mut at = self.data_at + before;
@@ -103,7 +103,7 @@ impl Record<'_> {
 }
 
 /// Returns whether a type is a query type or a meta type, and so cannot be zone data (RFC 6895 3.1).
-pub fn is_no_data(rtype: u16) -> bool {
+pub fn is_meta_type(rtype: u16) -> bool {
     matches!(rtype, 0 | 41 | 128..=255)
 }
 

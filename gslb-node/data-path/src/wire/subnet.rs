@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn strict_reading_holds_for_every_row() {
+    fn option_is_validated_strictly() {
         let cases: &[(&[u8], bool, &str)] = &[
             (&[0, 1, 24, 0, 192, 0, 2], true, "IPv4 /24"),
             (&[0, 1, 32, 0, 192, 0, 2, 1], true, "IPv4 /32"),
@@ -125,13 +125,13 @@ mod tests {
             (&[0, 1, 24], false, "cut short"),
             (&[], false, "empty"),
         ];
-        for (data, good, what) in cases {
-            assert_eq!(ClientSubnet::read(data).is_some(), *good, "{what}");
+        for (data, good, case) in cases {
+            assert_eq!(ClientSubnet::read(data).is_some(), *good, "{case}");
         }
     }
 
     #[test]
-    fn the_echo_is_the_query_with_a_scope() {
+    fn echo_repeats_query_with_scope() {
         let subnet = ClientSubnet::read(&[0, 1, 20, 0, 192, 0, 0x10]).unwrap();
         assert_eq!(subnet.echo(17), [0, 1, 20, 17]);
         assert_eq!(subnet.address_bytes(), [192, 0, 0x10]);

@@ -29,7 +29,7 @@ pub struct Tsig {
     error: u16,
     other: Vec<u8>,
     /// Whether the record is well-formed and is the last record of the message, as RFC 8945 5.1 requires.
-    pub is_sound: bool,
+    pub is_well_formed: bool,
     /// Offset of the record in the message.
     start: usize,
 }
@@ -42,14 +42,15 @@ pub type Sign<'a> = &'a dyn Fn(&[u8]) -> Vec<u8>;
 
 impl Tsig {
     /// Returns the TSIG record of a message, if it has one.
-    pub fn of(message: &[u8]) -> Option<Self> {
+    pub fn find(message: &[u8]) -> Option<Self> {
         let (counts, _) = message.get(4..LENGTH)?.as_chunks::<2>();
         let [questions, others @ ..] = counts else { return None };
         let mut rest = message.get(LENGTH..)?;
         for _ in 0..u16::from_be_bytes(*questions) {
             rest = rest.get(name::encoded_length(rest)? + 4..)?;
         }
-        let records: usize = others.iter().map(|of| usize::from(u16::from_be_bytes(*of))).sum();
+        let records: usize =
+            others.iter().map(|count| usize::from(u16::from_be_bytes(*count))).sum();
         for after in (0..records).rev() {
             let (_, record) = rest.split_at_checked(name::encoded_length(rest)?)?;
             let (head, data) = record.split_first_chunk::<10>()?;
@@ -63,8 +64,8 @@ impl Tsig {
                 let is_last = after == 0 && next.is_empty() && others.last() != Some(&[0, 0]);
                 // The class must be ANY and the TTL must be 0 (RFC 8945 4.2).
                 let is_plain = matches!(head, [_, _, 0, 255, 0, 0, 0, 0, _, _]);
-                let is_sound = read.is_some() && is_last && is_plain;
-                return Some(Self { key, is_sound, start, ..read.unwrap_or_default() });
+                let is_well_formed = read.is_some() && is_last && is_plain;
+                return Some(Self { key, is_well_formed, start, ..read.unwrap_or_default() });
             }
             rest = next;
         }
@@ -95,7 +96,7 @@ impl Tsig {
 
     /// Returns the data that a request's MAC covers: the message without the TSIG record, and the TSIG variables (RFC
     /// 8945 4.3.3).
-    pub fn signed(&self, message: &[u8]) -> Vec<u8> {
+    pub fn request_mac_input(&self, message: &[u8]) -> Vec<u8> {
         let mut bytes = self.without(message);
         if let Some([i0, i1]) = bytes.first_chunk_mut() {
             [*i0, *i1] = self.original_id;
@@ -113,19 +114,19 @@ impl Tsig {
         sign: Sign<'_>,
     ) -> Option<Vec<u8>> {
         let (key, algorithm) = (key.to_vec(), algorithm.to_vec());
-        let mut own = Self { key, algorithm, time_s: now_s, fudge_s: FUDGE_S, ..Self::default() };
-        own.mac = sign(&[&message[..], &own.variables()].concat());
-        own.append(message, usize::MAX)
+        let mut tsig = Self { key, algorithm, time_s: now_s, fudge_s: FUDGE_S, ..Self::default() };
+        tsig.mac = sign(&[&message[..], &tsig.variables()].concat());
+        tsig.append(message, usize::MAX)
     }
 
     /// Returns the data that a response's MAC covers. `request` is the MAC of the request (RFC 8945 4.3.1).
-    pub fn signed_answer(&self, message: &[u8], request: &[u8]) -> Vec<u8> {
-        [with_length(request), self.signed(message)].concat()
+    pub fn response_mac_input(&self, message: &[u8], request: &[u8]) -> Vec<u8> {
+        [with_length(request), self.request_mac_input(message)].concat()
     }
 
     /// Returns the data that the MAC of a subsequent response message covers. `between` holds the unsigned messages
     /// since the `last` MAC (RFC 8945 5.3.1).
-    pub fn signed_next(&self, message: &[u8], last: &[u8], between: &[u8]) -> Vec<u8> {
+    pub fn continuation_mac_input(&self, message: &[u8], last: &[u8], between: &[u8]) -> Vec<u8> {
         [&with_length(last), between, &self.without(message), &self.times()].concat()
     }
 
@@ -171,18 +172,18 @@ impl Tsig {
         sign: Option<Sign<'_>>,
         limit: usize,
     ) -> Option<Vec<u8>> {
-        let mut own = Self { error, other: Vec::new(), ..self.clone() };
+        let mut tsig = Self { error, other: Vec::new(), ..self.clone() };
         if error == error::BADTIME {
             // Keep the request's time, and put the server's time in the Other Data field (RFC 8945 5.2.3).
             let [_, _, now @ ..] = now_s.to_be_bytes();
-            own.other = now.into();
+            tsig.other = now.into();
         } else if sign.is_some() {
-            own.time_s = now_s;
+            tsig.time_s = now_s;
         }
-        own.mac = sign.map_or_else(Vec::new, |sign| {
-            sign(&[&with_length(&self.mac), &answer[..], &own.variables()].concat())
+        tsig.mac = sign.map_or_else(Vec::new, |sign| {
+            sign(&[&with_length(&self.mac), &answer[..], &tsig.variables()].concat())
         });
-        own.append(answer, limit)
+        tsig.append(answer, limit)
     }
 
     /// Signs a subsequent message of a multi-message response. `last` is the MAC of the previous message (RFC 8945
@@ -194,9 +195,9 @@ impl Tsig {
         sign: Sign<'_>,
         last: &[u8],
     ) -> Option<Vec<u8>> {
-        let mut own = Self { time_s: now_s, other: Vec::new(), ..self.clone() };
-        own.mac = sign(&[&with_length(last), &message[..], &own.times()].concat());
-        own.append(message, usize::MAX)
+        let mut tsig = Self { time_s: now_s, other: Vec::new(), ..self.clone() };
+        tsig.mac = sign(&[&with_length(last), &message[..], &tsig.times()].concat());
+        tsig.append(message, usize::MAX)
     }
 
     fn append(self, answer: &mut Vec<u8>, limit: usize) -> Option<Vec<u8>> {
@@ -252,51 +253,51 @@ mod tests {
     }
 
     #[test]
-    fn what_was_signed_is_read_back_and_answers_are_signed_with_it() {
+    fn signed_request_verifies_and_response_is_signed() {
         let request = request();
-        let tsig = Tsig::of(&request).unwrap();
-        assert!(tsig.is_sound);
-        assert_eq!(sign(&tsig.signed(&request)), tsig.mac);
+        let tsig = Tsig::find(&request).unwrap();
+        assert!(tsig.is_well_formed);
+        assert_eq!(sign(&tsig.request_mac_input(&request)), tsig.mac);
         let mut changed = request.clone();
         changed[13] ^= 1;
-        assert_ne!(sign(&tsig.signed(&changed)), tsig.mac);
+        assert_ne!(sign(&tsig.request_mac_input(&changed)), tsig.mac);
         let mut answer = request[..19].to_vec();
         answer[11] = 0;
         tsig.answer(&mut answer, error::BADTIME, 9_000, Some(&sign), 512).unwrap();
-        let told = Tsig::of(&answer).unwrap();
+        let parsed = Tsig::find(&answer).unwrap();
         assert_eq!(
-            (told.time_s, told.error, &told.other[..]),
+            (parsed.time_s, parsed.error, &parsed.other[..]),
             (1_000, 18, &[0, 0, 0, 0, 35, 40][..])
         );
-        assert_eq!(told.mac.len(), 8);
+        assert_eq!(parsed.mac.len(), 8);
         let mut answer = request[..19].to_vec();
         assert_eq!(tsig.answer(&mut answer, error::BADKEY, 0, None, 60), None);
         assert_eq!(answer.len(), 19);
     }
 
     #[test]
-    fn a_signature_that_is_cut_or_not_the_last_record_is_not_sound() {
+    fn truncated_or_misplaced_tsig_is_malformed() {
         let request = request();
         let mut two = request.clone();
         two[11] = 2;
         two.extend([0, 0, 41, 4, 208, 0, 0, 0, 0, 0, 0]);
-        assert!(!Tsig::of(&two).unwrap().is_sound);
+        assert!(!Tsig::find(&two).unwrap().is_well_formed);
         let mut longer = request.clone();
         longer.push(0);
-        assert!(!Tsig::of(&longer).unwrap().is_sound);
+        assert!(!Tsig::find(&longer).unwrap().is_well_formed);
         // Parsing must terminate for a name that points to itself.
         let at = 19;
         let mut endless = [&request[..at], &[0xc0, at as u8], &request[at + 5..]].concat();
-        assert_eq!(Tsig::of(&endless), None);
+        assert_eq!(Tsig::find(&endless), None);
         endless.truncate(at + 1);
-        assert_eq!(Tsig::of(&endless), None);
+        assert_eq!(Tsig::find(&endless), None);
     }
 
     proptest! {
         #![proptest_config(ProptestConfig { cases: 2_000, rng_seed: RngSeed::Fixed(8_945), ..ProptestConfig::default() })]
 
         #[test]
-        fn no_change_goes_unnoticed_but_of_the_id_and_of_letter_case(
+        fn tampering_is_detected_except_id_and_case(
             changes in prop::collection::vec(any::<(Index, u8)>(), 1..3),
             cut in prop::option::weighted(0.2, any::<Index>()),
         ) {
@@ -305,7 +306,7 @@ mod tests {
                 *at.get_mut(&mut message) = byte;
             }
             message.truncate(cut.map_or(usize::MAX, |at| at.index(message.len())));
-            if Tsig::of(&message).is_some_and(|of| of.is_sound && sign(&of.signed(&message)) == of.mac) {
+            if Tsig::find(&message).is_some_and(|tsig| tsig.is_well_formed && sign(&tsig.request_mac_input(&message)) == tsig.mac) {
                 prop_assert!(message[2..].eq_ignore_ascii_case(&request[2..]), "{message:?}");
             }
         }

@@ -104,20 +104,20 @@ struct World {
 impl World {
     fn new() -> Self {
         let config = document::read(&document(), None, &|_| Err(String::new()));
-        let config = config.unwrap_or_else(|faults| panic!("{faults}"));
+        let config = config.unwrap_or_else(|errors| panic!("{errors}"));
         let put = Command::PutConfig(PutConfig::new(Arc::new(config)));
-        let state = State::default().tried(&put).unwrap();
+        let state = State::default().dry_run(&put).unwrap();
         let mut world = Self { state, compiler: Compiler::new(1), engine: Engine::new() };
         world.compile();
         world
     }
 
     fn compile(&mut self) {
-        let places = Arc::new(PlaceTable::empty());
-        self.engine.published = self.compiler.compile(&self.state, &places).unwrap();
+        let geoip = Arc::new(PlaceTable::empty());
+        self.engine.published = self.compiler.compile(&self.state, &geoip).unwrap();
     }
 
-    fn fall(&mut self, since_ms: u64, endpoints: &[&str]) {
+    fn fail(&mut self, since_ms: u64, endpoints: &[&str]) {
         let agreed = &mut Arc::make_mut(&mut self.state.health).agreed;
         for id in endpoints {
             agreed.insert(id.parse().unwrap(), Health { up: false, since_ms });
@@ -125,7 +125,7 @@ impl World {
         self.compile();
     }
 
-    fn rise(&mut self, endpoint: &str) {
+    fn recover(&mut self, endpoint: &str) {
         Arc::make_mut(&mut self.state.health).agreed.remove(endpoint);
         self.compile();
     }
@@ -138,33 +138,38 @@ impl World {
             (code, String::from_utf8(data[2..].to_vec()).unwrap())
         });
         let plain = self.engine.plain(name, rtype);
-        let told = |reply: &Reply| (reply.code(), reply.answers().len());
-        assert_eq!(told(&plain), told(&reply), "{name}");
+        let summary = |reply: &Reply| (reply.code(), reply.answers().len());
+        assert_eq!(summary(&plain), summary(&reply), "{name}");
         assert_eq!(plain.opt_length(), None, "a query without EDNS gets no EDE");
         (reply, ede)
     }
 
     /// Asserts the A and AAAA addresses of a name and its Extended DNS Error, and that `explain` agrees.
     #[track_caller]
-    fn assert_gives(&mut self, name: &str, addresses: &[&str], told: Option<(u16, &str)>) {
-        let mut given = Vec::new();
+    fn assert_gives(&mut self, name: &str, addresses: &[&str], expected_ede: Option<(u16, &str)>) {
+        let mut served = Vec::new();
         for rtype in [rtype::A, rtype::AAAA] {
             let (reply, ede) = self.ask(name, rtype);
             assert_eq!((reply.code(), reply.authoritative()), (NoError, true), "{name}");
-            assert_eq!(ede.as_ref().map(|(code, text)| (*code, text.as_str())), told, "{name}");
+            assert_eq!(
+                ede.as_ref().map(|(code, text)| (*code, text.as_str())),
+                expected_ede,
+                "{name}"
+            );
             let rdata = |line: &String| line.split(' ').next_back().unwrap().to_owned();
-            given.extend(reply.answers().iter().map(rdata));
+            served.extend(reply.answers().iter().map(rdata));
         }
-        assert_eq!(given, addresses, "{name}");
-        let places = Arc::new(PlaceTable::empty());
+        assert_eq!(served, addresses, "{name}");
+        let geoip = Arc::new(PlaceTable::empty());
         let asker = Asker::Source("203.0.113.1".parse().unwrap());
-        let asked = name.parse().unwrap();
-        let why = explain(&self.state, &places, &asked, asker, Kind::V4, Lookup::OwnTable).unwrap();
-        assert_eq!(why.all_down.is_some(), told.is_some(), "{why:?}");
-        let fallback = why.fallback.into_iter();
+        let qname = name.parse().unwrap();
+        let reason =
+            explain(&self.state, &geoip, &qname, asker, Kind::V4, Lookup::OwnTable).unwrap();
+        assert_eq!(reason.all_down.is_some(), expected_ede.is_some(), "{reason:?}");
+        let fallback = reason.fallback.into_iter();
         let (pools, fixed): (Vec<_>, Vec<_>) =
             fallback.map(|fallback| (fallback.regions, fallback.addresses)).unzip();
-        let regions = why.regions.iter().chain(pools.iter().flatten());
+        let regions = reason.regions.iter().chain(pools.iter().flatten());
         let endpoints = regions.flat_map(|region| &region.endpoints).filter(|e| e.given);
         let mut explained: Vec<&str> = endpoints.map(|e| e.target.as_str()).collect();
         explained.extend(fixed.iter().flatten().map(String::as_str));
@@ -180,16 +185,16 @@ const IAD: [&str; 2] = ["192.0.2.3", "2001:db8::3"];
 const NAMES: [&str; 6] = ["all", "last", "addresses", "pool", "nodata", "servfail"];
 
 #[test]
-fn while_a_region_is_up_every_policy_answers_from_the_pool_and_tells_nothing() {
+fn healthy_pool_answers_without_ede() {
     let mut world = World::new();
     world.assert_gives("all.g.example", &FRA, None);
-    world.fall(7, &["f1", "f2", "s1", "s2"]);
+    world.fail(7, &["f1", "f2", "s1", "s2"]);
     for policy in NAMES {
         world.assert_gives(&format!("{policy}.g.example"), &IAD, None);
     }
-    world.fall(8, &["i1", "i2"]);
+    world.fail(8, &["i1", "i2"]);
     assert_eq!(world.ask("servfail.g.example", rtype::A).0.code(), ServFail);
-    world.rise("f1");
+    world.recover("f1");
     // Only the IPv4 endpoint is up. The failed IPv6 endpoint is served too, because the types of a name must not depend
     // on health.
     for policy in NAMES {
@@ -198,10 +203,10 @@ fn while_a_region_is_up_every_policy_answers_from_the_pool_and_tells_nothing() {
 }
 
 #[test]
-fn when_all_is_down_each_policy_gives_what_it_says_and_tells_it() {
+fn each_all_down_policy_answers_with_ede() {
     let mut world = World::new();
-    world.fall(7, &["f1", "f2"]);
-    world.fall(8, &["i1", "i2"]);
+    world.fail(7, &["f1", "f2"]);
+    world.fail(8, &["i1", "i2"]);
     let all = Some((0, "all endpoints down: serving all"));
     let fallback = Some((0, "all endpoints down: serving the fallback"));
     let last = Some((3, "all endpoints down: serving the last that were up"));
@@ -211,14 +216,14 @@ fn when_all_is_down_each_policy_gives_what_it_says_and_tells_it() {
     world.assert_gives("addresses.g.example", &addresses, fallback);
     let sorry = ["192.0.2.91", "2001:db8::91"];
     world.assert_gives("pool.g.example", &sorry, fallback);
-    world.fall(9, &["s1", "s2"]);
+    world.fail(9, &["s1", "s2"]);
     world.assert_gives("pool.other.example", &sorry, fallback);
 }
 
 #[test]
-fn nodata_has_the_soa_of_the_zone_of_each_name_and_servfail_has_nothing() {
+fn nodata_has_soa_and_servfail_is_empty() {
     let mut world = World::new();
-    world.fall(7, &["f1", "f2", "i1", "i2", "a1"]);
+    world.fail(7, &["f1", "f2", "i1", "i2", "a1"]);
     for (zone, ttl) in [("g.example", 60), ("other.example", 300)] {
         for rtype in [rtype::A, rtype::AAAA, rtype::ANY, rtype::TXT] {
             let (reply, ede) = world.ask(&format!("nodata.{zone}"), rtype);
@@ -226,8 +231,8 @@ fn nodata_has_the_soa_of_the_zone_of_each_name_and_servfail_has_nothing() {
             // denial has their TTL of 30 s.
             let ttl = if rtype == rtype::TXT { ttl } else { 30 };
             reply.assert_negative(NoError, &format!("{zone}."), ttl);
-            let told = Some((0, "all endpoints down: no data".to_owned()));
-            assert_eq!(ede, told.filter(|_| rtype != rtype::TXT));
+            let expected = Some((0, "all endpoints down: no data".to_owned()));
+            assert_eq!(ede, expected.filter(|_| rtype != rtype::TXT));
         }
         let (reply, ede) = world.ask(&format!("x.y.alias.{zone}"), rtype::TXT);
         reply.assert_negative(NoError, &format!("{zone}."), 30);
@@ -241,12 +246,12 @@ fn nodata_has_the_soa_of_the_zone_of_each_name_and_servfail_has_nothing() {
 }
 
 #[test]
-fn nobody_keeps_that_there_are_no_addresses_for_longer_than_addresses() {
+fn nodata_ttl_is_capped_at_address_ttl() {
     for how in [Signed::Plainly, Signed::ByHash, Signed::Twice] {
         let mut world = World::new();
         world.compiler.set_keys(keys("other.example", how));
-        world.fall(7, &["f1", "f2", "i1", "i2", "a1"]);
-        let mut kept = |disputed: &[&str]| {
+        world.fail(7, &["f1", "f2", "i1", "i2", "a1"]);
+        let mut negative_ttls = |disputed: &[&str]| {
             world.state.disputed =
                 Arc::new(disputed.iter().map(|id| id.parse().unwrap()).collect());
             world.compile();
@@ -254,23 +259,24 @@ fn nobody_keeps_that_there_are_no_addresses_for_longer_than_addresses() {
                 let ask = ask(&format!("{name}.other.example"), rtype::A).opt(1232, 0, 0x80);
                 let message = world.engine.ask(&ask).message;
                 assert!(message.answers.iter().all(|alias| alias.ttl == 600), "{name}");
-                let mut ttls: Vec<u32> = message.authorities.iter().map(|of| of.ttl).collect();
+                let mut ttls: Vec<u32> =
+                    message.authorities.iter().map(|record| record.ttl).collect();
                 assert!(ttls.len() >= 4, "{name} has its proof");
                 ttls.dedup();
                 ttls
             })
         };
         // The last name never has records, so it keeps the zone's negative TTL.
-        assert_eq!(kept(&[]), [[30], [30], [30], [300]]);
+        assert_eq!(negative_ttls(&[]), [[30], [30], [30], [300]]);
         // One node finds the endpoints up again, so the minimum TTL applies.
-        assert_eq!(kept(&["f1", "a1"]), [[10], [10], [10], [300]]);
+        assert_eq!(negative_ttls(&["f1", "a1"]), [[10], [10], [10], [300]]);
     }
 }
 
 #[test]
-fn an_answer_that_is_stale_besides_says_both() {
+fn stale_all_down_answer_has_both_edes() {
     let mut world = World::new();
-    world.fall(7, &["f1", "f2", "i1", "i2"]);
+    world.fail(7, &["f1", "f2", "i1", "i2"]);
     world.engine.meta.stale = Staleness::Marked;
     let reply = world.engine.ask(&ask("all.g.example", rtype::A).opt(1232, 0, 0));
     let opt = &reply.bytes[reply.bytes.len() - reply.opt_length().unwrap() + 11..];
@@ -279,7 +285,7 @@ fn an_answer_that_is_stale_besides_says_both() {
 }
 
 #[test]
-fn a_node_that_refuses_while_it_is_cut_off_answers_servfail_to_all_but_who_it_is() {
+fn cut_off_node_answers_only_identity_queries() {
     let mut world = World::new();
     world.engine.meta.stale = Staleness::Refused;
     for (name, rtype) in [
@@ -292,11 +298,11 @@ fn a_node_that_refuses_while_it_is_cut_off_answers_servfail_to_all_but_who_it_is
         let reply = world.engine.ask(&ask(name, rtype).opt(1232, 0, 0));
         assert_eq!((reply.code(), reply.answers()), (ServFail, Vec::new()), "{name}");
         assert!(reply.authorities().is_empty() && !reply.authoritative(), "{name}");
-        let told = [&[0, 14][..], b"cut off from the cluster"].concat();
-        assert_eq!(reply.option(15), Some(told), "{name}");
+        let expected = [&[0, 14][..], b"cut off from the cluster"].concat();
+        assert_eq!(reply.option(15), Some(expected), "{name}");
     }
-    let who = world.engine.ask(&ask("id.server", rtype::TXT).class(3));
-    assert_eq!((who.code(), who.message.answers.len()), (NoError, 1));
+    let identity = world.engine.ask(&ask("id.server", rtype::TXT).class(3));
+    assert_eq!((identity.code(), identity.message.answers.len()), (NoError, 1));
     world.engine.meta.stale = Staleness::Fresh;
     world.assert_gives("all.g.example", &FRA, None);
 }

@@ -1,7 +1,7 @@
 //! Sends queries to the answer engine without sockets, and parses the responses with hickory.
 
 use crate::world;
-use gslb_data_path::answer::{Identity, Meta, Staleness, Verdict, Worker, answer};
+use gslb_data_path::answer::{Disposition, Identity, Meta, Staleness, Worker, answer};
 use gslb_data_path::compile::Published;
 use hickory_proto::op::{Message, ResponseCode};
 use hickory_proto::rr::{Record, RecordType};
@@ -123,13 +123,13 @@ impl Engine {
                 tcp: false,
                 now_s: 1_000_000,
                 stale: Staleness::Fresh,
-                signatures_ended: false,
+                signatures_expired: false,
             },
         }
     }
 
     /// Runs the engine on a raw query, and returns its result and the buffer contents.
-    pub(crate) fn run(&mut self, query: &[u8]) -> (Verdict, Vec<u8>) {
+    pub(crate) fn run(&mut self, query: &[u8]) -> (Disposition, Vec<u8>) {
         let size = if self.meta.tcp { 65_535 } else { 2048 };
         let mut buffer = vec![0xee; size];
         buffer[..query.len()].copy_from_slice(query);
@@ -142,7 +142,7 @@ impl Engine {
     pub(crate) fn ask(&mut self, ask: &Ask) -> Reply {
         let query = ask.bytes();
         let (verdict, buffer) = self.run(&query);
-        let Verdict::Send(length) = verdict else { panic!("{verdict:?} to {query:?}") };
+        let Disposition::Send(length) = verdict else { panic!("{verdict:?} to {query:?}") };
         Reply::read(&query, &buffer[..length])
     }
 

@@ -5,7 +5,7 @@ use crate::ask::{Engine, ask};
 use crate::signed_world::{Signed, keys};
 use crate::world::name;
 use geo::PlaceTable;
-use gslb_data_path::answer::Verdict;
+use gslb_data_path::answer::Disposition;
 use gslb_data_path::compile::{Compiler, Published, ZoneKeys};
 use gslb_data_path::wire::code::rtype;
 use gslb_model::zone::RecordsBuilder;
@@ -70,7 +70,7 @@ const OTHERS: &str =
 const TYPES: [u16; 7] =
     [rtype::A, rtype::A, rtype::TXT, rtype::CNAME, rtype::CNAME, rtype::NS, rtype::DS];
 
-const ASKED: [u16; 9] = [
+const QUERY_TYPES: [u16; 9] = [
     rtype::A,
     rtype::TXT,
     rtype::AAAA,
@@ -127,32 +127,32 @@ pub(crate) fn signing() -> impl Strategy<Value = Option<Signed>> {
     select([&often[..], &often, &[None, None, Some(Signed::Twice)]].concat())
 }
 
-pub(crate) struct Bench {
+pub(crate) struct Fixture {
     pub(crate) state: State,
     keys: Arc<ZoneKeys>,
-    places: Arc<PlaceTable>,
+    geoip: Arc<PlaceTable>,
     pub(crate) compiler: Compiler,
-    beside: Option<Compiler>,
+    background: Option<Compiler>,
 }
 
-impl Bench {
+impl Fixture {
     pub(crate) fn new(file: &str, signing: &[(&str, Option<Signed>)]) -> Self {
         let config = document::read(file, None, &|_| Err(String::new()));
-        let config = Arc::new(config.unwrap_or_else(|faults| panic!("{faults}")));
+        let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));
         let mut state = State { config, generation: Generation::NEWEST, ..State::default() };
         let down = Health { up: false, since_ms: 1 };
         Arc::make_mut(&mut state.health).agreed.insert("d1".parse().unwrap(), down);
         let signed = signing.iter().filter_map(|(zone, how)| Some(keys(zone, (*how)?)));
         let keys = Arc::new(signed.flat_map(Arc::unwrap_or_clone).collect());
         let (places, compiler) = (Arc::new(PlaceTable::empty()), Compiler::new(1));
-        let mut bench = Self { state, keys, places, compiler, beside: None };
-        bench.compiler.set_keys(Arc::clone(&bench.keys));
-        bench.compile();
-        bench
+        let mut fixture = Self { state, keys, geoip: places, compiler, background: None };
+        fixture.compiler.set_keys(Arc::clone(&fixture.keys));
+        fixture.compile();
+        fixture
     }
 
     pub(crate) fn compile(&mut self) -> Published {
-        self.compiler.compile(&self.state, &self.places).unwrap()
+        self.compiler.compile(&self.state, &self.geoip).unwrap()
     }
 
     /// Compiles the state, and returns whether a query for `name` is answered with NOERROR.
@@ -165,22 +165,22 @@ impl Bench {
     fn update(&mut self, edit: Edit) {
         let zone = self.state.config.zone_of(edit.name()).unwrap().name.clone();
         let (conditions, edits, reason) = (Vec::new(), vec![edit], String::new());
-        let update = UpdateRecords { zone, conditions, edits, is_dynamic: true, reason };
-        if let Ok(next) = self.state.tried(Command::UpdateRecords(update)) {
+        let update = UpdateRecords { zone, conditions, edits, is_dns_update: true, reason };
+        if let Ok(next) = self.state.dry_run(Command::UpdateRecords(update)) {
             self.state = next;
         }
     }
 
     /// Changes the declared records of the zone that contains `owner`.
-    fn declare(&mut self, of: &DnsName, change: impl FnOnce(&mut Vec<Record>)) {
-        let apex = self.state.config.zone_of(of).unwrap().name.clone();
+    fn declare(&mut self, owner: &DnsName, change: impl FnOnce(&mut Vec<Record>)) {
+        let apex = self.state.config.zone_of(owner).unwrap().name.clone();
         let zone =
             Arc::make_mut(Arc::make_mut(&mut self.state.config).zones.get_mut(&apex).unwrap());
-        let own = zone.records.iter().map(|of| Record {
-            owner: of.owner_name(),
-            rtype: of.rtype,
-            ttl: of.ttl,
-            rdata: of.rdata.into(),
+        let own = zone.records.iter().map(|record| Record {
+            owner: record.owner_name(),
+            rtype: record.rtype,
+            ttl: record.ttl,
+            rdata: record.rdata.into(),
         });
         let (mut records, mut builder) = (own.collect(), RecordsBuilder::default());
         change(&mut records);
@@ -188,14 +188,14 @@ impl Bench {
         zone.records = builder.finish();
     }
 
-    fn take(&mut self, step: Step) {
+    fn apply_step(&mut self, step: Step) {
         match step {
             Step::Add(Record { owner, rtype, ttl, rdata }) => {
                 self.update(Edit::Add { name: owner, rtype, ttl, data: rdata });
             }
             Step::Remove(at) => {
-                let single = Arc::clone(&self.state.single_records);
-                if let Some(((_, name), records)) = single.iter().nth(at % single.len().max(1)) {
+                let dynamic = Arc::clone(&self.state.dynamic_records);
+                if let Some(((_, name), records)) = dynamic.iter().nth(at % dynamic.len().max(1)) {
                     let rtype = records.iter().next().map(|record| record.rtype);
                     self.update(Edit::Remove { name: name.clone(), rtype, data: None });
                 }
@@ -215,11 +215,11 @@ impl Bench {
                 Arc::make_mut(&mut self.state.serials).insert(name(zone), serial + 7);
             }
             Step::Compile => drop(self.compile()),
-            Step::AllNames => match self.beside.take() {
-                None => self.beside.insert(self.compiler.clone()).compile_all_names().unwrap(),
+            Step::AllNames => match self.background.take() {
+                None => self.background.insert(self.compiler.clone()).compile_all_names().unwrap(),
                 Some(mut copy) => {
                     copy.catch_up(&self.compiler);
-                    self.compiler.take_over_names(copy);
+                    self.compiler.adopt_names(copy);
                 }
             },
         }
@@ -228,13 +228,13 @@ impl Bench {
     /// Asserts that incremental and full compilation answer identically for these names and some names below each.
     /// Returns the incrementally compiled serving set.
     pub(crate) fn compare<'n>(&mut self, names: impl Iterator<Item = &'n str>) -> Published {
-        let mut anew = Compiler::new(2);
-        anew.set_keys(Arc::clone(&self.keys));
-        let (stepwise, whole) = (self.compile(), anew.compile(&self.state, &self.places).unwrap());
+        let mut fresh = Compiler::new(2);
+        fresh.set_keys(Arc::clone(&self.keys));
+        let (stepwise, whole) = (self.compile(), fresh.compile(&self.state, &self.geoip).unwrap());
         let mut engines =
             [stepwise.clone(), whole].map(|published| Engine { published, ..Engine::new() });
         for name in names {
-            let own = ASKED.map(|rtype| (name.to_owned(), rtype));
+            let own = QUERY_TYPES.map(|rtype| (name.to_owned(), rtype));
             let below =
                 [("q", rtype::A), ("Q", rtype::AAAA), ("*", rtype::HTTPS), ("q.0", rtype::TXT)];
             let below = below.map(|(label, rtype)| (format!("{label}.{name}"), rtype));
@@ -242,7 +242,8 @@ impl Bench {
                 for flags in [0, 0x80] {
                     let query = ask(&name, rtype).opt(1232, 0, flags).bytes();
                     let [got, wanted] = engines.each_mut().map(|engine| answer(engine, &query));
-                    let text = |bytes: &[u8]| Message::from_vec(bytes).map(|of| of.to_string());
+                    let text =
+                        |bytes: &[u8]| Message::from_vec(bytes).map(|message| message.to_string());
                     assert!(
                         got == wanted,
                         "{name} {rtype}: {:?}, not {:?}",
@@ -258,7 +259,7 @@ impl Bench {
 
 fn answer(engine: &mut Engine, query: &[u8]) -> Vec<u8> {
     let (verdict, mut buffer) = engine.run(query);
-    let Verdict::Send(length) = verdict else { panic!("{verdict:?}") };
+    let Disposition::Send(length) = verdict else { panic!("{verdict:?}") };
     buffer.truncate(length);
     buffer
 }
@@ -272,15 +273,15 @@ proptest! {
     })]
 
     #[test]
-    fn step_by_step_every_answer_is_that_of_all_names_compiled_from_nothing(
+    fn incremental_compilation_matches_full_compilation(
         above in signing(),
         below in prop_oneof![7 => signing(), 1 => Just(Some(Signed::WithoutKey))],
         rounds in prop::collection::vec(prop::collection::vec(step(), 1..30), 1..4),
     ) {
-        let mut bench = Bench::new(FILE, &[("z", above), ("child.e.z", below)]);
+        let mut fixture = Fixture::new(FILE, &[("z", above), ("child.e.z", below)]);
         for steps in rounds {
-            steps.into_iter().for_each(|step| bench.take(step));
-            bench.compare(NAMES.split_whitespace().chain(OTHERS.split_whitespace()));
+            steps.into_iter().for_each(|step| fixture.apply_step(step));
+            fixture.compare(NAMES.split_whitespace().chain(OTHERS.split_whitespace()));
         }
     }
 }
@@ -299,13 +300,13 @@ fn text(owner: &str) -> Record {
 }
 
 #[test]
-fn a_change_compiles_the_names_that_it_touches_and_no_others() {
+fn change_recompiles_only_affected_names() {
     // The counts include the serial. In a signed zone they also include the new name's predecessor and the names that
     // depend on it.
     for (how, new_name) in [(None, 2), (Some(Signed::Plainly), 3), (Some(Signed::ByHash), 4)] {
-        let mut bench = Bench::new(&large(200), &[("z", how)]);
+        let mut fixture = Fixture::new(&large(200), &[("z", how)]);
         let mut size = 0;
-        for (step, most) in [
+        for (step, added_max) in [
             (Step::Serial("z"), 1),
             (Step::Add(text("c7x.z")), new_name),
             (Step::Add(text("h7.z")), 3),
@@ -313,31 +314,33 @@ fn a_change_compiles_the_names_that_it_touches_and_no_others() {
             (Step::Remove(0), new_name),
             (Step::AllNames, 0),
         ] {
-            bench.take(step.clone());
-            let now = bench.compare(["c7.z", "c7x.z", "b.w.z"].into_iter()).names.overlay_size();
+            fixture.apply_step(step.clone());
+            let now = fixture.compare(["c7.z", "c7x.z", "b.w.z"].into_iter()).names.overlay_size();
             // Allow some slack, because every 4 KiB of encoded answers also counts as a name.
             assert!(
-                (size + most.min(1)..=size + most + 2).contains(&now),
+                (size + added_max.min(1)..=size + added_max + 2).contains(&now),
                 "{step:?}: {size}, {now}"
             );
             size = now;
         }
-        bench.take(Step::AllNames);
-        assert!(!bench.compile().names.has_overlay());
-        bench.take(Step::Declare(text("h9.z")));
-        assert!((2..=3).contains(&bench.compare(["c9.z"].into_iter()).names.overlay_size()));
+        fixture.apply_step(Step::AllNames);
+        assert!(!fixture.compile().names.has_overlay());
+        fixture.apply_step(Step::Declare(text("h9.z")));
+        assert!((2..=3).contains(&fixture.compare(["c9.z"].into_iter()).names.overlay_size()));
     }
 }
 
 #[test]
-fn an_overlay_of_many_pieces_answers_and_never_grows_beyond_twice_its_limit() {
-    let mut bench = Bench::new(FILE, &[("z", Some(Signed::Plainly))]);
-    let (limit, mut largest) = (bench.compile().names.overlay_limit(), 0);
+fn overlay_growth_stops_at_twice_its_limit() {
+    let mut fixture = Fixture::new(FILE, &[("z", Some(Signed::Plainly))]);
+    let (limit, mut largest) = (fixture.compile().names.overlay_limit(), 0);
     for round in 0.. {
-        (0..50).for_each(|number| bench.take(Step::Add(text(&format!("n{number}-{round}.z")))));
-        let size = bench.compile().names.overlay_size();
+        (0..50).for_each(|number| {
+            fixture.apply_step(Step::Add(text(&format!("n{number}-{round}.z"))))
+        });
+        let size = fixture.compile().names.overlay_size();
         if round == 10 {
-            bench.compare(["n0-0.z", "n49-5.z", "n7-10.z", "n7-11.z", "to-a.z"].into_iter());
+            fixture.compare(["n0-0.z", "n49-5.z", "n7-10.z", "n7-11.z", "to-a.z"].into_iter());
         }
         if size == 0 {
             break;

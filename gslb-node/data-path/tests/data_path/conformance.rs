@@ -2,14 +2,14 @@
 
 use crate::ask::{Engine, ask};
 use crate::world::WEST;
-use gslb_data_path::answer::Verdict;
+use gslb_data_path::answer::Disposition;
 use gslb_data_path::wire::code::rtype;
 use hickory_proto::op::ResponseCode::{FormErr, NXDomain, NoError, Refused};
 
 const UNKNOWN: u16 = 1000;
 
 #[test]
-fn data_is_given_with_aa_and_the_owner_as_a_pointer() {
+fn answer_is_authoritative_with_compressed_owner() {
     let reply = Engine::new().plain("static.example.org", rtype::AAAA);
     assert!(reply.authoritative());
     assert_eq!(reply.answers(), ["static.example.org. 3600 AAAA 2001:db8::10"]);
@@ -19,7 +19,7 @@ fn data_is_given_with_aa_and_the_owner_as_a_pointer() {
 }
 
 #[test]
-fn the_question_comes_back_in_its_own_case() {
+fn question_case_is_preserved() {
     let query = ask("sTaTiC.eXaMpLe.ORG", rtype::A);
     let reply = Engine::new().ask(&query);
     let end = 12 + 20 + 4;
@@ -40,7 +40,7 @@ fn records_of_equal_size_rotate() {
 }
 
 #[test]
-fn missing_types_are_nodata_and_missing_names_nxdomain_with_the_negative_ttl() {
+fn nodata_and_nxdomain_use_negative_ttl() {
     let mut engine = Engine::new();
     for qtype in [rtype::MX, rtype::HTTPS, UNKNOWN, rtype::DS] {
         engine.plain("static.example.org", qtype).assert_negative(NoError, "example.org.", 60);
@@ -66,7 +66,7 @@ fn empty_non_terminals_are_nodata() {
 }
 
 #[test]
-fn ns_at_a_wildcard_is_no_cut() {
+fn ns_at_wildcard_is_not_a_cut() {
     let mut engine = Engine::new();
     // Validation rejects NS at a wildcard. A referral encoded for the label `*` would be corrupt for longer query
     // names.
@@ -97,7 +97,7 @@ fn wildcards_follow_rfc_4592() {
 }
 
 #[test]
-fn a_wildcard_alias_is_followed_with_pointers_that_moved() {
+fn wildcard_cname_shifts_compression_pointers() {
     let mut engine = Engine::new();
     for name in ["q.star.example.org", "a.much.longer.name.star.example.org", "*.star.example.org"]
     {
@@ -111,7 +111,7 @@ fn a_wildcard_alias_is_followed_with_pointers_that_moved() {
 }
 
 #[test]
-fn a_cut_is_referred_with_all_its_glue() {
+fn referral_includes_all_glue() {
     let mut engine = Engine::new();
     for (name, qtype) in [
         ("host.sub.example.org", rtype::A),
@@ -155,7 +155,7 @@ fn ds_at_a_cut_is_answered_by_the_parent() {
 }
 
 #[test]
-fn a_child_zone_that_is_served_here_answers_for_itself() {
+fn local_child_zone_answers_for_itself() {
     let mut engine = Engine::new();
     let reply = engine.plain("www.child.example.org", rtype::A);
     assert_eq!(reply.answers(), ["www.child.example.org. 300 A 192.0.2.77"]);
@@ -179,7 +179,7 @@ fn the_apex_has_its_soa_and_ns() {
 }
 
 #[test]
-fn an_alias_of_a_steered_name_has_the_answer_of_that_client() {
+fn cname_to_steered_name_is_steered() {
     let mut engine = Engine::new();
     let mut answers = |name: &str, qtype: u16, from: &str| {
         let reply = engine.ask(&ask(name, qtype).subnet(from));
@@ -243,13 +243,13 @@ fn aliases_are_followed_within_the_zone_only() {
 }
 
 #[test]
-fn types_that_are_not_known_are_served_as_they_are() {
+fn unknown_types_are_served_unchanged() {
     let reply = Engine::new().plain("odd.example.org", 65_280);
     assert!(reply.bytes.ends_with(&[0, 3, 1, 2, 3]));
 }
 
 #[test]
-fn names_outside_of_the_zones_are_refused() {
+fn out_of_zone_names_are_refused() {
     let mut engine = Engine::new();
     for name in ["example.net", "org", "", "wwwexample.org", "a.b.c.d.e.f.g.h.i.j.k.l.m.n.o.p"] {
         let reply = engine.plain(name, rtype::A);
@@ -261,7 +261,7 @@ fn names_outside_of_the_zones_are_refused() {
 }
 
 #[test]
-fn other_classes_are_refused_but_for_what_the_node_tells_of_itself() {
+fn other_classes_are_refused_except_identity() {
     let mut engine = Engine::new();
     assert_eq!(engine.ask(&ask("static.example.org", rtype::A).class(255)).code(), Refused);
     assert_eq!(engine.ask(&ask("other.bind", rtype::TXT).class(3)).code(), Refused);
@@ -273,7 +273,7 @@ fn other_classes_are_refused_but_for_what_the_node_tells_of_itself() {
 }
 
 #[test]
-fn what_does_not_fit_is_left_out_whole_with_tc() {
+fn oversized_response_is_empty_with_tc() {
     let mut engine = Engine::new();
     let cases = [
         ("some", None, true),
@@ -306,12 +306,12 @@ fn responses_and_fragments_are_dropped() {
     let mut engine = Engine::new();
     let response = ask("static.example.org", rtype::A).byte(2, 0x81).bytes();
     for bytes in [&response[..], &response[..11], &[]] {
-        assert_eq!(engine.run(bytes).0, Verdict::Drop);
+        assert_eq!(engine.run(bytes).0, Disposition::Drop);
     }
 }
 
 #[test]
-fn odd_queries_are_passed_on_untouched() {
+fn unusual_queries_go_to_slow_path_unchanged() {
     let mut engine = Engine::new();
     let plain = || ask("static.example.org", rtype::A);
     let tsig = [0, 0, 250, 0, 255, 0, 0, 0, 0, 0, 0];
@@ -330,11 +330,11 @@ fn odd_queries_are_passed_on_untouched() {
         ("TKEY", ask("example.org", rtype::TKEY)),
         ("TSIG", plain().byte(11, 1).tail(&tsig)),
     ];
-    for (what, query) in cases {
+    for (case, query) in cases {
         let bytes = query.bytes();
         let (verdict, buffer) = engine.run(&bytes);
-        assert_eq!(verdict, Verdict::Slow, "{what}");
-        assert_eq!(buffer[..bytes.len()], bytes, "{what}");
+        assert_eq!(verdict, Disposition::Slow, "{case}");
+        assert_eq!(buffer[..bytes.len()], bytes, "{case}");
     }
 }
 
@@ -345,7 +345,7 @@ fn malformed_questions_get_formerr() {
     for tail in [&[0xc0, 12, 0, 1, 0, 1][..], &[3, b'w', b'w'], &[64; 70], &[]] {
         let query = [&header[..], tail].concat();
         let (verdict, buffer) = engine.run(&query);
-        assert_eq!(verdict, Verdict::Send(12), "{tail:?}");
+        assert_eq!(verdict, Disposition::Send(12), "{tail:?}");
         assert_eq!(buffer[..12], [0xab, 0xcd, 0x81, 1, 0, 0, 0, 0, 0, 0, 0, 0]);
     }
     let trailing = ask("static.example.org", rtype::A).tail(&[0]);

@@ -1,13 +1,13 @@
 //! Tests of EDNS, ECS, Extended DNS Errors and NSID (RFC 6891, 7871, 8914, 5001).
 
 use crate::ask::{Engine, ask, subnet};
-use gslb_data_path::answer::{Staleness, Verdict, answer};
+use gslb_data_path::answer::{Disposition, Staleness, answer};
 use gslb_data_path::wire::code::rtype;
 use gslb_data_path::wire::cookie::CookieSecrets;
 use hickory_proto::op::ResponseCode::{FormErr, NXDomain, NoError, Refused};
 
 #[test]
-fn every_answer_to_an_edns_query_has_opt_and_no_other_has() {
+fn response_has_opt_only_if_query_does() {
     let mut engine = Engine::new();
     let names = [
         "static.example.org",
@@ -28,7 +28,7 @@ fn every_answer_to_an_edns_query_has_opt_and_no_other_has() {
 }
 
 #[test]
-fn a_later_version_gets_badvers_and_no_answer() {
+fn later_edns_version_gets_badvers() {
     let mut engine = Engine::new();
     for version in [1, 255] {
         let query = ask("static.example.org", rtype::A).opt(1232, version, 0x80);
@@ -87,7 +87,7 @@ fn broken_subnets_get_formerr_with_opt() {
 }
 
 #[test]
-fn subnets_are_echoed_exactly_with_scope_0_where_nothing_varies() {
+fn ecs_scope_is_0_for_uniform_answers() {
     let mut engine = Engine::new();
     let cases = [
         ("static.example.org", rtype::A, NoError),
@@ -110,7 +110,7 @@ fn subnets_are_echoed_exactly_with_scope_0_where_nothing_varies() {
 }
 
 #[test]
-fn a_hidden_subnet_is_answered_by_the_source_with_scope_0() {
+fn hidden_subnet_uses_source_with_scope_0() {
     let mut engine = Engine::new();
     engine.meta.source = "198.51.100.9".parse().unwrap();
     for data in [&[0, 1, 0, 0], &[0, 2, 0, 0]] {
@@ -121,13 +121,13 @@ fn a_hidden_subnet_is_answered_by_the_source_with_scope_0() {
     // Family 0 is accepted too. Check the raw bytes, because hickory cannot parse it.
     let query = ask("www.example.org", rtype::A).option(8, &[0; 4]).bytes();
     let (verdict, buffer) = engine.run(&query);
-    let Verdict::Send(length) = verdict else { panic!("{verdict:?}") };
+    let Disposition::Send(length) = verdict else { panic!("{verdict:?}") };
     let expected = [10, 0, 1, 1, 0, 0, 41, 4, 0xd0, 0, 0, 0, 0, 0, 8, 0, 8, 0, 4, 0, 0, 0, 0];
     assert!(buffer[..length].ends_with(&expected));
 }
 
 #[test]
-fn nsid_is_given_to_those_who_ask() {
+fn nsid_is_sent_only_on_request() {
     let mut engine = Engine::new();
     let reply = engine.ask(&ask("static.example.org", rtype::A).option(3, &[]));
     assert_eq!(reply.option(3), Some(b"node-1".to_vec()));
@@ -136,7 +136,7 @@ fn nsid_is_given_to_those_who_ask() {
 }
 
 #[test]
-fn a_stale_node_says_so() {
+fn stale_node_adds_stale_answer_ede() {
     let mut engine = Engine::new();
     engine.meta.stale = Staleness::Marked;
     let reply = engine.ask(&ask("www.example.org", rtype::A).opt(1232, 0, 0));
@@ -144,7 +144,7 @@ fn a_stale_node_says_so() {
 }
 
 #[test]
-fn who_asks_for_a_cookie_alone_gets_one() {
+fn cookie_only_query_gets_cookie() {
     let mut engine = Engine::new();
     // The query has only a header and an OPT record, and no question.
     let mut ask = |cookie: &[u8], secrets: Option<CookieSecrets>| {
@@ -156,19 +156,23 @@ fn who_asks_for_a_cookie_alone_gets_one() {
         buffer[..query.len()].copy_from_slice(&query);
         let (worker, published) = (&mut engine.worker, &engine.published);
         match answer(worker, published, &mut buffer, query.len(), &engine.meta) {
-            Verdict::Send(length) => Some(buffer[..length].to_vec()),
-            Verdict::Drop | Verdict::Slow => None,
+            Disposition::Send(length) => Some(buffer[..length].to_vec()),
+            Disposition::Drop | Disposition::Slow => None,
         }
     };
     let now_s = Engine::new().meta.now_s;
     let secrets = || Some(CookieSecrets::around(now_s, |_| [7; 16]));
     let code = |answer: &[u8]| u16::from(answer[17]) << 4 | u16::from(answer[3] & 0x0f);
-    let given = ask(b"ABCDEFGH", secrets()).unwrap();
-    let (head, cookie) = given.split_at(12 + 11 + 4);
+    let response = ask(b"ABCDEFGH", secrets()).unwrap();
+    let (head, cookie) = response.split_at(12 + 11 + 4);
     assert_eq!((code(head), &head[4..12], cookie.len()), (0, &[0, 0, 0, 0, 0, 0, 0, 1][..], 24));
     assert!(cookie.starts_with(b"ABCDEFGH"));
     assert_eq!(code(&ask(cookie, secrets()).unwrap()), 0);
     let forged = [&cookie[..23], &[cookie[23] ^ 1]].concat();
     assert_eq!(code(&ask(&forged, secrets()).unwrap()), 23, "BADCOOKIE");
-    assert_eq!(ask(b"ABCDEFGH", None), None, "the query goes to the slow path, which returns FORMERR");
+    assert_eq!(
+        ask(b"ABCDEFGH", None),
+        None,
+        "the query goes to the slow path, which returns FORMERR"
+    );
 }

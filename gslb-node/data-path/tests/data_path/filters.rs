@@ -65,21 +65,21 @@ impl World {
              [[names]]\nname = \"www.g.example\"\npool = \"web\"\npolicy = \"p\"\n"
         );
         let config = document::read(&text, None, &|_| Err(String::new()));
-        let config = config.unwrap_or_else(|faults| panic!("{faults}"));
+        let config = config.unwrap_or_else(|errors| panic!("{errors}"));
         let put = Command::PutConfig(PutConfig::new(Arc::new(config)));
         let state = State { generation: Generation::NEWEST, ..State::default() };
-        let state = state.tried(&put).unwrap();
+        let state = state.dry_run(&put).unwrap();
         let mut world = Self { state, compiler: Compiler::new(1), engine: Engine::new() };
         world.compile();
         world
     }
 
     fn compile(&mut self) {
-        let places = Arc::new(PlaceTable::empty());
-        self.engine.published = self.compiler.compile(&self.state, &places).unwrap();
+        let geoip = Arc::new(PlaceTable::empty());
+        self.engine.published = self.compiler.compile(&self.state, &geoip).unwrap();
     }
 
-    fn fall(&mut self, endpoints: &[&str]) {
+    fn fail(&mut self, endpoints: &[&str]) {
         let agreed = &mut Arc::make_mut(&mut self.state.health).agreed;
         for id in endpoints {
             agreed.insert(id.parse().unwrap(), Health { up: false, since_ms: 1 });
@@ -101,25 +101,29 @@ fn set(addresses: &[&str]) -> BTreeSet<String> {
 }
 
 #[test]
-fn sticky_clients_keep_their_endpoint_until_it_fails_and_then_only_they_move() {
+fn sticky_clients_move_only_when_endpoint_fails() {
     let mut world = World::new("filters = [{ kind = \"sticky\" }]");
     let clients: Vec<String> =
         (0..1_000).map(|n| format!("10.{}.{}.0/24", n / 250, n % 250)).collect();
     let all = |world: &mut World, rtype| -> BTreeMap<String, String> {
         let mut first = |client: &String| {
             let (addresses, scope) = world.ask(client, rtype);
-            assert_eq!((addresses.len(), scope), (1, 24), "with a wider scope, other clients would get this answer");
+            assert_eq!(
+                (addresses.len(), scope),
+                (1, 24),
+                "with a wider scope, other clients would get this answer"
+            );
             addresses.into_iter().next().unwrap()
         };
         clients.iter().map(|client| (client.clone(), first(client))).collect()
     };
     let before = all(&mut world, rtype::A);
-    let of = |all: &BTreeMap<String, String>, start: &str| {
+    let count = |all: &BTreeMap<String, String>, start: &str| {
         all.values().filter(|address| address.starts_with(start)).count()
     };
     for region in ["192.0.2.1", "192.0.2.2", "192.0.2.3"] {
         // Each region gets a third of the clients, within six standard deviations.
-        assert!(of(&before, region).abs_diff(333) < 90, "{region}: {}", of(&before, region));
+        assert!(count(&before, region).abs_diff(333) < 90, "{region}: {}", count(&before, region));
     }
     for (client, v6) in all(&mut world, rtype::AAAA) {
         let number = |address: &str| address.as_bytes()[address.len() - 1];
@@ -127,13 +131,13 @@ fn sticky_clients_keep_their_endpoint_until_it_fails_and_then_only_they_move() {
     }
     world.engine.meta.now_s += 100_000;
     assert_eq!(all(&mut world, rtype::A), before, "time changes nothing");
-    world.fall(&["f1"]);
+    world.fail(&["f1"]);
     for (client, now) in all(&mut world, rtype::A) {
         let expected =
             if before[&client] == "192.0.2.11" { "192.0.2.12" } else { &before[&client] };
         assert_eq!(now, expected, "{client}");
     }
-    world.fall(&["f2", "f6"]);
+    world.fail(&["f2", "f6"]);
     for (client, now) in all(&mut world, rtype::A) {
         let was_there = before[&client].starts_with("192.0.2.1");
         assert!(now == before[&client] || was_there, "{client}: {now}");
@@ -141,23 +145,23 @@ fn sticky_clients_keep_their_endpoint_until_it_fails_and_then_only_they_move() {
 }
 
 #[test]
-fn an_answer_of_all_has_every_region_that_is_up() {
+fn all_filter_returns_every_healthy_region() {
     let mut world = World::new("filters = [{ kind = \"all\" }]");
     let client = "10.1.2.0/24";
     let four = set(&["192.0.2.11", "192.0.2.12", "192.0.2.21", "192.0.2.31"]);
     assert_eq!(world.ask(client, rtype::A).0, four);
-    world.fall(&["f1", "i1", "i6"]);
+    world.fail(&["f1", "i1", "i6"]);
     assert_eq!(world.ask(client, rtype::A).0, set(&["192.0.2.12", "192.0.2.31"]));
     assert_eq!(world.ask(client, rtype::AAAA).0, set(&["2001:db8::1", "2001:db8::3"]));
     let mut world = World::new("max_answers = 2\nfilters = [{ kind = \"all\" }]");
     let two = (0..200).map(|n| world.ask(&format!("10.9.{n}.0/24"), rtype::A).0);
     let two: Vec<BTreeSet<String>> = two.collect();
-    assert!(two.iter().all(|of| of.len() == 2));
+    assert!(two.iter().all(|addresses| addresses.len() == 2));
     assert_eq!(two.into_iter().flatten().collect::<BTreeSet<_>>(), four);
 }
 
 #[test]
-fn clients_behind_a_fence_get_nothing_from_elsewhere() {
+fn fenced_clients_never_get_other_regions() {
     let fence = "filters = [{ kind = \"fence\", rules = [{ country = \"DE\", regions = [\"fra\"] }] }, \
                  { kind = \"failover\", order = [\"iad\", \"fra\", \"sin\"] }]";
     let (german, other) = ("10.1.2.0/24", "10.2.2.0/24");
@@ -173,53 +177,53 @@ fn clients_behind_a_fence_get_nothing_from_elsewhere() {
         let mut world = World::new(&format!("{all_down}{fence}"));
         assert_eq!(world.ask(german, rtype::A).0, fra);
         assert_eq!(world.ask(other, rtype::A).0, set(&["192.0.2.21"]));
-        world.fall(&["f1", "f2", "f6"]);
+        world.fail(&["f1", "f2", "f6"]);
         assert_eq!(world.ask(german, rtype::A).0, instead, "{all_down}");
         assert_eq!(world.ask(other, rtype::A).0, set(&["192.0.2.21"]));
     }
     let mut world = World::new(&format!("all_down = \"servfail\"\n{fence}"));
-    world.fall(&["f1", "f2", "f6"]);
+    world.fail(&["f1", "f2", "f6"]);
     let reply = world.engine.ask(&ask("www.g.example", rtype::A).subnet(german));
     assert_eq!(reply.code(), ServFail);
     // Only the IPv6 endpoint of fra fails. The fenced clients still get it, because they may use no other.
     let mut world = World::new(fence);
-    world.fall(&["f6"]);
+    world.fail(&["f6"]);
     assert_eq!(world.ask(german, rtype::AAAA).0, set(&["2001:db8::1"]));
 }
 
 #[test]
-fn a_fence_around_nothing_leaves_its_clients_without_records_and_all_others_alone() {
+fn empty_fence_affects_only_its_clients() {
     let fence = "filters = [{ kind = \"fence\", rules = [{ country = \"DE\", regions = [\"far\"] }] }, \
                  { kind = \"failover\", order = [\"iad\"] }]";
     let mut world = World::new(fence);
     for down in [&[][..], &["f1", "f2", "f6", "i1", "i6", "s1", "s6"]] {
-        world.fall(down);
+        world.fail(down);
         assert_eq!(world.ask("10.1.2.0/24", rtype::A).0, set(&[]));
         assert_eq!(world.ask("10.2.2.0/24", rtype::A).0, set(&["192.0.2.21"]));
     }
 }
 
 #[test]
-fn who_may_get_one_region_gets_it_though_it_waits_for_failback() {
+fn fenced_clients_get_region_awaiting_failback() {
     let fence = "filters = [{ kind = \"fence\", rules = [{ country = \"DE\", regions = [\"fra\"] }] }, \
                  { kind = \"failover\", order = [\"fra\", \"iad\"], resume = \"manual\" }]";
     let mut world = World::new(fence);
-    let left = ("web".parse().unwrap(), "fra".parse().unwrap());
-    world.state.awaiting_failback = Arc::new([(left, 1)].into());
+    let pair = ("web".parse().unwrap(), "fra".parse().unwrap());
+    world.state.awaiting_failback = Arc::new([(pair, 1)].into());
     world.compile();
     assert_eq!(world.ask("10.1.2.0/24", rtype::A).0, set(&["192.0.2.11", "192.0.2.12"]));
     assert_eq!(world.ask("10.2.2.0/24", rtype::A).0, set(&["192.0.2.21"]));
 }
 
 #[test]
-fn regions_behind_a_fence_use_up_no_ranks() {
+fn fenced_off_regions_use_no_ranks() {
     let policy = "filters = [{ kind = \"proximity\" }, \
                   { kind = \"fence\", rules = [{ country = \"DE\", regions = [\"iad\", \"sin\"] }] }]";
     assert_eq!(World::new(policy).ask("10.1.2.0/24", rtype::A).0, set(&["192.0.2.21"]));
 }
 
 #[test]
-fn networks_are_led_to_the_regions_of_a_rule_or_table_and_scopes_tell_them_apart() {
+fn networks_follow_rules_and_tables_with_scope() {
     let subnet = "filters = [{ kind = \"subnet\", rules = [{ prefixes = [\"10.9.0.0/16\"], regions = [\"sin\"] }] }, \
                   { kind = \"failover\", order = [\"iad\"] }]";
     let latency = "filters = [{ kind = \"latency\", table = \"\"\"\nclients,region,ms\n10.9.0.0/16,sin,5\n*,iad,90\n*,sin,180\n\

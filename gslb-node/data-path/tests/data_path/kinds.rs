@@ -49,11 +49,16 @@ pub(crate) fn updated() -> Published {
     let data = vec![192, 0, 2, 7];
     let edits = vec![Edit::Add { name: name("bb.z.example"), rtype: rtype::A, ttl: 300, data }];
     let (zone, conditions, reason) = (name("z.example"), Vec::new(), String::new());
-    let update =
-        Command::UpdateRecords(UpdateRecords { zone, conditions, edits, is_dynamic: true, reason });
+    let update = Command::UpdateRecords(UpdateRecords {
+        zone,
+        conditions,
+        edits,
+        is_dns_update: true,
+        reason,
+    });
     let published = signed_after(Signed::Plainly, |mut state| {
         std::sync::Arc::make_mut(&mut state.serials).insert(name("z.example"), 1);
-        State { generation: Generation::NEWEST, ..state }.tried(update).unwrap()
+        State { generation: Generation::NEWEST, ..state }.dry_run(update).unwrap()
     });
     assert!(published.names.has_overlay());
     published

@@ -16,7 +16,7 @@ fn addresses(reply: &Reply) -> Vec<String> {
 }
 
 #[test]
-fn clients_get_their_regions_with_the_scope_of_their_location() {
+fn ranked_answers_have_location_scope() {
     let mut engine = Engine { published: published(12), ..Engine::new() };
     let near = reply(&mut engine, "near", "10.1.2.0/24");
     assert_eq!((addresses(&near), near.scope()), (vec!["192.0.2.7".to_owned()], 16));

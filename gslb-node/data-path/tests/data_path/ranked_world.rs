@@ -59,7 +59,7 @@ pub(crate) fn published(regions: u8) -> Published {
     }
     text.extend(RANKED.map(|(name, filters)| steered(name, "web", filters)));
     let config = document::read(&text, None, &|_| Err(String::new()));
-    let config = Arc::new(config.unwrap_or_else(|faults| panic!("{faults}")));
+    let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));
     let dial = SetWeight {
         region: "r0".parse().unwrap(),
         pool: None,
@@ -67,10 +67,10 @@ pub(crate) fn published(regions: u8) -> Published {
         reason: String::new(),
         dial: true,
     };
-    let mut state = State { config, ..State::default() }.tried(Command::SetWeight(dial)).unwrap();
+    let mut state = State { config, ..State::default() }.dry_run(Command::SetWeight(dial)).unwrap();
     Arc::make_mut(&mut state.drills)
         .running
-        .insert(1, Drill::seen(1, "r1".parse().unwrap(), None, 500));
+        .insert(1, Drill::minimal(1, "r1".parse().unwrap(), None, 500));
     let mut compiler = Compiler::new(1);
     compiler.set_keys(keys("z.example", Signed::Plainly));
     let published = compiler.compile(&state, &Arc::new(PlaceTable::empty())).unwrap();

@@ -42,7 +42,7 @@ const HTTPS: u16 = 65;
 
 fn state() -> State {
     let config = document::read(FILE, None, &|_| Err(String::new()));
-    let config = Arc::new(config.unwrap_or_else(|faults| panic!("{faults}")));
+    let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));
     State { config, ..State::default() }
 }
 
@@ -55,12 +55,12 @@ fn published(state: &State, is_signed: bool) -> Published {
 }
 
 #[test]
-fn clients_get_the_records_of_the_region_that_they_are_led_to() {
+fn clients_get_records_of_their_region() {
     let state = state();
     let (target, reason) = (state.override_target("fra").unwrap(), "test".to_owned());
     let kind = OverrideKind::Drain;
     let drain = SetOverride { target, kind, reason, for_ms: Some(60_000) };
-    let drained = state.tried(Command::SetOverride(drain)).unwrap();
+    let drained = state.dry_run(Command::SetOverride(drain)).unwrap();
     for (state, address, hint, server) in [
         (&state, "198.51.100.1", "2001:db8::1", "f.z.example"),
         (&drained, "198.51.100.2", "2001:db8::2", "i.z.example"),
@@ -79,7 +79,7 @@ fn clients_get_the_records_of_the_region_that_they_are_led_to() {
 }
 
 #[test]
-fn names_within_records_are_whole_and_a_fallback_has_the_records_of_every_region() {
+fn embedded_names_survive_and_fallback_merges_regions() {
     let text = FILE
         .replace("SRV = {", "MX = [\"10 a.mail.example\", \"20 b.mail.example\"], SRV = {")
         .replace(
@@ -87,7 +87,7 @@ fn names_within_records_are_whole_and_a_fallback_has_the_records_of_every_region
             "\"iad\"] }], all_down = \"fallback\", fallback = [\"192.0.2.99\", \"2001:db8::99\"]",
         );
     let config = document::read(&text, None, &|_| Err(String::new()));
-    let config = Arc::new(config.unwrap_or_else(|faults| panic!("{faults}")));
+    let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));
     let mut state = State { config, ..State::default() };
     let mut engine = Engine { published: published(&state, false), ..Engine::new() };
     for (name, before) in [("www.z.example", 0), ("al.z.example", 1)] {
@@ -100,7 +100,7 @@ fn names_within_records_are_whole_and_a_fallback_has_the_records_of_every_region
         let kind = OverrideKind::ForceDown;
         let down = Command::SetOverride(SetOverride { target, kind, reason, for_ms: None });
         let override_safety = Some("test".to_owned());
-        state = state.tried(Proposal { override_safety, ..down.into() }).unwrap();
+        state = state.dry_run(Proposal { override_safety, ..down.into() }).unwrap();
     }
     engine.published = published(&state, false);
     assert!(engine.plain("www.z.example", 1).answers()[0].contains("192.0.2.99"));
@@ -108,14 +108,14 @@ fn names_within_records_are_whole_and_a_fallback_has_the_records_of_every_region
 }
 
 #[test]
-fn they_are_signed_and_named_where_other_types_are_denied() {
+fn region_records_are_signed_and_in_bitmap() {
     let mut engine = Engine { published: published(&state(), true), ..Engine::new() };
-    let mut asked = |name, qtype| engine.ask(&ask(name, qtype).opt(1232, 0, 0x80)).message;
+    let mut query = |name, qtype| engine.ask(&ask(name, qtype).opt(1232, 0, 0x80)).message;
     for qtype in [SRV, HTTPS] {
-        let answers = asked("www.z.example", qtype).answers;
+        let answers = query("www.z.example", qtype).answers;
         assert_eq!(answers.len(), 2, "{answers:?}");
         assert_eq!(u16::from(answers[1].record_type()), 46);
-        assert_eq!(asked("al.z.example", qtype).answers.len(), 4);
+        assert_eq!(query("al.z.example", qtype).answers.len(), 4);
     }
     // The NSEC type bitmap for A, TXT, AAAA, SRV, RRSIG, NSEC and HTTPS (RFC 4034 4.1.2).
     let types = [0, 9, 0x40, 0, 0x80, 0x08, 0x40, 0x03, 0, 0, 0x40];

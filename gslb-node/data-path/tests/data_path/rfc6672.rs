@@ -20,7 +20,7 @@ fn types(reply: &Reply) -> Vec<u16> {
 }
 
 #[test]
-fn section_2_2_a_star_is_a_label_like_any_other() {
+fn section_2_2_star_is_an_ordinary_label() {
     let mut engine = engine(Signed::Plainly);
     for name in ["*", "x.*", "*.x.*", "a.b.*"] {
         let reply = engine.plain(&format!("{name}.out.z.example"), 1);
@@ -30,10 +30,11 @@ fn section_2_2_a_star_is_a_label_like_any_other() {
 }
 
 #[test]
-fn section_3_2_the_new_name_is_answered_as_if_it_had_been_asked() {
+fn section_3_2_substituted_name_is_answered() {
     // Normalize the records. Their order may vary, and a compressed owner has the case of the name that it points to.
     let texts = |records: &[Record]| {
-        let mut texts: Vec<_> = records.iter().map(|of| of.to_string().to_lowercase()).collect();
+        let mut texts: Vec<_> =
+            records.iter().map(|record| record.to_string().to_lowercase()).collect();
         texts.sort();
         texts
     };
@@ -48,20 +49,24 @@ fn section_3_2_the_new_name_is_answered_as_if_it_had_been_asked() {
         {
             let mut answer = |name: String| engine.ask(&ask(&name, qtype).opt(1232, 0, flags));
             let direct = answer(format!("{name}.z.example"));
-            let led = answer(format!("{name}.Top.z.example"));
-            let own = types(&led).iter().position(|rtype| *rtype == CNAME).unwrap() + 1;
-            let what = format!("{name} {qtype} {flags}");
-            assert_eq!((led.code(), led.authoritative()), (direct.code(), true), "{what}");
-            assert_eq!(own > 2, flags == DO, "{what}: the DNAME record is signed");
-            let (led, direct) = (led.message, direct.message);
-            assert_eq!(texts(&led.answers[own..]), texts(&direct.answers), "{what}");
-            assert_eq!(texts(&led.authorities), texts(&direct.authorities), "{what}");
+            let redirected = answer(format!("{name}.Top.z.example"));
+            let own = types(&redirected).iter().position(|rtype| *rtype == CNAME).unwrap() + 1;
+            let case = format!("{name} {qtype} {flags}");
+            assert_eq!(
+                (redirected.code(), redirected.authoritative()),
+                (direct.code(), true),
+                "{case}"
+            );
+            assert_eq!(own > 2, flags == DO, "{case}: the DNAME record is signed");
+            let (redirected, direct) = (redirected.message, direct.message);
+            assert_eq!(texts(&redirected.answers[own..]), texts(&direct.answers), "{case}");
+            assert_eq!(texts(&redirected.authorities), texts(&direct.authorities), "{case}");
         }
     }
 }
 
 #[test]
-fn section_3_2_a_chain_is_followed_as_far_as_the_zone_answers() {
+fn section_3_2_chain_is_followed_within_zone() {
     let mut engine = engine(Signed::Plainly);
     for (name, qtype, expected) in [
         ("x.again", 1, &[DNAME, CNAME, DNAME, CNAME, 1][..]),

@@ -11,7 +11,7 @@ fn types(reply: &Reply) -> BTreeSet<u16> {
 }
 
 #[test]
-fn section_4_a_name_that_has_nothing_is_answered_as_for_any_other_type() {
+fn section_4_empty_name_gets_negative_answer() {
     let mut engine = Engine::new();
     for (name, code) in
         [("none.example.org", ResponseCode::NXDomain), ("ent.example.org", ResponseCode::NoError)]
@@ -21,7 +21,7 @@ fn section_4_a_name_that_has_nothing_is_answered_as_for_any_other_type() {
 }
 
 #[test]
-fn section_4_1_one_whole_set_of_records_is_given_over_both_transports() {
+fn section_4_1_one_rrset_over_both_transports() {
     let mut engine = Engine::new();
     for tcp in [false, true] {
         engine.meta.tcp = tcp;
@@ -40,7 +40,7 @@ fn section_4_1_one_whole_set_of_records_is_given_over_both_transports() {
 }
 
 #[test]
-fn section_4_1_in_a_signed_zone_the_set_has_its_signature() {
+fn section_4_1_signed_rrset_has_signature() {
     let mut engine = Engine { published: signed(Signed::Plainly), ..Engine::new() };
     let reply = engine.ask(&ask("b.z.example", rtype::ANY).opt(1232, 0, 0x80));
     assert_eq!(types(&reply), [rtype::A, rtype::RRSIG].into());

@@ -1,7 +1,7 @@
 //! Checks that no input makes the engine panic, and that every response is a valid DNS message.
 
 use crate::ask::{Engine, ask};
-use gslb_data_path::answer::{Verdict, answer};
+use gslb_data_path::answer::{Disposition, answer};
 use hickory_proto::op::Message;
 use proptest::prelude::*;
 
@@ -10,7 +10,7 @@ fn check(engine: &mut Engine, query: &[u8]) {
         return;
     }
     let (verdict, buffer) = engine.run(query);
-    if let Verdict::Send(length) = verdict {
+    if let Disposition::Send(length) = verdict {
         let reply = &buffer[..length];
         assert!(Message::from_vec(reply).is_ok(), "{reply:?} to {query:?}");
         assert!(length <= 1232);
@@ -42,11 +42,11 @@ proptest! {
     }
 
     #[test]
-    fn spoilt_queries_are_answered_or_dropped(
+    fn corrupted_queries_are_answered_or_dropped(
         name in prop::sample::select(NAMES.to_vec()),
         qtype in prop_oneof![Just(1_u16), Just(28), Just(255), any::<u16>()],
         options in prop::collection::vec(option(), 0..4),
-        spoilt in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..4),
+        corruptions in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..4),
         cut in prop::option::of(any::<prop::sample::Index>()),
     ) {
         let mut query = ask(name, qtype);
@@ -54,7 +54,7 @@ proptest! {
             query = query.option(*code, data);
         }
         let mut bytes = query.bytes();
-        for (at, value) in &spoilt {
+        for (at, value) in &corruptions {
             let at = at.index(bytes.len());
             bytes[at] = *value;
         }
@@ -69,7 +69,7 @@ proptest! {
 }
 
 #[test]
-fn a_buffer_of_any_size_is_kept_to() {
+fn response_fits_any_buffer_size() {
     let mut engine = Engine::new();
     let query = ask("some.example.org", 1).subnet("192.0.2.0/24").bytes();
     for size in query.len()..1400 {
@@ -77,11 +77,11 @@ fn a_buffer_of_any_size_is_kept_to() {
         buffer[..query.len()].copy_from_slice(&query);
         let verdict =
             answer(&mut engine.worker, &engine.published, &mut buffer, query.len(), &engine.meta);
-        let Verdict::Send(length) = verdict else { panic!("{verdict:?} at {size}") };
+        let Disposition::Send(length) = verdict else { panic!("{verdict:?} at {size}") };
         assert!(Message::from_vec(&buffer[..length]).is_ok(), "at {size}");
     }
     assert_eq!(
         answer(&mut engine.worker, &engine.published, &mut [0; 8], 9, &engine.meta),
-        Verdict::Drop
+        Disposition::Drop
     );
 }

@@ -24,15 +24,15 @@ fn engine(how: Signed) -> Engine {
 fn counts(engine: &mut Engine, name: &str, qtype: u16, flags: u8) -> [usize; 4] {
     let reply = engine.ask(&ask(name, qtype).opt(1232, 0, flags));
     let (answers, authorities) = (&reply.message.answers, &reply.message.authorities);
-    let of = |rtype: u16| {
+    let count = |rtype: u16| {
         let all = answers.iter().chain(authorities);
         all.filter(|record| u16::from(record.record_type()) == rtype).count()
     };
-    [answers.len(), authorities.len(), of(RRSIG), of(NSEC) + of(NSEC3)]
+    [answers.len(), authorities.len(), count(RRSIG), count(NSEC) + count(NSEC3)]
 }
 
 #[test]
-fn who_asks_for_signatures_gets_them_and_nobody_else() {
+fn signatures_are_sent_only_with_do_bit() {
     let mut engine = engine(Signed::Plainly);
     for (name, qtype, plain, signed) in [
         ("b.z.example", 1, [1, 0, 0, 0], [2, 0, 1, 0]),
@@ -52,7 +52,7 @@ fn who_asks_for_signatures_gets_them_and_nobody_else() {
 }
 
 #[test]
-fn a_zone_whose_names_are_hidden_proves_by_hashes_what_does_not_exist() {
+fn nsec3_zone_proves_nonexistence() {
     let mut engine = engine(Signed::ByHash);
     for (name, qtype, signed) in [
         ("b.z.example", 1, [2, 0, 1, 0]),
@@ -75,7 +75,7 @@ fn a_zone_whose_names_are_hidden_proves_by_hashes_what_does_not_exist() {
 }
 
 #[test]
-fn every_set_is_signed_by_keys_of_both_algorithms_while_one_replaces_the_other() {
+fn algorithm_rollover_signs_with_both_keys() {
     let (mut one, mut both) = (engine(Signed::Plainly), engine(Signed::Twice));
     for (name, qtype) in [
         ("z.example", 48),
@@ -95,7 +95,7 @@ fn every_set_is_signed_by_keys_of_both_algorithms_while_one_replaces_the_other()
 }
 
 #[test]
-fn the_owners_of_proofs_take_no_more_than_their_own_labels() {
+fn proof_owners_are_compressed() {
     for (how, label) in [(Signed::ByHash, 33), (Signed::Plainly, 0), (Signed::Twice, 0)] {
         let reply = engine(how).ask(&ask("Nothing.z.example", 1).opt(1232, 0, 0x80));
         let (bytes, mut at) = (&reply.bytes, ask("Nothing.z.example", 1).bytes().len());
@@ -114,7 +114,7 @@ fn the_owners_of_proofs_take_no_more_than_their_own_labels() {
 }
 
 #[test]
-fn three_hashes_with_two_signatures_each_fit_into_a_datagram() {
+fn double_signed_nsec3_proof_fits_udp() {
     let mut engine = engine(Signed::TwiceByHash);
     let answer = |n| engine.ask(&ask(&format!("x.n{n}.ent.z.example"), 1).opt(1232, 0, 0x80));
     let all: Vec<_> = (0..20).map(answer).collect();
@@ -123,7 +123,7 @@ fn three_hashes_with_two_signatures_each_fit_into_a_datagram() {
 }
 
 #[test]
-fn a_proof_beyond_the_reach_of_pointers_has_its_owner_in_each_record() {
+fn proof_beyond_pointer_range_repeats_owner() {
     for how in [Signed::ByHash, Signed::Twice] {
         let mut engine = engine(how);
         engine.meta.tcp = true;
@@ -135,7 +135,7 @@ fn a_proof_beyond_the_reach_of_pointers_has_its_owner_in_each_record() {
 }
 
 #[test]
-fn the_parent_is_asked_to_delete_its_ds_record() {
+fn cds_requests_ds_removal() {
     // The delete records are `CDS 0 0 0 00` and `CDNSKEY 0 3 0 AA==` (RFC 8078 4).
     for (qtype, rdata) in [(59, [0, 0, 0, 0, 0]), (60, [0, 0, 3, 0, 0])] {
         let reply = engine(Signed::Plainly).plain("z.example", qtype);
@@ -146,7 +146,7 @@ fn the_parent_is_asked_to_delete_its_ds_record() {
 }
 
 #[test]
-fn a_signed_zone_without_a_key_is_not_answered_at_all() {
+fn signed_zone_without_key_gets_servfail() {
     let mut engine = engine(Signed::WithoutKey);
     for name in ["z.example", "b.z.example", "www.z.example", "x.y.z.example"] {
         let reply = engine.ask(&ask(name, 1).opt(1232, 0, 0));
@@ -156,9 +156,9 @@ fn a_signed_zone_without_a_key_is_not_answered_at_all() {
 }
 
 #[test]
-fn with_signatures_that_ended_only_who_asks_for_none_gets_an_answer() {
+fn expired_signatures_fail_only_do_queries() {
     let mut engine = engine(Signed::Plainly);
-    engine.meta.signatures_ended = true;
+    engine.meta.signatures_expired = true;
     let signed = ["b", "www", "al", "x.below", "c", "x.wild", "x.sub"];
     for name in signed.map(|label| format!("{label}.z.example")) {
         let reply = engine.ask(&ask(&name, 1).opt(1232, 0, 0x80));
@@ -181,12 +181,12 @@ proptest! {
 
     /// The owner of the NSEC proof sorts at or before the query name, and its next name sorts after it.
     #[test]
-    fn every_name_without_data_lies_between_two_names(labels in prop::collection::vec("[a-x0-9*]{1,3}", 1..4)) {
+    fn nsec_proof_covers_query_name(labels in prop::collection::vec("[a-x0-9*]{1,3}", 1..4)) {
         let text = format!("{}.z.example", labels.join("."));
         prop_assume!(!text.ends_with("sub.z.example"));
         static PUBLISHED: LazyLock<Published> = LazyLock::new(|| signed(Signed::Plainly));
         let published = &*PUBLISHED;
-        let (mut lowered, asked) = ([0; 256], name(&text).wire().to_vec());
+        let (mut lowered, qname) = ([0; 256], name(&text).wire().to_vec());
         let question = Question::read(&ask(&text, 99).bytes(), published.names.seed, &mut lowered);
         let proofs = published.names.proofs(&lowered, &question.unwrap(), Proof::Negative);
         let apex = name("z.example");
@@ -194,11 +194,11 @@ proptest! {
         let end = message.len();
         message.resize(1_232, 0);
         let first = published.names.proof(proofs[0].unwrap()).unwrap();
-        first.write_behind(&mut message[end..], 0, asked.len()).unwrap();
+        first.write_after(&mut message[end..], 0, qname.len()).unwrap();
         let owner = &uncompressed(&message, end).unwrap();
         let next = &message[end + encoded_length(&message[end..]).unwrap() + 10..];
         let next = &next[..length_at_start(next).unwrap().0];
-        prop_assert_ne!(canonical_cmp(owner, &asked), Ordering::Greater);
-        prop_assert!(next == apex.wire() || canonical_cmp(&asked, next) == Ordering::Less, "{} {:?}", text, next);
+        prop_assert_ne!(canonical_cmp(owner, &qname), Ordering::Greater);
+        prop_assert!(next == apex.wire() || canonical_cmp(&qname, next) == Ordering::Less, "{} {:?}", text, next);
     }
 }

@@ -37,7 +37,7 @@ impl Sign for Recorder {
 struct Zone {
     state: State,
     compiler: Compiler,
-    places: Arc<PlaceTable>,
+    geoip: Arc<PlaceTable>,
     recorder: Arc<Recorder>,
     engine: Engine,
 }
@@ -71,13 +71,19 @@ impl Zone {
         compiler.set_keys(Arc::new(keys));
         let (state, places) = (State { config, ..State::default() }, Arc::new(PlaceTable::empty()));
         let published = compiler.compile(&state, &places).unwrap();
-        Self { state, compiler, places, recorder, engine: Engine { published, ..Engine::new() } }
+        Self {
+            state,
+            compiler,
+            geoip: places,
+            recorder,
+            engine: Engine { published, ..Engine::new() },
+        }
     }
 
     fn set_health(&mut self, region: &str, endpoints: RangeInclusive<u8>, up: bool) {
         let health = |n| (format!("{region}{n}").parse().unwrap(), Health { up, since_ms: 1 });
         Arc::make_mut(&mut self.state.health).agreed.extend(endpoints.map(health));
-        self.engine.published = self.compiler.update(&self.state, &self.places).unwrap();
+        self.engine.published = self.compiler.update(&self.state, &self.geoip).unwrap();
     }
 
     /// Signs up to `limit`, and returns the number of new signatures.
@@ -140,7 +146,7 @@ fn failed_endpoint_leaves_without_a_new_signature() {
 }
 
 #[test]
-fn second_failure_during_signing_needs_no_signature_either() {
+fn second_failure_needs_no_new_signature() {
     let mut zone = Zone::new(40);
     zone.set_health("fra", 1..=1, false);
     zone.sign(SigningLimit::Signatures(100));
@@ -152,7 +158,7 @@ fn second_failure_during_signing_needs_no_signature_either() {
 }
 
 #[test]
-fn spare_answers_serve_when_the_previous_answers_run_out() {
+fn spares_serve_when_previous_answers_run_out() {
     let mut zone = Zone::new(120);
     // Each subset has every 15th endpoint, so only one subset avoids all the failed endpoints.
     zone.set_health("fra", 1..=14, false);
@@ -179,7 +185,7 @@ fn failed_region_needs_one_signature_per_name() {
 }
 
 #[test]
-fn further_failures_need_signatures_only_for_the_names_that_they_affect() {
+fn further_failures_resign_only_affected_names() {
     let mut zone = Zone::new(40);
     // Every signed subset contains one of these endpoints.
     zone.set_health("fra", 1..=9, false);
@@ -199,7 +205,7 @@ fn further_failures_need_signatures_only_for_the_names_that_they_affect() {
 }
 
 #[test]
-fn busiest_name_is_signed_first_and_others_stay_in_their_region() {
+fn busiest_name_is_signed_first() {
     let mut zone = Zone::new(3);
     zone.set_health("fra", 1..=1, false);
     let key = Steered::key_of("n7.z.example".parse::<DnsName>().unwrap().wire());
@@ -212,7 +218,7 @@ fn busiest_name_is_signed_first_and_others_stay_in_their_region() {
 }
 
 #[test]
-fn missing_signatures_leave_valid_answers_and_are_retried() {
+fn failed_signing_keeps_answers_and_retries() {
     let mut zone = Zone::new(3);
     zone.recorder.is_failing.store(true, Ordering::Relaxed);
     zone.set_health("fra", 1..=1, false);

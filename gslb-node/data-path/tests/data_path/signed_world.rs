@@ -53,12 +53,12 @@ pool = "web"
 "#;
 
 #[derive(Debug)]
-struct Marks;
+struct FakeSigner;
 
-impl Sign for Marks {
+impl Sign for FakeSigner {
     fn sign(&self, data: &[u8]) -> Option<Arc<[u8]>> {
-        let mark: Vec<u8> = (0..8).flat_map(|seed| hash(data, seed).to_le_bytes()).collect();
-        Some(mark.into())
+        let signature: Vec<u8> = (0..8).flat_map(|seed| hash(data, seed).to_le_bytes()).collect();
+        Some(signature.into())
     }
 }
 
@@ -85,34 +85,34 @@ pub(crate) fn signed(how: Signed) -> Published {
 /// Like `signed`, but compiles again after applying `change` to the state.
 pub(crate) fn signed_after(how: Signed, change: impl FnOnce(State) -> State) -> Published {
     let config = document::read(FILE, None, &|_| Err(String::new()));
-    let config = Arc::new(config.unwrap_or_else(|faults| panic!("{faults}")));
+    let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));
     let mut compiler = Compiler::new(1);
     compiler.set_keys(keys("z.example", how));
     let state = State { config, ..State::default() };
-    let places = Arc::new(PlaceTable::empty());
-    compiler.compile(&state, &places).unwrap();
-    compiler.compile(&change(state), &places).unwrap()
+    let geoip = Arc::new(PlaceTable::empty());
+    compiler.compile(&state, &geoip).unwrap();
+    compiler.compile(&change(state), &geoip).unwrap()
 }
 
 /// Returns the signing keys for one zone.
 pub(crate) fn keys(zone: &str, how: Signed) -> Arc<ZoneKeys> {
     let key = (how != Signed::WithoutKey).then(|| ZoneKey {
-        hashes_names: matches!(how, Signed::ByHash | Signed::TwiceByHash),
+        uses_nsec3: matches!(how, Signed::ByHash | Signed::TwiceByHash),
         dnskey: SigningAlgorithm::dnskey(&[7; 32]).into(),
         inception: 1,
         expiration: 2,
         cds: Cds::Delete,
-        signer: Arc::new(Marks),
+        signer: Arc::new(FakeSigner),
         second: matches!(how, Signed::Twice | Signed::TwiceByHash).then(|| SecondKey {
             key: OtherKey {
                 dnskey: SigningAlgorithm::dnskey(&[8; 64]).into(),
-                signer: Arc::new(Marks),
+                signer: Arc::new(FakeSigner),
             },
             signs_all: true,
             is_published: false,
         }),
-        for_records: None,
-        published: None,
+        zsk: None,
+        published_zsk: None,
     });
     Arc::new(ZoneKeys::from([(zone.parse().unwrap(), key)]))
 }

@@ -6,7 +6,7 @@ use gslb_data_path::wire::code::rtype;
 use hickory_proto::op::ResponseCode::NoError;
 
 #[test]
-fn the_place_of_the_source_or_of_the_subnet_decides() {
+fn source_or_ecs_location_selects_region() {
     let mut engine = Engine::new();
     let east = ["www.example.org. 30 A 10.0.0.1"];
     let west = ["www.example.org. 30 A 10.0.1.1"];
@@ -23,7 +23,7 @@ fn the_place_of_the_source_or_of_the_subnet_decides() {
 }
 
 #[test]
-fn a_scope_never_covers_clients_that_are_answered_otherwise() {
+fn scope_covers_only_clients_with_same_answer() {
     let mut engine = Engine::new();
     let mut answer_of = |prefix: &str| {
         let reply = engine.ask(&ask("www.example.org", rtype::A).subnet(prefix));
@@ -52,7 +52,7 @@ fn a_steered_apex_keeps_its_soa_and_ns() {
 }
 
 #[test]
-fn other_types_of_a_steered_name_are_nodata_and_any_is_one_type() {
+fn steered_name_has_nodata_and_minimal_any() {
     let mut engine = Engine::new();
     for qtype in [rtype::HTTPS, rtype::TXT, rtype::CNAME] {
         engine.plain("www.example.org", qtype).assert_negative(NoError, "example.org.", 60);
@@ -77,7 +77,7 @@ fn a_steered_wildcard_alias_answers_every_type() {
 }
 
 #[test]
-fn weights_hold_over_queries_of_one_client_and_over_clients() {
+fn weights_hold_within_and_across_clients() {
     let mut engine = Engine::new();
     let mut hits = [0_u32; 3];
     let rounds = 20_000_u32;
@@ -95,12 +95,12 @@ fn weights_hold_over_queries_of_one_client_and_over_clients() {
         let expected = rounds * weight / 100;
         assert!(hit.abs_diff(expected) < 300, "{hits:?}");
     }
-    let counted: Vec<u64> = (0..3).map(|n| engine.worker.counters().of_region(n)).collect();
+    let counted: Vec<u64> = (0..3).map(|n| engine.worker.counters().steered_to(n)).collect();
     assert_eq!(counted, hits.map(u64::from));
 }
 
 #[test]
-fn both_families_of_one_moment_lead_to_one_region_on_every_node() {
+fn a_and_aaaa_get_same_region_across_nodes() {
     let (mut here, mut there) = (Engine::new(), Engine::new());
     for n in 0..200_u8 {
         let prefix = format!("192.0.{n}.0/24");

@@ -1,7 +1,7 @@
 //! Tests that a transfer or an expiry recompiles only the affected secondary zone, with the same answers as a full
 //! compilation.
 
-use crate::changes::{Bench, signing};
+use crate::changes::{Fixture, signing};
 use crate::world::name;
 use gslb_model::zone::read::read;
 use gslb_model::{Config, Zone, document};
@@ -61,8 +61,8 @@ fn config(file: &str) -> Config {
     document::read(file, None, &|_| Err(String::new())).unwrap()
 }
 
-fn apply(bench: &mut Bench, command: Command) {
-    bench.state = bench.state.tried(command).unwrap();
+fn apply(fixture: &mut Fixture, command: Command) {
+    fixture.state = fixture.state.dry_run(command).unwrap();
 }
 
 fn secondary_zones(apexes: impl IntoIterator<Item = impl AsRef<str>>) -> String {
@@ -74,8 +74,8 @@ fn secondary_zones(apexes: impl IntoIterator<Item = impl AsRef<str>>) -> String 
     file
 }
 
-fn declare(bench: &mut Bench, file: &str) {
-    apply(bench, Command::PutConfig(PutConfig::new(Arc::new(config(file)))));
+fn declare(fixture: &mut Fixture, file: &str) {
+    apply(fixture, Command::PutConfig(PutConfig::new(Arc::new(config(file)))));
 }
 
 fn zone(apex: &str, lines: &str, minimum: u32) -> Zone {
@@ -84,27 +84,31 @@ fn zone(apex: &str, lines: &str, minimum: u32) -> Zone {
     read(&name(apex), &text).unwrap()
 }
 
-fn transfer(bench: &mut Bench, zone: &Zone) {
-    let (_, put) = PutTransfer::of(bench.state.secondary_zones.get(&zone.name).unwrap(), zone);
-    apply(bench, Command::PutTransfer(put));
+fn transfer(fixture: &mut Fixture, zone: &Zone) {
+    let (_, put) =
+        PutTransfer::with_chunks(fixture.state.secondary_zones.get(&zone.name).unwrap(), zone);
+    apply(fixture, Command::PutTransfer(put));
 }
 
-fn fail_refresh(bench: &mut Bench, apex: &str) {
+fn fail_refresh(fixture: &mut Fixture, apex: &str) {
     let failure = Some("no answer".to_owned());
-    apply(bench, Command::NoteRefresh(NoteRefresh { zone: name(apex), confirmed_ms: 0, failure }));
+    apply(
+        fixture,
+        Command::NoteRefresh(NoteRefresh { zone: name(apex), confirmed_ms: 0, failure }),
+    );
 }
 
-fn take(bench: &mut Bench, step: Step) {
+fn apply_step(fixture: &mut Fixture, step: Step) {
     match step {
         Step::Transfer { apex, lines, minimum } => {
-            transfer(bench, &zone(apex, &lines.join("\n"), minimum));
+            transfer(fixture, &zone(apex, &lines.join("\n"), minimum));
         }
         Step::Expire(apex) => {
-            bench.state.time_ms += 100_000;
-            fail_refresh(bench, apex);
+            fixture.state.time_ms += 100_000;
+            fail_refresh(fixture, apex);
         }
-        Step::Compile => drop(bench.compile()),
-        Step::CompileAllNames => bench.compiler.compile_all_names().unwrap(),
+        Step::Compile => drop(fixture.compile()),
+        Step::CompileAllNames => fixture.compiler.compile_all_names().unwrap(),
     }
 }
 
@@ -117,54 +121,54 @@ proptest! {
     })]
 
     #[test]
-    fn after_any_transfers_the_answers_equal_those_of_a_full_compilation(
+    fn transfers_match_full_compilation(
         signed in [signing(), signing(), signing()],
         rounds in prop::collection::vec(prop::collection::vec(step(), 1..8), 1..4),
     ) {
-        let mut bench = Bench::new("", &ZONES.into_iter().zip(signed).collect::<Vec<_>>());
-        declare(&mut bench, &secondary_zones(ZONES));
-        bench.compile();
+        let mut fixture = Fixture::new("", &ZONES.into_iter().zip(signed).collect::<Vec<_>>());
+        declare(&mut fixture, &secondary_zones(ZONES));
+        fixture.compile();
         let names = ZONES.map(|apex| LABELS.map(|label| format!("{label}{apex}"))).concat();
         for steps in rounds {
-            steps.into_iter().for_each(|step| take(&mut bench, step));
-            bench.compare(names.iter().map(String::as_str));
+            steps.into_iter().for_each(|step| apply_step(&mut fixture, step));
+            fixture.compare(names.iter().map(String::as_str));
         }
     }
 }
 
 #[test]
-fn a_first_transfer_and_an_expiry_compile_one_zone_and_a_failed_refresh_compiles_nothing() {
-    let mut bench = Bench::new("", &[]);
+fn transfer_and_expiry_recompile_one_zone() {
+    let mut fixture = Fixture::new("", &[]);
     let others = (0..200).map(|number| format!("z{number}.example"));
-    declare(&mut bench, &secondary_zones(others.chain(ZONES.map(String::from))));
-    bench.compile();
+    declare(&mut fixture, &secondary_zones(others.chain(ZONES.map(String::from))));
+    fixture.compile();
     // Each zone adds its apex, one host and its serial to the overlay. The answers stay below the 4 KiB that would
     // count as another name.
     const PER_ZONE: usize = 3;
     for number in 0..5 {
-        transfer(&mut bench, &zone(&format!("z{number}.example"), LINES[0], 60));
-        assert_eq!(bench.compile().names.overlay_size(), (number + 1) * PER_ZONE);
+        transfer(&mut fixture, &zone(&format!("z{number}.example"), LINES[0], 60));
+        assert_eq!(fixture.compile().names.overlay_size(), (number + 1) * PER_ZONE);
     }
-    let before = bench.compile().names;
-    fail_refresh(&mut bench, "z0.example");
-    fail_refresh(&mut bench, "z99.example");
-    assert!(Arc::ptr_eq(&before, &bench.compile().names));
-    take(&mut bench, Step::Expire("z0.example"));
-    let names = bench.compare(["a.z0.example", "a.z1.example"].into_iter()).names;
+    let before = fixture.compile().names;
+    fail_refresh(&mut fixture, "z0.example");
+    fail_refresh(&mut fixture, "z99.example");
+    assert!(Arc::ptr_eq(&before, &fixture.compile().names));
+    apply_step(&mut fixture, Step::Expire("z0.example"));
+    let names = fixture.compare(["a.z0.example", "a.z1.example"].into_iter()).names;
     assert_eq!(names.overlay_size(), 6 * PER_ZONE);
 }
 
 #[test]
-fn dynamic_records_are_not_served_once_their_zone_is_a_secondary_zone() {
+fn secondary_zone_hides_dynamic_records() {
     let records = "records = \"@ 90 SOA ns.other. host 1 10 5 100 60\\n@ 90 NS ns.other.\"";
     let file = secondary_zones(ZONES);
-    let mut bench = Bench::new("", &[]);
-    declare(&mut bench, &file.replacen("primaries = \"192.0.2.53\"", records, 1));
+    let mut fixture = Fixture::new("", &[]);
+    declare(&mut fixture, &file.replacen("primaries = \"192.0.2.53\"", records, 1));
     let edits = vec![Edit::Add { name: name("t.z"), rtype: 16, ttl: 60, data: b"\x01x".into() }];
     let (conditions, reason) = (Vec::new(), String::new());
-    let update = UpdateRecords { zone: name("z"), conditions, edits, is_dynamic: true, reason };
-    apply(&mut bench, Command::UpdateRecords(update));
-    assert!(bench.has_name("t.z"));
-    declare(&mut bench, &file);
-    assert!(!bench.has_name("t.z"));
+    let update = UpdateRecords { zone: name("z"), conditions, edits, is_dns_update: true, reason };
+    apply(&mut fixture, Command::UpdateRecords(update));
+    assert!(fixture.has_name("t.z"));
+    declare(&mut fixture, &file);
+    assert!(!fixture.has_name("t.z"));
 }

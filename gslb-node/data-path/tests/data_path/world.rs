@@ -75,7 +75,7 @@ ns.sub IN A  192.0.2.53
 pub(crate) const WEST: &str = "198.51.100.0/24";
 
 /// The IDs of the steered names.
-const BY_PLACE: SteeredId = SteeredId(0);
+const BY_LOCATION: SteeredId = SteeredId(0);
 const BY_WEIGHT: SteeredId = SteeredId(1);
 const ALIAS: SteeredId = SteeredId(2);
 const DOWN: SteeredId = SteeredId(3);
@@ -99,11 +99,11 @@ fn build() -> Published {
     let both = Families { v4: true, v6: true, alias: false };
     let alias_only = Families { v4: false, v6: false, alias: true };
     let steered = vec![
-        SteeredSource { owner: www.wire(), kind: both, id: BY_PLACE, records: &[] },
+        SteeredSource { owner: www.wire(), kind: both, id: BY_LOCATION, records: &[] },
         SteeredSource {
             owner: apex.wire(),
             kind: Families { v6: false, ..both },
-            id: BY_PLACE,
+            id: BY_LOCATION,
             records: &[],
         },
         SteeredSource { owner: weighted.wire(), kind: both, id: BY_WEIGHT, records: &[] },
@@ -117,7 +117,7 @@ fn build() -> Published {
         revision: Default::default(),
         names: Arc::new(names),
         steered: vec![
-            entry(Some(0), by_place(), "www.example.org."),
+            entry(Some(0), by_location(), "www.example.org."),
             entry(None, by_weight(), "weighted.example.org."),
             entry(Some(0), alias(), "*.apps.example.org."),
             entry(None, all_down(), "down.example.org."),
@@ -144,7 +144,7 @@ pub(crate) fn name(text: &str) -> DnsName {
 }
 
 fn read(apex: &str, text: &str) -> Zone {
-    zone::read::read(&name(apex), text).unwrap_or_else(|faults| panic!("{apex}: {faults:?}"))
+    zone::read::read(&name(apex), text).unwrap_or_else(|errors| panic!("{apex}: {errors:?}"))
 }
 
 /// Returns zone file lines for a name whose addresses exceed 1,232 bytes, and a name whose addresses exceed 512 bytes.
@@ -164,15 +164,15 @@ fn source(zone: &Zone) -> ZoneSource<'_> {
 }
 
 /// A decision table and the encoded answers that it refers to.
-type Decided = (Table, AnswerBodies);
+type TableAndBodies = (Table, AnswerBodies);
 
-fn entry(map: Option<u16>, (table, bodies): Decided, owner: &str) -> Steered {
+fn entry(map: Option<u16>, (table, bodies): TableAndBodies, owner: &str) -> Steered {
     let (table, bodies) = (Arc::new(table), Arc::new(bodies));
     Steered { map, table, bodies, key: Steered::key_of(name(owner).wire()), signed: None }
 }
 
 /// Builds a decision table with one row per client class.
-fn decided(rows: &[&[WeightedAnswer]], bodies: AnswerBodiesBuilder) -> Decided {
+fn decided(rows: &[&[WeightedAnswer]], bodies: AnswerBodiesBuilder) -> TableAndBodies {
     let mut table = TableBuilder::default();
     rows.iter().for_each(|row| table.push_row(row).unwrap());
     (table.finish(), bodies.finish())
@@ -182,8 +182,8 @@ fn decided(rows: &[&[WeightedAnswer]], bodies: AnswerBodiesBuilder) -> Decided {
 fn map() -> ClassTable {
     let west = || PlacePatch { country: "US".parse::<Country>().ok(), ..PlacePatch::default() };
     let overlay = [WEST, "2001:db8:100::/40"].map(|prefix| (prefix.parse().unwrap(), west()));
-    let places = PlaceTable::empty().with_overlay(&overlay).unwrap();
-    ClassTable::build(&places, |place| u16::from(place.country.is_some()))
+    let geoip = PlaceTable::empty().with_overlay(&overlay).unwrap();
+    ClassTable::build(&geoip, |place| u16::from(place.country.is_some()))
 }
 
 /// Returns an answer for region `n`, with the addresses 10.0.n.1 and 2001:db8:n::1.
@@ -195,19 +195,19 @@ fn answer(bodies: &mut AnswerBodiesBuilder, n: u8, weight: u32) -> WeightedAnswe
     WeightedAnswer { region: n.into(), aaaa_region: n.into(), weight, answers }
 }
 
-fn by_place() -> Decided {
+fn by_location() -> TableAndBodies {
     let mut bodies = AnswerBodiesBuilder::default();
     let rows = [0, 1].map(|region| [answer(&mut bodies, region, 1)]);
     decided(&[&rows[0], &rows[1]], bodies)
 }
 
-fn by_weight() -> Decided {
+fn by_weight() -> TableAndBodies {
     let mut bodies = AnswerBodiesBuilder::default();
     let row: Vec<_> = (0..).zip(WEIGHTS).map(|(n, w)| answer(&mut bodies, n, w)).collect();
     decided(&[&row], bodies)
 }
 
-fn alias() -> Decided {
+fn alias() -> TableAndBodies {
     let mut bodies = AnswerBodiesBuilder::default();
     let rows = [(0, "east.cdn.example."), (1, "west.cdn.example.")].map(|(region, target)| {
         let alias = bodies.add(rtype::CNAME, 60, &[name(target).wire()]);
@@ -217,10 +217,10 @@ fn alias() -> Decided {
     decided(&[&rows[0], &rows[1]], bodies)
 }
 
-fn all_down() -> Decided {
+fn all_down() -> TableAndBodies {
     let (region, answers) = (WeightedAnswer::NO_REGION, Answers::Nodata { ttl_s: 60 });
     let mut table = TableBuilder::default();
     table.push_row(&[WeightedAnswer { region, aaaa_region: region, weight: 1, answers }]).unwrap();
-    table.tell(AllDownAnswer::Nodata.ede());
+    table.set_ede(AllDownAnswer::Nodata.ede());
     (table.finish(), AnswerBodies::default())
 }

@@ -1,7 +1,7 @@
 //! The `gslbctl user add` command.
 
-use super::grant::{GrantArgs, known_everywhere};
-use crate::change::{SettingArgs, tell, tell_wait};
+use super::grant::{GrantArgs, wait_for_all_nodes};
+use crate::change::{SettingArgs, print_applied, print_wait};
 use crate::cluster::{copy_context, issue_user};
 use crate::context::FILE_NAME;
 use crate::print::{Output, Tone};
@@ -37,7 +37,7 @@ pub struct Add {
 impl Add {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { name, grant, out, dir } = self;
-        let (grant, SettingArgs { reason, preview }) = grant.shape();
+        let (grant, SettingArgs { reason, preview }) = grant.into_parts();
         let user =
             UserRequest { name: name.clone(), grant: grant.clone(), expect: Some(0), reason };
         let change = ChangeRequest::User(user);
@@ -48,48 +48,48 @@ impl Add {
         // Issue the certificate first, because that can fail locally and a role without a certificate is useless.
         let issued = match &out {
             Some(out) => {
-                let instead = by_token(&name, &grant, out);
-                let dir = dir.unwrap_or_else(|| context.folder());
-                Some((issue_user(&dir, &name, out, &instead)?, out))
+                let hint = token_hint(&name, &grant, out);
+                let dir = dir.unwrap_or_else(|| context.dir());
+                Some((issue_user(&dir, &name, out, &hint)?, out))
             }
             None => None,
         };
-        let known: UsersReply = client.get("/v1/users", &ReadParams::default()).await?;
-        let was_removed = known.users.iter().any(|user| user.name == name && user.grant.is_none());
+        let users: UsersReply = client.get("/v1/users", &ReadParams::default()).await?;
+        let was_removed = users.users.iter().any(|user| user.name == name && user.grant.is_none());
         let applied: Applied = client.change(&change).await?;
         if let Some((identity, out)) = &issued {
             identity.save(out)?;
             copy_context(&context, out)?;
         }
-        let waited = known_everywhere(&client, &applied).await?;
-        let told = serde_json::json!({ "applied": applied, "out": out });
-        session.output.show(&told, |o| {
-            tell(&applied, o);
-            tell_wait(waited.as_ref(), o);
+        let wait_reply = wait_for_all_nodes(&client, &applied).await?;
+        let json = serde_json::json!({ "applied": applied, "out": out });
+        session.output.show(&json, |o| {
+            print_applied(&applied, o);
+            print_wait(wait_reply.as_ref(), o);
             match &out {
-                Some(out) => tell_folder(out, o),
+                Some(out) => print_directory_hint(out, o),
                 None => o.line("the role applies to every certificate with this name"),
             }
             if was_removed {
-                let what = format!(
+                let warning = format!(
                     "{name} was removed before: the old certificates of that name are valid again. If one was stolen, \
                      remove {name}, and add the user under another name"
                 );
-                o.say(Tone::Warn, &what);
+                o.paragraph(Tone::Warn, &warning);
             }
         })
     }
 }
 
 /// Prints instructions for handing the new directory to the user.
-pub(super) fn tell_folder(out: &Path, o: Output) {
+pub(super) fn print_directory_hint(out: &Path, o: Output) {
     let (shown, context) = (out.display(), out.join(FILE_NAME));
     o.line(&format!("give the directory {shown} to the user; it contains the user's private key"));
     o.line(&format!("  gslbctl --context {} whoami", context.display()));
 }
 
 /// Returns a hint for an admin who cannot sign certificates: the command that creates a token with the same rights.
-pub(super) fn by_token(name: &str, grant: &GrantShape, out: &Path) -> String {
+pub(super) fn token_hint(name: &str, grant: &GrantShape, out: &Path) -> String {
     let mut line = format!("gslbctl token add {name} --role {}", grant.role);
     for (option, values) in [("--zone", &grant.zones), ("--region", &grant.regions)] {
         values.iter().for_each(|value| line.extend([" ", option, " ", value]));

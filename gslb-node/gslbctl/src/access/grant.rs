@@ -1,6 +1,6 @@
 //! Roles and their zone and region limits, shared by the user and token commands.
 
-use crate::change::{Preview, SettingArgs, Wait, tell, tell_wait};
+use crate::change::{Preview, SettingArgs, Wait, print_applied, print_wait};
 use crate::client::Client;
 use crate::{Result, Session};
 use clap::Args;
@@ -31,14 +31,14 @@ pub(super) struct GrantArgs {
 
 impl GrantArgs {
     /// Splits the arguments into the grant for the API request and the common settings arguments.
-    pub(super) fn shape(self) -> (GrantShape, SettingArgs) {
+    pub(super) fn into_parts(self) -> (GrantShape, SettingArgs) {
         let Self { role, zone: zones, region: regions, setting } = self;
         (GrantShape { role, zones, regions }, setting)
     }
 }
 
 /// Formats a grant for display, such as "operator of region fra".
-pub(super) fn words(grant: &GrantShape) -> String {
+pub(super) fn describe_grant(grant: &GrantShape) -> String {
     let zones = grant.zones.iter().map(|zone| format!("zone {zone}"));
     let parts: Vec<String> =
         zones.chain(grant.regions.iter().map(|region| format!("region {region}"))).collect();
@@ -59,18 +59,18 @@ pub(super) async fn set_rights(
     }
     let client = session.client()?;
     let applied: Applied = client.change(change).await?;
-    let waited = known_everywhere(&client, &applied).await?;
+    let waited = wait_for_all_nodes(&client, &applied).await?;
     session.output.show(&applied, |o| {
-        tell(&applied, o);
-        tell_wait(waited.as_ref(), o);
+        print_applied(&applied, o);
+        print_wait(waited.as_ref(), o);
     })
 }
 
 /// Waits until all reachable nodes serve the change, because a new user or token may be used on any node.
-pub(super) async fn known_everywhere(
+pub(super) async fn wait_for_all_nodes(
     client: &Client,
     applied: &Applied,
 ) -> Result<Option<WaitReply>> {
     let wait = Wait { wait: true, timeout: "10s".to_owned() };
-    wait.served(client, applied.revision).await
+    wait.until_served(client, applied.revision).await
 }

@@ -1,7 +1,7 @@
 //! The `gslbctl user renew` command.
 
-use super::add_user::{by_token, tell_folder};
-use super::grant::words;
+use super::add_user::{print_directory_hint, token_hint};
+use super::grant::describe_grant;
 use crate::cluster::{copy_context, issue_user};
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -33,21 +33,21 @@ impl Renew {
         let Self { name, out, dir } = self;
         let (context, client) = session.connect()?;
         let reply: UsersReply = client.get("/v1/users", &ReadParams::default()).await?;
-        let known = reply.users.iter().find(|user| user.name == name).ok_or_else(|| {
-            let what = "see gslbctl user list, and cluster add-admin --help";
-            CtlError::File(format!("there is no user {name}: {what}"))
+        let existing = reply.users.iter().find(|user| user.name == name).ok_or_else(|| {
+            let hint = "see gslbctl user list, and cluster add-admin --help";
+            CtlError::File(format!("there is no user {name}: {hint}"))
         })?;
-        let Some(grant) = &known.grant else {
-            let what = format!("{name} was removed: to let them in again, use gslbctl user add");
-            return Err(CtlError::File(what));
+        let Some(grant) = &existing.grant else {
+            let message = format!("{name} was removed: to let them in again, use gslbctl user add");
+            return Err(CtlError::File(message));
         };
-        let dir = dir.unwrap_or_else(|| context.folder());
-        let identity = issue_user(&dir, &name, &out, &by_token(&name, grant, &out))?;
+        let dir = dir.unwrap_or_else(|| context.dir());
+        let identity = issue_user(&dir, &name, &out, &token_hint(&name, grant, &out))?;
         identity.save(&out)?;
         copy_context(&context, &out)?;
         session.output.show(&serde_json::json!({ "name": name, "out": out }), |o| {
-            o.line(&format!("new certificate for {name}, who is {}", words(grant)));
-            tell_folder(&out, o);
+            o.line(&format!("new certificate for {name}, who is {}", describe_grant(grant)));
+            print_directory_hint(&out, o);
         })
     }
 }

@@ -1,10 +1,10 @@
 //! The `gslbctl token` commands.
 
-use super::grant::{GrantArgs, known_everywhere, set_rights, words};
-use crate::change::{SettingArgs, tell, tell_wait};
+use super::grant::{GrantArgs, describe_grant, set_rights, wait_for_all_nodes};
+use crate::change::{SettingArgs, print_applied, print_wait};
 use crate::context::FILE_NAME;
 use crate::print::{Table, ago, utc};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -49,12 +49,14 @@ pub struct Add {
 
 impl Add {
     async fn run(self, session: &Session) -> Result<()> {
-        let random = || CtlError::File("the operating system returned no random bytes".to_owned());
-        let secret = token::generate(&self.name).ok_or_else(random)?;
-        let (grant, SettingArgs { reason, preview }) = self.grant.shape();
+        let no_randomness =
+            || CtlError::File("the operating system returned no random bytes".to_owned());
+        let secret = token::generate(&self.name).ok_or_else(no_randomness)?;
+        let (grant, SettingArgs { reason, preview }) = self.grant.into_parts();
         let sha256 = hex(&token::sha256(&secret));
-        let (name, lasts) = (self.name, self.lasts);
-        let change = ChangeRequest::Token(NewToken { name, sha256, grant, lasts, reason });
+        let (name, lifetime) = (self.name, self.lasts);
+        let change =
+            ChangeRequest::Token(NewToken { name, sha256, grant, lasts: lifetime, reason });
         if preview.plan {
             return session.plan(&change).await;
         }
@@ -66,11 +68,11 @@ impl Add {
         let applied: Applied = client.change(&change).await?;
         let shown = if self.out.is_none() { Some(&secret) } else { None };
         // Ignore errors while waiting: the secret must be printed in any case.
-        let waited = known_everywhere(&client, &applied).await.unwrap_or_default();
-        let told = serde_json::json!({ "applied": applied, "token": shown, "out": self.out });
-        session.output.show(&told, |o| {
-            tell(&applied, o);
-            tell_wait(waited.as_ref(), o);
+        let waited = wait_for_all_nodes(&client, &applied).await.unwrap_or_default();
+        let json = serde_json::json!({ "applied": applied, "token": shown, "out": self.out });
+        session.output.show(&json, |o| {
+            print_applied(&applied, o);
+            print_wait(waited.as_ref(), o);
             match &self.out {
                 Some(out) => {
                     let context = out.join(FILE_NAME);
@@ -120,14 +122,20 @@ impl List {
         let reply: TokensReply = session.client()?.get("/v1/tokens", &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let heads = ["TOKEN", "ROLE", "ENDS", "MADE", "BY"];
-            let mut table = Table::new(&heads).or_say("no tokens");
-            for of in &reply.tokens {
-                let ends = of.expires_ms.map_or_else(|| "until removed".to_owned(), utc);
-                let made = ago(of.at_ms, reply.time_ms);
-                table.row(&[&of.name, &words(&of.grant), &ends, &made, &of.by]);
+            let mut table = Table::new(&heads).if_empty("no tokens");
+            for token in &reply.tokens {
+                let ends = token.expires_ms.map_or_else(|| "until removed".to_owned(), utc);
+                let created = ago(token.at_ms, reply.time_ms);
+                table.row(&[
+                    &token.name,
+                    &describe_grant(&token.grant),
+                    &ends,
+                    &created,
+                    &token.by,
+                ]);
             }
             o.table(&table);
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }

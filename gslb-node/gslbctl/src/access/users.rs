@@ -1,9 +1,9 @@
 //! The `gslbctl user set`, `list` and `remove` commands.
 
-use super::grant::{GrantArgs, set_rights, words};
+use super::grant::{GrantArgs, describe_grant, set_rights};
 use crate::change::SettingArgs;
 use crate::print::{Cell, Output, Table, Tone, utc};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, ReadParams, RemoveUserRequest, UserRequest, UsersReply};
@@ -28,7 +28,7 @@ pub struct Set {
 impl Set {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { name, grant, expect } = self;
-        let (grant, SettingArgs { reason, preview }) = grant.shape();
+        let (grant, SettingArgs { reason, preview }) = grant.into_parts();
         let user = UserRequest { name, grant, expect, reason };
         set_rights(session, &ChangeRequest::User(user), preview).await
     }
@@ -52,28 +52,29 @@ pub struct Remove {
 impl Remove {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { name, expect, setting: SettingArgs { reason, preview } } = self;
-        let known: UsersReply = session.client()?.get("/v1/users", &ReadParams::default()).await?;
+        let users: UsersReply = session.client()?.get("/v1/users", &ReadParams::default()).await?;
         let remove = RemoveUserRequest { name: name.clone(), expect, reason };
         let change = ChangeRequest::RemoveUser(remove);
         set_rights(session, &change, preview).await?;
         if !preview.plan {
-            tell_unknown(&name, &known, session.output);
+            warn_if_unlisted(&name, &users, session.output);
         }
         Ok(())
     }
 }
 
 /// Warns if the removed user was not listed. The name may be a typo, since only admins by certificate are unlisted.
-fn tell_unknown(name: &str, known: &UsersReply, output: Output) {
-    if output.json || known.users.iter().any(|user| user.name == name) {
+fn warn_if_unlisted(name: &str, users: &UsersReply, output: Output) {
+    if output.json || users.users.iter().any(|user| user.name == name) {
         return;
     }
-    let meant = closest(name, known.users.iter().map(|user| user.name.as_str()));
-    let meant = meant.map_or_else(String::new, |meant| format!(". Did you mean {meant}?"));
-    let what = format!(
-        "{name} was not listed: this only revokes an admin certificate of that name{meant}"
+    let suggestion = closest(name, users.users.iter().map(|user| user.name.as_str()));
+    let suggestion =
+        suggestion.map_or_else(String::new, |suggestion| format!(". Did you mean {suggestion}?"));
+    let warning = format!(
+        "{name} was not listed: this only revokes an admin certificate of that name{suggestion}"
     );
-    output.say(Tone::Warn, &what);
+    output.paragraph(Tone::Warn, &warning);
 }
 
 /// List users and their roles.
@@ -96,17 +97,17 @@ impl List {
         let reply: UsersReply = session.client()?.get("/v1/users", &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let mut table = Table::new(&["USER", "ROLE", "CHANGED", "WHEN", "BY"])
-                .spare(&["BY", "CHANGED"])
-                .or_say("no roles are set; admin certificates have all rights");
+                .optional(&["BY", "CHANGED"])
+                .if_empty("no roles are set; admin certificates have all rights");
             for user in &reply.users {
                 let role = match &user.grant {
-                    Some(grant) => words(grant).into(),
+                    Some(grant) => describe_grant(grant).into(),
                     None => Cell::new(Tone::Bad, "removed"),
                 };
                 table.row(&[&user.name, &role, &user.changed, &utc(user.at_ms), &user.by]);
             }
             o.table(&table);
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }

@@ -1,6 +1,6 @@
 //! The `gslbctl whoami` command.
 
-use super::grant::words;
+use super::grant::describe_grant;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::WhoReply;
@@ -12,10 +12,10 @@ pub struct Whoami;
 
 impl Whoami {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let who: WhoReply = session.client()?.get("/v1/whoami", &()).await?;
-        session.output.show(&who, |o| {
-            let (grant, from) = (words(&who.grant), &who.from);
-            o.line(&format!("{} is {grant}, by {}, from {from}", who.name, who.proof));
+        let identity: WhoReply = session.client()?.get("/v1/whoami", &()).await?;
+        session.output.show(&identity, |o| {
+            let (grant, from) = (describe_grant(&identity.grant), &identity.from);
+            o.line(&format!("{} is {grant}, by {}, from {from}", identity.name, identity.proof));
         })
     }
 }

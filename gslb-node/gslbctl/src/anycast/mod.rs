@@ -4,7 +4,7 @@ mod min_sites;
 mod route;
 mod status;
 
-pub(crate) use status::routes_now;
+pub(crate) use status::describe_routes;
 
 commands! {
     /// Show, drain and withdraw the sites that announce anycast addresses.

@@ -17,7 +17,7 @@ Examples:
   gslbctl anycast drain fra --reason \"CHG-1234\" --plan      preview")]
 pub struct Drain {
     #[command(flatten)]
-    leave: Leave,
+    leave: LeaveArgs,
 }
 
 /// Withdraw the routes of a site at once.
@@ -27,7 +27,7 @@ Examples:
   gslbctl anycast withdraw fra --for 30m --reason \"INC-12: packet loss\"")]
 pub struct Withdraw {
     #[command(flatten)]
-    leave: Leave,
+    leave: LeaveArgs,
 }
 
 /// Drain a site for a time, to see whether the other sites carry its clients.
@@ -43,7 +43,7 @@ pub struct Drill {
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     lasts: String,
     #[command(flatten)]
-    site: Site,
+    site: SiteArgs,
 }
 
 /// End a drain or withdrawal: the site is announced while its nodes answer.
@@ -53,22 +53,22 @@ Examples:
   gslbctl anycast announce fra --reason \"INC-12: repaired\"")]
 pub struct Announce {
     #[command(flatten)]
-    site: Site,
+    site: SiteArgs,
 }
 
 #[derive(Debug, Args)]
 #[group(skip)]
-struct Leave {
+struct LeaveArgs {
     /// Duration, such as 30m; at most 72h [default: until you announce the site again].
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     lasts: Option<String>,
     #[command(flatten)]
-    site: Site,
+    site: SiteArgs,
 }
 
 #[derive(Debug, Args)]
 #[group(skip)]
-struct Site {
+struct SiteArgs {
     /// The site, as set by `site` in node.toml (the node's name if that is not set).
     site: String,
     /// Reason, for the audit trail.
@@ -83,32 +83,37 @@ struct Site {
 
 impl Drain {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        self.leave.site.set(RouteWord::Drain, self.leave.lasts, session).await
+        self.leave.site.set_route(RouteWord::Drain, self.leave.lasts, session).await
     }
 }
 
 impl Withdraw {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        self.leave.site.set(RouteWord::Withdraw, self.leave.lasts, session).await
+        self.leave.site.set_route(RouteWord::Withdraw, self.leave.lasts, session).await
     }
 }
 
 impl Drill {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        self.site.set(RouteWord::Drill, Some(self.lasts), session).await
+        self.site.set_route(RouteWord::Drill, Some(self.lasts), session).await
     }
 }
 
 impl Announce {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        self.site.set(RouteWord::Announce, None, session).await
+        self.site.set_route(RouteWord::Announce, None, session).await
     }
 }
 
-impl Site {
-    async fn set(self, route: RouteWord, lasts: Option<String>, session: &Session) -> Result<()> {
+impl SiteArgs {
+    async fn set_route(
+        self,
+        route: RouteWord,
+        duration: Option<String>,
+        session: &Session,
+    ) -> Result<()> {
         let Self { site, reason, override_safety, how } = self;
-        let set = SiteRouteRequest { site, route, reason, lasts, override_safety };
-        session.change(&ChangeRequest::SiteRoute(set), &how).await
+        let request = SiteRouteRequest { site, route, reason, lasts: duration, override_safety };
+        session.change(&ChangeRequest::SiteRoute(request), &how).await
     }
 }

@@ -1,7 +1,7 @@
 //! The `gslbctl anycast status` command.
 
 use crate::print::{Cell, Table, Tone, ago, utc};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{AnycastReply, FamilyLine, RouteState, RouterLine, SiteLine, SiteNode};
@@ -40,8 +40,11 @@ impl Status {
                 rows(site, reply.now_ms).into_iter().for_each(|row| table.cells(row));
             }
             o.table(&table);
-            let reports =
-                reply.sites.iter().flat_map(|site| &site.nodes).filter_map(|of| of.report.as_ref());
+            let reports = reply
+                .sites
+                .iter()
+                .flat_map(|site| &site.nodes)
+                .filter_map(|node| node.report.as_ref());
             let prefixes: BTreeSet<&str> =
                 reports.flat_map(|report| &report.prefixes).map(String::as_str).collect();
             if !prefixes.is_empty() {
@@ -53,21 +56,21 @@ impl Status {
                 reply.least,
                 reply.sites.len()
             ));
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }
 
 /// Formats the current route state of a node, per address family if the families differ.
-pub(crate) fn routes_now(node: &SiteNode) -> String {
+pub(crate) fn describe_routes(node: &SiteNode) -> String {
     let Some(report) = &node.report else {
         let since = node.unknown_since_ms.map(|at| format!(" since {}", utc(at)));
         return format!("unknown{}", since.unwrap_or_default());
     };
-    if report.families.iter().all(|of| of.route == report.route) {
+    if report.families.iter().all(|family| family.route == report.route) {
         return report.route.to_string();
     }
-    let family = |of: &FamilyLine| format!("{} {}", of.family.label(), of.route);
+    let family = |line: &FamilyLine| format!("{} {}", line.family.label(), line.route);
     report.families.iter().map(family).collect::<Vec<_>>().join(", ")
 }
 
@@ -85,40 +88,42 @@ fn rows(site: &SiteLine, now_ms: u64) -> Vec<[Cell; 7]> {
     let kept =
         if site.route == RouteState::Kept { "too few other sites are announced" } else { "" };
     let row = |node: &SiteNode, router: Option<&RouterLine>| {
-        let at = router.map_or_else(String::new, |of| format!("{} AS {}", of.address, of.asn));
+        let peer = router
+            .map_or_else(String::new, |router| format!("{} AS {}", router.address, router.asn));
         let (session, problem) = match router {
             None => (Cell::new(Tone::Bad, "no answer"), None),
-            Some(of) if of.is_up => (Cell::from("up"), of.problem.clone()),
-            Some(of) => (Cell::new(Tone::Bad, "down"), of.problem.clone()),
+            Some(router) if router.is_up => (Cell::from("up"), router.problem.clone()),
+            Some(router) => (Cell::new(Tone::Bad, "down"), router.problem.clone()),
         };
         let failing = node.report.as_ref().and_then(|report| report.failing.clone());
-        let failing = failing.filter(|why| !site.why.contains(why.as_str()));
-        let why = [
+        let failing = failing.filter(|reason| !site.why.contains(reason.as_str()));
+        let reason = [
             site.why.clone(),
             failing.unwrap_or_default(),
             kept.to_owned(),
             problem.unwrap_or_default(),
         ];
-        let why = why.into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>().join("; ");
-        let routes = routes_now(node);
-        let is_well = is_announced(node) && site.route == RouteState::Announced;
+        let reason =
+            reason.into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>().join("; ");
+        let routes = describe_routes(node);
+        let is_healthy = is_announced(node) && site.route == RouteState::Announced;
         let since = node.report.as_ref().map(|report| ago(report.since_ms, now_ms));
         [
             site.site.as_str().into(),
-            Cell::new(if is_well { Tone::Plain } else { Tone::Bad }, routes),
+            Cell::new(if is_healthy { Tone::Plain } else { Tone::Bad }, routes),
             since.unwrap_or_default().into(),
             node.node.as_str().into(),
-            at.into(),
+            peer.into(),
             session,
-            format!("{why}{end}").into(),
+            format!("{reason}{end}").into(),
         ]
     };
-    let of_node = |node: &SiteNode| {
+    let node_rows = |node: &SiteNode| {
         let routers = node.report.iter().flat_map(|report| &report.routers);
         let rows: Vec<_> = routers.map(|router| row(node, Some(router))).collect();
         if rows.is_empty() { vec![row(node, None)] } else { rows }
     };
-    site.nodes.iter().flat_map(of_node).collect()
+    site.nodes.iter().flat_map(node_rows).collect()
 }
 
 #[cfg(test)]
@@ -127,7 +132,7 @@ mod tests {
     use gslb_api::AnycastReport;
 
     #[test]
-    fn a_node_that_does_not_answer_announces_nobody_knows_what() {
+    fn route_description_covers_silent_nodes_and_families() {
         let line = |family: &str, route: &str| FamilyLine {
             family: family.into(),
             route: route.into(),
@@ -147,7 +152,7 @@ mod tests {
             (Some(report(both)), None, "IPv4 announced, IPv6 withdrawn"),
         ] {
             let node = "n1".to_owned();
-            assert_eq!(routes_now(&SiteNode { node, report, unknown_since_ms }), shown);
+            assert_eq!(describe_routes(&SiteNode { node, report, unknown_since_ms }), shown);
         }
     }
 }

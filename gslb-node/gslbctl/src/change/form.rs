@@ -55,27 +55,30 @@ impl ChangeForm {
             self.region.parse().map_err(|error| format!("region {:?}: {error}", self.region))?;
         let (reason, override_safety) =
             (self.reason.trim().to_owned(), self.override_safety.is_some());
-        let set = |kind| {
+        let override_request = |kind| {
             ChangeRequest::Override(OverrideRequest {
                 target: self.region.clone(),
                 pool: None,
                 kind,
                 reason: reason.clone(),
-                lasts: said(&self.lasts),
+                lasts: non_blank(&self.lasts),
                 permanent: false,
                 expect: None,
                 override_safety,
             })
         };
         Ok(match self.action.as_str() {
-            "drain" => set(OverrideWord::Drain),
-            "down" => set(OverrideWord::ForceDown),
-            "up" => set(OverrideWord::ForceUp),
+            "drain" => override_request(OverrideWord::Drain),
+            "down" => override_request(OverrideWord::ForceDown),
+            "up" => override_request(OverrideWord::ForceUp),
             "weight" => ChangeRequest::Weight(WeightRequest {
                 region,
                 pool: None,
                 weight: Some(self.weight.trim().parse().map_err(|_| {
-                    format!("{:?} is not a valid weight: expected a number from 0 to 1000", self.weight)
+                    format!(
+                        "{:?} is not a valid weight: expected a number from 0 to 1000",
+                        self.weight
+                    )
                 })?),
                 reason,
                 expect: None,
@@ -94,8 +97,8 @@ impl ChangeForm {
                 region,
                 pool: None,
                 lasts: self.lasts.clone(),
-                ramp: said(&self.ramp),
-                abort_if: said(&self.abort_if),
+                ramp: non_blank(&self.ramp),
+                abort_if: non_blank(&self.abort_if),
                 reason,
                 override_safety,
             }),
@@ -143,7 +146,7 @@ impl ChangeForm {
             "" => "\"...\"".to_owned(),
             reason => quoted(reason),
         };
-        let what = match self.action.as_str() {
+        let arguments = match self.action.as_str() {
             "weight" => format!("set-weight {region} {}", quoted(&self.weight)),
             "down" | "up" => {
                 format!("force {region} {} --for {}", self.action, quoted(&self.lasts))
@@ -151,20 +154,21 @@ impl ChangeForm {
             "clear" => format!("clear {region}"),
             "resume" => format!("failback {region}"),
             "drill" => {
-                let ramp = said(&self.ramp).map(|of| format!(" --ramp {}", quoted(&of)));
-                let abort = said(&self.abort_if).map(|of| format!(" --abort-if {}", quoted(&of)));
+                let ramp = non_blank(&self.ramp).map(|ramp| format!(" --ramp {}", quoted(&ramp)));
+                let abort = non_blank(&self.abort_if)
+                    .map(|condition| format!(" --abort-if {}", quoted(&condition)));
                 let (ramp, abort) = (ramp.unwrap_or_default(), abort.unwrap_or_default());
                 format!("drill start {region} --for {}{ramp}{abort}", quoted(&self.lasts))
             }
             _ => format!("drain {region} --for {}", quoted(&self.lasts)),
         };
         let safety = if self.override_safety.is_some() { " --override-safety" } else { "" };
-        format!("gslbctl {what} --reason {reason}{safety} --wait")
+        format!("gslbctl {arguments} --reason {reason}{safety} --wait")
     }
 }
 
 /// Returns the trimmed text of a form field, or `None` if the field is blank.
-fn said(text: &str) -> Option<String> {
+fn non_blank(text: &str) -> Option<String> {
     Some(text.trim().to_owned()).filter(|text| !text.is_empty())
 }
 
@@ -194,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn every_action_has_a_request_a_title_and_a_command() {
+    fn every_action_has_request_title_and_command() {
         for (action, command) in [
             ("drain", "gslbctl drain fra --for 2h"),
             ("weight", "gslbctl set-weight fra 20"),
@@ -214,18 +218,18 @@ mod tests {
         let command =
             "gslbctl drill start fra --for 2h --ramp 5m --abort-if 'share(iad)>60%' --reason";
         assert!(ramp.command().starts_with(command), "{}", ramp.command());
-        let meant = ChangeForm { override_safety: Some("yes".into()), ..form("clear") };
-        assert!(meant.command().ends_with(" --override-safety --wait"));
+        let overriding = ChangeForm { override_safety: Some("yes".into()), ..form("clear") };
+        assert!(overriding.command().ends_with(" --override-safety --wait"));
     }
 
     #[test]
-    fn what_is_missing_or_wrong_is_named() {
-        let wrong = |form: ChangeForm| form.request().unwrap_err();
-        assert!(wrong(ChangeForm { weight: "many".into(), ..form("weight") }).contains("many"));
-        assert!(wrong(ChangeForm { region: "a b".into(), ..form("drain") }).contains("a b"));
-        assert!(wrong(form("explode")).contains("explode"));
-        let unsaid = ChangeForm { reason: " ".into(), ..form("weight") };
-        let ChangeRequest::Weight(weight) = unsaid.preview().unwrap() else { panic!() };
+    fn form_errors_name_the_invalid_value() {
+        let error = |form: ChangeForm| form.request().unwrap_err();
+        assert!(error(ChangeForm { weight: "many".into(), ..form("weight") }).contains("many"));
+        assert!(error(ChangeForm { region: "a b".into(), ..form("drain") }).contains("a b"));
+        assert!(error(form("explode")).contains("explode"));
+        let without_reason = ChangeForm { reason: " ".into(), ..form("weight") };
+        let ChangeRequest::Weight(weight) = without_reason.preview().unwrap() else { panic!() };
         assert_eq!(weight.reason, "preview");
     }
 }

@@ -12,10 +12,10 @@ mod routes;
 mod wait;
 
 pub(crate) use form::{ACTIONS, ChangeForm, RAMPS, TIMES, quoted};
-pub(crate) use plan::tell as tell_plan;
+pub(crate) use plan::print as print_plan;
 pub(crate) use routes::route;
 pub(crate) use wait::Wait;
-pub(crate) use wait::{retry_until, tell as tell_wait, verdict};
+pub(crate) use wait::{check_served, print as print_wait, retry_until};
 
 use crate::print::Output;
 use crate::{CtlError, Result, Session};
@@ -66,7 +66,7 @@ pub struct Expect {
 
 /// The JSON output of a change.
 #[derive(Serialize)]
-struct Changed<'a, T> {
+struct ChangeOutput<'a, T> {
     #[serde(flatten)]
     applied: &'a T,
     wait: Option<&'a WaitReply>,
@@ -78,7 +78,7 @@ impl Session {
         if how.plan {
             return self.plan(change).await;
         }
-        self.make(change, &how.wait).await
+        self.apply_change(change, &how.wait).await
     }
 
     /// Changes a setting and prints the hint `next`. With `--plan`, only previews the change.
@@ -91,7 +91,7 @@ impl Session {
         if preview.plan {
             return self.plan(change).await;
         }
-        self.make(change, &Wait::default()).await?;
+        self.apply_change(change, &Wait::default()).await?;
         if !(self.output.json || next.is_empty()) {
             self.output.line(next);
         }
@@ -99,31 +99,35 @@ impl Session {
     }
 
     /// Applies a change. With `--wait`, also waits until the nodes serve it.
-    pub(crate) async fn make(&self, change: &ChangeRequest, wait: &Wait) -> Result<()> {
+    pub(crate) async fn apply_change(&self, change: &ChangeRequest, wait: &Wait) -> Result<()> {
         let client = self.client()?;
         let applied: Applied = client.change(change).await?;
         if !self.output.json {
-            tell(&applied, self.output);
+            print_applied(&applied, self.output);
         }
-        let waited = wait.served(&client, applied.revision).await?;
-        self.ended(&applied, waited.as_ref())
+        let waited = wait.until_served(&client, applied.revision).await?;
+        self.finish_change(&applied, waited.as_ref())
     }
 
     /// Prints the result of waiting for a change; JSON output also includes `applied`. Returns an error if the wait
     /// timed out.
-    pub(crate) fn ended(&self, applied: &impl Serialize, wait: Option<&WaitReply>) -> Result<()> {
-        self.output.show(&Changed { applied, wait }, |o| tell_wait(wait, o))?;
-        verdict(wait)
+    pub(crate) fn finish_change(
+        &self,
+        applied: &impl Serialize,
+        wait: Option<&WaitReply>,
+    ) -> Result<()> {
+        self.output.show(&ChangeOutput { applied, wait }, |o| print_wait(wait, o))?;
+        check_served(wait)
     }
 
     pub(crate) async fn plan(&self, change: &ChangeRequest) -> Result<()> {
         let reply: PlanReply = self.client()?.plan(change).await?;
-        self.output.show(&reply, |o| tell_plan(&reply, o))?;
-        if reply.refused.is_some() { Err(CtlError::Told) } else { Ok(()) }
+        self.output.show(&reply, |o| print_plan(&reply, o))?;
+        if reply.refused.is_some() { Err(CtlError::AlreadyReported) } else { Ok(()) }
     }
 }
 
-pub(crate) fn tell(applied: &Applied, o: Output) {
+pub(crate) fn print_applied(applied: &Applied, o: Output) {
     if let Some(effect) = &applied.effect {
         o.line(&effect.summary);
     }

@@ -1,20 +1,20 @@
 //! Prints the preview of a change: the query rate of each region before and after, and the clients that would move.
 
-use crate::print::{Cell, Output, Table, Tone, dated, span};
+use crate::print::{Cell, Output, Table, Tone, format_timestamps, span};
 use gslb_api::{Forecast, PlanReply, RegionLoad, Settings};
 use gslb_model::RegionId;
 use std::collections::BTreeMap;
 
 /// Maximum number of countries that are listed by name. The remaining countries are summed up.
-const COUNTRIES: usize = 6;
+const COUNTRIES_MAX: usize = 6;
 
-pub(crate) fn tell(reply: &PlanReply, o: Output) {
+pub(crate) fn print(reply: &PlanReply, o: Output) {
     let headline = format!("plan: {}; nothing was changed", reply.change);
-    o.say(Tone::Strong, &headline);
-    reply.notes.iter().for_each(|note| o.say(Tone::Plain, &format!("note: {note}")));
+    o.paragraph(Tone::Strong, &headline);
+    reply.notes.iter().for_each(|note| o.paragraph(Tone::Plain, &format!("note: {note}")));
     if let Some(Settings { now, after }) = &reply.settings {
-        o.line(&format!("  now:   {}", dated(now)));
-        o.line(&format!("  after: {}", dated(after)));
+        o.line(&format!("  now:   {}", format_timestamps(now)));
+        o.line(&format!("  after: {}", format_timestamps(after)));
         return;
     }
     let forecast = &reply.forecast;
@@ -22,38 +22,38 @@ pub(crate) fn tell(reply: &PlanReply, o: Output) {
         o.line("");
         o.table(&regions(forecast, &reply.capacities));
         o.line("");
-        o.say(Tone::Plain, &moved(forecast));
+        o.paragraph(Tone::Plain, &moved(forecast));
         let over = |(region, load): (&RegionId, &RegionLoad)| {
-            reply.capacities.get(region).is_some_and(|most| load.after > *most)
+            reply.capacities.get(region).is_some_and(|capacity| load.after > *capacity)
         };
         if reply.refused.is_none() && forecast.regions.iter().any(over) {
-            let what = "! more than a region can take: clients that do not fit get other regions (load shedding)";
-            o.say(Tone::Warn, what);
+            let warning = "! more than a region can take: clients that do not fit get other regions (load shedding)";
+            o.paragraph(Tone::Warn, warning);
         }
-        for line in reply.refused.iter().flat_map(|why| why.lines().enumerate()) {
+        for line in reply.refused.iter().flat_map(|reason| reason.lines().enumerate()) {
             let begin = if line.0 == 0 { "! this would be refused: " } else { "  " };
-            o.say(Tone::Bad, &format!("{begin}{}", line.1));
+            o.paragraph(Tone::Bad, &format!("{begin}{}", line.1));
         }
     } else {
         o.line("cannot predict the traffic: there were no recent queries for steered names");
     }
     for node in &reply.missing {
-        let what = format!("! {node} did not answer; its queries are not counted");
-        o.say(Tone::Warn, &what);
+        let warning = format!("! {node} did not answer; its queries are not counted");
+        o.paragraph(Tone::Warn, &warning);
     }
     if reply.missing_observers > 0 {
-        let what = "observers have not reported for ten minutes; their queries are not counted";
-        o.say(Tone::Warn, &format!("! {} {what}", reply.missing_observers));
+        let warning = "observers have not reported for ten minutes; their queries are not counted";
+        o.paragraph(Tone::Warn, &format!("! {} {warning}", reply.missing_observers));
     }
-    o.say(Tone::Faint, &rests_on(reply));
+    o.paragraph(Tone::Faint, &describe_basis(reply));
 }
 
 pub(crate) fn regions(forecast: &Forecast, capacities: &BTreeMap<RegionId, f64>) -> Table {
-    let mut heads = vec!["REGION", "NOW", "SHARE", "AFTER", "SHARE"];
+    let mut headings = vec!["REGION", "NOW", "SHARE", "AFTER", "SHARE"];
     if !capacities.is_empty() {
-        heads.push("OF CAPACITY");
+        headings.push("OF CAPACITY");
     }
-    let mut table = Table::new(&heads);
+    let mut table = Table::new(&headings);
     let share = |part: f64| format!("{:.1} %", 100.0 * part / forecast.queries);
     for (region, load) in &forecast.regions {
         let tone = if load.after > load.now + forecast.queries / 1_000.0 {
@@ -71,10 +71,10 @@ pub(crate) fn regions(forecast: &Forecast, capacities: &BTreeMap<RegionId, f64>)
         if !capacities.is_empty() {
             row.push(match capacities.get(region) {
                 None => "not declared".into(),
-                Some(most) => {
-                    let tone = if load.after > *most { Tone::Bad } else { Tone::Plain };
-                    let percent = 100.0 * load.after / most;
-                    Cell::new(tone, format!("{percent:.0} % of {}", rate(*most)))
+                Some(capacity) => {
+                    let tone = if load.after > *capacity { Tone::Bad } else { Tone::Plain };
+                    let percent = 100.0 * load.after / capacity;
+                    Cell::new(tone, format!("{percent:.0} % of {}", rate(*capacity)))
                 }
             });
         }
@@ -98,19 +98,19 @@ pub(crate) fn moved(forecast: &Forecast) -> String {
     let mut countries: Vec<(&str, f64)> =
         forecast.moved.iter().map(|(country, part)| (country.as_str(), *part)).collect();
     countries.sort_by(|a, b| b.1.total_cmp(&a.1));
-    let named = countries.iter().take(COUNTRIES).map(|(country, part)| match *country {
+    let named = countries.iter().take(COUNTRIES_MAX).map(|(country, part)| match *country {
         "--" => format!("unknown {}", percent(*part)),
         country => format!("{country} {}", percent(*part)),
     });
     let mut named: Vec<String> = named.collect();
-    let rest: f64 = countries.iter().skip(COUNTRIES).map(|(_, part)| part).sum();
+    let rest: f64 = countries.iter().skip(COUNTRIES_MAX).map(|(_, part)| part).sum();
     if rest > 0.0 {
-        named.push(format!("{} others {}", countries.len() - COUNTRIES, percent(rest)));
+        named.push(format!("{} others {}", countries.len() - COUNTRIES_MAX, percent(rest)));
     }
     format!("{} of the queries would move: {}", percent(all), named.join(", "))
 }
 
-fn rests_on(reply: &PlanReply) -> String {
+fn describe_basis(reply: &PlanReply) -> String {
     let forecast = &reply.forecast;
     let mut nodes = reply.nodes.join(", ");
     if reply.observers > 0 {
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_is_a_table_by_region_and_a_line_of_who_moves() {
+    fn plan_shows_region_table_and_moved_clients() {
         let mut reply = PlanReply { forecast: forecast(), ..PlanReply::default() };
         assert_eq!(
             regions(&reply.forecast, &reply.capacities).render(false),

@@ -10,9 +10,9 @@ use serde_json::Value;
 /// `DELETE`, and as the body otherwise.
 pub(crate) fn route(change: &ChangeRequest) -> Result<(Method, String, Value)> {
     let change =
-        serde_json::to_value(change).map_err(|error| CtlError::Answer(error.to_string()))?;
+        serde_json::to_value(change).map_err(|error| CtlError::Response(error.to_string()))?;
     let known = ROUTES.iter().find_map(|route| Some((route, change.get(route.json_name())?)));
-    let own = known.and_then(|(route, fields)| {
+    let specific = known.and_then(|(route, fields)| {
         let (mut path, mut fields) = (route.path.to_owned(), fields.clone());
         if let Some((head, rest)) = path.split_once('{')
             && let Some((field, tail)) = rest.split_once('}')
@@ -27,11 +27,11 @@ pub(crate) fn route(change: &ChangeRequest) -> Result<(Method, String, Value)> {
         }
         Some((route.method.parse().ok()?, path, fields))
     });
-    let common = || (Method::POST, COMMON.to_owned(), change);
-    Ok(own.filter(|(_, path, _)| path != COMMON).unwrap_or_else(common))
+    let generic = || (Method::POST, GENERIC_PATH.to_owned(), change);
+    Ok(specific.filter(|(_, path, _)| path != GENERIC_PATH).unwrap_or_else(generic))
 }
 
-const COMMON: &str = "/v1/changes";
+const GENERIC_PATH: &str = "/v1/changes";
 
 #[cfg(test)]
 mod tests {
@@ -40,7 +40,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_change_goes_to_its_own_path_unless_a_name_does_not_fit_there() {
+    fn change_uses_specific_route_unless_name_has_slash() {
         let stop = StopRequest { id: 3, ramp: true, reason: "x".into() };
         let stop = route(&ChangeRequest::StopDrill(stop)).unwrap();
         let fields = json!({ "ramp": true, "reason": "x" });
@@ -59,10 +59,13 @@ mod tests {
         };
         assert_eq!(at("fra 1").1, "/v1/anycast/fra 1");
         let (method, path, whole) = at("fra/1");
-        assert_eq!((method, path.as_str()), (Method::POST, COMMON));
+        assert_eq!((method, path.as_str()), (Method::POST, GENERIC_PATH));
         assert_eq!(whole["site_route"]["site"], "fra/1");
         let unsign = UnsignZoneRequest { zone: "a.example".into(), reason: String::new() };
         let (_, path, whole) = route(&ChangeRequest::UnsignZone(unsign)).unwrap();
-        assert_eq!((path.as_str(), &whole["unsign_zone"]["zone"]), (COMMON, &json!("a.example")));
+        assert_eq!(
+            (path.as_str(), &whole["unsign_zone"]["zone"]),
+            (GENERIC_PATH, &json!("a.example"))
+        );
     }
 }

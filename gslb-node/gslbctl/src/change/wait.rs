@@ -1,7 +1,7 @@
 //! Waiting until the nodes serve a change.
 
 use crate::client::Client;
-use crate::error::WAY_BACK;
+use crate::error::ROLLBACK_ADVICE;
 use crate::print::{Output, Tone};
 use crate::values::duration;
 use crate::{CtlError, Result};
@@ -29,7 +29,7 @@ pub struct Wait {
 
 impl Wait {
     /// Waits until the nodes serve `revision`. Returns `None` immediately if `--wait` was not given.
-    pub(crate) async fn served(
+    pub(crate) async fn until_served(
         &self,
         client: &Client,
         revision: Revision,
@@ -43,8 +43,9 @@ impl Wait {
             let before_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
             let left_ms = timeout_ms.saturating_sub(before_ms);
             let params = WaitParams { revision, timeout: format!("{left_ms}ms") };
-            let within = Duration::from_millis(left_ms) + Duration::from_secs(10);
-            let reply: Result<WaitReply> = client.get_within("/v1/wait", &params, within).await;
+            let request_timeout = Duration::from_millis(left_ms) + Duration::from_secs(10);
+            let reply: Result<WaitReply> =
+                client.get_with_timeout("/v1/wait", &params, request_timeout).await;
             reply.map(|reply| WaitReply { waited_ms: reply.waited_ms + before_ms, ..reply })
         };
         retry_until(revision, timeout, request).await.map(Some)
@@ -73,11 +74,11 @@ pub(crate) async fn retry_until<T, F: Future<Output = Result<T>>>(
 }
 
 /// Prints the result of the wait as text.
-pub(crate) fn tell(reply: Option<&WaitReply>, output: Output) {
+pub(crate) fn print(reply: Option<&WaitReply>, output: Output) {
     let Some(reply) = reply else { return };
     for line in lines(reply) {
         let tone = if reply.done { Tone::Plain } else { Tone::Bad };
-        output.line_in(tone, &line);
+        output.styled_line(tone, &line);
     }
 }
 
@@ -102,14 +103,17 @@ fn lines(reply: &WaitReply) -> Vec<String> {
         lines.push(format!("unreachable for 5 s, may still give old answers: {silent}"));
     }
     if !reply.done {
-        lines.push(format!("the change was committed as revision {}. {WAY_BACK}", reply.revision));
+        lines.push(format!(
+            "the change was committed as revision {}. {ROLLBACK_ADVICE}",
+            reply.revision
+        ));
     }
     lines
 }
 
 /// Returns an error if the wait timed out before all nodes served the change.
-pub(crate) fn verdict(reply: Option<&WaitReply>) -> Result<()> {
-    if reply.is_none_or(|r| r.done) { Ok(()) } else { Err(CtlError::Told) }
+pub(crate) fn check_served(reply: Option<&WaitReply>) -> Result<()> {
+    if reply.is_none_or(|r| r.done) { Ok(()) } else { Err(CtlError::AlreadyReported) }
 }
 
 #[cfg(test)]
@@ -118,7 +122,7 @@ mod tests {
     use gslb_api::ErrorBody;
 
     #[test]
-    fn a_wait_names_who_is_missing_and_who_is_silent() {
+    fn wait_lists_lagging_and_unreachable_nodes() {
         let mut reply = WaitReply {
             done: false,
             revision: Revision { history: 1, index: 42 },
@@ -127,7 +131,7 @@ mod tests {
             behind: vec![NodeBehind { name: "n2".into(), served: Some("1.41".into()) }],
             silent: vec!["n3".into()],
         };
-        let committed = format!("the change was committed as revision 1.42. {WAY_BACK}");
+        let committed = format!("the change was committed as revision 1.42. {ROLLBACK_ADVICE}");
         let expected = [
             "not served after 10000 ms by n2 (serves 1.41)",
             "served by n1",
@@ -135,14 +139,14 @@ mod tests {
             committed.as_str(),
         ];
         assert_eq!(lines(&reply), expected);
-        assert!(verdict(Some(&reply)).is_err());
+        assert!(check_served(Some(&reply)).is_err());
         reply.done = true;
         assert_eq!(lines(&reply)[0], "served by n1 after 10000 ms");
-        assert!(verdict(Some(&reply)).is_ok() && verdict(None).is_ok());
+        assert!(check_served(Some(&reply)).is_ok() && check_served(None).is_ok());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_wait_outlasts_a_restart_and_reports_the_revision_at_its_timeout() {
+    async fn wait_survives_restart_and_reports_revision_on_timeout() {
         let (revision, timeout) = (Revision { history: 1, index: 42 }, Duration::from_secs(10));
         let down_for = |seconds| {
             let back = Instant::now() + Duration::from_secs(seconds);

@@ -29,10 +29,10 @@ pub struct AddAdmin {
 impl AddAdmin {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { name, out, dir } = self;
-        add_admin(&session.folder(dir)?, &name, &out)?;
+        add_admin(&session.cluster_dir(dir)?, &name, &out)?;
         let context = out.join(FILE_NAME);
-        let told = serde_json::json!({ "admin": name, "dir": out, "context": context });
-        session.output.show(&told, |o| {
+        let json = serde_json::json!({ "admin": name, "dir": out, "context": context });
+        session.output.show(&json, |o| {
             o.line(&format!("{name} is now an admin: give them the directory {}", out.display()));
             o.line(&format!("  gslbctl --context {} status", context.display()));
         })
@@ -41,38 +41,38 @@ impl AddAdmin {
 
 /// Creates the directory of another admin, with a certificate and a context file.
 pub fn add_admin(dir: &Path, name: &str, out: &Path) -> Result<()> {
-    let instead = format!(
+    let hint = format!(
         "Without it, create a token for {name} instead:\n  gslbctl token add {name} --role admin --for 90d --out {}",
         out.display()
     );
-    let authority = authority::load(dir, &instead)?;
+    let authority = authority::load(dir, &hint)?;
     let identity = authority.issue_admin(name)?;
-    let known = Context::load(&dir.join(FILE_NAME))?;
-    check_free(out)?;
+    let source = Context::load(&dir.join(FILE_NAME))?;
+    check_no_key(out)?;
     identity.save(out)?;
-    copy_context(&known, out)
+    copy_context(&source, out)
 }
 
 /// Issues a user certificate without saving it. Fails if `out` already contains a key. If the CA key is missing, the
 /// error includes `hint`.
-pub(crate) fn issue_user(dir: &Path, name: &str, out: &Path, instead: &str) -> Result<AdminFiles> {
-    check_free(out)?;
-    Ok(authority::load(dir, instead)?.issue_user(name)?)
+pub(crate) fn issue_user(dir: &Path, name: &str, out: &Path, hint: &str) -> Result<AdminFiles> {
+    check_no_key(out)?;
+    Ok(authority::load(dir, hint)?.issue_user(name)?)
 }
 
 /// Returns an error if the directory already contains an operator's key.
-fn check_free(out: &Path) -> Result<()> {
+fn check_no_key(out: &Path) -> Result<()> {
     if out.join("admin.key").exists() {
-        let what = "already contains an operator's key: choose another --out";
-        return Err(CtlError::File(format!("{} {what}", out.display())));
+        let message = "already contains an operator's key: choose another --out";
+        return Err(CtlError::File(format!("{} {message}", out.display())));
     }
     Ok(())
 }
 
 /// Writes a context file to `out` that lists the same servers as `source`.
-pub(crate) fn copy_context(known: &Context, out: &Path) -> Result<()> {
+pub(crate) fn copy_context(source: &Context, out: &Path) -> Result<()> {
     let mut context = Context::create(out)?;
     let api =
         |server: &String| server.trim_start_matches("https://").trim_end_matches('/').to_owned();
-    known.servers().iter().try_for_each(|server| context.add_server(&api(server)))
+    source.servers().iter().try_for_each(|server| context.add_server(&api(server)))
 }

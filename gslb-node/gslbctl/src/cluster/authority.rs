@@ -8,16 +8,16 @@ use std::path::Path;
 /// alternative.
 ///
 /// Only the directory that `cluster init` created has the CA key; the directories of other admins do not.
-pub(crate) fn load(dir: &Path, instead: &str) -> Result<Authority> {
+pub(crate) fn load(dir: &Path, hint: &str) -> Result<Authority> {
     if dir.join("ca.key").exists() {
         return Ok(Authority::load(dir)?);
     }
     let dir = dir.display();
-    let what = format!(
+    let message = format!(
         "{dir} has no ca.key, which is needed to sign certificates. It is in the directory that `gslbctl cluster \
          init` created: name that directory with --dir"
     );
-    Err(CtlError::File(if instead.is_empty() { what } else { format!("{what}.\n{instead}") }))
+    Err(CtlError::File(if hint.is_empty() { message } else { format!("{message}.\n{hint}") }))
 }
 
 #[cfg(test)]
@@ -26,7 +26,7 @@ mod tests {
     use crate::cluster;
 
     #[test]
-    fn an_admin_without_the_key_is_told_where_it_is_and_what_works_without() {
+    fn missing_ca_key_error_includes_hint() {
         let dir = tempfile::tempdir().unwrap();
         let (own, ann) = (dir.path().join("prod"), dir.path().join("ann"));
         cluster::init(&own, "prod", "first").unwrap();

@@ -40,8 +40,8 @@ impl FromStr for FirstNode {
                 Some(("raft", value)) => raft = Some(port(value)?),
                 Some(("dns", value)) => dns = port(value)?,
                 Some(("listen", value)) => {
-                    let wrong = |_| format!("listen={value}: expected an address of the machine");
-                    listen = Some(value.parse().map_err(wrong)?);
+                    let invalid = |_| format!("listen={value}: expected an address of the machine");
+                    listen = Some(value.parse().map_err(invalid)?);
                 }
                 _ => return Err(format!("{part:?}: {FORM}")),
             }
@@ -86,27 +86,28 @@ impl FirstNode {
 
 /// Checks the `--node` arguments for duplicate names and ports, and returns the nodes to create. Each node gets a
 /// subdirectory of `dir` with its name.
-pub(super) fn named(dir: &Path, typed: &[FirstNode]) -> Result<Vec<NewNode>> {
-    let usage = |what: String| Err(CtlError::Usage(what));
-    if typed.len() > FOUNDERS_MAX {
+pub(super) fn new_nodes(dir: &Path, specs: &[FirstNode]) -> Result<Vec<NewNode>> {
+    let usage = |message: String| Err(CtlError::Usage(message));
+    if specs.len() > FOUNDERS_MAX {
         return usage(format!(
             "a new cluster can have at most {FOUNDERS_MAX} nodes; add more later"
         ));
     }
     let mut names = BTreeMap::new();
     let mut taken = BTreeMap::new();
-    for node in typed {
+    for node in specs {
         let name = &node.name;
         if names.insert(name, ()).is_some() {
             return usage(format!("two nodes are named {name}: each needs its own name"));
         }
-        for (port, what) in node.ports() {
-            let Some((other, its)) = taken.insert((&node.host, port), (name, what)) else {
+        for (port, purpose) in node.ports() {
+            let Some((other, other_purpose)) = taken.insert((&node.host, port), (name, purpose))
+            else {
                 continue;
             };
             let host = &node.host;
             return usage(format!(
-                "port {port} on {host} is used twice, by {other} for {its} and by {name} for {what}: \
+                "port {port} on {host} is used twice, by {other} for {other_purpose} and by {name} for {purpose}: \
                  nodes on one host need different ports, such as --node \
                  {name}={host}:9053,raft=9054,dns=5353"
             ));
@@ -121,7 +122,7 @@ pub(super) fn named(dir: &Path, typed: &[FirstNode]) -> Result<Vec<NewNode>> {
         observer: false,
         out: dir.join(&node.name),
     };
-    Ok(typed.iter().map(new).collect())
+    Ok(specs.iter().map(new).collect())
 }
 
 #[cfg(test)]
@@ -132,16 +133,16 @@ mod tests {
     use crate::node::add_founders;
     use gslb_identity::{ClusterKey, Identity};
 
-    fn typed(all: &[&str]) -> Vec<FirstNode> {
+    fn parse_all(all: &[&str]) -> Vec<FirstNode> {
         all.iter().map(|text| text.parse().unwrap_or_else(|e| panic!("{text}: {e}"))).collect()
     }
 
     #[test]
-    fn the_first_founds_and_knows_the_others_each_has_its_number_and_key() {
+    fn first_node_founds_and_all_get_id_and_key() {
         let dir = tempfile::tempdir().unwrap();
         cluster::init(dir.path(), "prod", "ann").unwrap();
-        let all = typed(&["a=192.0.2.1", "b=b.example.net", "c=2001:db8::1"]);
-        let all = named(dir.path(), &all).unwrap();
+        let all = parse_all(&["a=192.0.2.1", "b=b.example.net", "c=2001:db8::1"]);
+        let all = new_nodes(dir.path(), &all).unwrap();
         add_founders(dir.path(), &all).unwrap();
         let read = |name| Identity::load(&dir.path().join(name)).unwrap();
         let known = ["192.0.2.1:8054", "b.example.net:8054", "[2001:db8::1]:8054"];
@@ -162,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_are_taken_as_they_are_typed_and_stand_in_the_files() {
+    fn given_ports_are_written_to_node_files() {
         let dir = tempfile::tempdir().unwrap();
         cluster::init(dir.path(), "lab", "ann").unwrap();
         for (text, api, raft, dns) in [
@@ -176,14 +177,14 @@ mod tests {
             ("c=[2001:db8::1]:9053", "[2001:db8::1]:9053", "[2001:db8::1]:9054", 53),
             ("d=d.example.net,raft=7000", "d.example.net:8053", "d.example.net:7000", 53),
         ] {
-            let all = named(dir.path(), &typed(&[text])).unwrap();
+            let all = new_nodes(dir.path(), &parse_all(&[text])).unwrap();
             let [node] = &all[..] else { panic!("{all:?}") };
             assert_eq!((&*node.api, &*node.raft, node.dns_port), (api, raft, dns), "{text}");
         }
-        let [cloud] = &typed(&["c=192.0.2.1,listen=10.0.0.5"])[..] else { panic!() };
+        let [cloud] = &parse_all(&["c=192.0.2.1,listen=10.0.0.5"])[..] else { panic!() };
         assert_eq!(cloud.listen, Some([10, 0, 0, 5].into()));
-        let all = typed(&["a=127.0.0.1:8101,dns=5301", "b=127.0.0.1:8111,dns=5302"]);
-        add_founders(dir.path(), &named(dir.path(), &all).unwrap()).unwrap();
+        let all = parse_all(&["a=127.0.0.1:8101,dns=5301", "b=127.0.0.1:8111,dns=5302"]);
+        add_founders(dir.path(), &new_nodes(dir.path(), &all).unwrap()).unwrap();
         let text = std::fs::read_to_string(dir.path().join("b/node.toml")).unwrap();
         for listen in ["[\"127.0.0.1:5302\"]", "\"127.0.0.1:8111\"", "\"127.0.0.1:8112\""] {
             assert!(text.contains(&format!("listen = {listen}")), "{listen}: {text}");
@@ -191,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_begin_a_cluster_is_refused_and_nothing_is_written() {
+    fn invalid_initial_nodes_write_nothing() {
         let dir = tempfile::tempdir().unwrap();
         for bad in [
             "a",
@@ -208,7 +209,7 @@ mod tests {
             assert!(bad.parse::<FirstNode>().is_err(), "{bad}");
         }
         let eight = ["a=1", "b=2", "c=3", "d=4", "e=5", "f=6", "g=7", "h=8"];
-        for (bad, why) in [
+        for (bad, reason) in [
             (&["a=h", "a=i"][..], "two nodes are named a"),
             (&["a=h", "b=h"], "port 53 on h is used twice, by a for DNS and by b for DNS"),
             (
@@ -218,12 +219,12 @@ mod tests {
             (&["a=h:53"], "port 53 on h is used twice, by a for DNS and by a for the API"),
             (&eight, "at most 7 nodes"),
         ] {
-            let error = named(dir.path(), &typed(bad)).unwrap_err();
+            let error = new_nodes(dir.path(), &parse_all(bad)).unwrap_err();
             assert_eq!(error.exit_code(), 2, "{bad:?}");
-            assert!(error.to_string().contains(why), "{error}");
+            assert!(error.to_string().contains(reason), "{error}");
         }
         cluster::init(dir.path(), "prod", "ann").unwrap();
-        let all = named(dir.path(), &typed(&["a=h", "B_=i"])).unwrap();
+        let all = new_nodes(dir.path(), &parse_all(&["a=h", "B_=i"])).unwrap();
         assert!(add_founders(dir.path(), &all).is_err());
         assert!(!dir.path().join("a/identity.toml").exists());
     }

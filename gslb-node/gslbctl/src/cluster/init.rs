@@ -47,25 +47,25 @@ pub struct Init {
 impl Init {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (dir, cluster, admin, nodes) = (&self.dir, &self.name, &self.admin, &self.nodes);
-        let nodes = first_nodes::named(dir, nodes)?;
+        let nodes = first_nodes::new_nodes(dir, nodes)?;
         init(dir, cluster, admin)?;
         add_founders(dir, &nodes)?;
         let context = dir.join(FILE_NAME);
         // Use an absolute path, so that the printed command works from any directory.
         let context = std::path::absolute(&context).unwrap_or(context);
-        let told = serde_json::json!({ "cluster": cluster, "admin": admin, "dir": dir, "context": context,
+        let json = serde_json::json!({ "cluster": cluster, "admin": admin, "dir": dir, "context": context,
             "nodes": nodes.iter().map(|node| &node.out).collect::<Vec<_>>() });
-        session.output.show(&told, |o| {
+        session.output.show(&json, |o| {
         let (dir, context) = (dir.display(), context.display());
         o.line(&format!("cluster {cluster} created in {dir}"));
         o.line("  ca.key      private key of the certificate authority: keep it safe, never copy it to a node");
         o.line("  cluster.key encrypts the cluster's secrets: every node has a copy");
         o.line(&format!("  admin.pem   your certificate, as {admin}"));
         o.line("  ctl.toml    context file of gslbctl");
-        for (place, node) in nodes.iter().enumerate() {
-            let what = if place == 0 { "founds the cluster" } else { "joins once it runs" };
+        for (index, node) in nodes.iter().enumerate() {
+            let role = if index == 0 { "founds the cluster" } else { "joins once it runs" };
             let (out, name) = (node.out.display(), &node.name);
-            o.line(&format!("  {name}/  copy {out} to its machine; {name} {what}"));
+            o.line(&format!("  {name}/  copy {out} to its machine; {name} {role}"));
             let (dns, api, raft) = (node.dns_port, &node.api, &node.raft);
             o.line(&format!(
                 "    DNS port {dns}; API {api}; for the other nodes {raft}"

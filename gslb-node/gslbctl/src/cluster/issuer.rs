@@ -29,8 +29,8 @@ pub struct Issuer {
 
 impl Issuer {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let dir = session.folder(self.dir)?;
-        let applied = give_issuer(&session.client_in(&dir)?, &dir, self.reason).await?;
+        let dir = session.cluster_dir(self.dir)?;
+        let applied = install_issuer(&session.client_in(&dir)?, &dir, self.reason).await?;
         session.output.show(&applied, |o| {
             o.line(&format!("{}: committed at revision {}", applied.change, applied.revision));
             o.line("The nodes use this key to sign certificates of nodes that join (gslbctl node invite).");
@@ -40,11 +40,11 @@ impl Issuer {
 }
 
 /// Creates an issuing key, encrypts it with the cluster key in `dir`, and sends it to the cluster.
-pub(crate) async fn give_issuer(client: &Client, dir: &Path, reason: String) -> Result<Applied> {
+pub(crate) async fn install_issuer(client: &Client, dir: &Path, reason: String) -> Result<Applied> {
     let authority = authority::load(dir, "")?;
     let Some(key) = ClusterKey::load(dir)? else {
-        let what = "has no cluster.key, which encrypts secrets: use the directory that gslbctl cluster init created";
-        return Err(CtlError::File(format!("{} {what}", dir.display())));
+        let message = "has no cluster.key, which encrypts secrets: use the directory that gslbctl cluster init created";
+        return Err(CtlError::File(format!("{} {message}", dir.display())));
     };
     seal_issuer(client, &authority, &key, None, reason).await
 }
@@ -59,8 +59,8 @@ pub(super) async fn seal_issuer(
 ) -> Result<Applied> {
     let issuing = authority.make_issuing_key()?;
     let sealed = hex(&issuing.seal(key)?);
-    let ends_s = u64::try_from(issuing.ends_s()?).unwrap_or(0);
-    let next_cluster_key = next.map(|of| hex(&of));
+    let ends_s = u64::try_from(issuing.expires_at_s()?).unwrap_or(0);
+    let next_cluster_key = next.map(|bytes| hex(&bytes));
     let issuer = IssuerRequest { sealed, ends_s, next_cluster_key, reason };
     client.put("/v1/issuer", &issuer).await
 }

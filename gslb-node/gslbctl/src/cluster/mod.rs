@@ -12,7 +12,7 @@ pub use add_admin::add_admin;
 pub(crate) use add_admin::{copy_context, issue_user};
 pub(crate) use authority::load as load_authority;
 pub use init::init;
-pub(crate) use issuer::give_issuer;
+pub(crate) use issuer::install_issuer;
 
 commands! {
     /// Create a cluster and manage its certificate authority.

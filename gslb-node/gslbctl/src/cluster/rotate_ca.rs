@@ -40,13 +40,13 @@ pub struct RotateCa {
 
 impl RotateCa {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let dir = session.folder(self.dir)?;
-        let step = if self.retire { retire } else { succeed };
+        let dir = session.cluster_dir(self.dir)?;
+        let step = if self.retire { retire } else { start_rotation };
         step(&dir, session.output)
     }
 }
 
-fn succeed(dir: &Path, output: Output) -> Result<()> {
+fn start_rotation(dir: &Path, output: Output) -> Result<()> {
     Authority::succeed(dir)?;
     let ca = dir.join("ca.pem");
     output.show(&serde_json::json!({ "ca": ca, "old_key": dir.join("ca.key.old") }), |o| {
@@ -63,14 +63,14 @@ fn succeed(dir: &Path, output: Output) -> Result<()> {
 
 /// Removes the old CA from `ca.pem`, and reissues the operator's own certificate with the new CA.
 fn retire(dir: &Path, output: Output) -> Result<()> {
-    let own = AdminIdentity::load(dir)?.name;
+    let admin = AdminIdentity::load(dir)?.name;
     let authority = Authority::retire(dir)?;
-    authority.issue_admin(&own)?.save(dir)?;
+    authority.issue_admin(&admin)?.save(dir)?;
     let ca = dir.join("ca.pem");
-    output.show(&serde_json::json!({ "ca": ca, "admin": own }), |o| {
+    output.show(&serde_json::json!({ "ca": ca, "admin": admin }), |o| {
         let ca = ca.display();
         o.line(&format!(
-            "{ca} now contains only the new CA, which also signed the new admin.pem of {own}"
+            "{ca} now contains only the new CA, which also signed the new admin.pem of {admin}"
         ));
         o.line(&format!(
             "next: copy {ca} to the identity directory of every node, and delete ca.key.old"

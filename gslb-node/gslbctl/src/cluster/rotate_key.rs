@@ -31,20 +31,20 @@ pub struct RotateKey {
 
 impl RotateKey {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let dir = session.folder(self.dir)?;
+        let dir = session.cluster_dir(self.dir)?;
         let client = session.client_in(&dir)?;
         let authority = authority::load(&dir, "")?;
         // Save the new key before encrypting anything with it. If the key were lost, that data could not be decrypted.
         let key = ClusterKey::next(&dir)?;
         // Also send the new key, encrypted with the old key. The nodes need it to verify the issuing key and to
         // re-encrypt DNSSEC keys before they receive the file.
-        let last = ClusterKey::load(&dir)?;
-        let next = last.map(|last| last.seal_next(&key)).transpose()?;
+        let previous = ClusterKey::load(&dir)?;
+        let next = previous.map(|previous| previous.seal_next(&key)).transpose()?;
         let applied = seal_issuer(&client, &authority, &key, next, self.reason).await?;
-        ClusterKey::take_next(&dir)?;
+        ClusterKey::activate_next(&dir)?;
         let file = dir.join(ClusterKey::FILE);
-        let told = serde_json::json!({ "applied": applied, "cluster_key": file });
-        session.output.show(&told, |o| {
+        let json = serde_json::json!({ "applied": applied, "cluster_key": file });
+        session.output.show(&json, |o| {
             o.line(&format!("{}: committed at revision {}", applied.change, applied.revision));
             o.line(&format!("it is encrypted with the new {}", file.display()));
             o.line(

@@ -22,14 +22,14 @@ const PREFIXES_MAX: usize = 64;
 
 /// A value of `--from`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Wanted {
+pub(super) enum ClientSpec {
     Here,
     AllCountries,
     Area { places: Selector, asn: Option<u32> },
     Prefix(Prefix),
 }
 
-impl FromStr for Wanted {
+impl FromStr for ClientSpec {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -41,7 +41,7 @@ impl FromStr for Wanted {
     }
 }
 
-impl From<Clients> for Wanted {
+impl From<Clients> for ClientSpec {
     fn from(clients: Clients) -> Self {
         let (places, asn) = match clients {
             Clients::Anywhere => return Self::AllCountries,
@@ -58,7 +58,7 @@ impl From<Clients> for Wanted {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Network {
-    pub(super) place: String,
+    pub(super) location: String,
     pub(super) prefix: Prefix,
     /// Whether the network represents this machine. If so, queries to the old servers carry no ECS option.
     pub(super) is_here: bool,
@@ -70,7 +70,7 @@ impl Network {
     pub(super) fn here() -> Self {
         let shared = IpAddr::from([100, 64, 0, 0]);
         let prefix = Prefix::containing(shared, 10).unwrap_or(Prefix::host(shared));
-        Self { place: "this machine".to_owned(), prefix, is_here: true }
+        Self { location: "this machine".to_owned(), prefix, is_here: true }
     }
 
     /// Returns a distinct subnet for each `number`: first one from every /24 or /48, then narrower subnets unless
@@ -103,87 +103,97 @@ pub(super) struct Networks {
     pub(super) missing: Vec<String>,
 }
 
-pub(super) fn find(typed: &[Wanted], config: &Config, table: &PlaceTable) -> Result<Networks> {
-    let mut named: BTreeSet<Wanted> = typed.iter().cloned().collect();
-    let mut usual: BTreeSet<Wanted> = BTreeSet::new();
-    if typed.is_empty() || typed.contains(&Wanted::AllCountries) {
-        named.extend(named_by(config));
+pub(super) fn find(specs: &[ClientSpec], config: &Config, table: &PlaceTable) -> Result<Networks> {
+    let mut named: BTreeSet<ClientSpec> = specs.iter().cloned().collect();
+    let mut defaults: BTreeSet<ClientSpec> = BTreeSet::new();
+    if specs.is_empty() || specs.contains(&ClientSpec::AllCountries) {
+        named.extend(clients_in_config(config));
         let codes = COUNTRIES.split(' ').chain(STATES.split(' '));
-        usual.extend(codes.filter_map(|code| code.parse().ok()));
+        defaults.extend(codes.filter_map(|code| code.parse().ok()));
     }
-    if typed.contains(&Wanted::AllCountries) {
+    if specs.contains(&ClientSpec::AllCountries) {
         let countries = table.places().iter().filter_map(|place| place.country);
-        usual.extend(countries.map(|country| Wanted::from(Clients::Country(country))));
+        defaults.extend(countries.map(|country| ClientSpec::from(Clients::Country(country))));
     }
     let mut widest = None;
     let mut networks = Networks { found: Vec::new(), missing: Vec::new() };
-    for wanted in named.union(&usual) {
-        let (place, prefixes) = match wanted {
-            Wanted::AllCountries => continue,
-            Wanted::Here => {
+    for spec in named.union(&defaults) {
+        let (location, prefixes) = match spec {
+            ClientSpec::AllCountries => continue,
+            ClientSpec::Here => {
                 networks.found.push(Network::here());
                 continue;
             }
-            Wanted::Prefix(prefix) => (prefix.to_string(), vec![*prefix]),
-            Wanted::Area { places, asn } => {
+            ClientSpec::Prefix(prefix) => (prefix.to_string(), vec![*prefix]),
+            ClientSpec::Area { places, asn } => {
                 let widest = widest.get_or_insert_with(|| widest_prefixes(table));
                 let within = widest.iter().filter(|(place, _)| {
                     places.matches(place) && asn.is_none_or(|asn| place.asn == Some(asn))
                 });
-                let of_family = |is_v4: bool| {
+                let widest_in_family = |is_v4: bool| {
                     let prefixes = within.clone().map(|(_, prefix)| *prefix);
-                    let prefixes = prefixes.filter(|of| of.address().is_ipv4() == is_v4);
-                    prefixes.min_by_key(|of| (of.length(), *of))
+                    let prefixes = prefixes.filter(|prefix| prefix.address().is_ipv4() == is_v4);
+                    prefixes.min_by_key(|prefix| (prefix.length(), *prefix))
                 };
-                (label(places, *asn), [true, false].into_iter().filter_map(of_family).collect())
+                (
+                    label(places, *asn),
+                    [true, false].into_iter().filter_map(widest_in_family).collect(),
+                )
             }
         };
-        if prefixes.is_empty() && typed.contains(wanted) {
-            let remedy = "give a prefix, or a GeoIP file that has it with --places";
+        if prefixes.is_empty() && specs.contains(spec) {
+            let hint = "give a prefix, or a GeoIP file that has it with --places";
             return Err(CtlError::Usage(format!(
-                "--from: no address is known in {place}: {remedy}"
+                "--from: no address is known in {location}: {hint}"
             )));
         }
-        if prefixes.is_empty() && named.contains(wanted) {
-            networks.missing.push(place.clone());
+        if prefixes.is_empty() && named.contains(spec) {
+            networks.missing.push(location.clone());
         }
-        let network = |prefix| Network { place: place.clone(), prefix, is_here: false };
+        let network = |prefix| Network { location: location.clone(), prefix, is_here: false };
         networks.found.extend(prefixes.into_iter().map(network));
     }
     // Two locations may share a network, which must be counted only once.
     let mut seen = BTreeSet::new();
     networks.found.retain(|network| seen.insert(network.prefix) || network.is_here);
     if networks.found.is_empty() {
-        let what =
+        let message =
             "the files of --places have none of the usual countries: name places with --from";
-        return Err(CtlError::Usage(what.to_owned()));
+        return Err(CtlError::Usage(message.to_owned()));
     }
     Ok(networks)
 }
 
-fn named_by(config: &Config) -> Vec<Wanted> {
-    let area = |places: &Selector| Wanted::Area { places: places.clone(), asn: None };
-    let mut named: Vec<Wanted> =
-        config.places.iter().take(PREFIXES_MAX).map(|of| Wanted::Prefix(of.prefix)).collect();
+fn clients_in_config(config: &Config) -> Vec<ClientSpec> {
+    let area = |places: &Selector| ClientSpec::Area { places: places.clone(), asn: None };
+    let mut named: Vec<ClientSpec> = config
+        .places
+        .iter()
+        .take(PREFIXES_MAX)
+        .map(|entry| ClientSpec::Prefix(entry.prefix))
+        .collect();
     for filter in config.policies.values().flat_map(|policy| &policy.filters) {
         match filter {
             Filter::Geo(geo) => named.extend(geo.rules.iter().map(|rule| area(&rule.places))),
             Filter::Fence(fence) => named.extend(fence.rules.iter().map(|rule| area(&rule.places))),
-            Filter::Weights(of) => named.extend(of.rows().iter().map(|row| row.clients.into())),
-            Filter::Subnet(subnet) => {
-                named.extend(subnet.regions.keys().take(PREFIXES_MAX).copied().map(Wanted::Prefix));
+            Filter::Weights(weights) => {
+                named.extend(weights.rows().iter().map(|row| row.clients.into()))
             }
-            Filter::Asn(of) => {
-                let numbers = of.rules.iter().flat_map(|rule| &rule.asn);
-                named.extend(numbers.map(|asn| Wanted::from(Clients::Network(*asn))));
+            Filter::Subnet(subnet) => {
+                named.extend(
+                    subnet.regions.keys().take(PREFIXES_MAX).copied().map(ClientSpec::Prefix),
+                );
+            }
+            Filter::Asn(asn_filter) => {
+                let numbers = asn_filter.rules.iter().flat_map(|rule| &rule.asn);
+                named.extend(numbers.map(|asn| ClientSpec::from(Clients::Network(*asn))));
             }
             _ => {}
         }
     }
     // Drop continents and catch-all selectors, which the default countries already cover.
-    let is_wide =
-        |of: &Wanted| matches!(of, Wanted::Area { places, asn: None } if places.narrowness() < 2);
-    named.retain(|of| !is_wide(of));
+    let is_wide = |spec: &ClientSpec| matches!(spec, ClientSpec::Area { places, asn: None } if places.narrowness() < 2);
+    named.retain(|spec| !is_wide(spec));
     named
 }
 
@@ -191,9 +201,9 @@ fn named_by(config: &Config) -> Vec<Wanted> {
 fn widest_prefixes(table: &PlaceTable) -> Vec<(&Place, Prefix)> {
     // Key by the location's address in memory: hashing its fields millions of times is too slow.
     let mut families: BTreeMap<bool, HashMap<*const Place, (&Place, Prefix)>> = BTreeMap::new();
-    for (place, prefix) in known_prefixes(table) {
+    for (location, prefix) in known_prefixes(table) {
         let family = families.entry(prefix.address().is_ipv4()).or_default();
-        let (_, widest) = family.entry(place).or_insert((place, prefix));
+        let (_, widest) = family.entry(location).or_insert((location, prefix));
         if prefix.length() < widest.length() {
             *widest = prefix;
         }
@@ -202,15 +212,15 @@ fn widest_prefixes(table: &PlaceTable) -> Vec<(&Place, Prefix)> {
 }
 
 fn label(places: &Selector, asn: Option<u32>) -> String {
-    let place = match places {
+    let location = match places {
         Selector::Country(country) => country.to_string(),
         Selector::Subdivision(country, part) => format!("{country}-{part}"),
         other => other.to_string(),
     };
     match asn {
-        None => place,
+        None => location,
         Some(asn) if *places == Selector::Anywhere => format!("AS{asn}"),
-        Some(asn) => format!("AS{asn}/{place}"),
+        Some(asn) => format!("AS{asn}/{location}"),
     }
 }
 
@@ -219,7 +229,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_subnet_is_given_twice_and_whole_sites_come_first() {
+    fn subnets_are_distinct_and_sites_come_first() {
         for (prefix, sites, all, first, next_site) in [
             ("198.18.0.0/22", 4, 1_024, "198.18.0.0/24", "198.18.1.0/24"),
             ("2001:db8::/47", 2, 2_000, "2001:db8::/56", "2001:db8:1::/56"),
@@ -227,21 +237,22 @@ mod tests {
         ] {
             let network = Network { prefix: prefix.parse().unwrap(), ..Network::here() };
             let subnets = |only| (0..2_000).filter_map(|n| network.subnet(n, only)).collect();
-            let (of_sites, subnets): (Vec<Prefix>, Vec<Prefix>) = (subnets(true), subnets(false));
-            assert_eq!((of_sites.len(), BTreeSet::from_iter(&subnets).len()), (sites, all));
+            let (site_subnets, subnets): (Vec<Prefix>, Vec<Prefix>) =
+                (subnets(true), subnets(false));
+            assert_eq!((site_subnets.len(), BTreeSet::from_iter(&subnets).len()), (sites, all));
             assert_eq!([subnets[0].to_string(), subnets[1].to_string()], [first, next_site]);
             assert!(subnets.iter().all(|subnet| network.prefix.contains(subnet.address())));
         }
     }
 
     #[test]
-    fn the_built_in_table_has_every_usual_country_in_both_families() {
+    fn builtin_table_has_all_default_countries() {
         let (config, table) = (Config::default(), PlaceTable::builtin());
         let found = find(&[], &config, &table).unwrap().found;
         assert_eq!(found.len(), 80);
         for network in found {
             let (place, _) = table.place_of(network.subnet(7, false).unwrap().address());
-            assert_eq!(place.country.unwrap().as_str(), network.place);
+            assert_eq!(place.country.unwrap().as_str(), network.location);
         }
     }
 }

@@ -1,12 +1,12 @@
 //! The arguments of `gslbctl compare`, and the loop that compares all questions.
 
-use super::clients::{self, Wanted};
-use super::judge::Judge;
+use super::clients::{self, ClientSpec};
+use super::judge::Comparer;
 use super::questions::{self, Question};
 use super::report::{Finding, Kind, Report};
 use super::servers::Servers;
 use crate::client::Client;
-use crate::config::apply::agreed;
+use crate::config::apply::fetch_config;
 use crate::delegation::{dns_addresses, server_address};
 use crate::geo::place_table;
 use crate::print::{Output, count};
@@ -22,8 +22,8 @@ use tokio::net::lookup_host;
 use tokio::time::{Instant, interval_at};
 
 /// Number of questions that are compared concurrently.
-const AT_ONCE: usize = 64;
-const PROGRESS_EVERY: Duration = Duration::from_secs(5);
+const CONCURRENCY: usize = 64;
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Send the same queries to the old name servers and the cluster, and show every difference.
 #[derive(Debug, Args)]
@@ -53,7 +53,7 @@ pub struct Compare {
     /// Client locations: DE, US-CA, AS3320, a prefix, `all` countries, or `here` for this machine [default: 40
     /// countries, and the locations that policies refer to].
     #[arg(long, value_name = "CLIENTS", value_delimiter = ',')]
-    from: Vec<Wanted>,
+    from: Vec<ClientSpec>,
     /// A GeoIP database for finding the subnets of each location; repeatable [default: the built-in countries].
     #[arg(long, value_name = "FILE")]
     places: Vec<PathBuf>,
@@ -74,13 +74,13 @@ pub struct Compare {
 impl Compare {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let client = session.client()?;
-        let (config, _) = agreed(&client).await?;
-        let beside: RecordsReply = client.get("/v1/records", &ReadParams::default()).await?;
-        let mut asked = questions::declared(&config, &beside.records);
+        let (config, _) = fetch_config(&client).await?;
+        let dynamic: RecordsReply = client.get("/v1/records", &ReadParams::default()).await?;
+        let mut names = questions::declared(&config, &dynamic.records);
         if let Some(file) = &self.names {
-            asked.add_file(file, &config)?;
+            names.add_file(file, &config)?;
         }
-        let mut questions = asked.questions(&config, &self.only)?;
+        let mut questions = names.questions(&config, &self.only)?;
         let table = place_table(&self.places)?;
         let clients = clients::find(&self.from, &config, &table)?;
 
@@ -88,44 +88,52 @@ impl Compare {
         let mut servers = Servers::new(old_servers(&self.with).await?, nodes, self.rate)?;
         servers.resolver = self.resolver;
         let mut findings = servers.keep_served(&mut questions).await?;
-        let is_asked = |zone: &DnsName| questions.iter().any(|of| of.name == *zone);
+        let is_queried = |zone: &DnsName| questions.iter().any(|question| question.name == *zone);
         for zone in config.zones.values().filter(|zone| zone.is_secondary()) {
-            if self.names.is_none() && is_asked(&zone.name) {
-                let what = "a secondary zone: list its names with --names";
-                findings.push(Finding::about(&zone.name, Kind::NotCompared, what));
+            if self.names.is_none() && is_queried(&zone.name) {
+                let message = "a secondary zone: list its names with --names";
+                findings.push(Finding::for_name(&zone.name, Kind::NotCompared, message));
             }
         }
-        let by_place = questions.iter().find(|of| of.steering.is_some_and(|of| of.is_by_place));
+        let by_location = questions
+            .iter()
+            .find(|question| question.steering.is_some_and(|steering| steering.is_by_location));
         // With `--places`, assume the nodes use the same databases, so a location that is missing from them has no
         // clients.
-        if let Some(question) = by_place
+        if let Some(question) = by_location
             && self.places.is_empty()
             && !clients.missing.is_empty()
         {
-            let what = "policies name places that the built-in table lacks: give GeoIP files with --places";
-            findings.push(Finding::about(&question.zone, Kind::NotCompared, what));
+            let message = "policies name places that the built-in table lacks: give GeoIP files with --places";
+            findings.push(Finding::for_name(&question.zone, Kind::NotCompared, message));
         }
-        let judge = Judge {
+        let comparer = Comparer {
             servers: &servers,
             clients: &clients.found,
             config: &config,
             tolerance: f64::from(self.tolerance.percent()) / 100.0,
             ignores_ttl: self.ignore_ttl,
         };
-        findings.extend(judge_all(&judge, &questions, session.output).await);
+        findings.extend(compare_all(&comparer, &questions, session.output).await);
         let report = Report::new(findings, &questions, &clients, servers.sent_to_old());
         session.output.show(&report, |o| report.print(o))?;
-        if report.same { Ok(()) } else { Err(CtlError::Told) }
+        if report.same { Ok(()) } else { Err(CtlError::AlreadyReported) }
     }
 }
 
-async fn judge_all(judge: &Judge<'_>, questions: &[Question], output: Output) -> Vec<Finding> {
-    let mut judged = stream::iter(questions).map(|of| judge.judge(of)).buffer_unordered(AT_ONCE);
-    let mut ticks = interval_at(Instant::now() + PROGRESS_EVERY, PROGRESS_EVERY);
+async fn compare_all(
+    comparer: &Comparer<'_>,
+    questions: &[Question],
+    output: Output,
+) -> Vec<Finding> {
+    let mut results = stream::iter(questions)
+        .map(|question| comparer.compare(question))
+        .buffer_unordered(CONCURRENCY);
+    let mut ticks = interval_at(Instant::now() + PROGRESS_INTERVAL, PROGRESS_INTERVAL);
     let (mut findings, mut done) = (Vec::new(), 0);
     loop {
         tokio::select! {
-            next = judged.next() => {
+            next = results.next() => {
                 let Some(found) = next else { return findings };
                 findings.extend(found);
                 done += 1;
@@ -134,7 +142,7 @@ async fn judge_all(judge: &Judge<'_>, questions: &[Question], output: Output) ->
                 "{} of {} questions, {} queries to the old servers, {} findings",
                 count(done),
                 count(questions.len()),
-                count(judge.servers.sent_to_old()),
+                count(comparer.servers.sent_to_old()),
                 count(findings.len()),
             )),
         }
@@ -146,17 +154,17 @@ async fn nodes(client: &Client) -> Result<Vec<SocketAddr>> {
     Ok(status.nodes.iter().filter(|node| node.heard).flat_map(dns_addresses).collect())
 }
 
-async fn old_servers(typed: &[String]) -> Result<Vec<SocketAddr>> {
+async fn old_servers(specs: &[String]) -> Result<Vec<SocketAddr>> {
     let mut servers = Vec::new();
-    for text in typed {
+    for text in specs {
         servers.push(match server_address(text) {
             Ok(address) => address,
             Err(expected) => {
                 let found = lookup_host((text.trim(), 53)).await.ok();
                 // Prefer IPv4, because many machines have an IPv6 address but no IPv6 route.
                 let first = found.and_then(|found| found.min_by_key(SocketAddr::is_ipv6));
-                let what = format!("--with {text}: no such host; {expected}, or a host name");
-                first.ok_or(CtlError::Usage(what))?
+                let message = format!("--with {text}: no such host; {expected}, or a host name");
+                first.ok_or(CtlError::Usage(message))?
             }
         });
     }

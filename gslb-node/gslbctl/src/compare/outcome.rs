@@ -1,6 +1,6 @@
 //! Normalizes a DNS answer to the parts that matter to a client, so that different servers can be compared.
 
-use crate::message::{Answer, Record, without_records};
+use crate::message::{Answer, Record, describe_empty_answer};
 use gslb_data_path::wire::code::rtype;
 use gslb_model::DnsName;
 use std::collections::BTreeSet;
@@ -17,13 +17,13 @@ pub(super) struct Outcome {
 impl Outcome {
     /// Builds the outcome from the records owned by `name`, or from all records of a referral. Other records are
     /// ignored, because servers differ in how far they follow CNAMEs.
-    pub(super) fn of(answer: &Answer, name: &DnsName) -> Self {
+    pub(super) fn from_answer(answer: &Answer, name: &DnsName) -> Self {
         let is_own = |record: &&Record| answer.is_referral || record.owner == *name;
         let records = answer.records.iter().filter(is_own);
-        let item = |record: &Record| record.in_words(answer.is_referral);
+        let item = |record: &Record| record.describe(answer.is_referral);
         let mut items: BTreeSet<String> = records.clone().map(item).collect();
         if items.is_empty() {
-            items.insert(without_records(answer.code));
+            items.insert(describe_empty_answer(answer.code));
         }
         let alias = records.clone().find(|record| record.rtype == rtype::CNAME);
         let alias = alias.and_then(|record| record.data.parse().ok());

@@ -3,8 +3,8 @@
 use crate::{CtlError, Result};
 use gslb_api::RecordLine;
 use gslb_data_path::wire::code::rtype::{A, AAAA, CNAME, HTTPS, MX, SOA, SRV, TXT};
-use gslb_data_path::wire::records::is_no_data;
-use gslb_model::document::input::text_of;
+use gslb_data_path::wire::records::is_meta_type;
+use gslb_model::document::input::decode_text;
 use gslb_model::zone::type_number;
 use gslb_model::{Config, DnsName, Filter};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -12,10 +12,10 @@ use std::path::Path;
 
 const CAA: u16 = 257;
 /// The types that are queried for every name, because the old servers may have records that were not migrated.
-const COMMON: [u16; 7] = [A, AAAA, MX, TXT, SRV, HTTPS, CAA];
+const COMMON_TYPES: [u16; 7] = [A, AAAA, MX, TXT, SRV, HTTPS, CAA];
 /// RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM, CDS and CDNSKEY. These types are not compared, because they differ between
 /// signers.
-const OF_SIGNERS: [u16; 7] = [46, 47, 48, 50, 51, 59, 60];
+const DNSSEC_TYPES: [u16; 7] = [46, 47, 48, 50, 51, 59, 60];
 /// A label that no zone is expected to contain, used to query wildcards.
 const UNUSED_LABEL: &[u8] = b"\x0cgslb-compare";
 
@@ -28,12 +28,12 @@ pub(super) struct Question {
     pub(super) steering: Option<Steering>,
     /// Whether the cluster has a CNAME at this name. If so, the only check is whether the old servers have records of
     /// this type.
-    pub(super) is_beside_alias: bool,
+    pub(super) is_at_cname: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Steering {
-    pub(super) is_by_place: bool,
+    pub(super) is_by_location: bool,
     pub(super) is_sticky: bool,
 }
 
@@ -41,7 +41,7 @@ pub(super) struct Steering {
 #[derive(Default)]
 pub(super) struct Names(BTreeMap<DnsName, BTreeSet<u16>>);
 
-pub(super) fn declared(config: &Config, beside: &[RecordLine]) -> Names {
+pub(super) fn declared(config: &Config, dynamic: &[RecordLine]) -> Names {
     let mut names = Names::default();
     for zone in config.zones.values() {
         names.add(zone.name.clone(), Some(SOA));
@@ -51,8 +51,10 @@ pub(super) fn declared(config: &Config, beside: &[RecordLine]) -> Names {
         }
     }
     config.names.keys().for_each(|name| names.add(name.clone(), None));
-    config.region_records().for_each(|(of, rtype, _)| names.add(of.name.clone(), Some(rtype)));
-    for record in beside {
+    config
+        .region_records()
+        .for_each(|(steered, rtype, _)| names.add(steered.name.clone(), Some(rtype)));
+    for record in dynamic {
         if let Ok(name) = record.name.parse() {
             names.add(name, type_number(&record.rtype));
         }
@@ -62,15 +64,16 @@ pub(super) fn declared(config: &Config, beside: &[RecordLine]) -> Names {
 
 impl Names {
     fn add(&mut self, name: DnsName, rtype: Option<u16>) {
-        let is_compared = |rtype: &u16| !is_no_data(*rtype) && !OF_SIGNERS.contains(rtype);
+        let is_compared = |rtype: &u16| !is_meta_type(*rtype) && !DNSSEC_TYPES.contains(rtype);
         self.0.entry(name).or_default().extend(rtype.filter(is_compared));
     }
 
     pub(super) fn add_file(&mut self, file: &Path, config: &Config) -> Result<()> {
         let shown = file.display();
-        let text = std::fs::read(file).map(text_of);
-        let text = text.map_err(|why| CtlError::Usage(format!("cannot read {shown}: {why}")))?;
-        self.add_lines(&text, config).map_err(|why| CtlError::Usage(format!("{shown}:{why}")))
+        let text = std::fs::read(file).map(decode_text);
+        let text =
+            text.map_err(|reason| CtlError::Usage(format!("cannot read {shown}: {reason}")))?;
+        self.add_lines(&text, config).map_err(|reason| CtlError::Usage(format!("{shown}:{reason}")))
     }
 
     fn add_lines(&mut self, text: &str, config: &Config) -> Result<(), String> {
@@ -79,15 +82,16 @@ impl Names {
             let Some(word) = words.next().filter(|word| !word.starts_with([';', '#'])) else {
                 continue;
             };
-            let name: DnsName = word.parse().map_err(|why| format!("{number}: {word}: {why}"))?;
+            let name: DnsName =
+                word.parse().map_err(|reason| format!("{number}: {word}: {reason}"))?;
             // The type may be preceded by a TTL and a class.
             let rtype = words.take(3).find_map(type_number);
-            if rtype.is_some_and(|rtype| OF_SIGNERS.contains(&rtype) || is_no_data(rtype)) {
+            if rtype.is_some_and(|rtype| DNSSEC_TYPES.contains(&rtype) || is_meta_type(rtype)) {
                 continue;
             }
             if config.zone_of(&name).is_none() {
-                let remedy = "write full names; `named-compilezone -o - ZONE FILE` prints them";
-                return Err(format!("{number}: {word} is in no zone of the cluster: {remedy}"));
+                let hint = "write full names; `named-compilezone -o - ZONE FILE` prints them";
+                return Err(format!("{number}: {word} is in no zone of the cluster: {hint}"));
             }
             self.add(name, rtype);
         }
@@ -102,46 +106,50 @@ impl Names {
             }
             self.add(name.clone(), None);
         }
-        let flattened: HashSet<_> = config.resolved_names().iter().map(|of| &of.name).collect();
+        let flattened: HashSet<_> =
+            config.resolved_names().iter().map(|resolved| &resolved.name).collect();
         let mut questions = Vec::new();
         for (owner, mut types) in self.0 {
             let is_wanted = only.is_empty() || only.iter().any(|name| owner.is_in(name));
             let Some(zone) = config.zone_of(&owner).filter(|_| is_wanted) else { continue };
             let steered = config.names.get(&owner);
-            let pool = steered.and_then(|of| config.pools.get(&of.pool));
+            let pool = steered.and_then(|steered| config.pools.get(&steered.pool));
             let is_alias = pool.is_some_and(|pool| pool.families(None).alias);
             let is_alias = types.remove(&CNAME) || (is_alias && !flattened.contains(&owner));
-            types.extend(COMMON);
-            let policy = steered.and_then(|of| config.policies.get(of.policy.as_ref()?));
+            types.extend(COMMON_TYPES);
+            let policy = steered.and_then(|steered| config.policies.get(steered.policy.as_ref()?));
             let filters = policy.map_or(&[][..], |policy| &policy.filters);
             let steering = Steering {
-                is_by_place: filters.iter().any(Filter::is_by_place),
+                is_by_location: filters.iter().any(Filter::depends_on_location),
                 is_sticky: filters.contains(&Filter::Sticky),
             };
             let is_steered = |rtype: u16| {
                 let has = |word: &String| type_number(word) == Some(rtype);
-                steered.is_some_and(|of| matches!(rtype, A | AAAA) || of.records.keys().any(has))
+                steered.is_some_and(|steered| {
+                    matches!(rtype, A | AAAA) || steered.records.keys().any(has)
+                })
             };
-            let name = asked_for(&owner);
+            let name = query_name(&owner);
             questions.extend(types.into_iter().map(|rtype| Question {
                 name: name.clone(),
                 rtype,
                 zone: zone.name.clone(),
                 steering: is_steered(rtype).then_some(steering),
-                is_beside_alias: is_alias && !matches!(rtype, A | AAAA),
+                is_at_cname: is_alias && !matches!(rtype, A | AAAA),
             }));
         }
         if questions.is_empty() {
-            let what = "the cluster has no zones yet: apply a traffic file first";
-            return Err(CtlError::Usage(what.to_owned()));
+            let message = "the cluster has no zones yet: apply a traffic file first";
+            return Err(CtlError::Usage(message.to_owned()));
         }
         Ok(questions)
     }
 }
 
-fn asked_for(owner: &DnsName) -> DnsName {
-    let below = owner.parent().filter(|_| owner.is_wildcard());
-    let covered = below.and_then(|of| DnsName::from_wire(&[UNUSED_LABEL, of.wire()].concat()).ok());
+fn query_name(owner: &DnsName) -> DnsName {
+    let parent = owner.parent().filter(|_| owner.is_wildcard());
+    let covered =
+        parent.and_then(|parent| DnsName::from_wire(&[UNUSED_LABEL, parent.wire()].concat()).ok());
     covered.unwrap_or_else(|| owner.clone())
 }
 
@@ -149,7 +157,7 @@ fn asked_for(owner: &DnsName) -> DnsName {
 mod tests {
     use super::*;
     use gslb_model::document;
-    use gslb_model::zone::type_word;
+    use gslb_model::zone::type_mnemonic;
 
     fn config() -> Config {
         let text = r#"
@@ -162,29 +170,30 @@ mod tests {
         document::read(text, None, &|_| Err(String::new())).unwrap()
     }
 
-    fn asked(names: Names, only: &str) -> String {
+    fn question_list(names: Names, only: &str) -> String {
         let questions = names.questions(&config(), &[only.parse().unwrap()]).unwrap();
-        let word = |of: &Question| {
-            let steered = if of.steering.is_some() { "*" } else { "" };
-            format!("{}{}{steered}", of.name, type_word(of.rtype)).replace("a.example.", "")
+        let describe = |question: &Question| {
+            let steered = if question.steering.is_some() { "*" } else { "" };
+            format!("{}{}{steered}", question.name, type_mnemonic(question.rtype))
+                .replace("a.example.", "")
         };
-        questions.iter().map(word).collect::<Vec<_>>().join(" ")
+        questions.iter().map(describe).collect::<Vec<_>>().join(" ")
     }
 
     #[test]
-    fn wildcards_are_asked_by_a_name_below_them() {
-        let below = asked(declared(&config(), &[]), "app.a.example");
+    fn wildcards_are_queried_by_a_covered_name() {
+        let below = question_list(declared(&config(), &[]), "app.a.example");
         assert!(below.contains("gslb-compare.app.A* gslb-compare.app.MX "), "{below}");
     }
 
     #[test]
-    fn names_come_from_lists_and_from_transfers() {
+    fn names_are_read_from_lists_and_axfr_output() {
         let mut names = Names::default();
         let text =
             "; dig\nOld.a.example.\t300\tIN\tsshfp\t1 1 00\r\n\nx.old.a.example. 9 IN NSEC a A\n";
         names.add_lines(text, &config()).unwrap();
         let types = "old.A old.MX old.TXT old.AAAA old.SRV old.SSHFP old.HTTPS old.CAA";
-        assert_eq!(asked(names, "old.a.example"), types);
+        assert_eq!(question_list(names, "old.a.example"), types);
         let refused = Names::default().add_lines("a.example\nwww 60 A 192.0.2.1", &config());
         assert!(refused.unwrap_err().starts_with("2: www is in no zone of the cluster: write"));
     }

@@ -2,16 +2,16 @@
 
 use super::clients::{Network, Networks};
 use super::questions::Question;
-use super::shares::{Seen, Shares};
-use crate::print::{Output, Tone, count, many};
+use super::shares::{Shares, SideStats};
+use crate::print::{Output, Tone, count, plural};
 use geo::Prefix;
 use gslb_model::DnsName;
-use gslb_model::zone::type_word;
+use gslb_model::zone::type_mnemonic;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Without `--wide`, the maximum number of locations printed per finding, and of names printed per note.
-const LISTED: usize = 8;
+const LISTED_MAX: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -51,55 +51,62 @@ pub(super) struct Client {
 }
 
 impl Finding {
-    pub(super) fn about(name: &DnsName, kind: Kind, note: &str) -> Self {
+    pub(super) fn for_name(name: &DnsName, kind: Kind, note: &str) -> Self {
         let (types, from, old, new, clients, old_ttl, new_ttl) = Default::default();
         let (name, note) = (name.clone(), note.to_owned());
         Self { name, types, kind, from, old, new, clients, old_ttl, new_ttl, note }
     }
 
     pub(super) fn new(question: &Question, kind: Kind, note: &str) -> Self {
-        Self { types: vec![type_word(question.rtype)], ..Self::about(&question.name, kind, note) }
+        Self {
+            types: vec![type_mnemonic(question.rtype)],
+            ..Self::for_name(&question.name, kind, note)
+        }
     }
 
-    pub(super) fn with(self, shares: &Shares) -> Self {
+    pub(super) fn with_shares(self, shares: &Shares) -> Self {
         let share = |taken: f64| (1_000.0 * taken / shares.clients as f64).round() / 1_000.0;
-        let of = |seen: &Seen| seen.taken.iter().map(|(of, n)| (of.clone(), share(*n))).collect();
+        let side_shares = |seen: &SideStats| {
+            seen.taken.iter().map(|(record, n)| (record.clone(), share(*n))).collect()
+        };
         let clients = if shares.old.varies || shares.new.varies { shares.clients } else { 0 };
-        Self { old: of(&shares.old), new: of(&shares.new), clients, ..self }
+        Self { old: side_shares(&shares.old), new: side_shares(&shares.new), clients, ..self }
     }
 
-    pub(super) fn at(self, networks: &[&Network]) -> Self {
-        let client = |of: &&Network| Client {
-            place: of.place.clone(),
-            network: Some(of.prefix).filter(|_| !of.is_here),
+    pub(super) fn with_networks(self, networks: &[&Network]) -> Self {
+        let client = |network: &&Network| Client {
+            place: network.location.clone(),
+            network: Some(network.prefix).filter(|_| !network.is_here),
         };
         Self { from: networks.iter().map(client).collect(), ..self }
     }
 
-    fn is_like(&self, other: &Self) -> bool {
+    fn equals_ignoring_types(&self, other: &Self) -> bool {
         *self == Self { types: self.types.clone(), ..other.clone() }
     }
 
     fn print(&self, o: Output) {
-        let (tone, what) = match self.kind {
+        let (tone, label) = match self.kind {
             Kind::Answer => (Tone::Bad, "other answer"),
             Kind::Shares => (Tone::Bad, "other shares"),
             Kind::Ttl => (Tone::Bad, "other TTL"),
             Kind::NotCompared => (Tone::Warn, "not compared"),
             Kind::Expected => (Tone::Faint, "differs as expected"),
         };
-        let head = format!("{} {}: {what}", self.name, self.types.join(", "));
+        let head = format!("{} {}: {label}", self.name, self.types.join(", "));
         if let (Some(old), Some(new)) = (self.old_ttl, self.new_ttl) {
-            return o.line_in(tone, &format!("{head}: {old} old, {new} new"));
+            return o.styled_line(tone, &format!("{head}: {old} old, {new} new"));
         }
-        let of = format!(", of {}", many(self.clients, "client"));
-        o.line_in(tone, &(head + if self.clients > 0 { &of } else { "" }));
+        let sample_size = format!(", of {}", plural(self.clients, "client"));
+        o.styled_line(tone, &(head + if self.clients > 0 { &sample_size } else { "" }));
         if let Some(first) = self.from.first() {
-            let mut places: Vec<String> = self.from.iter().map(|of| of.place.clone()).collect();
-            places.dedup();
+            let mut locations: Vec<String> =
+                self.from.iter().map(|client| client.place.clone()).collect();
+            locations.dedup();
             let example = first.network.filter(|network| network.to_string() != first.place);
-            let example = example.map(|of| format!(" (such as {of})")).unwrap_or_default();
-            o.line(&format!("  from {}{example}", listed(&places, o)));
+            let example =
+                example.map(|network| format!(" (such as {network})")).unwrap_or_default();
+            o.line(&format!("  from {}{example}", abbreviated_list(&locations, o)));
         }
         for (side, shares) in [("old", &self.old), ("new", &self.new)] {
             let item = |(item, share): (&String, &f64)| match self.clients {
@@ -115,8 +122,8 @@ impl Finding {
     }
 }
 
-fn listed(all: &[String], o: Output) -> String {
-    match all.split_at_checked(LISTED) {
+fn abbreviated_list(all: &[String], o: Output) -> String {
+    match all.split_at_checked(LISTED_MAX) {
         Some((first, rest)) if !rest.is_empty() && !o.wide() => {
             format!("{} and {} more", first.join(", "), count(rest.len()))
         }
@@ -148,9 +155,10 @@ impl Report {
         findings.sort_by(|a, b| (a.kind, &a.name, &a.types).cmp(&(b.kind, &b.name, &b.types)));
         let mut merged: Vec<Finding> = Vec::new();
         for finding in findings {
-            let mut of_name = merged.iter_mut().rev().take_while(|of| of.name == finding.name);
-            match of_name.find(|of| of.is_like(&finding)) {
-                Some(like) => like.types.extend(finding.types),
+            let mut same_name =
+                merged.iter_mut().rev().take_while(|other| other.name == finding.name);
+            match same_name.find(|other| other.equals_ignoring_types(&finding)) {
+                Some(existing) => existing.types.extend(finding.types),
                 None => merged.push(finding),
             }
         }
@@ -171,44 +179,57 @@ impl Report {
         let mut notes: BTreeMap<(Kind, &str), Vec<String>> = BTreeMap::new();
         for finding in &self.findings {
             if finding.old.is_empty() && finding.old_ttl.is_none() {
-                let asked = format!("{} {}", finding.name, finding.types.join("/"));
-                notes.entry((finding.kind, &finding.note)).or_default().push(asked.trim().into());
+                let question = format!("{} {}", finding.name, finding.types.join("/"));
+                notes
+                    .entry((finding.kind, &finding.note))
+                    .or_default()
+                    .push(question.trim().into());
             } else {
                 finding.print(o);
             }
         }
         for ((kind, note), names) in notes {
             match kind {
-                Kind::Expected => o.say(Tone::Faint, &format!("note: {note}")),
-                _ => o.say(Tone::Warn, &format!("not compared: {note}")),
+                Kind::Expected => o.paragraph(Tone::Faint, &format!("note: {note}")),
+                _ => o.paragraph(Tone::Warn, &format!("not compared: {note}")),
             }
-            o.line(&format!("  {}", listed(&names, o)));
+            o.line(&format!("  {}", abbreviated_list(&names, o)));
         }
         if !self.places_not_asked.is_empty() {
-            let places = listed(&self.places_not_asked, o);
-            let what = format!("! not queried from {places}: the GeoIP database has no address there");
-            o.say(Tone::Warn, &what);
+            let places = abbreviated_list(&self.places_not_asked, o);
+            let warning =
+                format!("! not queried from {places}: the GeoIP database has no address there");
+            o.paragraph(Tone::Warn, &warning);
         }
         let names = |kinds: &[Kind]| {
             let found = self.findings.iter().filter(|finding| kinds.contains(&finding.kind));
             found.map(|finding| &finding.name).collect::<BTreeSet<_>>().len()
         };
-        let (differing, open) =
+        let (differing, skipped) =
             (names(&[Kind::Answer, Kind::Shares, Kind::Ttl]), names(&[Kind::NotCompared]));
-        let verdict = match (differing, open) {
+        let verdict = match (differing, skipped) {
             (0, 0) => "no differences".to_owned(),
-            (_, 0) => format!("differences in {}", many(differing, "name")),
-            (0, _) => format!("{} not compared, no differences in the others", many(open, "name")),
+            (_, 0) => format!("differences in {}", plural(differing, "name")),
+            (0, _) => {
+                format!("{} not compared, no differences in the others", plural(skipped, "name"))
+            }
             _ => {
-                format!("differences in {}, {} not compared", many(differing, "name"), count(open))
+                format!(
+                    "differences in {}, {} not compared",
+                    plural(differing, "name"),
+                    count(skipped)
+                )
             }
         };
-        let asked = format!(
+        let totals = format!(
             "queried {} from {}, in {} queries to the old servers",
-            many(self.names, "name"),
-            many(self.networks, "network"),
+            plural(self.names, "name"),
+            plural(self.networks, "network"),
             count(self.queries)
         );
-        o.say(if self.same { Tone::Good } else { Tone::Bad }, &format!("{verdict}; {asked}"));
+        o.paragraph(
+            if self.same { Tone::Good } else { Tone::Bad },
+            &format!("{verdict}; {totals}"),
+        );
     }
 }

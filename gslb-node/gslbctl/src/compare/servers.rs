@@ -2,7 +2,7 @@
 
 use super::questions::Question;
 use super::report::{Finding, Kind};
-use crate::message::{Answer, code_word, query};
+use crate::message::{Answer, query, rcode_name};
 use crate::{CtlError, Result};
 use futures::future::{join_all, ready};
 use futures::{StreamExt, stream};
@@ -19,12 +19,12 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep_until};
 
 /// Number of attempts per query. The last attempt uses TCP, to which servers do not apply response rate limiting.
-const TRIES: usize = 4;
+const ATTEMPTS: usize = 4;
 /// Maximum number of outstanding queries per side. Each query uses a socket, and some systems allow only 256 open
 /// files.
-const IN_FLIGHT: usize = 64;
+const IN_FLIGHT_MAX: usize = 64;
 /// Number of consecutive unanswered queries after which a side is no longer queried.
-const GIVEN_UP_AFTER: usize = 32;
+const UNANSWERED_MAX: usize = 32;
 
 pub(super) struct Servers {
     pub(super) old: Side,
@@ -35,8 +35,8 @@ pub(super) struct Servers {
 pub(super) struct Side {
     addresses: Vec<SocketAddr>,
     /// Whether to send ECS. `false` if the servers fail queries that carry the option.
-    takes_subnets: bool,
-    pause: Duration,
+    supports_ecs: bool,
+    interval: Duration,
     next_at: Cell<Instant>,
     in_flight: Semaphore,
     sent: Cell<usize>,
@@ -46,8 +46,8 @@ pub(super) struct Side {
 impl Servers {
     pub(super) fn new(old: Vec<SocketAddr>, new: Vec<SocketAddr>, rate: u32) -> Result<Self> {
         if let Some(both) = old.iter().find(|address| new.contains(address)) {
-            let what = format!("--with {both} is a node of the cluster: name an old server");
-            return Err(CtlError::Usage(what));
+            let message = format!("--with {both} is a node of the cluster: name an old server");
+            return Err(CtlError::Usage(message));
         }
         Ok(Self { old: Side::new(old, rate), new: Side::new(new, rate), resolver: None })
     }
@@ -61,27 +61,30 @@ impl Servers {
     /// # Errors
     /// Fails if any old server does not respond, or if no node responds.
     pub(super) async fn keep_served(&mut self, all: &mut Vec<Question>) -> Result<Vec<Finding>> {
-        let zones: BTreeSet<DnsName> = all.iter().map(|of| of.zone.clone()).collect();
+        let zones: BTreeSet<DnsName> = all.iter().map(|question| question.zone.clone()).collect();
         let Some(first) = zones.first() else { return Ok(Vec::new()) };
-        if let Some(why) = self.old.drop_silent(first).await.first() {
-            return Err(CtlError::Answer(format!("nothing was compared: the old server {why}")));
+        if let Some(reason) = self.old.remove_unresponsive(first).await.first() {
+            return Err(CtlError::Response(format!(
+                "nothing was compared: the old server {reason}"
+            )));
         }
-        let silent = self.new.drop_silent(first).await.join("; ");
+        let silent = self.new.remove_unresponsive(first).await.join("; ");
         if self.new.addresses.is_empty() {
-            let remedy = "use --nodes to give DNS addresses of the cluster that are reachable from here";
-            return Err(CtlError::Answer(format!("nothing was compared: {silent}; {remedy}")));
+            let hint =
+                "use --nodes to give DNS addresses of the cluster that are reachable from here";
+            return Err(CtlError::Response(format!("nothing was compared: {silent}; {hint}")));
         }
         let lacking = stream::iter(&zones).map(async |zone| {
-            let why = self.old.lacks(zone).await?;
-            Some((zone, Finding::about(zone, Kind::NotCompared, &why)))
+            let reason = self.old.check_zone(zone).await?;
+            Some((zone, Finding::for_name(zone, Kind::NotCompared, &reason)))
         });
-        let lacking = lacking.buffered(IN_FLIGHT).filter_map(ready);
+        let lacking = lacking.buffered(IN_FLIGHT_MAX).filter_map(ready);
         let (lacking, findings): (BTreeSet<&DnsName>, Vec<Finding>) = lacking.unzip().await;
         all.retain(|question| !lacking.contains(&question.zone));
         if let Some(Question { zone, .. }) = all.first() {
             let subnet = Prefix::containing(IpAddr::from([192, 0, 2, 0]), 24);
-            let answer = self.old.ask(zone, rtype::SOA, subnet).await;
-            self.old.takes_subnets = answer.is_ok_and(|answer| answer.code == rcode::NOERROR);
+            let answer = self.old.query(zone, rtype::SOA, subnet).await;
+            self.old.supports_ecs = answer.is_ok_and(|answer| answer.code == rcode::NOERROR);
         }
         Ok(findings)
     }
@@ -91,32 +94,32 @@ impl Side {
     fn new(addresses: Vec<SocketAddr>, rate: u32) -> Self {
         Self {
             addresses,
-            takes_subnets: true,
-            pause: Duration::from_secs(1) / rate,
+            supports_ecs: true,
+            interval: Duration::from_secs(1) / rate,
             next_at: Cell::new(Instant::now()),
-            in_flight: Semaphore::new(IN_FLIGHT),
+            in_flight: Semaphore::new(IN_FLIGHT_MAX),
             sent: Cell::new(0),
             unanswered: Cell::new(0),
         }
     }
 
     /// Removes the servers that do not respond, and returns the error for each of them.
-    async fn drop_silent(&mut self, zone: &DnsName) -> Vec<String> {
-        let answers = join_all(self.addresses.iter().map(|at| self.soa(*at, zone))).await;
+    async fn remove_unresponsive(&mut self, zone: &DnsName) -> Vec<String> {
+        let answers = join_all(self.addresses.iter().map(|server| self.soa(*server, zone))).await;
         let mut answering = answers.iter().map(Result::is_ok);
         self.addresses.retain(|_| answering.next().unwrap_or(false));
         answers.into_iter().filter_map(Result::err).collect()
     }
 
     /// Returns the reason why `zone` cannot be compared, or `None` if every server is authoritative for it.
-    async fn lacks(&self, zone: &DnsName) -> Option<String> {
+    async fn check_zone(&self, zone: &DnsName) -> Option<String> {
         for server in &self.addresses {
             let answer = match self.soa(*server, zone).await {
                 Ok(answer) => answer,
-                Err(why) => return Some(why),
+                Err(reason) => return Some(reason),
             };
             if answer.code != rcode::NOERROR {
-                let code = code_word(answer.code);
+                let code = rcode_name(answer.code);
                 return Some(format!("{server} answers {code} for this zone"));
             }
             // Check the AA bit, not the SOA record: on the old server our zone may be part of a larger zone.
@@ -131,7 +134,7 @@ impl Side {
         self.send(server, &query(random_id()?, zone, rtype::SOA, None)).await
     }
 
-    pub(super) async fn ask(
+    pub(super) async fn query(
         &self,
         name: &DnsName,
         qtype: u16,
@@ -140,7 +143,7 @@ impl Side {
         let id = random_id()?;
         let server =
             self.addresses.iter().cycle().nth(usize::from(id) % self.addresses.len().max(1));
-        let query = query(id, name, qtype, subnet.filter(|_| self.takes_subnets));
+        let query = query(id, name, qtype, subnet.filter(|_| self.supports_ecs));
         self.send(*server.ok_or("there is no server")?, &query).await
     }
 
@@ -159,33 +162,33 @@ impl Side {
 
     async fn send(&self, server: SocketAddr, query: &[u8]) -> Result<Answer, String> {
         let _permit = self.in_flight.acquire().await;
-        if self.unanswered.get() >= GIVEN_UP_AFTER {
+        if self.unanswered.get() >= UNANSWERED_MAX {
             return Err(format!("{server} stopped answering; a lower --rate may help"));
         }
-        let (mut is_cut, mut failure) = (false, None);
-        for tried in 1..=TRIES {
+        let (mut was_truncated, mut failure) = (false, None);
+        for attempt in 1..=ATTEMPTS {
             self.wait_for_turn().await;
-            let is_tcp = is_cut || tried == TRIES;
+            let is_tcp = was_truncated || attempt == ATTEMPTS;
             let answer =
                 if is_tcp { over_tcp(server, query).await } else { over_udp(server, query).await };
             match answer.map_err(|error| error.to_string()) {
-                Ok(answer) if !is_tcp && is_truncated(&answer) => is_cut = true,
+                Ok(answer) if !is_tcp && is_truncated(&answer) => was_truncated = true,
                 Ok(answer) => {
                     self.unanswered.set(0);
                     return Answer::read(&answer)
                         .ok_or_else(|| format!("{server} sent a malformed answer"));
                 }
-                Err(why) => drop(failure.get_or_insert(why)),
+                Err(reason) => drop(failure.get_or_insert(reason)),
             }
         }
-        self.unanswered.set(self.unanswered.get() + usize::from(!is_cut));
-        let over = if is_cut { " over TCP, which a long answer needs" } else { "" };
+        self.unanswered.set(self.unanswered.get() + usize::from(!was_truncated));
+        let over = if was_truncated { " over TCP, which a long answer needs" } else { "" };
         Err(format!("{server} does not answer{over} ({})", failure.unwrap_or_default()))
     }
 
     async fn wait_for_turn(&self) {
         let at = self.next_at.get().max(Instant::now());
-        self.next_at.set(at + self.pause);
+        self.next_at.set(at + self.interval);
         self.sent.set(self.sent.get() + 1);
         sleep_until(at).await;
     }
@@ -196,7 +199,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_pause_saves_up_no_burst() {
+    async fn idle_time_does_not_allow_a_burst() {
         let side = Side::new(Vec::new(), 50);
         tokio::time::advance(Duration::from_secs(60)).await;
         let began = Instant::now();

@@ -20,18 +20,18 @@ const MARGIN: f64 = 3.0;
 pub(super) const CLIENTS_MIN: usize = 32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum TestResult {
     Same,
     Different,
     /// More clients are needed to decide.
-    Open,
+    Undecided,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Shares {
     pub(super) clients: usize,
-    pub(super) old: Seen,
-    pub(super) new: Seen,
+    pub(super) old: SideStats,
+    pub(super) new: SideStats,
     /// For each record, the number of clients that got it from only one side.
     one_side_only: BTreeMap<String, Split>,
     more_records: Split,
@@ -39,7 +39,7 @@ pub(super) struct Shares {
 
 /// Statistics about the answers of one side.
 #[derive(Debug, Default)]
-pub(super) struct Seen {
+pub(super) struct SideStats {
     /// The number of clients that use each record.
     pub(super) taken: BTreeMap<String, f64>,
     pub(super) most_records: usize,
@@ -55,7 +55,7 @@ struct Split {
 
 impl Split {
     /// Returns whether the split is too uneven to be chance, by the Chernoff bound for a fair coin.
-    fn is_beyond_chance(self) -> bool {
+    fn is_significant(self) -> bool {
         let half = (self.old + self.new) / 2.0;
         let term = |count: f64| if count > 0.0 { count * (count / half).ln() } else { 0.0 };
         term(self.old) + term(self.new) > EVIDENCE
@@ -66,7 +66,7 @@ impl Split {
     }
 }
 
-impl Seen {
+impl SideStats {
     fn add(&mut self, items: &BTreeSet<String>) {
         for item in items {
             *self.taken.entry(item.clone()).or_default() += 1.0 / items.len() as f64;
@@ -85,14 +85,14 @@ impl Shares {
         self.more_records.old += f64::from(old.len() > new.len());
         self.more_records.new += f64::from(new.len() > old.len());
         // Pick the record by a hash. A counter could run in step with servers that rotate their records.
-        let luck = fold(self.clients as u64 ^ 0xa076_1d64_78bd_642f, 0xe703_7ed1_a0b4_28db);
-        let luck = fold(luck, 0x9e37_79b9_7f4a_7c15) as usize;
-        let take = |items: &BTreeSet<String>| items.iter().nth(luck % items.len().max(1)).cloned();
-        if let (Some(of_old), Some(of_new)) = (take(old), take(new))
-            && of_old != of_new
+        let hash = fold(self.clients as u64 ^ 0xa076_1d64_78bd_642f, 0xe703_7ed1_a0b4_28db);
+        let hash = fold(hash, 0x9e37_79b9_7f4a_7c15) as usize;
+        let take = |items: &BTreeSet<String>| items.iter().nth(hash % items.len().max(1)).cloned();
+        if let (Some(old_record), Some(new_record)) = (take(old), take(new))
+            && old_record != new_record
         {
-            self.one_side_only.entry(of_old).or_default().old += 1.0;
-            self.one_side_only.entry(of_new).or_default().new += 1.0;
+            self.one_side_only.entry(old_record).or_default().old += 1.0;
+            self.one_side_only.entry(new_record).or_default().new += 1.0;
         }
     }
 
@@ -102,21 +102,21 @@ impl Shares {
 
     /// Returns whether the sample is too small to print shares. With 256 clients, a share is accurate to 6 percentage
     /// points.
-    pub(super) fn are_rough(&self) -> bool {
+    pub(super) fn are_imprecise(&self) -> bool {
         (self.old.varies || self.new.varies) && self.clients < 256
     }
 
     pub(super) fn differ_in_length(&self) -> bool {
-        self.more_records.is_beyond_chance()
+        self.more_records.is_significant()
     }
 
     /// Decides whether the two sides have the same shares. `tolerance` is the smallest difference, from 0 to 1, that
     /// must be detected.
-    pub(super) fn verdict(&self, tolerance: f64) -> Verdict {
+    pub(super) fn evaluate(&self, tolerance: f64) -> TestResult {
         let clients = self.clients as f64;
         let is_fixed = !self.old.varies && !self.new.varies;
         if is_fixed && self.clients >= CLIENTS_MIN && self.old.first != self.new.first {
-            return Verdict::Different;
+            return TestResult::Different;
         }
         let is_on_both =
             |item: &String| self.old.taken.contains_key(item) && self.new.taken.contains_key(item);
@@ -124,8 +124,8 @@ impl Shares {
         let counts =
             |item, split: Split| split.gap() > clients * tolerance / 4.0 || !is_on_both(item);
         let mut splits = self.one_side_only.iter();
-        if splits.any(|(item, split)| split.is_beyond_chance() && counts(item, *split)) {
-            return Verdict::Different;
+        if splits.any(|(item, split)| split.is_significant() && counts(item, *split)) {
+            return TestResult::Different;
         }
         let splits = self.one_side_only.values().copied().chain([Split::default()]);
         let at_most = |split: Split| split.gap() + MARGIN * (split.old + split.new + 4.0).sqrt();
@@ -135,7 +135,11 @@ impl Shares {
         // With this many clients, a gap as large as the tolerance is detected even between shares near 50 %, which have
         // the highest variance.
         let enough = ((2.0 * EVIDENCE).sqrt() + MARGIN).powi(2) / 2.0 / tolerance.powi(2);
-        if (is_close && is_complete) || clients >= enough { Verdict::Same } else { Verdict::Open }
+        if (is_close && is_complete) || clients >= enough {
+            TestResult::Same
+        } else {
+            TestResult::Undecided
+        }
     }
 }
 
@@ -145,7 +149,7 @@ mod tests {
 
     /// Simulates clients until there is a result, and returns the result and the statistics. Each side is a list of
     /// weighted answers, with one letter per record.
-    fn judged(old: &[(&str, u64)], new: &[(&str, u64)], seed: u64) -> (Verdict, Shares) {
+    fn simulate(old: &[(&str, u64)], new: &[(&str, u64)], seed: u64) -> (TestResult, Shares) {
         let mut state = seed;
         let mut draw = |answers: &[(&str, u64)]| {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -157,14 +161,14 @@ mod tests {
             Outcome { items, ..Outcome::default() }
         };
         let mut shares = Shares::default();
-        while shares.verdict(0.1) == Verdict::Open {
+        while shares.evaluate(0.1) == TestResult::Undecided {
             (0..CLIENTS_MIN).for_each(|_| shares.add(&draw(old), &draw(new)));
         }
-        (shares.verdict(0.1), shares)
+        (shares.evaluate(0.1), shares)
     }
 
     fn alarms(old: &[(&str, u64)], new: &[(&str, u64)], runs: u64) -> u64 {
-        (0..runs).map(|seed| u64::from(judged(old, new, seed).0 == Verdict::Different)).sum()
+        (0..runs).map(|seed| u64::from(simulate(old, new, seed).0 == TestResult::Different)).sum()
     }
 
     #[test]
@@ -178,23 +182,23 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_of_the_tolerance_and_a_lost_canary_are_found() {
+    fn detects_tolerance_gap_and_missing_canary() {
         assert_eq!(alarms(&[("a", 1), ("b", 1)], &[("a", 6), ("b", 4)], 10), 10);
         assert_eq!(alarms(&[("a", 90), ("b", 10)], &[("a", 1)], 10), 10);
         assert_eq!(alarms(&[("a", 50), ("b", 48), ("c", 2)], &[("a", 1), ("b", 1)], 5), 5);
     }
 
     #[test]
-    fn one_of_three_addresses_is_the_same_load_as_all_three() {
-        let (verdict, shares) = judged(&[("a", 1), ("b", 1), ("c", 1)], &[("abc", 1)], 1);
-        assert!(verdict == Verdict::Same && shares.differ_in_length());
+    fn one_of_three_addresses_equals_all_three() {
+        let (verdict, shares) = simulate(&[("a", 1), ("b", 1), ("c", 1)], &[("abc", 1)], 1);
+        assert!(verdict == TestResult::Same && shares.differ_in_length());
     }
 
     #[test]
-    fn answers_that_never_vary_take_few_clients() {
-        let (verdict, shares) = judged(&[("abcdefgh", 1)], &[("abcdefg", 1)], 1);
-        assert_eq!((verdict, shares.clients), (Verdict::Different, 32));
-        let (verdict, shares) = judged(&[("ab", 1)], &[("ab", 1)], 1);
-        assert_eq!((verdict, shares.clients), (Verdict::Same, 64));
+    fn constant_answers_need_few_clients() {
+        let (verdict, shares) = simulate(&[("abcdefgh", 1)], &[("abcdefg", 1)], 1);
+        assert_eq!((verdict, shares.clients), (TestResult::Different, 32));
+        let (verdict, shares) = simulate(&[("ab", 1)], &[("ab", 1)], 1);
+        assert_eq!((verdict, shares.clients), (TestResult::Same, 64));
     }
 }

@@ -1,11 +1,11 @@
 //! The `gslbctl apply` command.
 
-use super::send::{Sending, Source};
+use super::send::{SendArgs, Source};
 use super::traffic_file::TrafficFile;
 use crate::client::Client;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{EXPORTED, ReadParams};
+use gslb_api::{EXPORT_HEADER_PREFIX, ReadParams};
 use gslb_model::{Config, document};
 use std::path::PathBuf;
 
@@ -38,7 +38,7 @@ pub struct Apply {
     #[arg(long, value_name = "REV")]
     expect: Option<String>,
     #[command(flatten)]
-    sending: Sending,
+    sending: SendArgs,
 }
 
 impl Apply {
@@ -52,12 +52,13 @@ impl Apply {
                     let file = TrafficFile::read(file, None)?;
                     return self.sending.send(session, &Source::File(file), expect, false).await;
                 };
-                let (agreed, at) = agreed(&session.client()?).await?;
+                let (current, revision) = fetch_config(&session.client()?).await?;
                 // Require the revision that was just read, so that concurrent changes are not reverted.
-                expect = at;
+                expect = revision;
                 let apex = zone.trim().parse();
-                let apex = apex.map_err(|why| CtlError::Usage(format!("zone {zone}: {why}")))?;
-                Source::File(TrafficFile::read(file, Some((&agreed, &apex)))?)
+                let apex =
+                    apex.map_err(|reason| CtlError::Usage(format!("zone {zone}: {reason}")))?;
+                Source::File(TrafficFile::read(file, Some((&current, &apex)))?)
             }
             (None, None) => {
                 return Err(CtlError::Usage("no traffic file given: use -f FILE".to_owned()));
@@ -68,11 +69,11 @@ impl Apply {
 }
 
 /// Fetches the committed configuration and the revision at which it last changed.
-pub(crate) async fn agreed(client: &Client) -> Result<(Config, Option<String>)> {
+pub(crate) async fn fetch_config(client: &Client) -> Result<(Config, Option<String>)> {
     let text = client.get_text("/v1/config", &ReadParams::default()).await?;
-    let at = text.lines().find_map(|line| line.strip_prefix(EXPORTED));
-    let at = at.map(|revision| revision.trim().to_owned());
+    let revision = text.lines().find_map(|line| line.strip_prefix(EXPORT_HEADER_PREFIX));
+    let revision = revision.map(|revision| revision.trim().to_owned());
     let no_files = |_: &str| Err("the node's configuration refers to a file".to_owned());
     let config = document::read(&text, None, &no_files);
-    Ok((config.map_err(|faults| CtlError::Faults(faults.0))?, at))
+    Ok((config.map_err(|errors| CtlError::InvalidConfig(errors.0))?, revision))
 }

@@ -1,8 +1,8 @@
 //! The `gslbctl history` command.
 
-use super::send::tell_changes;
+use super::send::print_changes;
 use crate::print::{Cell, Output, Table, Tone, ago};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{AppliedLine, ChangeLine, HistoryDiff, HistoryDiffParams, HistoryReply};
@@ -53,7 +53,7 @@ impl History {
             return command.run(session).await;
         }
         let reply: HistoryReply = session.client()?.get("/v1/history", &self.read.params()).await?;
-        session.output.show(&reply, |o| tell(&reply, o))
+        session.output.show(&reply, |o| print_history(&reply, o))
     }
 }
 
@@ -62,7 +62,7 @@ impl Diff {
         let params = HistoryDiffParams { from: self.from, to: self.to };
         let diff: HistoryDiff = session.client()?.get("/v1/history/diff", &params).await?;
         session.output.show(&diff, |o| {
-            tell_changes(&diff.changes, o);
+            print_changes(&diff.changes, o);
             if diff.changes.is_empty() {
                 o.line(&format!("{} and {} are the same", diff.from, diff.to));
             }
@@ -70,33 +70,40 @@ impl Diff {
     }
 }
 
-fn tell(reply: &HistoryReply, output: Output) {
+fn print_history(reply: &HistoryReply, output: Output) {
     if reply.applied.is_empty() && reply.changes.is_empty() {
         output.line("no changes to undo");
     } else {
         output.table(&table(&reply.applied, &reply.changes, reply.now_ms));
         output.line("to undo a change: gslbctl undo REVISION");
     }
-    tell_age(output, reply.revision, &reply.read);
+    print_staleness(output, reply.revision, &reply.read);
 }
 
 fn table(applied: &[AppliedLine], changes: &[ChangeLine], now_ms: u64) -> Table {
     let mut table = Table::new(&["REVISION", "WHEN", "WHO", "WHAT", "CHANGED", "WHY"]);
-    let applied = applied.iter().map(|of| {
-        let what = match &of.undone {
-            Some(by) => Cell::new(Tone::Faint, format!("{}, undone at {by}", of.command)),
-            None => of.command.as_str().into(),
+    let applied = applied.iter().map(|line| {
+        let description = match &line.undone {
+            Some(by) => Cell::new(Tone::Faint, format!("{}, undone at {by}", line.command)),
+            None => line.command.as_str().into(),
         };
-        let changed = format!("+{} ~{} -{}", of.added, of.changed, of.removed);
-        (of.revision, of.at_ms, &of.actor, what, changed, &of.reason)
+        let changed = format!("+{} ~{} -{}", line.added, line.changed, line.removed);
+        (line.revision, line.at_ms, &line.actor, description, changed, &line.reason)
     });
-    let changes = changes.iter().map(|of| {
-        (of.revision, of.at_ms, &of.actor, of.change.as_str().into(), String::new(), &of.reason)
+    let changes = changes.iter().map(|line| {
+        (
+            line.revision,
+            line.at_ms,
+            &line.actor,
+            line.change.as_str().into(),
+            String::new(),
+            &line.reason,
+        )
     });
     let mut rows: Vec<_> = applied.chain(changes).collect();
     rows.sort_by_key(|(revision, ..)| Reverse(*revision));
-    for (revision, at_ms, who, what, changed, why) in rows {
-        table.row(&[&revision, &ago(at_ms, now_ms), who, &what, &changed, why]);
+    for (revision, at_ms, actor, description, changed, reason) in rows {
+        table.row(&[&revision, &ago(at_ms, now_ms), actor, &description, &changed, reason]);
     }
     table
 }
@@ -106,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_apply_is_a_line_that_says_what_became_of_it() {
+    fn history_table_lists_applies_and_changes() {
         let line = AppliedLine {
             revision: "1.42".parse().unwrap(),
             at_ms: 60_000,

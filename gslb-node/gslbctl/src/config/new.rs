@@ -6,7 +6,7 @@ use crate::{CtlError, Result, Session};
 use clap::Args;
 use geo::Point;
 use gslb_import::draft::{Endpoint, Site, Steered};
-use gslb_import::shorthand::{add_policy, monitor_of, policy_of};
+use gslb_import::shorthand::{add_policy, parse_monitor, parse_policy};
 use gslb_import::{Draft, NameServer, Options, Origin, cloud};
 use gslb_model::{DnsName, Target};
 use serde_json::json;
@@ -54,7 +54,7 @@ pub struct New {
     force: bool,
 }
 
-type Answer<T> = std::result::Result<T, String>;
+type Parsed<T> = std::result::Result<T, String>;
 
 struct Region {
     name: String,
@@ -65,19 +65,19 @@ impl New {
     pub(super) async fn run(self, session: &Session) -> Result<()> {
         // Check for an existing file first, so that the user does not answer five questions in vain.
         crate::import::refuse_existing(&[self.out.join(gslb_import::TRAFFIC_FILE)], self.force)?;
-        let zone = ask(
+        let zone = option_or_prompt(
             "Zone that you will delegate to the nodes, such as gslb.example.com",
             "--zone",
             self.zone.as_deref(),
-            zone_of,
+            parse_zone,
         )?;
-        let name =
-            name_in(&self.name, &zone).map_err(|why| CtlError::Usage(format!("--name: {why}")))?;
-        let regions = ask(
+        let name = parse_name(&self.name, &zone)
+            .map_err(|reason| CtlError::Usage(format!("--name: {reason}")))?;
+        let regions = option_or_prompt(
             "Regions, such as eu-central-1, us-east-1, dc3=Singapore",
             "--regions",
             self.regions.as_deref(),
-            regions_of,
+            parse_regions,
         )?;
         if self.endpoints.len() > regions.len() {
             return Err(CtlError::Usage(
@@ -90,55 +90,60 @@ impl New {
         });
         let mut steered = Steered {
             pool_name: Some("web".to_owned()),
-            ..Steered::new(name.clone(), Origin::of(&name))
+            ..Steered::new(name.clone(), Origin::without_file(&name))
         };
-        for (at, region) in regions.iter().enumerate() {
+        for (index, region) in regions.iter().enumerate() {
             let question = format!("Addresses or host names of the endpoints in {}", region.name);
-            let targets = ask(
+            let targets = option_or_prompt(
                 &question,
                 "--endpoints",
-                self.endpoints.get(at).map(String::as_str),
-                targets_of,
+                self.endpoints.get(index).map(String::as_str),
+                parse_targets,
             )?;
-            let id = draft.region(&region.name, Site { location: region.location, bias: 0 });
+            let id =
+                draft.register_region(&region.name, Site { location: region.location, bias: 0 });
             steered.endpoints.extend(targets.into_iter().map(|target| Endpoint::new(&id, target)));
         }
         let question =
             "Health check: a path for HTTPS, a URL such as http://:8080/up, tcp:PORT or none [/]";
-        let monitor = ask(question, "--check", self.check.as_deref(), |text| {
-            monitor_of(if text.is_empty() { "/" } else { text }, &name)
+        let monitor = option_or_prompt(question, "--check", self.check.as_deref(), |text| {
+            parse_monitor(if text.is_empty() { "/" } else { text }, &name)
         })?;
         steered.endpoints.iter_mut().for_each(|endpoint| endpoint.monitor.clone_from(&monitor));
-        let lost = regions.iter().find(|region| region.location.is_none());
-        let usual = if lost.is_none() { "proximity" } else { "weighted" };
-        let question =
-            format!("Policy: proximity, latency, failover, weighted or sticky [{usual}]");
-        let policy = ask(&question, "--policy", self.policy.as_deref(), |text| {
-            match (policy_of(if text.is_empty() { usual } else { text })?, lost) {
-                ("proximity" | "latency" | "geo", Some(Region { name, .. })) => Err(format!(
-                    "this policy needs the location of {name}: choose another policy, or give the region as \
-                     {name}=CITY or {name}=LAT/LON"
-                )),
-                (policy, _) => Ok(policy),
-            }
-        })?;
-        add_policy(&mut steered, policy);
-        draft.name(steered);
+        add_policy(&mut steered, self.choose_policy(&regions)?);
+        draft.add_name(steered);
         if self.name_servers.is_empty() {
             use_servers_of_context(&mut draft, session, &zone);
         }
         self.write(draft, &name, session)
     }
 
+    /// Returns the policy from `--policy`, or prompts for it.
+    fn choose_policy(&self, regions: &[Region]) -> Result<&'static str> {
+        let unlocated = regions.iter().find(|region| region.location.is_none());
+        let default_policy = if unlocated.is_none() { "proximity" } else { "weighted" };
+        let question =
+            format!("Policy: proximity, latency, failover, weighted or sticky [{default_policy}]");
+        option_or_prompt(&question, "--policy", self.policy.as_deref(), |text| {
+            match (parse_policy(if text.is_empty() { default_policy } else { text })?, unlocated) {
+                ("proximity" | "latency" | "geo", Some(Region { name, .. })) => Err(format!(
+                    "this policy needs the location of {name}: choose another policy, or give the region as \
+                     {name}=CITY or {name}=LAT/LON"
+                )),
+                (policy, _) => Ok(policy),
+            }
+        })
+    }
+
     fn write(&self, draft: Draft, name: &DnsName, session: &Session) -> Result<()> {
         let heading = "Written by gslbctl traffic new. Every field is in the manual: docs/reference/fields.md.";
-        let done = draft.finish(heading).map_err(|faults| CtlError::Faults(faults.0))?;
-        let files = write_files(&self.out, &done.files, self.force)?;
-        session.output.show(&json!({ "files": files, "notes": done.notes }), |output| {
+        let result = draft.finish(heading).map_err(|errors| CtlError::InvalidConfig(errors.0))?;
+        let files = write_files(&self.out, &result.files, self.force)?;
+        session.output.show(&json!({ "files": files, "notes": result.notes }), |output| {
             let shown: Vec<String> = files.iter().map(|path| path.display().to_string()).collect();
-            output.say(Tone::Good, &format!("Wrote {}.", shown.join(" and ")));
-            done.notes.iter().for_each(|note| {
-                output.say(Tone::Warn, &format!("{}: {}", note.origin, note.text))
+            output.paragraph(Tone::Good, &format!("Wrote {}.", shown.join(" and ")));
+            result.notes.iter().for_each(|note| {
+                output.paragraph(Tone::Warn, &format!("{}: {}", note.origin, note.text))
             });
             output.line("Next:");
             output.line(&format!(
@@ -156,15 +161,15 @@ impl New {
 
 /// Parses the option's value if it was given, and otherwise prompts for it. On a terminal, prompts again after invalid
 /// input.
-fn ask<T>(
+fn option_or_prompt<T>(
     question: &str,
     option: &str,
     given: Option<&str>,
-    read: impl Fn(&str) -> Answer<T>,
+    parse: impl Fn(&str) -> Parsed<T>,
 ) -> Result<T> {
-    let refused = |why: String| CtlError::Usage(format!("{option}: {why}"));
+    let refused = |reason: String| CtlError::Usage(format!("{option}: {reason}"));
     if let Some(given) = given {
-        return read(given.trim()).map_err(refused);
+        return parse(given.trim()).map_err(refused);
     }
     let is_terminal = std::io::stdin().is_terminal();
     loop {
@@ -176,31 +181,31 @@ fn ask<T>(
             .lock()
             .read_line(&mut line)
             .map_err(|error| refused(error.to_string()))?;
-        match read(line.trim()) {
+        match parse(line.trim()) {
             _ if is_terminal && length == 0 => return Err(CtlError::Declined),
             Ok(value) => return Ok(value),
-            Err(why) if is_terminal => drop(writeln!(std::io::stderr(), "{why}")),
-            Err(why) => return Err(refused(why)),
+            Err(reason) if is_terminal => drop(writeln!(std::io::stderr(), "{reason}")),
+            Err(reason) => return Err(refused(reason)),
         }
     }
 }
 
-fn zone_of(text: &str) -> Answer<DnsName> {
-    match Endpoint::target_of(text) {
+fn parse_zone(text: &str) -> Parsed<DnsName> {
+    match Endpoint::parse_target(text) {
         Ok(Target::Alias(zone)) => Ok(zone),
         _ => Err("expected a domain name such as gslb.example.com".to_owned()),
     }
 }
 
-fn name_in(text: &str, zone: &DnsName) -> Answer<DnsName> {
+fn parse_name(text: &str, zone: &DnsName) -> Parsed<DnsName> {
     match text.parse::<DnsName>() {
         _ if text == "@" => Ok(zone.clone()),
         Ok(name) if name.is_in(zone) => Ok(name),
-        _ => format!("{text}.{zone}").parse().map_err(|why| format!("{why}")),
+        _ => format!("{text}.{zone}").parse().map_err(|reason| format!("{reason}")),
     }
 }
 
-fn regions_of(text: &str) -> Answer<Vec<Region>> {
+fn parse_regions(text: &str) -> Parsed<Vec<Region>> {
     // Some region names contain spaces, such as West Europe.
     let place = text.split_once('=').filter(|(name, _)| !name.trim().contains(' '));
     let is_one = cloud::find(place.map_or(text, |(_, place)| place)).is_some();
@@ -233,10 +238,10 @@ fn regions_of(text: &str) -> Answer<Vec<Region>> {
     }
 }
 
-fn targets_of(text: &str) -> Answer<Vec<Target>> {
+fn parse_targets(text: &str) -> Parsed<Vec<Target>> {
     let items =
         text.split(|c: char| c.is_whitespace() || ",;".contains(c)).filter(|item| !item.is_empty());
-    let targets: Vec<Target> = items.map(Endpoint::target_of).collect::<Answer<_>>()?;
+    let targets: Vec<Target> = items.map(Endpoint::parse_target).collect::<Parsed<_>>()?;
     if targets.is_empty() {
         Err("expected at least one address or host name for each region".to_owned())
     } else {
@@ -249,15 +254,15 @@ fn use_servers_of_context(draft: &mut Draft, session: &Session, zone: &DnsName) 
     let server = |(url, number): (&String, usize)| {
         let url = reqwest::Url::parse(url).ok()?;
         let host = url.host_str()?;
-        match Endpoint::target_of(host).ok()? {
+        match Endpoint::parse_target(host).ok()? {
             Target::Address(address) => format!("ns{number}.{zone}={address}").parse().ok(),
             Target::Alias(_) => host.parse().ok(),
         }
     };
     draft.options.name_servers = context.servers().iter().zip(1..).filter_map(server).collect();
     if !draft.options.name_servers.is_empty() {
-        let why = "its name servers are the servers of your context: if resolvers reach the nodes at other addresses, change them in the zone file";
-        draft.guess(&Origin::of(format!("zone {zone}")), why);
+        let reason = "its name servers are the servers of your context: if resolvers reach the nodes at other addresses, change them in the zone file";
+        draft.guess(&Origin::without_file(format!("zone {zone}")), reason);
     }
 }
 
@@ -268,8 +273,10 @@ mod tests {
     #[test]
     fn regions_are_read_with_commas_or_spaces() {
         let read = |text| {
-            let regions = regions_of(text)?.into_iter();
-            Ok::<_, String>(regions.map(|of| (of.name, of.location.is_some())).collect::<Vec<_>>())
+            let regions = parse_regions(text)?.into_iter();
+            Ok::<_, String>(
+                regions.map(|region| (region.name, region.location.is_some())).collect::<Vec<_>>(),
+            )
         };
         let located = |name: &str| (name.to_owned(), true);
         assert_eq!(read("fra US-East-1"), Ok(vec![located("fra"), located("us-east-1")]));

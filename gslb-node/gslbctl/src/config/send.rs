@@ -1,16 +1,16 @@
 //! Sends a configuration to the cluster, from a traffic file or from the history.
 
 use super::traffic_file::TrafficFile;
-use crate::change::{Wait, tell_plan};
+use crate::change::{Wait, print_plan};
 use crate::client::Client;
 use crate::confirm;
-use crate::print::{Output, Tone, dated, utc};
+use crate::print::{Output, Tone, format_timestamps, utc};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{ChangeKind, ConfigApplied, ConfigParams, ObjectChange, Removal, TakenBack};
 
 /// Maximum number of reverted changes by other users that are listed.
-const TAKEN_BACK: usize = 10;
+const REVERTED_LISTED_MAX: usize = 10;
 
 pub(super) enum Source {
     File(TrafficFile),
@@ -37,7 +37,7 @@ impl Source {
 /// Options shared by all commands that send a configuration.
 #[derive(Debug, Args)]
 #[group(skip)]
-pub(super) struct Sending {
+pub(super) struct SendArgs {
     /// Preview what would change; change nothing.
     #[arg(long)]
     dry_run: bool,
@@ -60,7 +60,7 @@ pub(super) struct Sending {
     wait: Wait,
 }
 
-impl Sending {
+impl SendArgs {
     /// Sends a configuration and prints the result. On a terminal, first prompts for confirmation of large removals and
     /// reverted changes.
     pub(super) async fn send(
@@ -83,48 +83,63 @@ impl Sending {
             ..ConfigParams::default()
         };
         // On a terminal, the real run would prompt for confirmation, so the preview assumes it.
-        params.confirmed = dry_run && confirm::somebody_is_there();
-        let asks = !(dry_run || yes || override_safety) && confirm::somebody_is_there();
-        if asks || confirm_removal > 0 {
+        params.confirmed = dry_run && confirm::is_interactive();
+        let may_prompt = !(dry_run || yes || override_safety) && confirm::is_interactive();
+        if may_prompt || confirm_removal > 0 {
             let trial = ConfigParams { dry_run: true, plan: false, ..params.clone() };
-            let tried = source.send(&client, &trial).await?;
-            let removal = tried.removal.filter(Removal::is_grave);
-            let is_confirmed = removal.as_ref().is_some_and(|of| of.names == confirm_removal);
-            params.confirmed |= is_confirmed || asks && removal.is_some();
-            let losses: Vec<String> = taken_back(&tried.takes_back)
+            let preview = source.send(&client, &trial).await?;
+            let removal = preview.removal.filter(Removal::is_significant);
+            let is_confirmed =
+                removal.as_ref().is_some_and(|removal| removal.names == confirm_removal);
+            params.confirmed |= is_confirmed || may_prompt && removal.is_some();
+            let losses: Vec<String> = describe_reverted(&preview.takes_back)
                 .into_iter()
                 .chain(removal.filter(|_| !is_confirmed).map(|removal| removal.to_string()))
                 .collect();
-            let is_asked = asks && !losses.is_empty();
-            if is_asked {
+            let must_prompt = may_prompt && !losses.is_empty();
+            if must_prompt {
                 confirm::confirm(&losses.join("\n"))?;
             }
-            if is_asked || is_confirmed {
+            if must_prompt || is_confirmed {
                 // Pin the previewed revision, so that exactly the confirmed removals happen.
-                params.expect = params.expect.or(tried.compared);
+                params.expect = params.expect.or(preview.compared);
             }
         }
         let applied = source.send(&client, &params).await?;
         if !output.json {
-            tell(&applied, output);
+            print_result(&applied, output);
         }
-        let waited =
-            if applied.dry_run { None } else { wait.served(&client, applied.revision).await? };
-        session.ended(&applied, waited.as_ref())?;
+        let waited = if applied.dry_run {
+            None
+        } else {
+            wait.until_served(&client, applied.revision).await?
+        };
+        session.finish_change(&applied, waited.as_ref())?;
         let by_plan = applied.plan.as_ref().and_then(|plan| plan.refused.as_ref());
-        if applied.refused.as_ref().or(by_plan).is_some() { Err(CtlError::Told) } else { Ok(()) }
+        if applied.refused.as_ref().or(by_plan).is_some() {
+            Err(CtlError::AlreadyReported)
+        } else {
+            Ok(())
+        }
     }
 }
 
 /// Describes the changes that other users made since the file was exported and that the file reverts. Returns `None` if
 /// there are no such changes.
-fn taken_back(changes: &[TakenBack]) -> Option<String> {
-    let line = |of: &TakenBack| {
-        let why = if of.reason.is_empty() { String::new() } else { format!(": {}", of.reason) };
-        format!("  {} by {} at {}, {}{why}", of.path, of.actor, of.revision, utc(of.at_ms))
+fn describe_reverted(changes: &[TakenBack]) -> Option<String> {
+    let line = |change: &TakenBack| {
+        let reason =
+            if change.reason.is_empty() { String::new() } else { format!(": {}", change.reason) };
+        format!(
+            "  {} by {} at {}, {}{reason}",
+            change.path,
+            change.actor,
+            change.revision,
+            utc(change.at_ms)
+        )
     };
-    let lines: Vec<String> = changes.iter().take(TAKEN_BACK).map(line).collect();
-    let more = changes.len().saturating_sub(TAKEN_BACK);
+    let lines: Vec<String> = changes.iter().take(REVERTED_LISTED_MAX).map(line).collect();
+    let more = changes.len().saturating_sub(REVERTED_LISTED_MAX);
     let more = if more > 0 { format!("\n  and {more} more") } else { String::new() };
     (!lines.is_empty()).then(|| {
         format!(
@@ -134,33 +149,33 @@ fn taken_back(changes: &[TakenBack]) -> Option<String> {
     })
 }
 
-fn tell(applied: &ConfigApplied, output: Output) {
-    tell_changes(&applied.changes, output);
+fn print_result(applied: &ConfigApplied, output: Output) {
+    print_changes(&applied.changes, output);
     output.line(&summary(applied));
-    if let Some(removal) = applied.removal.as_ref().filter(|of| of.is_grave()) {
-        output.line_in(Tone::Warn, &removal.to_string());
+    if let Some(removal) = applied.removal.as_ref().filter(|removal| removal.is_significant()) {
+        output.styled_line(Tone::Warn, &removal.to_string());
     }
-    if let Some(taken_back) = taken_back(&applied.takes_back) {
-        output.line_in(Tone::Warn, &taken_back);
+    if let Some(reverted) = describe_reverted(&applied.takes_back) {
+        output.styled_line(Tone::Warn, &reverted);
     }
     applied.notes.iter().for_each(|note| output.line(&format!("note: {note}")));
     if let Some(plan) = &applied.plan {
         output.line("");
-        tell_plan(plan, output);
+        print_plan(plan, output);
     }
 }
 
-pub(super) fn tell_changes(changes: &[ObjectChange], output: Output) {
+pub(super) fn print_changes(changes: &[ObjectChange], output: Output) {
     for change in changes {
         let (mark, tone) = match change.change {
             ChangeKind::Added => ("+", Tone::Good),
             ChangeKind::Changed => ("~", Tone::Warn),
             ChangeKind::Removed => ("-", Tone::Bad),
         };
-        output.line_in(tone, &format!("{mark} {}", change.path));
+        output.styled_line(tone, &format!("{mark} {}", change.path));
         for line in &change.lines {
             let tone = if line.starts_with('+') { Tone::Good } else { Tone::Bad };
-            output.line_in(tone, &format!("    {}", dated(line)));
+            output.styled_line(tone, &format!("    {}", format_timestamps(line)));
         }
     }
 }
@@ -169,15 +184,15 @@ fn summary(applied: &ConfigApplied) -> String {
     let count = |kind| applied.changes.iter().filter(|c: &&ObjectChange| c.change == kind).count();
     let [added, changed, removed] =
         [ChangeKind::Added, ChangeKind::Changed, ChangeKind::Removed].map(count);
-    let what = format!("{added} added, {changed} changed, {removed} removed");
+    let counts = format!("{added} added, {changed} changed, {removed} removed");
     let at = applied.revision;
     match (applied.dry_run, applied.changes.is_empty()) {
         (true, true) => format!("no changes (compared with revision {at})"),
         (true, false) => {
-            format!("preview: {what} (compared with revision {at}); nothing was changed")
+            format!("preview: {counts} (compared with revision {at}); nothing was changed")
         }
         (false, true) => format!("no changes: committed at revision {at}"),
-        (false, false) => format!("{what}: committed at revision {at}"),
+        (false, false) => format!("{counts}: committed at revision {at}"),
     }
 }
 
@@ -186,7 +201,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_summary_says_whether_anything_was_sent() {
+    fn summary_distinguishes_preview_from_commit() {
         let applied = r#"{"dry_run":true,"revision":"1.42","notes":[],
             "changes":[{"change":"changed","path":"regions[fra]","lines":[]}]}"#;
         let mut applied: ConfigApplied = serde_json::from_str(applied).unwrap();

@@ -4,10 +4,10 @@ use super::traffic_parts::{SentParts, differing_parts, is_large};
 use crate::client::Client;
 use crate::input::{read_file, read_stream};
 use crate::{CtlError, Result};
-use gslb_api::{ConfigApplied, ConfigParams, EXPORTED, ErrorCode};
-use gslb_model::document::input::text_of;
+use gslb_api::{ConfigApplied, ConfigParams, EXPORT_HEADER_PREFIX, ErrorCode};
+use gslb_model::document::input::decode_text;
 use gslb_model::document::{self, Document, write_portable};
-use gslb_model::fault::{is_rest, lines};
+use gslb_model::error::{is_summary_line, lines};
 use gslb_model::limits::DOCUMENT_BYTES_MAX;
 use gslb_model::{Config, DnsName, Fault};
 use std::collections::HashSet;
@@ -28,7 +28,7 @@ pub(super) struct TrafficFile {
     /// The parsed configuration, including the contents of referenced files.
     config: Arc<Config>,
     /// Problems that are tolerated only if the committed configuration already has them.
-    doubts: Vec<Fault>,
+    tolerated: Vec<Fault>,
     /// Warnings about zone data that was skipped.
     warnings: Vec<Fault>,
 }
@@ -42,7 +42,7 @@ impl TrafficFile {
         } else {
             (file.display().to_string(), read_file(file, ENCODED_BYTES_MAX))
         };
-        let text = bytes.map(text_of).map_err(|error| {
+        let text = bytes.map(decode_text).map_err(|error| {
             let reason = match error.kind() {
                 ErrorKind::FileTooLarge => {
                     format!("it is larger than the limit of {} MiB", DOCUMENT_BYTES_MAX >> 20)
@@ -51,12 +51,12 @@ impl TrafficFile {
             };
             CtlError::Usage(format!("cannot read {shown}: {reason}"))
         })?;
-        let text = in_json(&text).unwrap_or(text);
-        let exported = text.lines().find_map(|line| line.strip_prefix(EXPORTED));
+        let text = unwrap_json_export(&text).unwrap_or(text);
+        let exported = text.lines().find_map(|line| line.strip_prefix(EXPORT_HEADER_PREFIX));
         let exported = exported.map(|revision| revision.trim().to_owned());
-        let folder = file.parent().unwrap_or(Path::new(""));
+        let dir = file.parent().unwrap_or(Path::new(""));
         let source = |name: &str| {
-            read_file(&folder.join(name), NAMED_FILE_BYTES_MAX).map_err(|error| error.to_string())
+            read_file(&dir.join(name), NAMED_FILE_BYTES_MAX).map_err(|error| error.to_string())
         };
         let read = match zone {
             Some((current, zone)) => {
@@ -70,11 +70,11 @@ impl TrafficFile {
             Ok(document) if document.config == Config::default() => Err(CtlError::Usage(format!(
                 "{shown} declares nothing, so it would remove everything; nothing was changed"
             ))),
-            Ok(Document { config, doubts, warnings }) => {
+            Ok(Document { config, strict_errors: doubts, warnings }) => {
                 let exported = exported.filter(|_| zone.is_none());
-                Ok(Self { exported, config: Arc::new(config), doubts, warnings })
+                Ok(Self { exported, config: Arc::new(config), tolerated: doubts, warnings })
             }
-            Err(faults) => Err(CtlError::Faults(faults.0)),
+            Err(errors) => Err(CtlError::InvalidConfig(errors.0)),
         }
     }
 
@@ -118,18 +118,20 @@ impl TrafficFile {
             }
         };
         let mut applied: ConfigApplied =
-            applied.map_err(|error| in_the_file(error, &self.doubts))?;
+            applied.map_err(|error| with_file_positions(error, &self.tolerated))?;
         // The node reports the same problems without their positions in the file. Replace those notes with the local
         // ones.
-        let here = self.doubts.iter().chain(&self.warnings);
-        let here: HashSet<String> =
-            here.map(|Fault { path, message, .. }| format!("{path}: {message}")).collect();
+        let local = self.tolerated.iter().chain(&self.warnings);
+        let local: HashSet<String> =
+            local.map(|Fault { path, message, .. }| format!("{path}: {message}")).collect();
         let without_line = |note: &str| {
             let rest = note.strip_prefix("line ").and_then(|rest| rest.split_once(": "));
             rest.map_or_else(|| note.to_owned(), |(_, rest)| rest.to_owned())
         };
-        applied.notes.retain(|note| !(here.contains(&without_line(note)) || is_rest(note)));
-        applied.notes.extend(lines(&self.doubts));
+        applied
+            .notes
+            .retain(|note| !(local.contains(&without_line(note)) || is_summary_line(note)));
+        applied.notes.extend(lines(&self.tolerated));
         applied.notes.extend(lines(&self.warnings));
         Ok(applied)
     }
@@ -150,7 +152,7 @@ pub(crate) fn read_config(file: &Path) -> Result<Config> {
 }
 
 /// Extracts the traffic file from the output of `gslbctl export --json`. Returns `None` for any other text.
-fn in_json(text: &str) -> Option<String> {
+fn unwrap_json_export(text: &str) -> Option<String> {
     #[derive(serde::Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Exported {
@@ -161,11 +163,12 @@ fn in_json(text: &str) -> Option<String> {
 
 /// Replaces a node's refusal with the matching local diagnostics, which have file and line. The node only sees the
 /// canonical form of the file.
-fn in_the_file(error: CtlError, doubts: &[Fault]) -> CtlError {
+fn with_file_positions(error: CtlError, tolerated: &[Fault]) -> CtlError {
     let CtlError::Refused { body, .. } = &error else { return error };
-    let is_refused = |doubt: &&Fault| body.faults.iter().any(|f| f.message == doubt.message);
-    let refused: Vec<Fault> = doubts.iter().filter(is_refused).cloned().collect();
-    if refused.is_empty() { error } else { CtlError::Faults(refused) }
+    let is_refused =
+        |diagnostic: &&Fault| body.faults.iter().any(|f| f.message == diagnostic.message);
+    let refused: Vec<Fault> = tolerated.iter().filter(is_refused).cloned().collect();
+    if refused.is_empty() { error } else { CtlError::InvalidConfig(refused) }
 }
 
 #[cfg(test)]
@@ -174,7 +177,7 @@ mod tests {
     use gslb_api::ErrorBody;
 
     #[test]
-    fn a_zone_file_may_exceed_the_limit_of_a_traffic_file_but_not_its_own() {
+    fn zone_file_has_its_own_size_limit() {
         let dir = tempfile::tempdir().unwrap();
         let (file, zone) = (dir.path().join("traffic.toml"), dir.path().join("a.zone"));
         std::fs::write(&file, "[[zones]]\nname = \"a.example\"\nfile = \"a.zone\"\n").unwrap();
@@ -192,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_exported_as_json_is_read_again() {
+    fn json_export_is_read_back() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("traffic.json");
         std::fs::write(&file, r#"{ "toml": "[[regions]]\nid = \"fra\"\n" }"#).unwrap();
@@ -202,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_file_names_every_fault_with_file_line_and_path() {
+    fn errors_include_file_line_and_path() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("traffic.toml");
         std::fs::write(&file, "[[regions]]\nid = \"fra\"\nweight = 5000\n\n[[zones]]\nname = \"a.example\"\nfile = \"gone.zone\"\n").unwrap();
@@ -218,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_not_there_or_declares_nothing_is_refused_before_a_node_is_asked() {
+    fn missing_or_empty_file_is_rejected_locally() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("traffic.toml");
         let error = TrafficFile::read(&file, None).unwrap_err();
@@ -232,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn zone_files_are_read_relative_to_the_traffic_file_and_sent_along() {
+    fn zone_files_are_resolved_relative_and_inlined() {
         let dir = tempfile::tempdir().unwrap();
         let zone = "@ 300 IN SOA ns hostmaster 1 3600 600 86400 60\n@ 300 IN NS ns\nns 300 IN A 192.0.2.1\n";
         std::fs::write(dir.path().join("a.zone"), zone).unwrap();
@@ -243,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn files_as_windows_saves_them_are_read() {
+    fn windows_encodings_are_read() {
         let dir = tempfile::tempdir().unwrap();
         let zone = "; B\u{fc}ro\r\n@ 300 IN SOA ns hostmaster 1 3600 600 86400 60\r\n@ 300 IN NS ns\r\n\
                     ns 300 IN A 192.0.2.1\r\n";
@@ -258,21 +261,23 @@ mod tests {
     }
 
     #[test]
-    fn what_a_node_refuses_of_a_file_is_told_with_its_line() {
+    fn node_refusal_includes_line_number() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("traffic.toml");
         let text = "[[places]]\nprefix = \"10.0.0.0/8\"\ncountry = \"UK\"\n";
         std::fs::write(&file, text).unwrap();
-        let TrafficFile { doubts, .. } = TrafficFile::read(&file, None).unwrap();
+        let TrafficFile { tolerated: doubts, .. } = TrafficFile::read(&file, None).unwrap();
         let refused = |message: &str| {
-            let fault = Fault::new("places[10.0.0.0/8].country", message);
-            let body =
-                ErrorBody { faults: vec![fault], ..ErrorBody::new(ErrorCode::Invalid, "1 fault") };
-            in_the_file(CtlError::Refused { status: 422, body }, &doubts)
+            let diagnostic = Fault::new("places[10.0.0.0/8].country", message);
+            let body = ErrorBody {
+                faults: vec![diagnostic],
+                ..ErrorBody::new(ErrorCode::Invalid, "1 fault")
+            };
+            with_file_positions(CtlError::Refused { status: 422, body }, &doubts)
         };
-        let told = refused("UK is not an ISO 3166-1 code; did you mean GB?");
-        assert!(told.to_string().contains("traffic.toml:3: places"), "{told}");
-        assert_eq!(told.exit_code(), 2);
+        let error = refused("UK is not an ISO 3166-1 code; did you mean GB?");
+        assert!(error.to_string().contains("traffic.toml:3: places"), "{error}");
+        assert_eq!(error.exit_code(), 2);
         assert_eq!(refused("something else").exit_code(), 1);
     }
 }

@@ -2,16 +2,16 @@
 
 use gslb_api::ConfigSums;
 use gslb_model::Config;
-use gslb_model::document::parts::{Part, Sums, only};
+use gslb_model::document::parts::{Part, PartChecksums, only};
 use gslb_model::document::write_portable;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Number of names, pools and records from which it is worth fetching the node's checksums first.
-const LARGE: usize = 5_000;
+const LARGE_OBJECT_COUNT: usize = 5_000;
 
 /// Maximum length of the list of parts, in bytes. With a longer list, the whole configuration is sent.
-const LIST_MAX: usize = 4_000;
+const PART_LIST_BYTES_MAX: usize = 4_000;
 
 pub struct SentParts {
     /// The parts that differ, in canonical form.
@@ -24,22 +24,22 @@ pub struct SentParts {
 /// Returns whether a configuration is large enough for a partial upload.
 pub fn is_large(config: &Config) -> bool {
     let records: usize = config.zones.values().map(|zone| zone.records.len()).sum();
-    config.names.len() + config.pools.len() + records >= LARGE
+    config.names.len() + config.pools.len() + records >= LARGE_OBJECT_COUNT
 }
 
 /// Returns the parts of `config` that differ from a node's checksums, or `None` if the whole configuration should be
 /// sent.
-pub fn differing_parts(config: &Arc<Config>, known: &ConfigSums) -> Option<SentParts> {
-    let own = Sums::default().follow(config).told();
-    let all: BTreeSet<&String> = own.keys().chain(known.sums.keys()).collect();
-    let differing = all.into_iter().filter(|part| own.get(*part) != known.sums.get(*part));
+pub fn differing_parts(config: &Arc<Config>, remote: &ConfigSums) -> Option<SentParts> {
+    let local = PartChecksums::default().updated_for(config).to_text_map();
+    let all: BTreeSet<&String> = local.keys().chain(remote.sums.keys()).collect();
+    let differing = all.into_iter().filter(|part| local.get(*part) != remote.sums.get(*part));
     let differing: Vec<&str> = differing.map(String::as_str).collect();
     let list = differing.join(",");
-    if differing.len() > own.len() / 2 || list.len() > LIST_MAX {
+    if differing.len() > local.len() / 2 || list.len() > PART_LIST_BYTES_MAX {
         return None;
     }
     let sent: BTreeSet<Part> =
         differing.iter().map(|part| part.parse()).collect::<Result<_, _>>().ok()?;
     let text = write_portable(&only(config, &sent));
-    Some(SentParts { text, parts: list, parts_of: known.config.clone() })
+    Some(SentParts { text, parts: list, parts_of: remote.config.clone() })
 }

@@ -1,6 +1,6 @@
 //! The `gslbctl undo` command.
 
-use super::send::{Sending, Source};
+use super::send::{SendArgs, Source};
 use crate::{Result, Session};
 use clap::Args;
 
@@ -24,7 +24,7 @@ pub struct Undo {
     #[arg(long, value_name = "REV")]
     expect: Option<String>,
     #[command(flatten)]
-    sending: Sending,
+    sending: SendArgs,
 }
 
 impl Undo {

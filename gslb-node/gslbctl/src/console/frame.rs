@@ -21,7 +21,8 @@ impl Frame<'_> {
     pub(super) fn agreed(&self) -> String {
         let StatusReply { revision, nodes, .. } = self.status;
         let reports = nodes.iter().filter_map(|node| Some((node, node.report.as_ref()?)));
-        let serving = reports.filter(|(node, of)| node.heard && of.served >= *revision).count();
+        let serving =
+            reports.filter(|(node, report)| node.heard && report.served >= *revision).count();
         format!("revision {revision} on {serving} of {} nodes", nodes.len())
     }
 }
@@ -33,17 +34,17 @@ pub(super) async fn status(console: &Console) -> Result<StatusReply, Failure> {
 
 /// A form whose only field is a reason.
 #[derive(Deserialize)]
-pub(super) struct Why {
+pub(super) struct ReasonForm {
     #[serde(default)]
     pub(super) reason: String,
 }
 
 pub(super) type Page = Result<Response, Failure>;
 
-pub(super) fn filled(template: &impl Template) -> Page {
+pub(super) fn render(template: &impl Template) -> Page {
     let text = template.render().map_err(|error| {
-        let what = format!("cannot render the page: {error}");
-        Failure::new(StatusCode::INTERNAL_SERVER_ERROR, what)
+        let message = format!("cannot render the page: {error}");
+        Failure::new(StatusCode::INTERNAL_SERVER_ERROR, message)
     })?;
     Ok(Html(text).into_response())
 }
@@ -51,7 +52,7 @@ pub(super) fn filled(template: &impl Template) -> Page {
 #[derive(Debug)]
 pub(super) struct Failure {
     status: StatusCode,
-    what: String,
+    message: String,
     /// The individual errors that the API reported, one per line.
     details: Vec<String>,
 }
@@ -64,8 +65,8 @@ struct FailurePage<'f> {
 }
 
 impl Failure {
-    pub(super) fn new(status: StatusCode, what: impl Into<String>) -> Self {
-        Self { status, what: what.into(), details: Vec::new() }
+    pub(super) fn new(status: StatusCode, message: impl Into<String>) -> Self {
+        Self { status, message: message.into(), details: Vec::new() }
     }
 }
 
@@ -78,7 +79,7 @@ impl From<CtlError> for Failure {
         let body = error.body();
         Self {
             status: status.unwrap_or(StatusCode::BAD_GATEWAY),
-            what: body.message,
+            message: body.message,
             details: body.faults.iter().map(ToString::to_string).collect(),
         }
     }
@@ -86,10 +87,10 @@ impl From<CtlError> for Failure {
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        let page = FailurePage { what: &self.what, details: &self.details };
+        let page = FailurePage { what: &self.message, details: &self.details };
         match page.render() {
             Ok(text) => (self.status, Html(text)).into_response(),
-            Err(_) => (self.status, self.what).into_response(),
+            Err(_) => (self.status, self.message).into_response(),
         }
     }
 }

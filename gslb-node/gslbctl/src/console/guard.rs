@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex};
 
 /// Security headers for every response. Pages may load scripts and other resources only from the console. The referrer
 /// policy is `same-origin`, because with `no-referrer` browsers would also omit the origin of form submissions.
-const HEADERS: [(HeaderName, &str); 4] = [
+const SECURITY_HEADERS: [(HeaderName, &str); 4] = [
     (
         CONTENT_SECURITY_POLICY,
         "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; \
@@ -37,8 +37,8 @@ pub(super) fn secret() -> Result<String> {
 }
 
 /// Adds the security headers to a response.
-pub(super) fn close_up(mut response: Response) -> Response {
-    for (name, value) in HEADERS {
+pub(super) fn add_security_headers(mut response: Response) -> Response {
+    for (name, value) in SECURITY_HEADERS {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     response
@@ -50,7 +50,7 @@ pub(super) fn cookie(port: u16, session: &str) -> String {
     format!("gslb_console_{port}={session}")
 }
 
-pub(super) fn session_of(headers: &HeaderMap, port: u16) -> Option<&str> {
+pub(super) fn session_cookie(headers: &HeaderMap, port: u16) -> Option<&str> {
     let name = cookie(port, "");
     let mut cookies = headers.get(COOKIE)?.to_str().ok()?.split(';');
     cookies.find_map(|cookie| cookie.trim().strip_prefix(&name))
@@ -85,22 +85,22 @@ impl Guard {
         let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
         let host = text(HOST).unwrap_or_default();
         if !self.is_own_host(host) {
-            let what = "this console answers at 127.0.0.1 and localhost only";
-            return Err(Failure::new(StatusCode::MISDIRECTED_REQUEST, what));
+            let message = "this console answers at 127.0.0.1 and localhost only";
+            return Err(Failure::new(StatusCode::MISDIRECTED_REQUEST, message));
         }
         let is_read = method == Method::GET || method == Method::HEAD;
         if !is_read && text(ORIGIN) != Some(&format!("http://{host}")) {
-            let what = "this request came from another site; nothing was changed";
-            return Err(Failure::new(StatusCode::FORBIDDEN, what));
+            let message = "this request came from another site; nothing was changed";
+            return Err(Failure::new(StatusCode::FORBIDDEN, message));
         }
-        if path == "/enter" || session_of(headers, self.port) == Some(self.session.as_str()) {
+        if path == "/enter" || session_cookie(headers, self.port) == Some(self.session.as_str()) {
             return Ok(());
         }
-        Err(Failure::new(StatusCode::FORBIDDEN, USED))
+        Err(Failure::new(StatusCode::FORBIDDEN, KEY_USED_MESSAGE))
     }
 }
 
-const USED: &str =
+const KEY_USED_MESSAGE: &str =
     "This address was opened already, or its console has ended. Run `gslbctl console` again.";
 
 pub(super) async fn guard(
@@ -109,7 +109,7 @@ pub(super) async fn guard(
     next: Next,
 ) -> Response {
     let uri = request.uri().clone();
-    close_up(match guard.check(request.method(), uri.path(), request.headers()) {
+    add_security_headers(match guard.check(request.method(), uri.path(), request.headers()) {
         Ok(()) => next.run(request).await,
         Err(refused) => refused.into_response(),
     })
@@ -128,7 +128,7 @@ pub(super) async fn enter(
 ) -> Result<Response, Failure> {
     let mut key = guard.key.lock().ignore_poison();
     if key.as_ref() != Some(&given.key) {
-        return Err(Failure::new(StatusCode::FORBIDDEN, USED));
+        return Err(Failure::new(StatusCode::FORBIDDEN, KEY_USED_MESSAGE));
     }
     *key = None;
     let cookie = cookie(guard.port, &guard.session) + "; Path=/; HttpOnly; SameSite=Strict";

@@ -16,30 +16,32 @@ use std::time::{Duration, Instant};
 use tokio::time::{MissedTickBehavior, interval};
 
 /// The interval at which the cluster status is polled. Hidden pages close their stream, which stops the polling.
-const ASK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The header that stops nginx from buffering the events.
 const UNBUFFERED: [(HeaderName, &str); 1] = [(HeaderName::from_static("x-accel-buffering"), "no")];
 
 /// The result of one poll: a summary of the status for change detection and the cluster time, or the reason why no node
 /// responds.
-type Seen = Result<(String, String), String>;
+type PollResult = Result<(String, String), String>;
 
 /// Polls the cluster status once.
 ///
 /// # Errors
 /// Fails if the certificate or token no longer has read access.
-async fn seen(console: &Console) -> Result<Seen> {
+async fn poll(console: &Console) -> Result<PollResult> {
     let status: StatusReply = match console.client.status().await {
         Ok(status) => status,
         Err(revoked @ CtlError::Refused { status: 401 | 403, .. }) => return Err(revoked),
-        Err(error) => return Ok(Err(error.in_short())),
+        Err(error) => return Ok(Err(error.summary())),
     };
     let regions = status.regions.iter();
-    let regions = regions.map(|of| (&of.id, &of.state, of.weight, of.answers_per_second));
+    let regions =
+        regions.map(|region| (&region.id, &region.state, region.weight, region.answers_per_second));
     let regions: Vec<_> = regions.collect();
-    let gist = format!("{} {} {:?} {regions:?}", status.revision, status.summary, status.warnings);
-    Ok(Ok((gist, clock(status.now_ms))))
+    let summary =
+        format!("{} {} {:?} {regions:?}", status.revision, status.summary, status.warnings);
+    Ok(Ok((summary, clock(status.now_ms))))
 }
 
 /// Handles `GET /live`. Sends one event per second: `alive` or `changed` with the cluster time, or `lost` with the
@@ -48,19 +50,19 @@ pub(super) async fn live(
     State(console): State<Arc<Console>>,
 ) -> Result<impl IntoResponse, Failure> {
     // The first poll is the baseline, which matches the page that was just rendered.
-    let first = seen(&console).await?;
-    let mut ticks = interval(ASK_EVERY);
+    let first = poll(&console).await?;
+    let mut ticks = interval(POLL_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let begun = (Arc::downgrade(&console), ticks, first);
-    let events = unfold(begun, async |(session, mut ticks, last)| {
+    let initial = (Arc::downgrade(&console), ticks, first);
+    let events = unfold(initial, async |(session, mut ticks, last)| {
         ticks.tick().await;
         let is_over = |console: &Console| console.until.is_some_and(|end| end <= Instant::now());
         let console = session.upgrade().filter(|console| !is_over(console))?;
-        let now = seen(&console).await.ok()?;
+        let now = poll(&console).await.ok()?;
         let (name, data) = match (&now, &last) {
             (Ok((now, time)), Ok((last, _))) if now == last => ("alive", time),
             (Ok((_, time)), _) => ("changed", time),
-            (Err(why), _) => ("lost", why),
+            (Err(reason), _) => ("lost", reason),
         };
         let event = Event::default().event(name).data(data);
         Some((Ok::<_, Infallible>(event), (session, ticks, now)))

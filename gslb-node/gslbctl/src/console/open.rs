@@ -52,10 +52,10 @@ pub(super) struct Opened {
 impl OpenConsole {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let output = session.output;
-        if let Some(at) = self.listen
+        if let Some(listen) = self.listen
             && let Some((certificate, key)) = self.certificate.as_deref().zip(self.key.as_deref())
         {
-            return team::serve(&session.context()?, at, certificate, key, output).await;
+            return team::serve(&session.context()?, listen, certificate, key, output).await;
         }
         let site = ConsoleSite::open(session.client()?, self.port).await?;
         let address = site.address();

@@ -84,7 +84,7 @@ pub(super) fn pages() -> Router<Arc<Console>> {
         .route("/regions", get(region::first))
         .route("/regions/{region}", get(region::region))
         .route("/explain", get(explain::explain))
-        .route("/change", get(change::plan).post(change::make))
+        .route("/change", get(change::plan).post(change::submit))
         .route("/drills", get(drills::drills))
         .route("/drills/{id}", get(drills::drill))
         .route("/drills/{id}/stop", post(drills::stop))

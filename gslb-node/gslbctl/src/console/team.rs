@@ -1,10 +1,10 @@
 //! The team console (`gslbctl console --listen`). Each user signs in with a token and has that token's role.
 
-use super::frame::{Failure, Page, filled};
-use super::guard::{close_up, cookie, secret, session_of};
+use super::frame::{Failure, Page, render};
+use super::guard::{add_security_headers, cookie, secret, session_cookie};
 use super::open::Opened;
 use super::serve::{Console, assets, pages};
-use super::sessions::{LASTS, Session, Sessions};
+use super::sessions::{SESSION_LIFETIME, Session, Sessions};
 use super::widgets::load::LastLoads;
 use crate::client::Client;
 use crate::context::Context;
@@ -37,25 +37,25 @@ use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt;
 
 /// The delay after a failed sign-in. Attempts from one source address run one at a time, which limits guessing.
-const WRONG: Duration = Duration::from_secs(1);
+const FAILED_SIGN_IN_DELAY: Duration = Duration::from_secs(1);
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 
 fn tls(certificate: &Path, key: &Path) -> Result<ServerConfig> {
-    let fault = |path: &Path, error: &dyn std::fmt::Display| {
+    let file_error = |path: &Path, error: &dyn std::fmt::Display| {
         CtlError::File(format!("{}: {error}", path.display()))
     };
     let chain = CertificateDer::pem_file_iter(certificate)
         .and_then(Iterator::collect::<Result<Vec<_>, _>>)
-        .map_err(|error| fault(certificate, &error))?;
-    let key = PrivateKeyDer::from_pem_file(key).map_err(|error| fault(key, &error))?;
+        .map_err(|error| file_error(certificate, &error))?;
+    let key = PrivateKeyDer::from_pem_file(key).map_err(|error| file_error(key, &error))?;
     let mut config = ServerConfig::builder_with_provider(gslb_identity::crypto::provider())
         .with_safe_default_protocol_versions()
-        .map_err(|error| fault(certificate, &error))?
+        .map_err(|error| file_error(certificate, &error))?
         .with_no_client_auth()
         .with_single_cert(chain, key)
-        .map_err(|error| fault(certificate, &error))?;
+        .map_err(|error| file_error(certificate, &error))?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(config)
 }
@@ -71,19 +71,20 @@ struct Team {
 
 /// The peer address of a request's connection.
 #[derive(Clone, Copy)]
-struct From(IpAddr);
+struct PeerAddress(IpAddr);
 
 /// Serves the team console over HTTPS on `listen`, with the given certificate and key files.
 pub(super) async fn serve(
     context: &Context,
-    at: SocketAddr,
+    listen: SocketAddr,
     certificate: &Path,
     key: &Path,
     output: Output,
 ) -> Result<()> {
-    let failed = |error: std::io::Error| CtlError::File(format!("cannot listen on {at}: {error}"));
+    let failed =
+        |error: std::io::Error| CtlError::File(format!("cannot listen on {listen}: {error}"));
     let tls = Arc::new(tls(certificate, key)?);
-    let listener = TcpListener::bind(at).await.map_err(failed)?;
+    let listener = TcpListener::bind(listen).await.map_err(failed)?;
     let address = listener.local_addr().map_err(failed)?;
     let team = Team {
         context: context.without_identity(),
@@ -100,9 +101,9 @@ pub(super) async fn serve(
     gslb_listener::serve(listener, routes(Arc::new(team)), stop, move |stream, from| {
         let opened = acceptor.accept(stream);
         async move {
-            let mut known = Extensions::new();
-            known.insert(From(from));
-            Some((opened.await.ok()?, known))
+            let mut extensions = Extensions::new();
+            extensions.insert(PeerAddress(from));
+            Some((opened.await.ok()?, extensions))
         }
     })
     .await;
@@ -124,17 +125,17 @@ fn routes(team: Arc<Team>) -> Router {
 
 /// Middleware that rejects cross-site requests and adds the security headers.
 async fn guard(request: Request, next: middleware::Next) -> Response {
-    if is_own(request.method(), request.headers()) {
-        return close_up(next.run(request).await);
+    if is_read_or_same_origin(request.method(), request.headers()) {
+        return add_security_headers(next.run(request).await);
     }
-    let what = "this request came from a page of another site; nothing was changed. If the console is behind a \
+    let message = "this request came from a page of another site; nothing was changed. If the console is behind a \
                 proxy, have it pass the Host header on (nginx: proxy_set_header Host $http_host)";
-    close_up(Failure::new(StatusCode::FORBIDDEN, what).into_response())
+    add_security_headers(Failure::new(StatusCode::FORBIDDEN, message).into_response())
 }
 
 /// Returns whether a request is read-only or comes from a page of this console. Uses `Sec-Fetch-Site` if present.
 /// Browsers from before 2023 send only `Origin`, which may not match `Host` behind a proxy.
-fn is_own(method: &Method, headers: &HeaderMap) -> bool {
+fn is_read_or_same_origin(method: &Method, headers: &HeaderMap) -> bool {
     let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
     if [Method::GET, Method::HEAD].contains(method) {
         return true;
@@ -146,7 +147,7 @@ fn is_own(method: &Method, headers: &HeaderMap) -> bool {
 }
 
 /// Returns the client's IP address, followed by the proxy's address if the request has `X-Forwarded-For`.
-fn person(from: IpAddr, headers: &HeaderMap) -> String {
+fn client_address(from: IpAddr, headers: &HeaderMap) -> String {
     let last =
         headers.get(X_FORWARDED_FOR).and_then(|value| value.to_str().ok()?.rsplit(',').next());
     let client = last.and_then(|last| last.trim().parse::<IpAddr>().ok());
@@ -156,17 +157,17 @@ fn person(from: IpAddr, headers: &HeaderMap) -> String {
 /// Handles all other paths: passes the request to the user's session, or redirects to the sign-in page.
 async fn page(
     State(team): State<Arc<Team>>,
-    Extension(From(from)): Extension<From>,
+    Extension(PeerAddress(from)): Extension<PeerAddress>,
     request: Request,
 ) -> Response {
-    let id = session_of(request.headers(), team.port).unwrap_or_default().to_owned();
+    let id = session_cookie(request.headers(), team.port).unwrap_or_default().to_owned();
     let path = request.uri().path_and_query().map_or("/", |path| path.as_str()).to_owned();
     let is_read = request.method() == Method::GET;
-    if let Some((pages, person_at)) = team.sessions.pages(&id, Instant::now()) {
-        *person_at.lock().ignore_poison() = Some(person(from, request.headers()));
-        let answer = pages.oneshot(request).await.into_response();
-        if answer.status() != StatusCode::UNAUTHORIZED {
-            return answer;
+    if let Some((pages, user_address)) = team.sessions.pages(&id, Instant::now()) {
+        *user_address.lock().ignore_poison() = Some(client_address(from, request.headers()));
+        let response = pages.oneshot(request).await.into_response();
+        if response.status() != StatusCode::UNAUTHORIZED {
+            return response;
         }
         // The token was revoked.
         team.sessions.end(&id);
@@ -203,8 +204,8 @@ struct SignInPage<'p> {
     wrong: Option<String>,
 }
 
-fn sign_in_page(next: &Next, wrong: Option<String>) -> Page {
-    filled(&SignInPage { next: next.path(), wrong })
+fn sign_in_page(next: &Next, error: Option<String>) -> Page {
+    render(&SignInPage { next: next.path(), wrong: error })
 }
 
 #[derive(Deserialize)]
@@ -216,14 +217,14 @@ struct Token {
 
 async fn sign_in(
     State(team): State<Arc<Team>>,
-    Extension(From(from)): Extension<From>,
+    Extension(PeerAddress(from)): Extension<PeerAddress>,
     headers: HeaderMap,
     Form(given): Form<Token>,
 ) -> Result<Response, Failure> {
     let token = given.token.trim();
     let client = Client::new(&team.context)?.with_token(token);
-    let person_at = client.person();
-    *person_at.lock().ignore_poison() = Some(person(from, &headers));
+    let user_address = client.user_address();
+    *user_address.lock().ignore_poison() = Some(client_address(from, &headers));
     let attempt = team.attempts.turn(source_of(from)).await;
     let who = client.get::<WhoReply>("/v1/whoami", &()).await;
     let who = match who {
@@ -231,7 +232,7 @@ async fn sign_in(
         Err(error) => match error.body() {
             body if body.code == ErrorCode::Unreachable => return Err(error.into()),
             body => {
-                sleep(WRONG).await;
+                sleep(FAILED_SIGN_IN_DELAY).await;
                 let page = sign_in_page(&given.next, Some(body.message))?;
                 return Ok((StatusCode::FORBIDDEN, page).into_response());
             }
@@ -239,18 +240,18 @@ async fn sign_in(
     };
     drop(attempt);
     let id = secret()?;
-    let (now, person) = (Instant::now(), who.name.clone());
-    let until = now + LASTS;
+    let (now, user) = (Instant::now(), who.name.clone());
+    let until = now + SESSION_LIFETIME;
     let console = Console { client, who, last_loads: LastLoads::default(), until: Some(until) };
     let pages = pages().with_state(Arc::new(console));
-    team.sessions.add(id.clone(), Session { person, person_at, pages, until }, now);
+    team.sessions.add(id.clone(), Session { user, user_address, pages, expires_at: until }, now);
     let cookie = cookie(team.port, &id) + "; Path=/; HttpOnly; SameSite=Strict; Secure";
     Ok((StatusCode::SEE_OTHER, [(SET_COOKIE, cookie), (LOCATION, given.next.path().to_owned())])
         .into_response())
 }
 
 async fn sign_out(State(team): State<Arc<Team>>, headers: HeaderMap) -> Redirect {
-    if let Some(id) = session_of(&headers, team.port) {
+    if let Some(id) = session_cookie(&headers, team.port) {
         team.sessions.end(id);
     }
     Redirect::to("/sign-in")

@@ -2,7 +2,7 @@
 
 use super::evidence::{ChildView, Evidence};
 use super::findings::{Finding, Level, table};
-use super::judge::judge;
+use super::judge::evaluate;
 use super::served::Served;
 use super::signatures::Signature;
 use crate::print::{Output, Tone, now_ms};
@@ -11,7 +11,7 @@ use clap::Args;
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use gslb_api::{NodeStatus, StatusReply};
-use gslb_dns_client::ask::{Wanted, ask, refusal};
+use gslb_dns_client::ask::{QueryMode, error_rcode, lookup};
 use gslb_dns_client::parent::{self, ns_host};
 use gslb_dns_client::{QueryError, QueryErrorKind};
 use gslb_model::DnsName;
@@ -23,7 +23,7 @@ use std::net::{IpAddr, SocketAddr};
 
 /// Number of nodes that are queried concurrently. A firewalled node takes seconds to time out, and each query uses a
 /// socket.
-const NODES_AT_ONCE: usize = 16;
+const CONCURRENT_NODES: usize = 16;
 
 #[derive(Serialize)]
 struct Report {
@@ -54,8 +54,8 @@ pub struct CheckDelegation {
 
 /// Parses the address of a DNS server. The port defaults to 53.
 pub(crate) fn server_address(text: &str) -> Result<SocketAddr, String> {
-    let alone = |_| text.parse().map(|Address(ip)| SocketAddr::new(ip, 53));
-    text.trim().parse().or_else(alone).map_err(|_| {
+    let without_port = |_| text.parse().map(|Address(ip)| SocketAddr::new(ip, 53));
+    text.trim().parse().or_else(without_port).map_err(|_| {
         "expected ADDRESS or ADDRESS:PORT, such as 192.0.2.53 or [2001:db8::53]:53".to_owned()
     })
 }
@@ -69,8 +69,8 @@ impl CheckDelegation {
         let findings = examine(&zone, Some(&served), &self.parent, self.port).await?;
         let verdict = findings.iter().map(|finding| finding.level).max().unwrap_or(Level::Ok);
         let report = Report { zone: zone.to_string(), verdict, findings };
-        session.output.show(&report, |o| tell(&report, o))?;
-        if verdict == Level::Fault { Err(CtlError::Told) } else { Ok(()) }
+        session.output.show(&report, |o| print_report(&report, o))?;
+        if verdict == Level::Fault { Err(CtlError::AlreadyReported) } else { Ok(()) }
     }
 }
 
@@ -95,14 +95,17 @@ pub(crate) async fn examine(
         let hosts = hosts.or(evidence.parents.values().flatten().next().map(|view| &view.ns));
         let without_addresses = |host: &Name| (host.clone(), BTreeSet::new());
         evidence.declared = hosts.into_iter().flatten().map(without_addresses).collect();
-        return Ok(judge(&zone, &evidence).into_iter().filter(|of| of.what != "ds").collect());
+        return Ok(evaluate(&zone, &evidence)
+            .into_iter()
+            .filter(|finding| finding.what != "ds")
+            .collect());
     };
-    ask_nodes(&zone, &served.status, &mut evidence).await;
-    Ok(judge(&zone, &evidence))
+    query_nodes(&zone, &served.status, &mut evidence).await;
+    Ok(evaluate(&zone, &evidence))
 }
 
-async fn gather(zone: &Name, named: &[SocketAddr], port: u16, evidence: &mut Evidence) {
-    let mut parents = named.to_vec();
+async fn gather(zone: &Name, given_parents: &[SocketAddr], port: u16, evidence: &mut Evidence) {
+    let mut parents = given_parents.to_vec();
     if parents.is_empty() {
         match parent::find(zone).await {
             Ok((_, found)) => parents = found,
@@ -123,33 +126,36 @@ async fn gather(zone: &Name, named: &[SocketAddr], port: u16, evidence: &mut Evi
         .flat_map(|view| view.glue.values().flatten().copied())
         .collect();
     servers.extend(evidence.declared.values().flatten().copied());
-    for host in hosts_elsewhere(evidence) {
+    for host in hosts_without_address(evidence) {
         // With `--parent`, the system resolver is presumably missing or unsuitable, so do not use it.
-        let found = if named.is_empty() { parent::addresses_of(&host).await } else { Vec::new() };
+        let found =
+            if given_parents.is_empty() { parent::addresses_of(&host).await } else { Vec::new() };
         if found.is_empty() {
-            evidence.unasked.insert(host);
+            evidence.unqueried.insert(host);
         }
         servers.extend(found);
     }
     let servers = servers.into_iter().map(|ip| SocketAddr::new(ip, port));
-    let views = join_all(servers.map(async |server| (server, child(server, zone).await)));
+    let views = join_all(servers.map(async |server| (server, query_child(server, zone).await)));
     evidence.servers = views.await.into_iter().collect();
 }
 
-async fn ask_nodes(zone: &Name, status: &StatusReply, evidence: &mut Evidence) {
+async fn query_nodes(zone: &Name, status: &StatusReply, evidence: &mut Evidence) {
     let each = stream::iter(status.nodes.iter().filter(|node| node.heard)).map(async |node| {
-        let views = dns_addresses(node).into_iter().map(async |a| (a, child(a, zone).await));
+        let views = dns_addresses(node).into_iter().map(async |a| (a, query_child(a, zone).await));
         (node.node.name.clone(), BTreeMap::from_iter(join_all(views).await))
     });
-    evidence.nodes = each.buffered(NODES_AT_ONCE).collect().await;
+    evidence.nodes = each.buffered(CONCURRENT_NODES).collect().await;
 }
 
 /// Returns the name servers for which neither the parent nor the zone provides an address.
-fn hosts_elsewhere(evidence: &Evidence) -> BTreeSet<Name> {
+fn hosts_without_address(evidence: &Evidence) -> BTreeSet<Name> {
     let views = || evidence.parents.values().flatten();
     let named = views().flat_map(|view| &view.ns).chain(evidence.declared.keys());
     let is_known = |host: &Name| {
-        let has = |of: Option<&BTreeSet<IpAddr>>| of.is_some_and(|addresses| !addresses.is_empty());
+        let has = |addresses: Option<&BTreeSet<IpAddr>>| {
+            addresses.is_some_and(|addresses| !addresses.is_empty())
+        };
         has(evidence.declared.get(host)) || views().any(|view| has(view.glue.get(host)))
     };
     named.filter(|host| !is_known(host)).cloned().collect()
@@ -174,10 +180,10 @@ fn reachable(listens: SocketAddr, api: Option<IpAddr>) -> Option<SocketAddr> {
     Some(SocketAddr::new(same_family, listens.port()))
 }
 
-async fn child(server: SocketAddr, zone: &Name) -> ChildView {
+async fn query_child(server: SocketAddr, zone: &Name) -> ChildView {
     let mut view = ChildView { serial: None, ns: BTreeSet::new(), signature: None, error: None };
-    match ask(server, zone, RecordType::SOA, Wanted::Signed).await {
-        Ok(answer) => match refusal(&answer) {
+    match lookup(server, zone, RecordType::SOA, QueryMode::Signed).await {
+        Ok(answer) => match error_rcode(&answer) {
             Some(refusal) => {
                 let message = format!("answers {refusal}");
                 view.error = Some(QueryError { kind: QueryErrorKind::Rcode, message });
@@ -194,19 +200,19 @@ async fn child(server: SocketAddr, zone: &Name) -> ChildView {
         Err(error) => view.error = Some(error),
     }
     if view.serial.is_some()
-        && let Ok(answer) = ask(server, zone, RecordType::NS, Wanted::Own).await
+        && let Ok(answer) = lookup(server, zone, RecordType::NS, QueryMode::Authoritative).await
     {
         view.ns = answer.answers.iter().filter_map(ns_host).collect();
     }
     view
 }
 
-fn tell(report: &Report, output: Output) {
+fn print_report(report: &Report, output: Output) {
     output.table(&table(&report.findings));
     let (tone, verdict) = match report.verdict {
         Level::Ok => (Tone::Good, "the delegation is correct"),
         Level::Warn | Level::Unknown => (Tone::Warn, "the delegation works; see the warnings"),
         Level::Fault => (Tone::Bad, "the delegation is broken; see the faults"),
     };
-    output.line_in(tone, &format!("{}: {verdict}", report.zone));
+    output.styled_line(tone, &format!("{}: {verdict}", report.zone));
 }

@@ -27,7 +27,7 @@ pub(super) struct Evidence {
     /// The apex name servers in the committed configuration, with their in-zone addresses.
     pub(super) declared: BTreeMap<Name, BTreeSet<IpAddr>>,
     /// The name servers that were not queried because their addresses are unknown.
-    pub(super) unasked: BTreeSet<Name>,
+    pub(super) unqueried: BTreeSet<Name>,
     /// The answers from each address that a resolver would query.
     pub(super) servers: BTreeMap<SocketAddr, ChildView>,
     pub(super) key: Option<ZoneKeyLine>,

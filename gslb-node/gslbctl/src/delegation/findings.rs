@@ -42,13 +42,13 @@ pub(crate) struct Findings(pub(crate) Vec<Finding>);
 
 impl Findings {
     /// Returns a handle for adding findings to the check called `name`.
-    pub(crate) fn of(&mut self, what: &'static str) -> Check<'_> {
-        Check { what, findings: &mut self.0 }
+    pub(crate) fn check(&mut self, name: &'static str) -> Check<'_> {
+        Check { name, findings: &mut self.0 }
     }
 }
 
 pub(crate) struct Check<'f> {
-    what: &'static str,
+    name: &'static str,
     findings: &'f mut Vec<Finding>,
 }
 
@@ -76,7 +76,7 @@ impl Check<'_> {
         advice: impl Into<String>,
     ) {
         let (found, advice) = (found.into(), advice.into());
-        self.findings.push(Finding { level, what: self.what, found, advice, obstacle: None });
+        self.findings.push(Finding { level, what: self.name, found, advice, obstacle: None });
     }
 
     /// Adds a finding about a query that failed.
@@ -87,8 +87,8 @@ impl Check<'_> {
         advice: &str,
         obstacle: Option<Obstacle>,
     ) {
-        let (what, advice) = (self.what, advice.to_owned());
-        self.findings.push(Finding { level, what, found, advice, obstacle });
+        let (name, advice) = (self.name, advice.to_owned());
+        self.findings.push(Finding { level, what: name, found, advice, obstacle });
     }
 }
 

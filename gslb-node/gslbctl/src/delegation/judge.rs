@@ -12,21 +12,21 @@ use std::collections::{BTreeMap, BTreeSet};
 const NO_PARENT: &str = "no server of the parent answered";
 
 /// Returns the findings about a delegation, in the order in which a resolver follows it.
-pub(super) fn judge(zone: &Name, evidence: &Evidence) -> Vec<Finding> {
+pub(super) fn evaluate(zone: &Name, evidence: &Evidence) -> Vec<Finding> {
     let mut findings = Findings::default();
-    let views = parents(zone, evidence, &mut findings);
+    let views = check_parents(zone, evidence, &mut findings);
     if let Some(view) = views.first() {
-        name_servers(evidence, view, findings.of("ns"));
-        glue(zone, evidence, view, findings.of("glue"));
-        signed(evidence, view, findings.of("ds"));
+        check_name_servers(evidence, view, findings.check("ns"));
+        check_glue(zone, evidence, view, findings.check("glue"));
+        check_ds(evidence, view, findings.check("ds"));
     }
-    servers(evidence, &mut findings);
-    serials(evidence, findings.of("serial"));
-    signatures::judge(evidence, findings.of("signature"));
+    check_servers(evidence, &mut findings);
+    check_serials(evidence, findings.check("serial"));
+    signatures::check_signatures(evidence, findings.check("signature"));
     findings.0
 }
 
-fn parents<'e>(
+fn check_parents<'e>(
     zone: &Name,
     evidence: &'e Evidence,
     findings: &mut Findings,
@@ -37,10 +37,12 @@ fn parents<'e>(
             Ok(view) if view.ns.is_empty() => {
                 let hosts = list(evidence.declared.keys());
                 let advice = format!("delegate {zone} in the parent zone: NS {hosts}");
-                findings.of("parent").fault(format!("{server} does not delegate the zone"), advice);
+                findings
+                    .check("parent")
+                    .fault(format!("{server} does not delegate the zone"), advice);
             }
             Ok(view) => views.push(view),
-            Err(error) => findings.of("parent").failed_query(
+            Err(error) => findings.check("parent").failed_query(
                 Level::Warn,
                 format!("{server} cannot be used: {error}"),
                 "try again; if it persists, contact the operator of the parent zone",
@@ -48,10 +50,10 @@ fn parents<'e>(
             ),
         }
     }
-    let has_fault = findings.0.iter().any(|finding| finding.level == Level::Fault);
-    let mut check = findings.of("parent");
+    let has_error = findings.0.iter().any(|finding| finding.level == Level::Fault);
+    let mut check = findings.check("parent");
     match views.first() {
-        None if has_fault => {}
+        None if has_error => {}
         None => {
             check.failed_query(Level::Fault, NO_PARENT.to_owned(), "", Some(Obstacle::OutOfReach))
         }
@@ -67,7 +69,7 @@ fn parents<'e>(
     views
 }
 
-fn name_servers(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
+fn check_name_servers(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
     let declared: BTreeSet<&Name> = evidence.declared.keys().collect();
     let delegated: BTreeSet<&Name> = view.ns.iter().collect();
     let missing = list(declared.difference(&delegated).copied());
@@ -90,14 +92,14 @@ fn name_servers(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
     }
 }
 
-fn glue(zone: &Name, evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
+fn check_glue(zone: &Name, evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
     if view.has_child {
         return check.warn(
             "the server also has the zone itself and answers from it, so its glue is not visible",
             "make sure that the parent zone has the same NS records and addresses",
         );
     }
-    let mut right = true;
+    let mut is_correct = true;
     for host in view.ns.iter().filter(|host| zone.zone_of(host)) {
         let declared = evidence.declared.get(host).filter(|declared| !declared.is_empty());
         let (found, advice) = match (view.glue.get(host), declared) {
@@ -113,16 +115,16 @@ fn glue(zone: &Name, evidence: &Evidence, view: &ParentView, mut check: Check<'_
             ),
             _ => continue,
         };
-        right = false;
+        is_correct = false;
         check.fault(found, advice);
     }
-    if right {
+    if is_correct {
         check.ok("all glue matches the zone");
     }
 }
 
 /// Checks the parent's DS records against the zone's keys.
-fn signed(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
+fn check_ds(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
     let has_ds = !view.ds.is_empty();
     let Some(key) = &evidence.key else {
         if !has_ds {
@@ -141,10 +143,12 @@ fn signed(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
                 .warn("the parent has a DS record, and the zone is being disabled", "remove it"),
         };
     }
-    let is_old =
-        |of: &&RolloverLine| matches!(of.stage, RolloverStage::Previous | RolloverStage::Retired);
-    let old = key.rollover.as_ref().filter(is_old).filter(|of| view.ds.contains(&of.tag));
-    if let Some(old) = old.map(|of| of.tag) {
+    let is_old = |rollover: &&RolloverLine| {
+        matches!(rollover.stage, RolloverStage::Previous | RolloverStage::Retired)
+    };
+    let old =
+        key.rollover.as_ref().filter(is_old).filter(|rollover| view.ds.contains(&rollover.tag));
+    if let Some(old) = old.map(|rollover| rollover.tag) {
         let found = format!("the parent has the DS record of key {old}, which {tag} replaces");
         check.warn(found, format!("replace it by {}, then run gslbctl dnssec roll again", key.ds));
     } else if view.ds.contains(&tag) {
@@ -164,15 +168,15 @@ fn signed(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
     }
 }
 
-fn servers(evidence: &Evidence, findings: &mut Findings) {
-    for host in &evidence.unasked {
+fn check_servers(evidence: &Evidence, findings: &mut Findings) {
+    for host in &evidence.unqueried {
         let advice = format!("query it yourself: dig @{host} SOA +norecurse");
         let found = format!("{host} was not queried: its address is unknown");
-        findings.of("answer").warn(found, advice);
+        findings.check("answer").warn(found, advice);
     }
     let declared: BTreeSet<Name> = evidence.declared.keys().cloned().collect();
     for (server, view) in &evidence.servers {
-        let mut check = findings.of("answer");
+        let mut check = findings.check("answer");
         match (&view.error, view.serial) {
             (Some(error), _) => check.failed_query(
                 Level::Fault,
@@ -188,7 +192,7 @@ fn servers(evidence: &Evidence, findings: &mut Findings) {
                 check.ok(format!("{server} answers, serial {serial}"));
                 if view.ns != declared {
                     let (has, wanted) = (list(&view.ns), list(&declared));
-                    findings.of("ns").warn(
+                    findings.check("ns").warn(
                         format!("{server} has NS {has}, the configuration has {wanted}"),
                         "the server is behind, or is not a node of this cluster",
                     );
@@ -198,10 +202,12 @@ fn servers(evidence: &Evidence, findings: &mut Findings) {
     }
 }
 
-fn serials(evidence: &Evidence, mut check: Check<'_>) {
+fn check_serials(evidence: &Evidence, mut check: Check<'_>) {
     let mut serials: BTreeMap<u32, Vec<&str>> = BTreeMap::new();
-    let views =
-        evidence.nodes.iter().flat_map(|(node, views)| views.iter().map(move |of| (node, of)));
+    let views = evidence
+        .nodes
+        .iter()
+        .flat_map(|(node, views)| views.iter().map(move |entry| (node, entry)));
     for (node, (address, view)) in views {
         match (&view.error, view.serial) {
             (Some(error), _) => check.failed_query(
@@ -271,7 +277,7 @@ mod tests {
     }
 
     fn levels(evidence: &Evidence) -> Vec<(Level, &'static str)> {
-        judge(&name("g.example."), evidence)
+        evaluate(&name("g.example."), evidence)
             .iter()
             .filter(|f| f.level != Level::Ok)
             .map(|f| (f.level, f.what))
@@ -285,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_right_delegation_has_no_fault_and_one_server_is_worth_a_warning() {
+    fn correct_delegation_warns_only_about_single_server() {
         assert_eq!(levels(&evidence()), [(Level::Warn, "ns")]);
     }
 
@@ -309,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn each_thing_that_can_be_wrong_is_named() {
+    fn each_delegation_error_is_reported() {
         let one = (Level::Warn, "ns");
         let no_glue = with_view(|view| view.glue.clear());
         assert_eq!(levels(&no_glue), [one, (Level::Fault, "glue")]);
@@ -318,7 +324,7 @@ mod tests {
         let mut signed = Evidence { key: Some(key()), ..ds };
         let without = (Level::Fault, "signature");
         assert_eq!(levels(&signed), [one, without]);
-        for (key, ends_s, wanted) in [
+        for (key, ends_s, expected) in [
             (4_712, 3_000_000, Some(without)),
             (4_711, 1_000_000, Some(without)),
             (4_711, 1_000_001, Some((Level::Warn, "signature"))),
@@ -328,8 +334,8 @@ mod tests {
             views.chain(signed.servers.values_mut()).for_each(|view| {
                 view.signature = Some(Signature { key, ends_s });
             });
-            let wanted: Vec<_> = [one].into_iter().chain(wanted).collect();
-            assert_eq!(levels(&signed), wanted, "{key} {ends_s}");
+            let expected: Vec<_> = [one].into_iter().chain(expected).collect();
+            assert_eq!(levels(&signed), expected, "{key} {ends_s}");
         }
         let no_ds = Evidence { parents: evidence().parents, ..signed.clone() };
         assert_eq!(levels(&no_ds), [one, (Level::Warn, "ds")]);
@@ -361,7 +367,7 @@ mod tests {
         lame.servers.values_mut().for_each(|view| *view = child(None));
         assert_eq!(levels(&lame), [one, (Level::Fault, "answer")]);
         let mut outside = evidence();
-        outside.unasked.insert(name("ns.else.example."));
+        outside.unqueried.insert(name("ns.else.example."));
         assert_eq!(levels(&outside), [one, (Level::Warn, "answer")]);
         let mut behind = evidence();
         let second = [("192.0.2.2:53".parse().unwrap(), child(Some(6)))].into();
@@ -377,7 +383,7 @@ mod tests {
             let servers = BTreeMap::from([(SocketAddr::from(([192, 0, 2, 1], 53)), view)]);
             let nodes = BTreeMap::from([("n1".to_owned(), servers.clone())]);
             let evidence = Evidence { servers, nodes, ..Evidence::default() };
-            let findings = judge(&name("g.example."), &evidence);
+            let findings = evaluate(&name("g.example."), &evidence);
             ["answer", "serial"].map(|check| {
                 findings.iter().find(|finding| finding.what == check).unwrap().obstacle
             })

@@ -21,8 +21,9 @@ impl Served {
         let local = ReadParams::default();
         let text = client.get_text("/v1/config", &local).await?;
         let config = document::read(&text, None, &|_| Err("no files".to_owned()));
-        let config = config
-            .map_err(|why| CtlError::Answer(format!("cannot read the configuration: {why}")))?;
+        let config = config.map_err(|reason| {
+            CtlError::Response(format!("cannot read the configuration: {reason}"))
+        })?;
         // Older nodes have neither secondary zones nor the `/v1/zones` route.
         let listed = match config.zones.values().any(|zone| zone.is_secondary()) {
             true => Some(client.get::<ZonesReply>("/v1/zones", &local).await?.zones),
@@ -35,12 +36,14 @@ impl Served {
     /// Returns the zones that should be delegated, which excludes catalog zones.
     pub(crate) fn zones(&self) -> Vec<DnsName> {
         let Some(listed) = &self.listed else { return self.config.zones.keys().cloned().collect() };
-        let zones = listed.iter().filter(|of| !of.primary.as_ref().is_some_and(|of| of.is_catalog));
-        zones.filter_map(|of| of.zone.parse().ok()).collect()
+        let zones = listed
+            .iter()
+            .filter(|line| !line.primary.as_ref().is_some_and(|primary| primary.is_catalog));
+        zones.filter_map(|line| line.zone.parse().ok()).collect()
     }
 
     pub(super) fn key(&self, apex: &DnsName) -> Option<ZoneKeyLine> {
-        self.signed.zones.iter().find(|of| of.zone == apex.to_string())?.key.clone()
+        self.signed.zones.iter().find(|line| line.zone == apex.to_string())?.key.clone()
     }
 
     /// Returns the targets of the apex NS records, with their in-zone addresses.
@@ -48,19 +51,23 @@ impl Served {
         let servers = match &self.listed {
             Some(listed) => listed
                 .iter()
-                .find(|of| of.zone == apex.to_string())
-                .map(|of| of.name_servers.clone()),
+                .find(|line| line.zone == apex.to_string())
+                .map(|line| line.name_servers.clone()),
             None => self.config.zones.get(apex).map(|zone| {
-                zone.name_servers().into_iter().map(|(host, at)| (host.to_string(), at)).collect()
+                zone.name_servers()
+                    .into_iter()
+                    .map(|(host, addresses)| (host.to_string(), addresses))
+                    .collect()
             }),
         };
         let Some(servers) = servers else {
             let zones: Vec<String> = self.config.zones.keys().map(ToString::to_string).collect();
-            let what = format!("the cluster has no zone {apex}; its zones: {}", zones.join(", "));
-            return Err(CtlError::Usage(what));
+            let message =
+                format!("the cluster has no zone {apex}; its zones: {}", zones.join(", "));
+            return Err(CtlError::Usage(message));
         };
-        let server = |(host, at): (String, Vec<IpAddr>)| {
-            Some((Name::from_ascii(host).ok()?, at.into_iter().collect()))
+        let server = |(host, addresses): (String, Vec<IpAddr>)| {
+            Some((Name::from_ascii(host).ok()?, addresses.into_iter().collect()))
         };
         Ok(servers.into_iter().filter_map(server).collect())
     }

@@ -32,41 +32,46 @@ impl Signature {
 
 /// Returns the tags of all keys that may sign the zone.
 fn keys(key: &ZoneKeyLine) -> BTreeSet<u16> {
-    let others = key.rollover.iter().map(|of| of.tag);
-    let for_records = key.zone_key.iter().flat_map(|of| [of.tag, of.next, of.previous]);
-    others.chain(for_records.flatten()).chain([key.tag]).collect()
+    let others = key.rollover.iter().map(|rollover| rollover.tag);
+    let zsk_tags = key.zone_key.iter().flat_map(|zsk| [zsk.tag, zsk.next, zsk.previous]);
+    others.chain(zsk_tags.flatten()).chain([key.tag]).collect()
 }
 
 /// Checks the signature that each server returned with the SOA record.
-pub(super) fn judge(evidence: &Evidence, mut check: Check<'_>) {
+pub(super) fn check_signatures(evidence: &Evidence, mut check: Check<'_>) {
     let Some(key) = &evidence.key else { return };
     let keys = keys(key);
     let nodes = evidence.nodes.values().flatten();
-    let asked: BTreeSet<(&SocketAddr, &ChildView)> = evidence.servers.iter().chain(nodes).collect();
-    let mut first_end = u32::MAX;
+    let queried: BTreeSet<(&SocketAddr, &ChildView)> =
+        evidence.servers.iter().chain(nodes).collect();
+    let mut earliest_expiry = u32::MAX;
     let mut is_right = true;
-    for (server, view) in asked.into_iter().filter(|(_, view)| view.serial.is_some()) {
-        let fault = match view.signature {
+    for (server, view) in queried.into_iter().filter(|(_, view)| view.serial.is_some()) {
+        let problem = match view.signature {
             None => format!("{server} answers without signatures"),
-            Some(of) if !keys.contains(&of.key) => {
-                format!("{server} signs with key {}, which the zone does not have", of.key)
+            Some(signature) if !keys.contains(&signature.key) => {
+                format!("{server} signs with key {}, which the zone does not have", signature.key)
             }
-            Some(of) if u64::from(of.ends_s) <= evidence.now_s => {
-                format!("the signatures of {server} expired {}", utc(u64::from(of.ends_s) * 1_000))
+            Some(signature) if u64::from(signature.ends_s) <= evidence.now_s => {
+                format!(
+                    "the signatures of {server} expired {}",
+                    utc(u64::from(signature.ends_s) * 1_000)
+                )
             }
-            Some(of) => {
-                first_end = first_end.min(of.ends_s);
+            Some(signature) => {
+                earliest_expiry = earliest_expiry.min(signature.ends_s);
                 continue;
             }
         };
         is_right = false;
-        check.fault(fault, "validating resolvers reject its answers: see gslbctl status");
+        check.fault(problem, "validating resolvers reject its answers: see gslbctl status");
     }
-    let until = utc(u64::from(first_end) * 1_000);
-    if first_end != u32::MAX && u64::from(first_end) < evidence.now_s + SIGNATURES_LOW_S {
+    let until = utc(u64::from(earliest_expiry) * 1_000);
+    if earliest_expiry != u32::MAX && u64::from(earliest_expiry) < evidence.now_s + SIGNATURES_LOW_S
+    {
         let advice = "they were not renewed: see gslbctl status";
         check.warn(format!("signatures expire {until}"), advice);
-    } else if first_end != u32::MAX && is_right {
+    } else if earliest_expiry != u32::MAX && is_right {
         check.ok(format!("every server answers with signatures, which are valid until {until}"));
     }
 }

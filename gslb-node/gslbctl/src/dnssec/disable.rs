@@ -1,6 +1,6 @@
 //! The `gslbctl dnssec disable` command.
 
-use super::signed_zone::key_of;
+use super::signed_zone::fetch_key;
 use crate::change::Wait;
 use crate::confirm;
 use crate::delegation::server_address;
@@ -46,11 +46,11 @@ pub struct Disable {
 impl Disable {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { zone, parent, force, reason, wait } = self;
-        let (key, _) = key_of(session, &zone).await?;
+        let (key, _) = fetch_key(session, &zone).await?;
         // For an unsigned zone, send the normal request: the node replies that there is nothing to do.
         let force = force && key.is_some();
         if force {
-            if confirm::somebody_is_there() {
+            if confirm::is_interactive() {
                 confirm::confirm(&format!(
                     "This removes the signatures and the key of {zone} immediately. If its parent has or recently \
                      had a DS record, validating resolvers reject every answer until that record and the keys \
@@ -58,7 +58,7 @@ impl Disable {
                 ))?;
             }
             let change = ChangeRequest::UnsignZone(UnsignZoneRequest { zone, reason });
-            return session.make(&change, &wait).await;
+            return session.apply_change(&change, &wait).await;
         }
         let is_first_step = key.as_ref().is_some_and(|key| key.disabling.is_none());
         let ds_removed = match key.and_then(|key| key.disabling) {
@@ -71,8 +71,8 @@ impl Disable {
                 )));
             }
             Some(_) => {
-                let (tags, _) = ds_at_parent(&zone, &parent).await.map_err(|why| {
-                    CtlError::Usage(format!("cannot query the DS records at the parent: {why}"))
+                let (tags, _) = ds_at_parent(&zone, &parent).await.map_err(|reason| {
+                    CtlError::Usage(format!("cannot query the DS records at the parent: {reason}"))
                 })?;
                 if let Some(tag) = tags.first() {
                     return Err(CtlError::Usage(format!(
@@ -83,7 +83,7 @@ impl Disable {
             }
         };
         let disable = DisableZoneRequest { zone, force, ds_removed, reason };
-        session.make(&ChangeRequest::DisableZone(disable.clone()), &wait).await?;
+        session.apply_change(&ChangeRequest::DisableZone(disable.clone()), &wait).await?;
         if is_first_step {
             report_missing_ds(session, disable, &parent).await;
         }

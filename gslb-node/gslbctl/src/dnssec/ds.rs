@@ -1,6 +1,6 @@
 //! The `gslbctl dnssec ds` command.
 
-use super::signed_zone::{is_coming, signed_zone};
+use super::signed_zone::{is_incoming, signed_zone};
 use crate::print::utc;
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -42,7 +42,7 @@ impl Ds {
                  {zone} first"
             )));
         }
-        let next = key.rollover.as_ref().filter(|of| is_coming(of));
+        let next = key.rollover.as_ref().filter(|rollover| is_incoming(rollover));
         if let Some(next) = next.filter(|_| !self.dnskey && !self.early) {
             return Err(CtlError::Usage(format!(
                 "key {} is about to replace key {}: leave the DS record as it is until gslbctl dnssec status says to replace \

@@ -43,8 +43,8 @@ impl Enable {
         let Self { zone, algorithm, import, reason, override_safety, how } = self;
         let imported = import.map(|path| key_files::read(&path, &zone)).transpose()?;
         let (algorithm, key) =
-            imported.map_or((algorithm, None), |(of, key)| (Some(of), Some(key)));
-        let sign = SignZoneRequest { zone, algorithm, key, reason, override_safety };
-        session.change(&ChangeRequest::SignZone(sign), &how).await
+            imported.map_or((algorithm, None), |(algorithm, key)| (Some(algorithm), Some(key)));
+        let request = SignZoneRequest { zone, algorithm, key, reason, override_safety };
+        session.change(&ChangeRequest::SignZone(request), &how).await
     }
 }

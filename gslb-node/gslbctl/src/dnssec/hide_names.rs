@@ -34,7 +34,7 @@ pub struct HideNames {
 impl HideNames {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { zone, off, reason, override_safety, how } = self;
-        let set = HideNamesRequest { zone, hide: !off, reason, override_safety };
-        session.change(&ChangeRequest::HideNames(set), &how).await
+        let request = HideNamesRequest { zone, hide: !off, reason, override_safety };
+        session.change(&ChangeRequest::HideNames(request), &how).await
     }
 }

@@ -6,7 +6,7 @@ use data_encoding::BASE64;
 use gslb_api::ImportedKey;
 use gslb_identity::ZoneKey;
 use gslb_model::digest::hex;
-use gslb_model::document::input::text_of;
+use gslb_model::document::input::decode_text;
 use gslb_model::{DnsName, SigningAlgorithm};
 use rustls_pki_types::PrivateKeyDer;
 use rustls_pki_types::pem::PemObject as _;
@@ -16,20 +16,20 @@ use std::path::Path;
 /// Reads a zone's key and returns its algorithm and key material. `path` is a PEM file, a `.key` or `.private` file, or
 /// their common name without the extension.
 pub(super) fn read(path: &Path, zone: &str) -> Result<(String, ImportedKey)> {
-    let in_file = |why| CtlError::File(format!("{}: {why}", path.display()));
-    match fs::read(path).map(text_of) {
+    let in_file = |reason| CtlError::File(format!("{}: {reason}", path.display()));
+    match fs::read(path).map(decode_text) {
         Ok(text) if text.contains("-----BEGIN ") => return parse_pem(&text).map_err(in_file),
         Ok(_) if is_pem(path) => return Err(in_file(NO_PEM.to_owned())),
         Err(error) if is_pem(path) => return Err(in_file(format!("cannot be read: {error}"))),
         _ => {}
     }
-    let text = |ending: &str| {
+    let text = |extension: &str| {
         let mut name = path.as_os_str().to_string_lossy().into_owned();
         for known in [".key", ".private"] {
             name.truncate(name.strip_suffix(known).map_or(name.len(), str::len));
         }
-        let file = format!("{name}{ending}");
-        let read = fs::read(&file).map(text_of);
+        let file = format!("{name}{extension}");
+        let read = fs::read(&file).map(decode_text);
         read.map_err(|error| CtlError::File(format!("cannot read {file}: {error}")))
     };
     let (record, private) = (text(".key")?, text(".private")?);
@@ -40,7 +40,7 @@ const NO_PEM: &str =
     "expected a private key without a password, from -----BEGIN PRIVATE KEY----- to its end";
 
 fn is_pem(path: &Path) -> bool {
-    path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("pem"))
+    path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("pem"))
 }
 
 fn parse_pem(text: &str) -> Result<(String, ImportedKey), String> {
@@ -80,8 +80,9 @@ fn parse(record: &str, private: &str, zone: &str) -> Result<(String, ImportedKey
         field.trim().eq_ignore_ascii_case("PrivateKey").then(|| value.split_whitespace().collect())
     });
     let secret: String = secret.ok_or("the .private file has no line PrivateKey")?;
-    let bytes =
-        |text: &str| BASE64.decode(text.as_bytes()).map_err(|why| format!("its base 64: {why}"));
+    let bytes = |text: &str| {
+        BASE64.decode(text.as_bytes()).map_err(|reason| format!("its base 64: {reason}"))
+    };
     let key =
         ImportedKey { private: hex(&bytes(&secret)?), public: hex(&bytes(&public.concat())?) };
     Ok((algorithm.to_string(), key))
@@ -100,14 +101,14 @@ mod tests {
         PrivateKey: ODIyNjAzODQ2MjgwODAxMjI2NDUxOTAyMDQxNDIyNjI=\r\n";
 
     #[test]
-    fn keys_are_read_as_signers_and_editors_write_them() {
+    fn key_files_tolerate_formatting_variants() {
         // The test key is from RFC 8080 6.1.
         let (algorithm, key) = parse(RECORD, PRIVATE, "example.com").unwrap();
         assert_eq!((algorithm.as_str(), &key.public[..8]), ("ed25519", "974d96a2"));
         assert_eq!(key.private.len(), 64);
         let changed =
             |from: &str, to: &str| parse(&RECORD.replace(from, to), PRIVATE, "example.com");
-        for (from, to, why) in [
+        for (from, to, reason) in [
             ("257", "256", "import the key-signing key"),
             (" 15 ", " 8 ", "its algorithm is 8"),
             ("Example.COM.", "example.net.", "a key of example.net., not of example.com"),
@@ -115,7 +116,7 @@ mod tests {
             ("oRQw", "o", "base 64"),
         ] {
             let error = changed(from, to).unwrap_err();
-            assert!(error.contains(why), "{why}: {error}");
+            assert!(error.contains(reason), "{reason}: {error}");
         }
         let error = parse(RECORD, "", "example.com.").unwrap_err();
         assert!(error.contains("no line PrivateKey"), "{error}");
@@ -133,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pem_file_gives_the_same_key_as_the_files_of_bind() {
+    fn pem_and_bind_files_give_same_key() {
         assert_eq!(parse_pem(&ed25519()), parse(RECORD, PRIVATE, "example.com"));
         let encrypted = ed25519().replace("PRIVATE", "ENCRYPTED PRIVATE");
         assert_eq!(parse_pem(&encrypted).unwrap_err(), NO_PEM);
@@ -141,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scalar_that_is_written_with_a_sign_has_32_octets() {
+    fn leading_zero_is_stripped_from_scalar() {
         // GnuTLS, which Knot uses, prepends a zero byte if the scalar's top bit is set.
         let head = b"\x30\x42\x02\x01\0\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\
                      \x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07\x04\x28\x30\x26\x02\x01\x01\x04\x21\0";
@@ -154,7 +155,7 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
         #[test]
-        fn a_damaged_file_gives_a_key_or_a_reason(at: Index, length in 0_usize..4, other in "[ -~\n]{0,3}") {
+        fn damaged_file_gives_key_or_error(at: Index, length in 0_usize..4, other in "[ -~\n]{0,3}") {
             let damaged = |text: &str| {
                 let at = at.index(text.len());
                 [&text[..at], &other, text.get(at + length..).unwrap_or_default()].concat()
@@ -166,7 +167,7 @@ mod tests {
             ] {
                 match read {
                     Ok((algorithm, _)) => prop_assert!(algorithm.parse::<SigningAlgorithm>().is_ok()),
-                    Err(why) => prop_assert!(!why.contains("ODIyNjAz"), "the error must not contain the secret: {why}"),
+                    Err(reason) => prop_assert!(!reason.contains("ODIyNjAz"), "the error must not contain the secret: {reason}"),
                 }
             }
         }

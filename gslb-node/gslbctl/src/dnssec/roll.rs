@@ -1,6 +1,6 @@
 //! The `gslbctl dnssec roll` command.
 
-use super::signed_zone::{is_coming, signed_zone};
+use super::signed_zone::{is_incoming, signed_zone};
 use crate::change::Wait;
 use crate::delegation::server_address;
 use crate::print::utc;
@@ -74,7 +74,7 @@ impl Roll {
             )));
         }
         if other.stage == RolloverStage::Previous {
-            return self.ask_parent(session, &key, other.tag).await;
+            return self.check_parent(session, &key, other.tag).await;
         }
         if self.abandon {
             return self.send(session, self.request(RolloverStep::Abandon)).await;
@@ -83,25 +83,25 @@ impl Roll {
         Err(CtlError::Usage(format!(
             "wait: caches may need key {} until {until}, or longer if a node is down. The cluster continues \
              automatically",
-            if is_coming(other) { key.tag } else { other.tag }
+            if is_incoming(other) { key.tag } else { other.tag }
         )))
     }
 
     /// Continues or abandons the rollover, if the DS records at the parent allow it.
-    async fn ask_parent(&self, session: &Session, key: &ZoneKeyLine, old: u16) -> Result<()> {
-        let (tags, ttl) = ds_at_parent(&self.zone, &self.parent).await.map_err(|why| {
-            CtlError::Usage(format!("cannot query the DS records at the parent: {why}"))
+    async fn check_parent(&self, session: &Session, key: &ZoneKeyLine, old: u16) -> Result<()> {
+        let (tags, ttl) = ds_at_parent(&self.zone, &self.parent).await.map_err(|reason| {
+            CtlError::Usage(format!("cannot query the DS records at the parent: {reason}"))
         })?;
         let (has_new, has_old) = (tags.contains(&key.tag), tags.contains(&old));
         // The maximum time for which caches may keep the DS record of the old key.
         let ds_ttl_s = Some(if tags.is_empty() { DS_TTL_S } else { ttl });
-        let go_on = RolloverRequest { ds_ttl_s, ..self.request(RolloverStep::ParentHasDs) };
+        let proceed = RolloverRequest { ds_ttl_s, ..self.request(RolloverStep::ParentHasDs) };
         match (self.abandon, has_new, has_old) {
             (true, false, _) => {
                 self.send(session, self.request(RolloverStep::Abandon)).await?;
                 // Ignore errors: older nodes do not wait for the parent after an abandoned rollover, and refuse this
                 // step.
-                let change = ChangeRequest::Rollover(go_on);
+                let change = ChangeRequest::Rollover(proceed);
                 let _ = session.client()?.change::<Applied>(&change).await;
                 Ok(())
             }
@@ -109,7 +109,7 @@ impl Roll {
                 "the parent has the DS record of the new key {}: first put back that of key {old} alone",
                 key.tag
             ))),
-            (false, _, false) if has_new || tags.is_empty() => self.send(session, go_on).await,
+            (false, _, false) if has_new || tags.is_empty() => self.send(session, proceed).await,
             (false, ..) => Err(CtlError::Usage(format!(
                 "the parent has DS records for {}: leave only this one there, and run this again\n{}",
                 tags.iter().map(u16::to_string).collect::<Vec<_>>().join(" and "),
@@ -133,6 +133,6 @@ impl Roll {
 
     async fn send(&self, session: &Session, roll: RolloverRequest) -> Result<()> {
         let change = ChangeRequest::Rollover(roll);
-        session.make(&change, &self.wait).await
+        session.apply_change(&change, &self.wait).await
     }
 }

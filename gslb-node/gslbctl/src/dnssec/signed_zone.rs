@@ -5,7 +5,7 @@ use gslb_api::{DnssecReply, ReadParams, RolloverLine, RolloverStage, SignedZoneL
 
 /// Returns the key of a signed zone and the cluster time in ms. Fails if the zone is not signed.
 pub(super) async fn signed_zone(session: &Session, zone: &str) -> Result<(ZoneKeyLine, u64)> {
-    let (key, now_ms) = key_of(session, zone).await?;
+    let (key, now_ms) = fetch_key(session, zone).await?;
     let key = key.ok_or_else(|| {
         let zone = zone.trim().trim_end_matches('.');
         let enable = format!("gslbctl dnssec enable {zone} --reason \"...\"");
@@ -15,20 +15,20 @@ pub(super) async fn signed_zone(session: &Session, zone: &str) -> Result<(ZoneKe
 }
 
 /// Returns the key of a zone, or `None` if the zone is unsigned, and the cluster time in ms.
-pub(super) async fn key_of(session: &Session, zone: &str) -> Result<(Option<ZoneKeyLine>, u64)> {
+pub(super) async fn fetch_key(session: &Session, zone: &str) -> Result<(Option<ZoneKeyLine>, u64)> {
     let reply: DnssecReply = session.client()?.get("/v1/dnssec", &ReadParams::default()).await?;
-    let wanted = zone.trim().trim_end_matches('.');
-    let is_it =
-        |line: &&SignedZoneLine| line.zone.trim_end_matches('.').eq_ignore_ascii_case(wanted);
+    let name = zone.trim().trim_end_matches('.');
+    let is_match =
+        |line: &&SignedZoneLine| line.zone.trim_end_matches('.').eq_ignore_ascii_case(name);
     let names: Vec<&str> = reply.zones.iter().map(|line| line.zone.as_str()).collect();
-    let line = reply.zones.iter().find(is_it).ok_or_else(|| {
-        CtlError::Usage(format!("there is no zone {wanted}, only {}", names.join(", ")))
+    let line = reply.zones.iter().find(is_match).ok_or_else(|| {
+        CtlError::Usage(format!("there is no zone {name}, only {}", names.join(", ")))
     })?;
     Ok((line.key.clone(), reply.now_ms))
 }
 
 /// Returns whether the other key of a rollover is the incoming key, which will replace the key in the parent's DS
 /// record.
-pub(super) fn is_coming(other: &RolloverLine) -> bool {
+pub(super) fn is_incoming(other: &RolloverLine) -> bool {
     matches!(other.stage, RolloverStage::Next | RolloverStage::Signing)
 }

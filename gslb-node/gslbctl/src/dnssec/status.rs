@@ -1,7 +1,7 @@
 //! The `gslbctl dnssec status` command.
 
 use crate::print::{Cell, Table, Tone, ago, utc};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{DnssecReply, RolloverStage, SignedZoneLine, ZoneKeyLine};
@@ -39,59 +39,64 @@ impl Status {
                         key.algorithm.as_str().into(),
                     ],
                 });
-                row.push(at_parent(line));
+                row.push(parent_cell(line));
                 let next = line.key.as_ref().and_then(next_key);
                 row.extend(has_plans.then(|| next.unwrap_or_default().into()));
                 table.cells(row);
             }
             o.table(&table);
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }
 
 /// Lists the tags of all keys of a zone, starting with the KSK that the parent's DS record refers to.
 fn tags(key: &ZoneKeyLine) -> String {
-    let for_records = key.zone_key.iter().flat_map(|of| [of.tag, of.next, of.previous]);
-    let others = key.rollover.iter().map(|of| of.tag).chain(for_records.flatten());
+    let zsk_tags = key.zone_key.iter().flat_map(|zsk| [zsk.tag, zsk.next, zsk.previous]);
+    let others = key.rollover.iter().map(|rollover| rollover.tag).chain(zsk_tags.flatten());
     let others = others.map(|tag| format!(" and {tag}"));
     format!("{}{}", key.tag, others.collect::<String>())
 }
 
 /// Builds the table cell that shows the DS record that the parent has or should have.
-fn at_parent(line: &SignedZoneLine) -> Cell {
-    let seen = line.parent.as_ref().filter(|of| of.seen_ms > 0).map(|of| &of.keys[..]);
+fn parent_cell(line: &SignedZoneLine) -> Cell {
+    let seen =
+        line.parent.as_ref().filter(|parent| parent.seen_ms > 0).map(|parent| &parent.keys[..]);
     let Some(key) = &line.key else {
         return match seen {
             None => "must have none".into(),
             Some([]) => Cell::new(Tone::Good, "none, which is correct"),
             Some(keys) => {
-                Cell::new(Tone::Bad, format!("remove key {}, or enable --import", numbers(keys)))
+                Cell::new(Tone::Bad, format!("remove key {}, or enable --import", join_tags(keys)))
             }
         };
     };
-    if let Some(of) = &key.disabling {
-        let what = match (of.until_ms, seen) {
+    if let Some(disabling) = &key.disabling {
+        let text = match (disabling.until_ms, seen) {
             (Some(until_ms), _) => format!("must have none; signed until {}", utc(until_ms)),
             (None, Some([])) => "none; signed until the DS record expires from caches".to_owned(),
             (None, _) => format!("remove key {}: the zone is being disabled", key.tag),
         };
-        return Cell::new(Tone::Warn, what);
+        return Cell::new(Tone::Warn, text);
     }
-    if let Some(of) = &key.rollover {
-        let until = utc(of.until_ms.unwrap_or(0));
-        let what = match of.stage {
-            RolloverStage::Next => Some(format!("keep it; key {} signs after {until}", of.tag)),
+    if let Some(rollover) = &key.rollover {
+        let until = utc(rollover.until_ms.unwrap_or(0));
+        let text = match rollover.stage {
+            RolloverStage::Next => {
+                Some(format!("keep it; key {} signs after {until}", rollover.tag))
+            }
             RolloverStage::Signing => {
-                Some(format!("keep it; key {} is published after {until}", of.tag))
+                Some(format!("keep it; key {} is published after {until}", rollover.tag))
             }
-            RolloverStage::Previous => {
-                Some(format!("replace key {}: gslbctl dnssec ds {}", of.tag, zone_of(&key.ds)))
-            }
+            RolloverStage::Previous => Some(format!(
+                "replace key {}: gslbctl dnssec ds {}",
+                rollover.tag,
+                owner_name(&key.ds)
+            )),
             _ => None,
         };
-        if let Some(what) = what {
-            return Cell::new(Tone::Warn, what);
+        if let Some(text) = text {
+            return Cell::new(Tone::Warn, text);
         }
     }
     if !line.is_served {
@@ -99,11 +104,11 @@ fn at_parent(line: &SignedZoneLine) -> Cell {
     } else if seen.is_some_and(|keys| keys.contains(&key.tag)) {
         Cell::new(Tone::Good, format!("that of key {}", key.tag))
     } else if key.ds_allowed {
-        let ds = format!("gslbctl dnssec ds {}", zone_of(&key.ds));
+        let ds = format!("gslbctl dnssec ds {}", owner_name(&key.ds));
         match seen {
             None => Cell::new(Tone::Good, ds),
             Some([]) => Cell::new(Tone::Warn, format!("missing: {ds}")),
-            Some(keys) => Cell::new(Tone::Bad, format!("replace key {}: {ds}", numbers(keys))),
+            Some(keys) => Cell::new(Tone::Bad, format!("replace key {}: {ds}", join_tags(keys))),
         }
     } else {
         Cell::new(Tone::Warn, format!("not before {}", utc(key.ds_from_ms)))
@@ -112,10 +117,10 @@ fn at_parent(line: &SignedZoneLine) -> Cell {
 
 /// Returns the dates of the next automatic KSK and ZSK rollovers, or `None` if neither is scheduled.
 fn next_key(key: &ZoneKeyLine) -> Option<String> {
-    let zone_key = key.zone_key.as_ref().and_then(|of| of.next_ms);
-    let own = key.next_rollover_ms.map(day);
+    let zone_key = key.zone_key.as_ref().and_then(|zsk| zsk.next_ms);
+    let ksk = key.next_rollover_ms.map(day);
     let parts: Vec<String> =
-        own.into_iter().chain(zone_key.map(|at| format!("ZSK {}", day(at)))).collect();
+        ksk.into_iter().chain(zone_key.map(|at| format!("ZSK {}", day(at)))).collect();
     (!parts.is_empty()).then(|| parts.join(", "))
 }
 
@@ -123,11 +128,11 @@ fn day(ms: u64) -> String {
     utc(ms).split(' ').next().unwrap_or_default().to_owned()
 }
 
-fn numbers(of: &[u16]) -> String {
-    of.iter().map(u16::to_string).collect::<Vec<_>>().join(" and ")
+fn join_tags(tags: &[u16]) -> String {
+    tags.iter().map(u16::to_string).collect::<Vec<_>>().join(" and ")
 }
 
 /// Returns the owner name of a record in presentation format, without the trailing dot.
-fn zone_of(record: &str) -> &str {
+fn owner_name(record: &str) -> &str {
     record.split(' ').next().unwrap_or_default().trim_end_matches('.')
 }

@@ -37,7 +37,7 @@ pub struct ZoneKey {
 impl ZoneKey {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { zone, every, off, reason, override_safety, how } = self;
-        let set = ZoneSigningRequest { zone, on: !off, every, reason, override_safety };
-        session.change(&ChangeRequest::ZoneSigning(set), &how).await
+        let request = ZoneSigningRequest { zone, on: !off, every, reason, override_safety };
+        session.change(&ChangeRequest::ZoneSigning(request), &how).await
     }
 }

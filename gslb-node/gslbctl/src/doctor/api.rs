@@ -1,6 +1,6 @@
 //! Checks the API of each server in the context file: name lookup, TCP port, TLS, authentication and clock.
 
-use super::ports::{connect, resolve, unreachable};
+use super::ports::{connect, report_unreachable, resolve};
 use crate::client::Client;
 use crate::context::Context;
 use crate::delegation::{Check, Findings};
@@ -11,7 +11,7 @@ use gslb_identity::TlsTrouble;
 use std::io;
 
 /// Maximum tolerated clock offset, in seconds. The nodes use the same limit among themselves.
-const APART_MAX_S: i64 = 2;
+const CLOCK_OFFSET_MAX_S: i64 = 2;
 
 /// A server that accepted the operator's credentials.
 struct Reached<'c> {
@@ -25,8 +25,9 @@ struct Reached<'c> {
 /// Checks all servers, and returns a client for a server that responds, if there is any.
 pub(super) async fn check(context: &Context, findings: &mut Findings) -> Result<Option<Client>> {
     let each = context.servers().iter().map(async |server| {
-        let (client, mut own) = (Client::new(&context.only(server))?, Findings::default());
-        let reached = reach(address_of(server), client, own.of("api")).await;
+        let (client, mut own) =
+            (Client::new(&context.with_only_server(server))?, Findings::default());
+        let reached = check_server(address_of(server), client, own.check("api")).await;
         Ok::<_, CtlError>((reached, own))
     });
     let mut all = Vec::new();
@@ -35,8 +36,8 @@ pub(super) async fn check(context: &Context, findings: &mut Findings) -> Result<
         all.extend(reached);
         findings.0.extend(own.0);
     }
-    let offsets: Vec<_> = all.iter().map(|of| (of.address, of.ahead_s)).collect();
-    clocks(&offsets, findings.of("clock"));
+    let offsets: Vec<_> = all.iter().map(|server| (server.address, server.ahead_s)).collect();
+    check_clocks(&offsets, findings.check("clock"));
     // Prefer a client for all servers, which skips removed nodes: they also respond, but with stale state.
     if all.len() == context.servers().len() {
         return Client::new(context).map(Some);
@@ -49,16 +50,20 @@ pub(super) fn address_of(server: &str) -> &str {
     server.trim_start_matches("https://").trim_end_matches('/')
 }
 
-async fn reach<'c>(address: &'c str, client: Client, mut check: Check<'_>) -> Option<Reached<'c>> {
-    let found = resolve(address).await.inspect_err(|why| {
+async fn check_server<'c>(
+    address: &'c str,
+    client: Client,
+    mut check: Check<'_>,
+) -> Option<Reached<'c>> {
+    let found = resolve(address).await.inspect_err(|reason| {
         let advice = "correct `servers` in the context file, or the resolver of this machine";
-        check.fault(format!("{address}: the name cannot be looked up: {why}"), advice);
+        check.fault(format!("{address}: the name cannot be looked up: {reason}"), advice);
     });
     let found = found.ok()?;
     let tried: Vec<io::Result<()>> = join_all(found.iter().copied().map(connect)).await;
     if tried.iter().all(Result::is_err) {
         for (at, error) in found.iter().zip(tried.into_iter().filter_map(Result::err)) {
-            unreachable(&error, address, &format!("TCP {}", at.port()), &mut check);
+            report_unreachable(&error, address, &format!("TCP {}", at.port()), &mut check);
         }
         return None;
     }
@@ -73,11 +78,11 @@ async fn reach<'c>(address: &'c str, client: Client, mut check: Check<'_>) -> Op
         }
         Err(CtlError::Unreachable(tried)) => {
             let error = tried.first().map(|(_, error)| error);
-            let why = error.map(ToString::to_string).unwrap_or_default();
-            check.fault(format!("{address}: the port is open, but {why}"), tls_advice(error));
+            let reason = error.map(ToString::to_string).unwrap_or_default();
+            check.fault(format!("{address}: the port is open, but {reason}"), tls_advice(error));
         }
         Err(error) => check.fault(
-            format!("{address} refuses the request: {}", error.in_short()),
+            format!("{address} refuses the request: {}", error.summary()),
             "use a context file with a valid certificate or token of a viewer, operator or admin",
         ),
     }
@@ -103,28 +108,33 @@ fn tls_advice(error: Option<&ConnectError>) -> &'static str {
     }
 }
 
-fn clocks(offsets: &[(&str, Option<i64>)], mut check: Check<'_>) {
+fn check_clocks(offsets: &[(&str, Option<i64>)], mut check: Check<'_>) {
     let advice = "turn on time synchronisation there (timedatectl, chronyc tracking): certificates, DNSSEC \
                   signatures and TSIG depend on it";
-    let told = |ahead_s: i64| {
-        let way = if ahead_s > 0 { "ahead of" } else { "behind" };
-        format!("{} {way}", span(ahead_s.unsigned_abs().saturating_mul(1_000)))
+    let describe = |ahead_s: i64| {
+        let direction = if ahead_s > 0 { "ahead of" } else { "behind" };
+        format!("{} {direction}", span(ahead_s.unsigned_abs().saturating_mul(1_000)))
     };
     let known = offsets.iter().filter_map(|(address, ahead_s)| Some((*address, (*ahead_s)?)));
     let known: Vec<(&str, i64)> = known.collect();
     let Some(&(_, first)) = known.first() else {
-        return check.unknown("no node reported its time", "compare `date -u` here and on each node");
+        return check
+            .unknown("no node reported its time", "compare `date -u` here and on each node");
     };
-    let apart: Vec<_> = known.iter().filter(|(_, by)| by.abs() > APART_MAX_S).collect();
-    let agree = known.iter().all(|(_, by)| (by - first).abs() <= APART_MAX_S);
-    if apart.is_empty() {
+    let skewed: Vec<_> =
+        known.iter().filter(|(_, offset)| offset.abs() > CLOCK_OFFSET_MAX_S).collect();
+    let agree = known.iter().all(|(_, offset)| (offset - first).abs() <= CLOCK_OFFSET_MAX_S);
+    if skewed.is_empty() {
         let nodes = known.iter().map(|(address, _)| *address).collect::<Vec<_>>().join(", ");
-        check.ok(format!("within {APART_MAX_S} s of this machine: {nodes}"));
-    } else if agree && known.len() > 1 && apart.len() == known.len() {
-        check.warn(format!("the clock of this machine is {} the nodes", told(-first)), advice);
+        check.ok(format!("within {CLOCK_OFFSET_MAX_S} s of this machine: {nodes}"));
+    } else if agree && known.len() > 1 && skewed.len() == known.len() {
+        check.warn(format!("the clock of this machine is {} the nodes", describe(-first)), advice);
     } else {
-        for (address, by) in apart {
-            check.warn(format!("the clock of {address} is {} this machine", told(*by)), advice);
+        for (address, offset) in skewed {
+            check.warn(
+                format!("the clock of {address} is {} this machine", describe(*offset)),
+                advice,
+            );
         }
     }
 }
@@ -134,10 +144,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_clock_that_differs_from_all_others_is_blamed() {
+    fn outlier_clock_is_reported() {
         let found = |offsets: &[(&str, Option<i64>)]| {
             let mut findings = Findings::default();
-            clocks(offsets, findings.of("clock"));
+            check_clocks(offsets, findings.check("clock"));
             findings.0.into_iter().map(|finding| finding.found).collect::<Vec<_>>()
         };
         assert_eq!(found(&[("a", Some(2)), ("b", None)]), ["within 2 s of this machine: a"]);

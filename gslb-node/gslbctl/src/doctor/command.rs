@@ -2,7 +2,7 @@
 
 use super::{api, dns, reports, zones};
 use crate::delegation::{Finding, Findings, Level, Served, server_address, table};
-use crate::print::{Output, Tone, many};
+use crate::print::{Output, Tone, plural};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_model::DnsName;
@@ -48,15 +48,15 @@ impl Doctor {
         let (context, _) = session.connect()?;
         session.output.progress("checking; servers that do not answer take a few seconds");
         let mut findings = Findings::default();
-        reports::own_certificate(&context.validity()?, findings.of("certificate"));
+        reports::check_own_certificate(&context.validity()?, findings.check("certificate"));
         let served = match api::check(&context, &mut findings).await? {
             Some(client) => Served::read(&client).await,
-            None => Err(CtlError::Answer("no node is reachable".to_owned())),
+            None => Err(CtlError::Response("no node is reachable".to_owned())),
         };
         match &served {
-            Ok(served) => reports::judge(served, &mut findings),
-            Err(error) => findings.of("cluster").unknown(
-                format!("quorum, disks, GeoIP data and certificates: {}", error.in_short()),
+            Ok(served) => reports::check_reports(served, &mut findings),
+            Err(error) => findings.check("cluster").unknown(
+                format!("quorum, disks, GeoIP data and certificates: {}", error.summary()),
                 "on each node: journalctl -u gslb-node, and gslb-node check --config node.toml",
             ),
         }
@@ -71,18 +71,18 @@ impl Doctor {
         findings.sort_by_key(|finding| (finding.level, finding.what));
         let verdict = findings.last().map_or(Level::Ok, |finding| finding.level);
         let report = Report { verdict, findings };
-        session.output.show(&report, |o| tell(&report, o))?;
-        if verdict > Level::Warn { Err(CtlError::Told) } else { Ok(()) }
+        session.output.show(&report, |o| print_report(&report, o))?;
+        if verdict > Level::Warn { Err(CtlError::AlreadyReported) } else { Ok(()) }
     }
 }
 
-fn tell(report: &Report, output: Output) {
+fn print_report(report: &Report, output: Output) {
     output.table(&table(&report.findings));
     let count = |level| report.findings.iter().filter(|finding| finding.level == level).count();
     let counts = format!(
         "{}, {}, {} not checked, {} ok",
-        many(count(Level::Fault), "fault"),
-        many(count(Level::Warn), "warning"),
+        plural(count(Level::Fault), "fault"),
+        plural(count(Level::Warn), "warning"),
         count(Level::Unknown),
         count(Level::Ok)
     );
@@ -91,5 +91,5 @@ fn tell(report: &Report, output: Output) {
         Level::Warn => Tone::Warn,
         Level::Unknown | Level::Fault => Tone::Bad,
     };
-    output.line_in(tone, &counts);
+    output.styled_line(tone, &counts);
 }

@@ -1,11 +1,11 @@
 //! Checks that every node's DNS port works as resolvers need it: over UDP and TCP, with EDNS, and with large answers.
 
 use super::api::address_of;
-use super::ports::{connect, is_private, resolve, unreachable};
+use super::ports::{connect, is_private, report_unreachable, resolve};
 use crate::context::Context;
 use crate::delegation::{Check, Finding, Findings, Served};
 use futures::{StreamExt, stream};
-use gslb_dns_client::ask::{PAYLOAD, Wanted, ask_over_tcp, ask_over_udp, query};
+use gslb_dns_client::ask::{QueryMode, UDP_PAYLOAD_SIZE, exchange_tcp, exchange_udp, query};
 use gslb_model::{DnsName, RecordRef, Zone};
 use hickory_proto::op::Message;
 use hickory_proto::rr::{Name, RecordType};
@@ -14,9 +14,9 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 
 /// Number of nodes that are queried concurrently. A cluster may have a thousand observers.
-const AT_A_TIME: usize = 64;
+const CONCURRENT_NODES: usize = 64;
 /// The classic UDP size limit, in bytes, which old firewalls still enforce (RFC 1035 4.2.1).
-const SMALL: usize = 512;
+const CLASSIC_UDP_SIZE: usize = 512;
 
 struct Queries {
     small: Message,
@@ -30,9 +30,9 @@ struct Queries {
 pub(super) async fn check(context: &Context, served: Option<&Served>, port: u16) -> Vec<Finding> {
     let nodes: Vec<(String, &str, &[SocketAddr])> = match served {
         Some(served) => (served.status.nodes.iter())
-            .map(|of| {
-                let listens = of.report.as_ref().map_or(&[][..], |report| &report.dns);
-                (format!("node {}", of.node.name), of.node.api.as_str(), listens)
+            .map(|node| {
+                let listens = node.report.as_ref().map_or(&[][..], |report| &report.dns);
+                (format!("node {}", node.node.name), node.node.api.as_str(), listens)
             })
             .collect(),
         None => (context.servers().iter())
@@ -45,17 +45,18 @@ pub(super) async fn check(context: &Context, served: Option<&Served>, port: u16)
         let hosts = resolve(api).await.unwrap_or_default();
         let addresses = addresses(listens, &hosts, port);
         if addresses.is_empty() {
-            findings.of("dns").unknown(
+            findings.check("dns").unknown(
                 format!("{node} ({api}): its DNS address is not known here"),
                 "query it yourself: dig @ADDRESS SOA ZONE, also with +tcp",
             );
         }
         for at in addresses {
-            ask(at, &format!("{node} at {}", at.ip()), &queries, findings.of("dns")).await;
+            check_address(at, &format!("{node} at {}", at.ip()), &queries, findings.check("dns"))
+                .await;
         }
         findings.0
     });
-    each.buffered(AT_A_TIME).concat().await
+    each.buffered(CONCURRENT_NODES).concat().await
 }
 
 /// Returns the addresses at which to query a node from this machine. `listens` are the node's DNS listen addresses, and
@@ -72,7 +73,7 @@ fn addresses(listens: &[SocketAddr], hosts: &[SocketAddr], port: u16) -> BTreeSe
             // The node listens on loopback, so assume that a proxy on its machine serves the DNS port.
             at_hosts(port).collect()
         } else if ip.is_unspecified()
-            || is_private(ip) && !hosts.iter().any(|of| is_private(of.ip()))
+            || is_private(ip) && !hosts.iter().any(|host| is_private(host.ip()))
         {
             outside.collect()
         } else {
@@ -85,20 +86,26 @@ fn addresses(listens: &[SocketAddr], hosts: &[SocketAddr], port: u16) -> BTreeSe
 impl Queries {
     fn new(served: Option<&Served>) -> Self {
         let name = |name: &DnsName| Name::from_ascii(name.to_string()).ok();
-        let zones = || served.iter().flat_map(|of| of.config.zones.values());
+        let zones = || served.iter().flat_map(|served| served.config.zones.values());
         let apex = zones().find(|zone| !zone.is_secondary()).and_then(|zone| name(&zone.name));
-        let records = zones().filter_map(|zone| largest_set(zone)).max_by_key(|(bytes, _)| *bytes);
+        let records =
+            zones().filter_map(|zone| largest_rrset(zone)).max_by_key(|(bytes, _)| *bytes);
         let records = records.and_then(|(_, record)| {
-            Some(query(&name(&record.owner_name())?, record.rtype.into(), Wanted::Own))
+            Some(query(&name(&record.owner_name())?, record.rtype.into(), QueryMode::Authoritative))
         });
         // A denial of existence is large, because it carries several signatures.
-        let signed = served.iter().flat_map(|of| &of.signed.zones).find(|zone| zone.key.is_some());
+        let signed =
+            served.iter().flat_map(|served| &served.signed.zones).find(|zone| zone.key.is_some());
         let missing =
-            signed.and_then(|of| Name::from_ascii(format!("{:x<63}.{}", "", of.zone)).ok());
-        let denial = missing.map(|name| query(&name, RecordType::A, Wanted::Signed));
+            signed.and_then(|zone| Name::from_ascii(format!("{:x<63}.{}", "", zone.zone)).ok());
+        let denial = missing.map(|name| query(&name, RecordType::A, QueryMode::Signed));
         Self {
             is_served: apex.is_some(),
-            small: query(&apex.unwrap_or_else(Name::root), RecordType::SOA, Wanted::Own),
+            small: query(
+                &apex.unwrap_or_else(Name::root),
+                RecordType::SOA,
+                QueryMode::Authoritative,
+            ),
             large: records.into_iter().chain(denial).collect(),
         }
     }
@@ -106,7 +113,7 @@ impl Queries {
 
 /// Finds the largest RRset whose answer fits in one UDP datagram. Returns the approximate answer size and one record of
 /// the RRset.
-fn largest_set(zone: &Zone) -> Option<(usize, RecordRef<'_>)> {
+fn largest_rrset(zone: &Zone) -> Option<(usize, RecordRef<'_>)> {
     const HEAD_AND_OPT: usize = 27;
     const RECORD_HEAD: usize = 12;
     let sets = zone.records.by_owner().flat_map(|records| {
@@ -118,18 +125,19 @@ fn largest_set(zone: &Zone) -> Option<(usize, RecordRef<'_>)> {
         }
         sets.into_values()
     });
-    sets.filter(|(bytes, _)| *bytes <= usize::from(PAYLOAD)).max_by_key(|(bytes, _)| *bytes)
+    sets.filter(|(bytes, _)| *bytes <= usize::from(UDP_PAYLOAD_SIZE))
+        .max_by_key(|(bytes, _)| *bytes)
 }
 
-async fn ask(at: SocketAddr, node: &str, queries: &Queries, mut check: Check<'_>) {
+async fn check_address(at: SocketAddr, node: &str, queries: &Queries, mut check: Check<'_>) {
     let (udp_port, tcp_port) = (format!("UDP {}", at.port()), format!("TCP {}", at.port()));
     let mut plain = queries.small.clone();
     plain.edns = None;
     let (udp, without_edns, connected, tcp) = tokio::join!(
-        ask_over_udp(at, &queries.small),
-        ask_over_udp(at, &plain),
+        exchange_udp(at, &queries.small),
+        exchange_udp(at, &plain),
         connect(at),
-        ask_over_tcp(at, &queries.small)
+        exchange_tcp(at, &queries.small)
     );
     match (&udp, without_edns) {
         (Ok(_), _) => {}
@@ -137,7 +145,7 @@ async fn ask(at: SocketAddr, node: &str, queries: &Queries, mut check: Check<'_>
             format!("{node}: queries with EDNS get no answer on {udp_port}, those without do"),
             "resolvers all use EDNS: turn off the DNS inspection of the firewall in between",
         ),
-        (Err(error), Err(_)) => unreachable(error, node, &udp_port, &mut check),
+        (Err(error), Err(_)) => report_unreachable(error, node, &udp_port, &mut check),
     }
     match (&tcp, connected) {
         (Ok(_), _) => {}
@@ -145,8 +153,8 @@ async fn ask(at: SocketAddr, node: &str, queries: &Queries, mut check: Check<'_>
             format!("{node}: {tcp_port} accepts connections, but no answer arrives"),
             "the node hangs, or a proxy in front of it does: check its log",
         ),
-        (Err(error), Ok(())) => unreachable(error, node, &tcp_port, &mut check),
-        (Err(_), Err(error)) => unreachable(&error, node, &tcp_port, &mut check),
+        (Err(error), Ok(())) => report_unreachable(error, node, &tcp_port, &mut check),
+        (Err(_), Err(error)) => report_unreachable(&error, node, &tcp_port, &mut check),
     }
     let is_foreign = |answer: &Message| {
         answer.metadata.recursion_available || queries.is_served && !answer.metadata.authoritative
@@ -159,15 +167,15 @@ async fn ask(at: SocketAddr, node: &str, queries: &Queries, mut check: Check<'_>
         );
     }
     if udp.is_ok() && tcp.is_ok() {
-        large_answer(at, node, &queries.large, check).await;
+        check_large_answer(at, node, &queries.large, check).await;
     }
 }
 
 /// Checks that an answer that arrives over TCP and fits in a datagram also arrives over UDP.
-async fn large_answer(at: SocketAddr, node: &str, queries: &[Message], mut check: Check<'_>) {
+async fn check_large_answer(at: SocketAddr, node: &str, queries: &[Message], mut check: Check<'_>) {
     let mut sizes = Vec::new();
     for query in queries {
-        match ask_over_tcp(at, query).await {
+        match exchange_tcp(at, query).await {
             Ok(answer) => sizes.extend(answer.to_vec().ok().map(|bytes| (bytes.len(), query))),
             Err(error) => {
                 return check.fault(
@@ -179,20 +187,23 @@ async fn large_answer(at: SocketAddr, node: &str, queries: &[Message], mut check
             }
         }
     }
-    sizes.retain(|(bytes, _)| (SMALL + 1..=usize::from(PAYLOAD)).contains(bytes));
+    sizes.retain(|(bytes, _)| {
+        (CLASSIC_UDP_SIZE + 1..=usize::from(UDP_PAYLOAD_SIZE)).contains(bytes)
+    });
     let works = format!("{node} answers on UDP and TCP {}", at.port());
     let Some((bytes, query)) = sizes.into_iter().max_by_key(|(bytes, _)| *bytes) else {
-        return check.ok(format!("{works}; no answer over {SMALL} bytes was found to try"));
+        return check
+            .ok(format!("{works}; no answer over {CLASSIC_UDP_SIZE} bytes was found to try"));
     };
-    match ask_over_udp(at, query).await {
+    match exchange_udp(at, query).await {
         Ok(answer) if answer.metadata.truncation => check.warn(
             format!("{node}: an answer of {bytes} bytes comes truncated over UDP"),
-            format!("resolvers retry over TCP, which is slower: let firewalls and proxies pass {PAYLOAD} bytes"),
+            format!("resolvers retry over TCP, which is slower: let firewalls and proxies pass {UDP_PAYLOAD_SIZE} bytes"),
         ),
         Ok(_) => check.ok(format!("{works}, also with {bytes} bytes")),
         Err(_) => check.fault(
             format!("{node}: an answer of {bytes} bytes gets lost over UDP, while small ones arrive"),
-            format!("let firewalls pass DNS answers of {PAYLOAD} bytes, and check that the MTU is at least 1280"),
+            format!("let firewalls pass DNS answers of {UDP_PAYLOAD_SIZE} bytes, and check that the MTU is at least 1280"),
         ),
     }
 }
@@ -202,11 +213,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_asked_where_others_reach_it() {
+    fn node_is_queried_at_its_reachable_address() {
         let parsed = |all: &str| -> Vec<SocketAddr> {
             all.split_whitespace().map(|text| text.parse().unwrap()).collect()
         };
-        for (listens, hosts, asked) in [
+        for (listens, hosts, expected) in [
             ("", "192.0.2.1:8053", "192.0.2.1:53"),
             ("0.0.0.0:5353 [::]:5353", "192.0.2.1:8053", "192.0.2.1:5353"),
             ("192.0.2.9:53 [2001:db8::9]:53", "10.0.0.1:8053", "192.0.2.9:53 [2001:db8::9]:53"),
@@ -217,7 +228,7 @@ mod tests {
             ("0.0.0.0:53", "", ""),
         ] {
             let found = addresses(&parsed(listens), &parsed(hosts), 53);
-            assert_eq!(Vec::from_iter(found), parsed(asked), "{listens} of {hosts}");
+            assert_eq!(Vec::from_iter(found), parsed(expected), "{listens} of {hosts}");
         }
     }
 }

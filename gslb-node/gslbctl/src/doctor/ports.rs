@@ -8,12 +8,12 @@ use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
 /// The TCP connect timeout, which is long enough for one SYN retransmission.
-const CONNECT_WITHIN: Duration = Duration::from_secs(3);
-const LOOKUP_WITHIN: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Resolves `HOST:PORT` to socket addresses.
 pub(super) async fn resolve(address: &str) -> Result<Vec<SocketAddr>, String> {
-    match timeout(LOOKUP_WITHIN, lookup_host(address)).await {
+    match timeout(LOOKUP_TIMEOUT, lookup_host(address)).await {
         Ok(Ok(found)) => Ok(found.collect()),
         Ok(Err(error)) => Err(error.to_string()),
         Err(_) => Err("the resolver does not answer".to_owned()),
@@ -21,12 +21,17 @@ pub(super) async fn resolve(address: &str) -> Result<Vec<SocketAddr>, String> {
 }
 
 pub(super) async fn connect(to: SocketAddr) -> io::Result<()> {
-    timeout(CONNECT_WITHIN, TcpStream::connect(to)).await?.map(drop)
+    timeout(CONNECT_TIMEOUT, TcpStream::connect(to)).await?.map(drop)
 }
 
 /// Adds a finding that explains why `subject` is unreachable. `port` is written as in a firewall rule, such as `UDP
 /// 53`.
-pub(super) fn unreachable(error: &io::Error, subject: &str, port: &str, check: &mut Check<'_>) {
+pub(super) fn report_unreachable(
+    error: &io::Error,
+    subject: &str,
+    port: &str,
+    check: &mut Check<'_>,
+) {
     match error.kind() {
         ErrorKind::ConnectionRefused => check.fault(
             format!("{subject}: {port} is closed"),

@@ -2,23 +2,23 @@
 //! of `gslbctl status`.
 
 use crate::delegation::{Check, Findings, Level, Served};
-use crate::print::{many, now_ms, utc};
-use crate::show::status_check::{Severity, Verdict};
+use crate::print::{now_ms, plural, utc};
+use crate::show::status_check::{CheckResult, Severity};
 use gslb_api::{Miss, NodeReport, SpaceLevel, StatusReply, WarningCode, released_text};
 use gslb_identity::Validity;
 use gslb_model::{Config, Filter};
 
 const DAY_S: i64 = 86_400;
 /// A certificate that expires within this time, in seconds, causes a warning, as in `status`.
-const SOON_S: i64 = 30 * DAY_S;
+const EXPIRY_WARNING_S: i64 = 30 * DAY_S;
 /// The age at which a GeoIP database counts as no longer updated. Vendors publish at least monthly.
-const PLACES_OLD_DAYS: u64 = 90;
+const GEOIP_STALE_DAYS: u64 = 90;
 
-pub(super) fn judge(served: &Served, findings: &mut Findings) {
+pub(super) fn check_reports(served: &Served, findings: &mut Findings) {
     let status = &served.status;
-    let heard = status.nodes.iter().filter(|node| node.heard);
-    let reports: Vec<&NodeReport> = heard.filter_map(|node| node.report.as_ref()).collect();
-    let verdict = Verdict::of(status);
+    let reachable = status.nodes.iter().filter(|node| node.heard);
+    let reports: Vec<&NodeReport> = reachable.filter_map(|node| node.report.as_ref()).collect();
+    let verdict = CheckResult::from_status(status);
     let level = match verdict.state {
         Severity::Ok => Level::Ok,
         Severity::Warning => Level::Warn,
@@ -26,40 +26,46 @@ pub(super) fn judge(served: &Served, findings: &mut Findings) {
         Severity::Unknown => Level::Unknown,
     };
     let advice = if level == Level::Ok { "" } else { "gslbctl status has the details" };
-    findings.of("cluster").add(level, verdict.summary, advice);
-    let silent = status.nodes.iter().filter(|node| !node.heard).map(|of| of.node.name.as_str());
+    findings.check("cluster").add(level, verdict.summary, advice);
+    let silent = status.nodes.iter().filter(|node| !node.heard).map(|node| node.node.name.as_str());
     let silent = silent.collect::<Vec<_>>().join(", ");
     if !silent.is_empty() {
         let found = format!("no report on disk, GeoIP data and certificate from {silent}");
-        findings.of("cluster").unknown(found, "on its machine: gslb-node check --config node.toml");
+        findings
+            .check("cluster")
+            .unknown(found, "on its machine: gslb-node check --config node.toml");
     }
-    links(status, &reports, findings.of("raft"));
-    disks(&reports, findings.of("disk"));
-    places(&served.config, status, &reports, findings.of("place data"));
-    certificates(status, &reports, findings.of("certificate"));
+    check_links(status, &reports, findings.check("raft"));
+    check_disks(&reports, findings.check("disk"));
+    check_geoip(&served.config, status, &reports, findings.check("place data"));
+    check_certificates(status, &reports, findings.check("certificate"));
     let codes = status.codes.iter().map(Some).chain(std::iter::repeat(None));
     for (warning, code) in status.warnings.iter().zip(codes) {
-        let what = match code {
+        let check_name = match code {
             Some(WarningCode::Certificate) => "certificate",
             Some(
                 WarningCode::PlacesMissing | WarningCode::PlacesRefused | WarningCode::PlacesDiffer,
             ) => "place data",
             Some(WarningCode::ParentDs) => "delegation",
-            _ if reports.iter().any(|of| warning.ends_with(&of.space.to_string())) => continue,
+            _ if reports.iter().any(|report| warning.ends_with(&report.space.to_string())) => {
+                continue;
+            }
             _ => "cluster",
         };
         let level = if released_text::reports_expiry(warning) { Level::Fault } else { Level::Warn };
-        findings.of(what).add(level, warning, "");
+        findings.check(check_name).add(level, warning, "");
     }
 }
 
 /// Checks the Raft connections between members. It relies on their reports, because these connections cannot be tested
 /// from here.
-fn links(status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
+fn check_links(status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
     let (mut working, mut broken) = (0, 0);
     // Skip observers: an observer contacts the members only while it handles a status request itself.
-    let members = reports.iter().filter(|of| of.feed.is_none());
-    for (report, (id, way)) in members.flat_map(|of| of.ways.iter().map(move |way| (of, way))) {
+    let members = reports.iter().filter(|report| report.feed.is_none());
+    for (report, (id, way)) in
+        members.flat_map(|report| report.ways.iter().map(move |way| (report, way)))
+    {
         let other = status.nodes.iter().find(|node| node.node.id == *id);
         let (Some(other), false) = (other, way.heard) else {
             working += usize::from(way.heard);
@@ -82,12 +88,12 @@ fn links(status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
         check.fault(format!("{from} cannot reach {to} at {at}: {how}"), advice);
     }
     if broken == 0 && working > 0 {
-        check.ok(format!("{} between the nodes work", many(working, "connection")));
+        check.ok(format!("{} between the nodes work", plural(working, "connection")));
     }
 }
 
-fn disks(reports: &[&NodeReport], mut check: Check<'_>) {
-    let mut is_well = true;
+fn check_disks(reports: &[&NodeReport], mut check: Check<'_>) {
+    let mut is_healthy = true;
     for NodeReport { name, space, disk, halted, .. } in reports {
         match (space.level, space.free_bytes) {
             (SpaceLevel::Roomy, Some(_)) => {}
@@ -98,31 +104,37 @@ fn disks(reports: &[&NodeReport], mut check: Check<'_>) {
         }
         // Slow and failing disks are already reported by the status warnings.
         let has_room = space.level == SpaceLevel::Roomy && space.free_bytes.is_some();
-        is_well &= has_room && !disk.is_slow() && halted.is_none();
+        is_healthy &= has_room && !disk.is_slow() && halted.is_none();
     }
-    let least = reports.iter().filter_map(|of| Some((of.space.free_bytes?, &of.name))).min();
-    if let Some((bytes, name)) = least.filter(|_| is_well) {
+    let least =
+        reports.iter().filter_map(|report| Some((report.space.free_bytes?, &report.name))).min();
+    if let Some((bytes, name)) = least.filter(|_| is_healthy) {
         check.ok(format!("none is slow or full; {name} has the least room, {} MiB", bytes >> 20));
     }
 }
 
-fn places(config: &Config, status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
+fn check_geoip(
+    config: &Config,
+    status: &StatusReply,
+    reports: &[&NodeReport],
+    mut check: Check<'_>,
+) {
     let policies =
         config.names.values().filter_map(|name| config.policies.get(name.policy.as_ref()?));
-    let is_needed = policies.flat_map(|policy| &policy.filters).any(Filter::is_by_place);
+    let is_needed = policies.flat_map(|policy| &policy.filters).any(Filter::depends_on_location);
     let mut editions: Vec<_> = reports.iter().map(|report| &report.places).collect();
     editions.sort_by_key(|edition| &edition.id);
     editions.dedup_by_key(|edition| &edition.id);
     for edition in editions {
         let users = reports.iter().filter(|report| report.places.id == edition.id).count();
-        let used = format!("{} on {}", edition.label, many(users, "node"));
+        let used = format!("{} on {}", edition.label, plural(users, "node"));
         let days = (status.now_ms / 1_000).saturating_sub(edition.built_s) / DAY_S.unsigned_abs();
         if !is_needed {
             check.ok(format!("{used}; no name is steered by location"));
         } else if edition.coarse {
             let advice = "install a city database on all nodes: gslbctl geo rollout --help";
             check.warn(format!("{used}: it knows little more than countries"), advice);
-        } else if edition.built_s > 0 && days > PLACES_OLD_DAYS {
+        } else if edition.built_s > 0 && days > GEOIP_STALE_DAYS {
             let advice =
                 "networks move: download a new edition, and distribute it with gslbctl geo rollout";
             check.warn(format!("{used}: it is {days} days old"), advice);
@@ -132,7 +144,7 @@ fn places(config: &Config, status: &StatusReply, reports: &[&NodeReport], mut ch
     }
 }
 
-fn certificates(status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
+fn check_certificates(status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
     let ends = reports.iter().map(|report| (report.certificate.ends_s, &report.name));
     match ends.min() {
         Some((0, name)) => check.unknown(
@@ -147,7 +159,7 @@ fn certificates(status: &StatusReply, reports: &[&NodeReport], mut check: Check<
 }
 
 /// Checks the validity of the context's certificate and CA against the local clock.
-pub(super) fn own_certificate(validity: &Validity, mut check: Check<'_>) {
+pub(super) fn check_own_certificate(validity: &Validity, mut check: Check<'_>) {
     let now_s = i64::try_from(now_ms() / 1_000).unwrap_or(i64::MAX);
     if now_s < validity.begins_s {
         let found = format!("yours is not valid before {}", date(validity.begins_s));
@@ -166,11 +178,13 @@ pub(super) fn own_certificate(validity: &Validity, mut check: Check<'_>) {
         ),
     ];
     // A context that uses a token has no certificate, so its expiry time is 0.
-    for (what, ends_s, advice) in all.into_iter().filter(|(_, ends_s, _)| *ends_s > 0) {
+    for (subject, ends_s, advice) in all.into_iter().filter(|(_, ends_s, _)| *ends_s > 0) {
         match ends_s - now_s {
-            ..=0 => check.fault(format!("{what} expired {}", date(ends_s)), advice),
-            1..SOON_S => check.warn(format!("{what} expires {}", date(ends_s)), advice),
-            _ => check.ok(format!("{what} expires {}", date(ends_s))),
+            ..=0 => check.fault(format!("{subject} expired {}", date(ends_s)), advice),
+            1..EXPIRY_WARNING_S => {
+                check.warn(format!("{subject} expires {}", date(ends_s)), advice)
+            }
+            _ => check.ok(format!("{subject} expires {}", date(ends_s))),
         }
     }
 }

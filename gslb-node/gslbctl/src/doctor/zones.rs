@@ -3,7 +3,7 @@
 
 use super::Doctor;
 use crate::delegation::{Finding, Findings, Level, Obstacle, Served, examine};
-use crate::print::many;
+use crate::print::plural;
 use futures::future::join_all;
 use gslb_model::DnsName;
 
@@ -12,7 +12,7 @@ const ZONES_MAX: usize = 20;
 
 pub(super) async fn check(args: &Doctor, served: Option<&Served>) -> Vec<Finding> {
     let mut findings = Findings::default();
-    let mut check = findings.of("delegation");
+    let mut check = findings.check("delegation");
     let mut zones = args.zones.clone();
     match served {
         _ if !zones.is_empty() => {}
@@ -23,28 +23,31 @@ pub(super) async fn check(args: &Doctor, served: Option<&Served>) -> Vec<Finding
         check.warn("the cluster has no zone yet", "gslbctl apply -f traffic.toml");
     }
     if args.zones.is_empty() && zones.len() > ZONES_MAX {
-        let left = many(zones.split_off(ZONES_MAX).len(), "more zone");
+        let left = plural(zones.split_off(ZONES_MAX).len(), "more zone");
         check.unknown(format!("{left} not checked"), "name them: gslbctl doctor --zone ZONE");
     }
-    let each = join_all(zones.iter().map(|zone| of_zone(zone, args, served))).await;
+    let each = join_all(zones.iter().map(|zone| check_zone(zone, args, served))).await;
     [findings.0, each.concat()].concat()
 }
 
-async fn of_zone(zone: &DnsName, args: &Doctor, served: Option<&Served>) -> Vec<Finding> {
+async fn check_zone(zone: &DnsName, args: &Doctor, served: Option<&Served>) -> Vec<Finding> {
     let mut findings = Findings::default();
-    let mut check = findings.of("delegation");
+    let mut check = findings.check("delegation");
     match examine(zone, served, &args.parent, args.port).await {
         Err(error) => check.fault(error.to_string(), "gslbctl zone list shows the zones"),
         Ok(found) => {
             for Finding { level, what, found, advice, obstacle } in found {
                 // A missing route, as with IPv6 in many offices, is a problem of this machine and not of the zone.
                 let (level, advice) = match obstacle == Some(Obstacle::OutOfReach) {
-                    true => (Level::Unknown, "run this from a machine that can reach those servers".to_owned()),
+                    true => (
+                        Level::Unknown,
+                        "run this from a machine that can reach those servers".to_owned(),
+                    ),
                     false => (level, advice),
                 };
                 // Unreachable nodes are already reported by the port checks.
-                let is_said = obstacle == Some(Obstacle::SilentNode);
-                if level != Level::Ok && !is_said {
+                let is_duplicate = obstacle == Some(Obstacle::SilentNode);
+                if level != Level::Ok && !is_duplicate {
                     check.add(level, format!("{zone} {what}: {found}"), advice);
                 }
             }
@@ -53,7 +56,7 @@ async fn of_zone(zone: &DnsName, args: &Doctor, served: Option<&Served>) -> Vec<
     if findings.0.is_empty() {
         let rest = if served.is_some() { "" } else { "; its DS record was not checked" };
         let found = format!("{zone} is delegated to servers that answer for it{rest}");
-        findings.of("delegation").ok(found);
+        findings.check("delegation").ok(found);
     }
     findings.0
 }

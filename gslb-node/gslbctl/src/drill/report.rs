@@ -1,7 +1,7 @@
 //! The `gslbctl drill report` command.
 
 use crate::print::{Cell, Output, Table, Tone, ago, span, utc};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{DrillReport, DrillStep, DrillsReply};
@@ -9,7 +9,7 @@ use gslb_model::percent::format_per_mille;
 use gslb_state::drill::End;
 use std::collections::BTreeMap;
 
-const CHART: usize = 50;
+const CHART_WIDTH: usize = 50;
 
 /// Show the report of a drill: owner, reason, steps, traffic shares and result.
 #[derive(Debug, Args)]
@@ -32,7 +32,7 @@ impl Report {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let reply: DrillsReply = session.client()?.get("/v1/drills", &self.read.params()).await?;
         let Some(id) = self.id else {
-            return session.output.show(&reply.ended, |o| reports(&reply, o));
+            return session.output.show(&reply.ended, |o| print_list(&reply, o));
         };
         let mut all = reply.running.iter().chain(&reply.ended);
         let found = all.find(|drill| drill.id == id).ok_or_else(|| {
@@ -40,27 +40,28 @@ impl Report {
                 "there is no drill {id}, or its report has been deleted (the last 20 are kept)"
             ))
         })?;
-        session.output.show(found, |o| report(found, o))
+        session.output.show(found, |o| print_report(found, o))
     }
 }
 
-fn reports(reply: &DrillsReply, o: Output) {
-    let heads = ["DRILL", "TARGET", "STARTED", "LASTED", "ENDED", "WHO", "WHY"];
-    let mut table = Table::new(&heads).spare(&["WHO", "LASTED"]).or_say("no drill has ended yet");
+fn print_list(reply: &DrillsReply, o: Output) {
+    let headings = ["DRILL", "TARGET", "STARTED", "LASTED", "ENDED", "WHO", "WHY"];
+    let mut table =
+        Table::new(&headings).optional(&["WHO", "LASTED"]).if_empty("no drill has ended yet");
     for drill in &reply.ended {
         let Some(end) = &drill.ended else { continue };
         let tone = if end.how == End::Completed { Tone::Good } else { Tone::Warn };
         let (at, started) = (drill.started_ms, ago(drill.started_ms, reply.now_ms));
-        let (lasted, about) = (span(end.at_ms.saturating_sub(at)), about(drill));
+        let (lasted, target) = (span(end.at_ms.saturating_sub(at)), describe_target(drill));
         let ended = Cell::new(tone, format!("{}: {}", end.how, end.why));
-        table.row(&[&drill.id, &about, &started, &lasted, &ended, &drill.owner, &drill.reason]);
+        table.row(&[&drill.id, &target, &started, &lasted, &ended, &drill.owner, &drill.reason]);
     }
     o.table(&table);
-    tell_age(o, reply.revision, &reply.read);
+    print_staleness(o, reply.revision, &reply.read);
 }
 
-fn report(drill: &DrillReport, o: Output) {
-    o.line_in(Tone::Strong, &format!("drill {} on {}", drill.id, about(drill)));
+fn print_report(drill: &DrillReport, o: Output) {
+    o.styled_line(Tone::Strong, &format!("drill {} on {}", drill.id, describe_target(drill)));
     facts(drill).iter().for_each(|line| o.line(line));
     if !drill.steps.is_empty() {
         o.line("");
@@ -69,14 +70,20 @@ fn report(drill: &DrillReport, o: Output) {
     let drawn = chart(drill);
     if !drawn.is_empty() {
         o.line("");
-        o.line_in(Tone::Strong, "expected share of all answers, over all names");
+        o.styled_line(Tone::Strong, "expected share of all answers, over all names");
         drawn.iter().for_each(|line| o.line(line));
     }
     if !drill.refused.is_empty() {
         o.line("");
-        o.line_in(Tone::Strong, "refused during the drill");
-        for of in &drill.refused {
-            o.line(&format!("  {} {} by {}: {}", utc(of.at_ms), of.change, of.actor, of.why));
+        o.styled_line(Tone::Strong, "refused during the drill");
+        for refusal in &drill.refused {
+            o.line(&format!(
+                "  {} {} by {}: {}",
+                utc(refusal.at_ms),
+                refusal.change,
+                refusal.actor,
+                refusal.why
+            ));
         }
         if drill.refused_more > 0 {
             o.line(&format!("  and {} more", drill.refused_more));
@@ -119,8 +126,8 @@ fn facts(drill: &DrillReport) -> Vec<String> {
 }
 
 fn steps(drill: &DrillReport) -> Table {
-    let mut table =
-        Table::new(&["STEP", "AFTER", "TRAFFIC", "REVISION", "SERVED", "BY"]).spare(&["REVISION"]);
+    let mut table = Table::new(&["STEP", "AFTER", "TRAFFIC", "REVISION", "SERVED", "BY"])
+        .optional(&["REVISION"]);
     for (number, step) in drill.steps.iter().enumerate() {
         let after = span(step.at_ms.saturating_sub(drill.started_ms));
         let traffic = format_per_mille(step.kept_per_mille);
@@ -142,9 +149,9 @@ fn chart(drill: &DrillReport) -> Vec<String> {
     for (number, step) in noted {
         for (position, (region, share)) in step.shares.iter().enumerate() {
             let head = if position == 0 { format!("{:>3}", number + 1) } else { "   ".to_owned() };
-            let bar = "#".repeat((usize::from(*share) * CHART).div_ceil(1_000));
+            let bar = "#".repeat((usize::from(*share) * CHART_WIDTH).div_ceil(1_000));
             lines.push(format!(
-                "{head} {region:width$} |{bar:CHART$}| {}",
+                "{head} {region:width$} |{bar:CHART_WIDTH$}| {}",
                 format_per_mille(*share)
             ));
         }
@@ -160,7 +167,7 @@ pub(super) fn shares(shares: &BTreeMap<String, u16>) -> String {
     sorted.into_iter().map(one).collect::<Vec<_>>().join(", ")
 }
 
-pub(super) fn about(drill: &DrillReport) -> String {
+pub(super) fn describe_target(drill: &DrillReport) -> String {
     match (&drill.site, &drill.pool) {
         (Some(site), _) => format!("site {site}"),
         (None, Some(pool)) => format!("pool {pool} in {}", drill.region),
@@ -210,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_report_shows_each_step_and_the_shares_as_bars() {
+    fn report_shows_steps_and_share_bars() {
         let expected = "\
 STEP  AFTER  TRAFFIC  REVISION  SERVED  BY
 1     30s    50.0 %   1.40      +12 ms  n1 n2
@@ -226,8 +233,8 @@ STEP  AFTER  TRAFFIC  REVISION  SERVED  BY
     }
 
     #[test]
-    fn shares_in_a_line_begin_with_the_largest() {
-        let of = [("fra".to_owned(), 0), ("iad".to_owned(), 667)].into();
-        assert_eq!(shares(&of), "iad 66.7 %, fra 0.0 %");
+    fn shares_are_listed_largest_first() {
+        let by_region = [("fra".to_owned(), 0), ("iad".to_owned(), 667)].into();
+        assert_eq!(shares(&by_region), "iad 66.7 %, fra 0.0 %");
     }
 }

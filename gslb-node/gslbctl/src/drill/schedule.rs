@@ -2,7 +2,7 @@
 
 use crate::change::{Preview, SettingArgs};
 use crate::print::{Table, ago, span, utc};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::values::{canonical, duration};
 use crate::{Result, Session};
 use clap::Args;
@@ -122,36 +122,46 @@ pub struct List {
 
 impl List {
     async fn run(self, session: &Session) -> Result<()> {
-        let ask = self.read.params();
-        let reply: SchedulesReply = session.client()?.get("/v1/drill-schedules", &ask).await?;
+        let params = self.read.params();
+        let reply: SchedulesReply = session.client()?.get("/v1/drill-schedules", &params).await?;
         session.output.show(&reply, |o| {
             o.table(&table(&reply));
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }
 
 fn table(reply: &SchedulesReply) -> Table {
-    let heads = ["SCHEDULE", "TARGET", "AT", "FOR", "NEXT", "LAST", "WHO", "WHY"];
-    let mut table = Table::new(&heads).spare(&["WHO", "FOR"]).or_say("no weekly drills");
-    for of in &reply.schedules {
-        let about = match &of.pool {
-            Some(pool) => format!("pool {pool} in {}", of.region),
-            None => format!("region {}", of.region),
+    let headings = ["SCHEDULE", "TARGET", "AT", "FOR", "NEXT", "LAST", "WHO", "WHY"];
+    let mut table = Table::new(&headings).optional(&["WHO", "FOR"]).if_empty("no weekly drills");
+    for schedule in &reply.schedules {
+        let target = match &schedule.pool {
+            Some(pool) => format!("pool {pool} in {}", schedule.region),
+            None => format!("region {}", schedule.region),
         };
-        let (at, lasts) = (format!("{} {}", of.at, of.offset), span(of.for_ms));
-        let (next, last) = (utc(of.next_ms), last(of, reply.now_ms));
-        table.row(&[&of.name, &about, &at, &lasts, &next, &last, &of.owner, &of.reason]);
+        let (at, duration) =
+            (format!("{} {}", schedule.at, schedule.offset), span(schedule.for_ms));
+        let (next, last) = (utc(schedule.next_ms), last_result(schedule, reply.now_ms));
+        table.row(&[
+            &schedule.name,
+            &target,
+            &at,
+            &duration,
+            &next,
+            &last,
+            &schedule.owner,
+            &schedule.reason,
+        ]);
     }
     table
 }
 
 /// Describes the result of the schedule's last run.
-fn last(of: &ScheduleLine, now_ms: u64) -> String {
-    let when = of.last_ms.map_or_else(String::new, |at| ago(at, now_ms));
-    match (of.last_drill, &of.skipped) {
+fn last_result(schedule: &ScheduleLine, now_ms: u64) -> String {
+    let when = schedule.last_ms.map_or_else(String::new, |at| ago(at, now_ms));
+    match (schedule.last_drill, &schedule.skipped) {
         (Some(id), _) => format!("drill {id}, {when}"),
-        (None, Some(why)) => format!("skipped {when}: {why}"),
+        (None, Some(reason)) => format!("skipped {when}: {reason}"),
         (None, None) => "-".to_owned(),
     }
 }
@@ -161,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_came_of_the_last_one_is_told() {
+    fn last_result_shows_drill_or_skip_reason() {
         let line = ScheduleLine {
             name: "w".into(),
             at: "tue 10:00".into(),
@@ -179,10 +189,10 @@ mod tests {
             last_drill: Some(3),
             skipped: None,
         };
-        assert_eq!(last(&line, 120_000), "drill 3, 1m ago");
+        assert_eq!(last_result(&line, 120_000), "drill 3, 1m ago");
         let skipped = ScheduleLine { last_drill: None, skipped: Some("a drain".into()), ..line };
-        assert_eq!(last(&skipped, 120_000), "skipped 1m ago: a drain");
+        assert_eq!(last_result(&skipped, 120_000), "skipped 1m ago: a drain");
         let never = ScheduleLine { last_ms: None, skipped: None, ..skipped };
-        assert_eq!(last(&never, 0), "-");
+        assert_eq!(last_result(&never, 0), "-");
     }
 }

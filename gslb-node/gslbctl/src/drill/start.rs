@@ -1,7 +1,7 @@
 //! The `gslbctl drill start` command.
 
 use super::report::shares;
-use crate::change::{PlanOrWait, tell_wait, verdict};
+use crate::change::{PlanOrWait, check_served, print_wait};
 use crate::values::{canonical, duration};
 use crate::{Result, Session};
 use clap::Args;
@@ -80,20 +80,22 @@ impl Start {
         if !output.json {
             let (id, at) = (started.id, started.revision);
             output.line(&format!("{}: drill {id}, committed at revision {at}", started.change));
-            let by = if started.measured {
+            let caveat = if started.measured {
                 ""
             } else {
                 " (too few queries to measure: assumes equal traffic from everywhere)"
             };
             if !started.projected.is_empty() {
-                output
-                    .line(&format!("traffic while it is out: {}{by}", shares(&started.projected)));
+                output.line(&format!(
+                    "traffic while it is out: {}{caveat}",
+                    shares(&started.projected)
+                ));
             }
-            let stays = StayingNames::in_words(&started.stays);
+            let stays = StayingNames::describe(&started.stays);
             stays.iter().for_each(|note| output.line(&format!("note: {note}")));
         }
-        let waited = how.wait.served(&client, started.revision).await?;
-        output.show(&started, |o| tell_wait(waited.as_ref(), o))?;
-        verdict(waited.as_ref())
+        let waited = how.wait.until_served(&client, started.revision).await?;
+        output.show(&started, |o| print_wait(waited.as_ref(), o))?;
+        check_served(waited.as_ref())
     }
 }

@@ -1,7 +1,7 @@
 //! The `gslbctl drill stop` command.
 
 use crate::change::PlanOrWait;
-use crate::traffic::what_stands;
+use crate::traffic::active_setting_hints;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, DrillReport, DrillsReply, ReadParams, StopRequest};
@@ -30,30 +30,30 @@ pub struct Stop {
 
 impl Stop {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let id = meant(session, self.drill.as_deref()).await?;
+        let id = find_drill(session, self.drill.as_deref()).await?;
         let stop = StopRequest { id, ramp: self.ramp, reason: self.reason };
         session.change(&ChangeRequest::StopDrill(stop), &self.how).await
     }
 }
 
 /// Finds the ID of the drill to stop: by number, by region or site, or the only running drill if `selector` is `None`.
-async fn meant(session: &Session, typed: Option<&str>) -> Result<u64> {
-    let typed = typed.map(|text| text.trim().to_ascii_lowercase());
-    if let Some(id) = typed.as_ref().and_then(|text| text.parse().ok()) {
+async fn find_drill(session: &Session, selector: Option<&str>) -> Result<u64> {
+    let selector = selector.map(|text| text.trim().to_ascii_lowercase());
+    if let Some(id) = selector.as_ref().and_then(|text| text.parse().ok()) {
         return Ok(id);
     }
     let client = session.client()?;
     let reply: DrillsReply = client.get("/v1/drills", &ReadParams::default()).await?;
     let target = |drill: &DrillReport| drill.site.as_ref().unwrap_or(&drill.region).clone();
-    let is_meant = |drill: &&DrillReport| {
-        typed.as_ref().is_none_or(|of| target(drill).eq_ignore_ascii_case(of))
+    let is_selected = |drill: &&DrillReport| {
+        selector.as_ref().is_none_or(|name| target(drill).eq_ignore_ascii_case(name))
     };
-    let here: Vec<&DrillReport> = reply.running.iter().filter(is_meant).collect();
-    match (&here[..], typed) {
+    let selected: Vec<&DrillReport> = reply.running.iter().filter(is_selected).collect();
+    match (&selected[..], selector) {
         ([drill], _) => Ok(drill.id),
         ([], None) => Err(CtlError::Usage("no drill is running".to_owned())),
         ([], Some(region)) => {
-            let hints = what_stands(&client, &region).await;
+            let hints = active_setting_hints(&client, &region).await;
             Err(CtlError::Usage(format!("no drill is running on {region}{}", hints.join(""))))
         }
         (several, _) => {

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// Number of country pairs that are printed without `--wide`.
-const COUNTRIES: usize = 10;
+const COUNTRY_PAIRS_SHOWN: usize = 10;
 
 /// Show how many clients would move with other GeoIP files; changes nothing.
 #[derive(Debug, Args)]
@@ -59,7 +59,9 @@ impl Diff {
         let lengths: Vec<String> = files.iter().map(|file| file.len().to_string()).collect();
         let params = PlaceDiffParams { lengths: lengths.join(",") };
         let NodesReply { mut nodes, .. } = client.get("/v1/nodes", &()).await?;
-        if let Some(name) = self.node.iter().find(|name| nodes.iter().all(|of| of.name != **name)) {
+        if let Some(name) =
+            self.node.iter().find(|name| nodes.iter().all(|node| node.name != **name))
+        {
             return Err(CtlError::Usage(format!("there is no node {name}: see gslbctl node list")));
         }
         let (mut summary, mut failure) = (Summary::default(), None);
@@ -72,11 +74,11 @@ impl Diff {
         // Contact one node at a time, because loading the files occupies a CPU core on that node.
         for node in nodes {
             session.output.progress(&format!("{} loads the files", node.name));
-            let client = Client::new(&context.only(&format!("https://{}", node.api)))?;
+            let client = Client::new(&context.with_only_server(&format!("https://{}", node.api)))?;
             match client.post_files("/v1/place-data/diff", &params, files.concat()).await {
                 Ok(diff) => summary.add(node.name, diff),
                 Err(error) => {
-                    summary.missing.insert(node.name, error.in_short());
+                    summary.missing.insert(node.name, error.summary());
                     failure = Some(error);
                 }
             }
@@ -87,9 +89,9 @@ impl Diff {
         summary.diff.moves.sort_by(|a, b| b.queries.total_cmp(&a.queries));
         session.output.show(&summary, |o| summary.print(o))?;
         let moved = summary.queries_moved().max(summary.addresses_moved());
-        match self.max_moved.map(|most| f64::from(most) / 10.0) {
-            Some(most) if moved > most => Err(CtlError::Answer(format!(
-                "{moved:.1} % would move, more than --max-moved {most}%"
+        match self.max_moved.map(|limit| f64::from(limit) / 10.0) {
+            Some(limit) if moved > limit => Err(CtlError::Response(format!(
+                "{moved:.1} % would move, more than --max-moved {limit}%"
             ))),
             _ => Ok(()),
         }
@@ -118,14 +120,19 @@ impl Summary {
         sum.seen += more.seen;
         sum.queries += more.queries;
         for (region, load) in more.regions {
-            let of = sum.regions.entry(region).or_default();
-            (of.now, of.after) = (of.now + load.now, of.after + load.after);
+            let total = sum.regions.entry(region).or_default();
+            (total.now, total.after) = (total.now + load.now, total.after + load.after);
         }
         for (country, queries) in more.moved {
             *sum.moved.entry(country).or_default() += queries;
         }
         for more in diff.moves {
-            match self.diff.moves.iter_mut().find(|of| of.from == more.from && of.to == more.to) {
+            match self
+                .diff
+                .moves
+                .iter_mut()
+                .find(|existing| existing.from == more.from && existing.to == more.to)
+            {
                 Some(known) => known.queries += more.queries,
                 None => self.diff.moves.push(more),
             }
@@ -140,21 +147,21 @@ impl Summary {
 
     /// Returns the percentage of IPv4 addresses that would change their country.
     fn addresses_moved(&self) -> f64 {
-        let moved: u64 = self.diff.countries.iter().map(|of| of.addresses).sum();
+        let moved: u64 = self.diff.countries.iter().map(|change| change.addresses).sum();
         100.0 * moved as f64 / self.diff.addresses.max(1) as f64
     }
 
     fn print(&self, o: Output) {
         let PlaceDiff { data, forecast, moves, countries, .. } = &self.diff;
-        o.say(Tone::Strong, &format!("compared with {data}; nothing was changed"));
+        o.paragraph(Tone::Strong, &format!("compared with {data}; nothing was changed"));
         if forecast.queries > 0.0 {
             o.line("");
             o.table(&plan::regions(forecast, &BTreeMap::new()));
             o.line("");
-            o.say(Tone::Plain, &plan::moved(forecast));
-            for of in moves {
-                let share = 100.0 * of.queries / forecast.queries;
-                o.line(&format!("  {} -> {}: {share:.1} %", of.from, of.to));
+            o.paragraph(Tone::Plain, &plan::moved(forecast));
+            for shift in moves {
+                let share = 100.0 * shift.queries / forecast.queries;
+                o.line(&format!("  {} -> {}: {share:.1} %", shift.from, shift.to));
             }
         } else {
             o.line("cannot predict the traffic: there were no recent queries for steered names");
@@ -165,23 +172,27 @@ impl Summary {
             self.addresses_moved()
         ));
         let mut table = Table::new(&["FROM", "TO", "ADDRESSES", "SUCH AS"]).at_most(usize::MAX);
-        for of in countries.iter().take(if o.wide() { usize::MAX } else { COUNTRIES }) {
-            let [from, to] = [&of.from, &of.to].map(|code| code.replace("--", "unknown"));
-            table.row(&[&from, &to, &count(of.addresses as usize), &of.example]);
+        for change in countries.iter().take(if o.wide() { usize::MAX } else { COUNTRY_PAIRS_SHOWN })
+        {
+            let [from, to] = [&change.from, &change.to].map(|code| code.replace("--", "unknown"));
+            table.row(&[&from, &to, &count(change.addresses as usize), &change.example]);
         }
         if !countries.is_empty() {
             o.table(&table);
         }
-        for (node, why) in &self.missing {
-            o.say(Tone::Warn, &format!("! the queries of {node} are not counted: {why}"));
+        for (node, reason) in &self.missing {
+            o.paragraph(Tone::Warn, &format!("! the queries of {node} are not counted: {reason}"));
         }
         if self.observers > 0 {
-            o.say(Tone::Warn, "! the queries of observers are not counted: name some with --node");
+            o.paragraph(
+                Tone::Warn,
+                "! the queries of observers are not counted: name some with --node",
+            );
         }
         let (seen, time) = (count(forecast.seen as usize), span(forecast.covers_s * 1_000));
         let basis =
             format!("based on {seen} queries to {} in the last {time}", self.nodes.join(", "));
-        o.say(Tone::Faint, &basis);
+        o.paragraph(Tone::Faint, &basis);
     }
 }
 
@@ -190,7 +201,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_are_refused_by_their_size_and_their_end_without_being_read() {
+    fn size_and_metadata_are_checked_before_reading() {
         let directory = tempfile::tempdir().unwrap();
         let sparse = |bytes: u64| {
             let path = directory.path().join(format!("{bytes}.mmdb"));

@@ -2,7 +2,7 @@
 
 use super::place_table;
 use crate::print::{Table, Tone};
-use crate::show::explain::place;
+use crate::show::explain::describe_location;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{LookupParams, LookupReply};
@@ -51,16 +51,16 @@ impl Lookup {
         }
         session.output.show(&json!({ "addresses": found }), |o| {
             let mut table = Table::new(&["ADDRESS", "PLACE", "PREFIX"]).at_most(usize::MAX);
-            for of in &found {
-                let declared = of.declared.map(|prefix| format!(", by [[places]] {prefix}"));
-                let place = place(&of.place) + &declared.unwrap_or_default();
-                table.row(&[&of.address, &place, &of.prefix]);
+            for entry in &found {
+                let declared = entry.declared.map(|prefix| format!(", by [[places]] {prefix}"));
+                let place = describe_location(&entry.place) + &declared.unwrap_or_default();
+                table.row(&[&entry.address, &place, &entry.prefix]);
             }
             o.table(&table);
             found
                 .iter()
                 .take(1)
-                .for_each(|of| o.say(Tone::Faint, &format!("GeoIP data: {}", of.data)));
+                .for_each(|entry| o.paragraph(Tone::Faint, &format!("GeoIP data: {}", entry.data)));
         })
     }
 }

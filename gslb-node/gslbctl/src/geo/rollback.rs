@@ -23,17 +23,17 @@ pub struct Rollback {
 impl Rollback {
     pub(super) async fn run(self, session: &Session) -> Result<()> {
         let client = session.client()?;
-        let now: PlaceDataReply = client.get("/v1/place-data", &ReadParams::default()).await?;
-        let files = match (&now.next, now.before) {
-            (Some(_), _) => now.active.files,
+        let current: PlaceDataReply = client.get("/v1/place-data", &ReadParams::default()).await?;
+        let files = match (&current.next, current.before) {
+            (Some(_), _) => current.active.files,
             (None, Some(before)) => before,
             (None, None) => {
-                let what = "there is no rollout to roll back: see gslbctl geo status";
-                return Err(CtlError::Usage(what.to_owned()));
+                let message = "there is no rollout to roll back: see gslbctl geo status";
+                return Err(CtlError::Usage(message.to_owned()));
             }
         };
         let request = PlaceDataRequest { files, reason: self.reason, override_safety: false };
-        let cancelled = now.next.as_ref().map(|next| next.files.as_slice());
+        let cancelled = current.next.as_ref().map(|next| next.files.as_slice());
         self.wait.roll_out(session, &client, request, cancelled).await
     }
 }

@@ -1,7 +1,7 @@
 //! The `gslbctl geo rollout` command.
 
 use super::place_table;
-use crate::change::{Wait, retry_until, tell_wait, verdict};
+use crate::change::{Wait, check_served, print_wait, retry_until};
 use crate::client::Client;
 use crate::print::Output;
 use crate::values::duration;
@@ -10,7 +10,7 @@ use clap::Args;
 use geo::LoadFault;
 use geo::load::MAX_FILE_BYTES;
 use gslb_api::{
-    Applied, ChangeRequest, PLACE_FILES_PATH, PlaceDataReply, PlaceDataRequest, PlaceFileLine,
+    Applied, ChangeRequest, GEOIP_FILES_PATH, PlaceDataReply, PlaceDataRequest, PlaceFileLine,
     ReadParams,
 };
 use gslb_model::document::units::parse_ms;
@@ -88,8 +88,8 @@ pub(super) fn check(files: &[PathBuf]) -> Result<()> {
     file_sizes(files)?;
     let table = place_table(files)?;
     if table.places().iter().all(|place| place.country.is_none()) {
-        let what = "these files have no countries: add the City or Country file, since a rollout replaces all files";
-        return Err(CtlError::Usage(what.to_owned()));
+        let message = "these files have no countries: add the City or Country file, since a rollout replaces all files";
+        return Err(CtlError::Usage(message.to_owned()));
     }
     Ok(())
 }
@@ -121,7 +121,7 @@ async fn send(client: &Client, path: &Path) -> Result<PlaceFileLine> {
     let name = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
     let name = name.trim_start_matches('.').replace(|letter| !is_plain(letter), "_");
-    client.put_file(&format!("{PLACE_FILES_PATH}{name}"), bytes).await
+    client.put_file(&format!("{GEOIP_FILES_PATH}{name}"), bytes).await
 }
 
 /// Options for waiting until all nodes use the new GeoIP files.
@@ -137,7 +137,7 @@ pub(super) struct WaitForNodes {
 }
 
 /// The interval for polling whether the nodes use the files.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 impl WaitForNodes {
     /// Sends the request and prints the result. `cancelled` has the files of a pending rollout that the request ends.
@@ -145,11 +145,11 @@ impl WaitForNodes {
         &self,
         session: &Session,
         client: &Client,
-        ask: PlaceDataRequest,
+        request: PlaceDataRequest,
         cancelled: Option<&[PlaceFileLine]>,
     ) -> Result<()> {
-        let files = ask.files.clone();
-        let applied: Applied = client.change(&ChangeRequest::PlaceData(ask)).await?;
+        let files = request.files.clone();
+        let applied: Applied = client.change(&ChangeRequest::PlaceData(request)).await?;
         if self.wait {
             self.until_used(client, applied.revision, &files, session.output).await?;
         }
@@ -159,9 +159,9 @@ impl WaitForNodes {
             o.line(&format!("{change}: committed at revision {}", applied.revision));
             match (cancelled, self.wait) {
                 (None, true) => o.line("all nodes use the GeoIP data"),
-                (None, false) => {
-                    o.line("it takes effect once the nodes have loaded the files: gslbctl geo status")
-                }
+                (None, false) => o.line(
+                    "it takes effect once the nodes have loaded the files: gslbctl geo status",
+                ),
                 (Some(_), _) => {}
             }
         })
@@ -174,26 +174,26 @@ impl WaitForNodes {
         files: &[PlaceFileLine],
         output: Output,
     ) -> Result<()> {
-        let within = Duration::from_millis(parse_ms(&self.timeout).unwrap_or_default());
+        let timeout = Duration::from_millis(parse_ms(&self.timeout).unwrap_or_default());
         let (began, params) = (Instant::now(), ReadParams::default());
         loop {
             let request = || client.get::<PlaceDataReply>("/v1/place-data", &params);
             let now =
-                retry_until(revision, within.saturating_sub(began.elapsed()), request).await?;
+                retry_until(revision, timeout.saturating_sub(began.elapsed()), request).await?;
             if is_served(&now, files) {
                 let wait = Wait { wait: true, timeout: self.timeout.clone() };
-                let served = wait.served(client, now.revision).await?;
+                let served = wait.until_served(client, now.revision).await?;
                 if served.as_ref().is_some_and(|reply| !reply.done) {
-                    tell_wait(served.as_ref(), output);
+                    print_wait(served.as_ref(), output);
                 }
-                return verdict(served.as_ref());
+                return check_served(served.as_ref());
             }
-            if began.elapsed() > within {
-                super::status::tell(&now, output);
-                let what = "the nodes do not use the GeoIP data yet; they continue to load it";
-                return Err(CtlError::Answer(what.to_owned()));
+            if began.elapsed() > timeout {
+                super::status::print_status(&now, output);
+                let message = "the nodes do not use the GeoIP data yet; they continue to load it";
+                return Err(CtlError::Response(message.to_owned()));
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -212,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cancellation_names_the_pending_and_the_active_files() {
+    fn cancellation_names_pending_and_active_files() {
         let file =
             |name: &str| PlaceFileLine { name: name.to_owned(), sha256: String::new(), bytes: 1 };
         let text = cancellation(&[file("city"), file("asn")], &[file("old")]);

@@ -1,7 +1,7 @@
 //! The `gslbctl geo status` command.
 
 use crate::print::{Output, Table, Tone, ago, now_ms};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{PlaceDataReply, RolloutLine};
@@ -19,50 +19,51 @@ impl Status {
         let reply: PlaceDataReply =
             session.client()?.get("/v1/place-data", &self.read.params()).await?;
         session.output.show(&reply, |o| {
-            tell(&reply, o);
-            tell_age(o, reply.revision, &reply.read);
+            print_status(&reply, o);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }
 
-pub(super) fn tell(reply: &PlaceDataReply, o: Output) {
-    let active = in_words(&reply.active);
+pub(super) fn print_status(reply: &PlaceDataReply, o: Output) {
+    let active = describe_rollout(&reply.active);
     if reply.nodes.iter().any(|node| node.places.lacks_rollout) {
-        o.say(Tone::Warn, &format!("rolled out, but not in use on every node: {active}"));
+        o.paragraph(Tone::Warn, &format!("rolled out, but not in use on every node: {active}"));
     } else if reply.unreachable.is_empty() {
         o.line(&format!("all nodes use {active}"));
     } else {
         o.line(&format!("the reachable nodes use {active}"));
     }
     if !reply.unreachable.is_empty() {
-        o.say(
+        o.paragraph(
             Tone::Warn,
             &format!("unreachable, may use other data: {}", reply.unreachable.join(", ")),
         );
     }
     if let Some(next) = &reply.next {
-        o.say(Tone::Warn, &format!("being rolled out: {}", in_words(next)));
+        o.paragraph(Tone::Warn, &format!("being rolled out: {}", describe_rollout(next)));
     }
     o.line("");
     let mut table = Table::new(&["NODE", "PLACE DATA", "ROLLOUT"]);
-    for of in reply.nodes.iter().filter(|of| !reply.unreachable.contains(&of.node)) {
-        let rollout = match (&reply.next, &of.places.refused) {
-            (_, Some(why)) => why.as_str(),
-            (None, None) if of.places.lacks_rollout => "loading",
+    for node in reply.nodes.iter().filter(|node| !reply.unreachable.contains(&node.node)) {
+        let rollout = match (&reply.next, &node.places.refused) {
+            (_, Some(reason)) => reason.as_str(),
+            (None, None) if node.places.lacks_rollout => "loading",
             (None, None) => "-",
-            (Some(next), None) if of.places.next == Some(next.id) => "loaded",
+            (Some(next), None) if node.places.next == Some(next.id) => "loaded",
             (Some(_), None) => "loading",
         };
-        table.row(&[&of.node, &of.places.label, &rollout]);
+        table.row(&[&node.node, &node.places.label, &rollout]);
     }
     o.table(&table);
 }
 
-fn in_words(of: &RolloutLine) -> String {
-    if of.files.is_empty() {
+fn describe_rollout(rollout: &RolloutLine) -> String {
+    if rollout.files.is_empty() {
         return "the files of their own configuration".to_owned();
     }
-    let names: Vec<&str> = of.files.iter().map(|file| file.name.as_str()).collect();
-    let why = if of.reason.is_empty() { String::new() } else { format!(": {}", of.reason) };
-    format!("{}, by {} {}{why}", names.join(", "), of.by, ago(of.at_ms, now_ms()))
+    let names: Vec<&str> = rollout.files.iter().map(|file| file.name.as_str()).collect();
+    let reason =
+        if rollout.reason.is_empty() { String::new() } else { format!(": {}", rollout.reason) };
+    format!("{}, by {} {}{reason}", names.join(", "), rollout.by, ago(rollout.at_ms, now_ms()))
 }

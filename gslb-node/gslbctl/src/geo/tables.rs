@@ -17,7 +17,7 @@ pub(crate) fn place_table(files: &[PathBuf]) -> Result<PlaceTable> {
 /// Iterates over all prefixes that have a country or an ASN, in address order.
 pub(crate) fn known_prefixes(table: &PlaceTable) -> impl Iterator<Item = (&Place, Prefix)> {
     let from = |first: IpAddr| {
-        let next = |(_, prefix): &(&Place, Prefix)| Some(table.place_of(behind(*prefix)?));
+        let next = |(_, prefix): &(&Place, Prefix)| Some(table.place_of(next_address(*prefix)?));
         successors(Some(table.place_of(first)), next)
     };
     // Start after the Teredo range (2001::/32).
@@ -27,7 +27,7 @@ pub(crate) fn known_prefixes(table: &PlaceTable) -> impl Iterator<Item = (&Place
 }
 
 /// Returns the first address after `prefix`, or `None` at the end of the address space.
-fn behind(prefix: Prefix) -> Option<IpAddr> {
+fn next_address(prefix: Prefix) -> Option<IpAddr> {
     let length = u32::from(prefix.length());
     Some(match prefix.address() {
         IpAddr::V4(v4) => {

@@ -40,10 +40,10 @@ impl Files for Disk {
         }
     }
 
-    fn list(&self, folder: &str) -> Option<Vec<String>> {
+    fn list(&self, dir: &str) -> Option<Vec<String>> {
         let names =
-            fs::read_dir(folder).ok()?.filter_map(|of| of.ok()?.file_name().into_string().ok());
-        let path = |name: String| format!("{}/{name}", folder.trim_end_matches('/'));
+            fs::read_dir(dir).ok()?.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+        let path = |name: String| format!("{}/{name}", dir.trim_end_matches('/'));
         let mut paths: Vec<String> =
             names.filter(|name| !name.starts_with('.')).map(path).collect();
         paths.sort();
@@ -52,17 +52,14 @@ impl Files for Disk {
 }
 
 /// Writes `files` into `dir` and returns their paths. Writes nothing if any of them exists, unless `force` is set.
-pub(crate) fn write_files(
-    folder: &Path,
-    files: &[OutputFile],
-    force: bool,
-) -> Result<Vec<PathBuf>> {
-    let folder = if folder == Path::new(".") { Path::new("") } else { folder };
-    let paths: Vec<PathBuf> = files.iter().map(|file| folder.join(&file.path)).collect();
+pub(crate) fn write_files(dir: &Path, files: &[OutputFile], force: bool) -> Result<Vec<PathBuf>> {
+    let dir = if dir == Path::new(".") { Path::new("") } else { dir };
+    let paths: Vec<PathBuf> = files.iter().map(|file| dir.join(&file.path)).collect();
     refuse_existing(&paths, force)?;
     for (path, file) in paths.iter().zip(files) {
-        let made = path.parent().map_or(Ok(()), fs::create_dir_all);
-        made.and_then(|()| fs::write(path, &file.text))
+        let created = path.parent().map_or(Ok(()), fs::create_dir_all);
+        created
+            .and_then(|()| fs::write(path, &file.text))
             .map_err(|error| CtlError::File(format!("cannot write {}: {error}", path.display())))?;
     }
     Ok(paths)

@@ -49,20 +49,20 @@ pub struct Import {
 }
 
 fn formats() -> PossibleValuesParser {
-    FORMATS.iter().map(|format| PossibleValue::new(format.word).help(format.files)).into()
+    FORMATS.iter().map(|format| PossibleValue::new(format.name).help(format.files)).into()
 }
 
 impl Import {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let format = FORMATS.iter().find(|of| of.word.eq_ignore_ascii_case(&self.format));
+        let format = FORMATS.iter().find(|format| format.name.eq_ignore_ascii_case(&self.format));
         let format = format.ok_or_else(|| CtlError::Usage(format!("no format {}", self.format)))?;
         let options = Options { zones: self.zones, name_servers: self.name_servers };
         let input = Input { paths: &self.files, files: &Disk::default(), options };
-        let imported = format.import(&input).map_err(|faults| CtlError::Faults(faults.0))?;
+        let imported = format.import(&input).map_err(|errors| CtlError::InvalidConfig(errors.0))?;
         let files = write_files(&self.out, &imported.files, self.force)?;
-        let report = Report::of(&imported, files);
+        let report = Report::new(&imported, files);
         session.output.show(&report, |output| report.print(output))?;
-        let is_whole = imported.notes.iter().all(|note| note.kind != NoteKind::LeftOut);
-        if self.strict && !is_whole { Err(CtlError::Told) } else { Ok(()) }
+        let is_complete = imported.notes.iter().all(|note| note.kind != NoteKind::LeftOut);
+        if self.strict && !is_complete { Err(CtlError::AlreadyReported) } else { Ok(()) }
     }
 }

@@ -1,6 +1,6 @@
 //! The report that `gslbctl import` prints.
 
-use crate::print::{Output, Tone, count, many};
+use crate::print::{Output, Tone, count, plural};
 use gslb_import::{Imported, Note, NoteKind};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ pub(super) struct Report<'a> {
 }
 
 impl<'a> Report<'a> {
-    pub(super) fn of(imported: &'a Imported, files: Vec<PathBuf>) -> Self {
+    pub(super) fn new(imported: &'a Imported, files: Vec<PathBuf>) -> Self {
         let config = &imported.config;
         Self {
             files,
@@ -42,13 +42,13 @@ impl<'a> Report<'a> {
         let file = self.files.first().map(|path| path.display().to_string()).unwrap_or_default();
         let written = format!(
             "Wrote {file} and {}: {} with {} in {}, and {}.",
-            many(self.zones, "zone file"),
-            many(self.names, "steered name"),
-            many(self.endpoints, "endpoint"),
-            many(self.regions, "region"),
-            many(self.records, "static record"),
+            plural(self.zones, "zone file"),
+            plural(self.names, "steered name"),
+            plural(self.endpoints, "endpoint"),
+            plural(self.regions, "region"),
+            plural(self.records, "static record"),
         );
-        output.say(Tone::Good, &written);
+        output.paragraph(Tone::Good, &written);
         output.line("Next:");
         output.line(&format!("  gslbctl apply -f {file} --wait"));
         output.line("  gslbctl compare --with OLD-SERVER");
@@ -65,7 +65,7 @@ impl<'a> Report<'a> {
             NoteKind::LeftOut => (Tone::Bad, "Left out"),
             NoteKind::Guess => (Tone::Warn, "Guessed, please check"),
         };
-        output.line_in(tone, &format!("{heading} ({}):", count(notes().count())));
+        output.styled_line(tone, &format!("{heading} ({}):", count(notes().count())));
         let shown = if output.wide() { usize::MAX } else { NOTES_SHOWN };
         let groups = notes().filter_map(|note| by_text.remove(note.text.as_str()));
         let groups: Vec<Vec<&Note>> = groups.collect();
@@ -76,7 +76,7 @@ impl<'a> Report<'a> {
                 objects.push_str(&format!(" and {} more", count(group.len() - OBJECTS_SHOWN)));
             }
             let text = group.first().map_or("", |note| &note.text);
-            output.say(Tone::Plain, &format!("- {objects}: {text}"));
+            output.paragraph(Tone::Plain, &format!("- {objects}: {text}"));
         }
         let rest: usize = groups.iter().skip(shown).map(Vec::len).sum();
         if rest > 0 {

@@ -61,10 +61,12 @@ impl Add {
         }
         let applied: Applied = session.client()?.change(&change).await?;
         let shown = import.is_none().then(|| key.text());
-        let told = serde_json::json!({ "applied": applied, "key": shown });
-        session.output.show(&told, |o| match &shown {
+        let json = serde_json::json!({ "applied": applied, "key": shown });
+        session.output.show(&json, |o| match &shown {
             Some(text) => o.line(text.trim_end()),
-            None => o.line(&format!("{}: committed at revision {}", applied.change, applied.revision)),
+            None => {
+                o.line(&format!("{}: committed at revision {}", applied.change, applied.revision))
+            }
         })
     }
 }

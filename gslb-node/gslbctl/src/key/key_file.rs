@@ -3,7 +3,7 @@
 use crate::{CtlError, Result};
 use data_encoding::BASE64;
 use gslb_identity::crypto::random;
-use gslb_model::document::input::text_of;
+use gslb_model::document::input::decode_text;
 use gslb_state::tsig::TsigAlgorithm;
 use std::fs;
 use std::path::Path;
@@ -35,9 +35,10 @@ impl KeyFile {
 
     /// Reads a key from a file: the file's only key, or else the key called `name`.
     pub(super) fn read(path: &Path, name: &str) -> Result<Self> {
-        let fault = |why: String| CtlError::File(format!("{}: {why}", path.display()));
-        let text = fs::read(path).map(text_of).map_err(|error| fault(error.to_string()))?;
-        Ok(Self { name: name.to_owned(), ..choose(parse(&text), name).map_err(fault)? })
+        let file_error = |reason: String| CtlError::File(format!("{}: {reason}", path.display()));
+        let text =
+            fs::read(path).map(decode_text).map_err(|error| file_error(error.to_string()))?;
+        Ok(Self { name: name.to_owned(), ..choose(parse(&text), name).map_err(file_error)? })
     }
 
     /// Formats the key as in `named.conf`, which `nsupdate -k` can read.
@@ -49,8 +50,8 @@ impl KeyFile {
 
 fn choose(keys: Vec<KeyFile>, name: &str) -> Result<KeyFile, String> {
     let plain = |name: &str| name.trim().trim_end_matches('.').to_ascii_lowercase();
-    let is_meant = |key: &&KeyFile| keys.len() == 1 || plain(&key.name) == plain(name);
-    keys.iter().find(is_meant).cloned().ok_or_else(|| {
+    let is_selected = |key: &&KeyFile| keys.len() == 1 || plain(&key.name) == plain(name);
+    keys.iter().find(is_selected).cloned().ok_or_else(|| {
         let names: Vec<&str> = keys.iter().map(|key| &*key.name).collect();
         if names.is_empty() {
             "expected a key as in named.conf or knot.conf, or ALGORITHM:NAME:SECRET as for dig -y"
@@ -63,7 +64,7 @@ fn choose(keys: Vec<KeyFile>, name: &str) -> Result<KeyFile, String> {
 
 /// Extracts all keys from a text, ignoring any other content.
 fn parse(text: &str) -> Vec<KeyFile> {
-    let words = words(text);
+    let words = tokenize(text);
     if let [only] = words[..] {
         let key = |algorithm: &str, name: &str, secret: &str| {
             vec![KeyFile { name: name.into(), algorithm: algorithm.into(), secret: secret.into() }]
@@ -94,11 +95,11 @@ fn parse(text: &str) -> Vec<KeyFile> {
 }
 
 /// Splits a text into words and quoted strings, dropping comments and punctuation.
-fn words(mut text: &str) -> Vec<&str> {
-    let parts = |c: char| c.is_whitespace() || "{};".contains(c);
+fn tokenize(mut text: &str) -> Vec<&str> {
+    let is_separator = |c: char| c.is_whitespace() || "{};".contains(c);
     let mut words = Vec::new();
     loop {
-        text = text.trim_start_matches(parts);
+        text = text.trim_start_matches(is_separator);
         let up_to = |rest, end| str::split_once(rest, end).unwrap_or((rest, ""));
         // An unquoted Base64 secret may start with `//`, like a comment.
         let is_secret = words.last() == Some(&"secret:");
@@ -112,7 +113,7 @@ fn words(mut text: &str) -> Vec<&str> {
         } else if text.starts_with("/*") {
             ("", up_to(text, "*/").1)
         } else {
-            text.split_once(parts).unwrap_or((text, ""))
+            text.split_once(is_separator).unwrap_or((text, ""))
         };
         words.extend((!word.is_empty()).then_some(word));
     }
@@ -156,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_key_or_not_this_one_is_refused() {
+    fn missing_or_ambiguous_key_is_rejected() {
         for text in ["", "key acme { };", "a:b:c:d"] {
             assert!(choose(parse(text), "acme").unwrap_err().contains("expected a key"), "{text}");
         }
@@ -167,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_secret_is_as_long_as_a_signature() {
+    fn new_secret_has_hash_length() {
         let create = |algorithm: &str| KeyFile::create("a", Some(algorithm.to_owned())).unwrap();
         assert_ne!(create("hmac-sha256").secret, create("hmac-sha256").secret);
         let long = create("HMAC-SHA512");
@@ -178,19 +179,19 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(8_945), ..ProptestConfig::default() })]
 
         #[test]
-        fn keys_are_read_as_other_programs_write_them(key in keys()) {
+        fn keys_are_read_in_all_formats(key in keys()) {
             for text in texts(&key) {
                 prop_assert_eq!(choose(parse(&text), &key.name), Ok(key.clone()), "{}", text);
             }
         }
 
         #[test]
-        fn a_damaged_file_gives_a_key_or_a_reason(key in keys(), at: Index, other in "[\"{};:#/* \nä]{0,3}") {
+        fn damaged_file_gives_key_or_error(key in keys(), at: Index, other in "[\"{};:#/* \nä]{0,3}") {
             for text in texts(&key) {
                 let at = at.index(text.len());
                 let text = [&text[..at], &other, &text[at + 1..]].concat();
-                if let Err(why) = choose(parse(&text), &key.name) {
-                    prop_assert!(why.contains("key"), "{why}");
+                if let Err(reason) = choose(parse(&text), &key.name) {
+                    prop_assert!(reason.contains("key"), "{reason}");
                 }
             }
         }

@@ -11,7 +11,7 @@ use tokio::sync::mpsc::Sender;
 use tokio::time::sleep;
 
 /// The interval for polling the file for new lines.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Sends each line that is appended to the log at `path` to `lines`. Without a path, sends the lines of standard input
 /// until it ends.
@@ -34,19 +34,19 @@ async fn follow_file(path: &Path, lines: &Sender<Vec<u8>>) {
             if is_first {
                 let _ = file.seek(SeekFrom::End(0));
             }
-            if !read_to_its_end(path, file, lines).await {
+            if !read_until_rotated(path, file, lines).await {
                 return;
             }
         }
         is_first = false;
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Returns a file's identity, which changes when the log is rotated.
 #[cfg(unix)]
-fn id(of: Metadata) -> (u64, u64) {
-    (of.dev(), of.ino())
+fn id(metadata: Metadata) -> (u64, u64) {
+    (metadata.dev(), metadata.ino())
 }
 
 #[cfg(not(unix))]
@@ -55,24 +55,24 @@ fn id(of: Metadata) -> Option<std::time::SystemTime> {
 }
 
 /// Follows a file until it is replaced or truncated. Returns `false` if the receiver has been dropped.
-async fn read_to_its_end(path: &Path, file: File, lines: &Sender<Vec<u8>>) -> bool {
+async fn read_until_rotated(path: &Path, file: File, lines: &Sender<Vec<u8>>) -> bool {
     let own = file.metadata().ok();
     let mut reader = BufReader::new(file);
     let mut line = Vec::new();
     loop {
         // Check the path before reading, so that all lines written to the old file before the rotation are still read.
-        let named = std::fs::metadata(path).ok();
+        let current = std::fs::metadata(path).ok();
         while reader.read_until(b'\n', &mut line).is_ok_and(|read| read > 0) {
             if line.ends_with(b"\n") && lines.send(std::mem::take(&mut line)).await.is_err() {
                 return false;
             }
         }
         let position = reader.stream_position().unwrap_or(0);
-        let is_cut = named.as_ref().is_some_and(|of| of.len() < position);
-        if is_cut || named.map(id) != own.clone().map(id) {
+        let is_truncated = current.as_ref().is_some_and(|metadata| metadata.len() < position);
+        if is_truncated || current.map(id) != own.clone().map(id) {
             return true;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -84,9 +84,9 @@ mod tests {
     use tokio::task::yield_now;
 
     #[tokio::test(start_paused = true)]
-    async fn a_log_is_followed_from_its_end_on_and_into_the_next_file() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("rtt.log");
+    async fn log_is_followed_across_rotation_and_truncation() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("rtt.log");
         std::fs::write(&path, "old\n").unwrap();
         let (sender, mut lines) = channel(10);
         follow(Some(path.clone()), sender);
@@ -98,7 +98,7 @@ mod tests {
         yield_now().await;
         writeln!(log, "w").unwrap();
         assert_eq!(next().await, "new\n");
-        std::fs::rename(&path, folder.path().join("rtt.log.1")).unwrap();
+        std::fs::rename(&path, dir.path().join("rtt.log.1")).unwrap();
         writeln!(log, "last").unwrap();
         std::fs::write(&path, "first line of the next\n").unwrap();
         assert_eq!([next().await, next().await], ["last\n", "first line of the next\n"]);

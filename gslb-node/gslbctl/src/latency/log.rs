@@ -13,7 +13,7 @@ const NETWORKS_MAX: usize = 500_000;
 pub(super) struct Log {
     pub(super) networks: BTreeMap<Prefix, Connections>,
     /// Number of lines without an RTT.
-    pub(super) unread: u64,
+    pub(super) unparsed: u64,
     /// Number of lines for clients behind a proxy, where the logged RTT is the proxy's and not the client's.
     pub(super) forwarded: u64,
 }
@@ -28,26 +28,26 @@ enum Line {
 
 impl Log {
     pub(super) fn add(&mut self, line: &[u8]) {
-        match read(&String::from_utf8_lossy(line)) {
+        match parse(&String::from_utf8_lossy(line)) {
             Line::Connection(network, us) => {
                 let is_full = self.networks.len() >= NETWORKS_MAX;
                 if is_full && !self.networks.contains_key(&network) {
                     return;
                 }
-                let is_one = self.networks.entry(network).or_default().add(us);
-                self.unread += u64::from(!is_one);
+                let is_valid = self.networks.entry(network).or_default().add(us);
+                self.unparsed += u64::from(!is_valid);
             }
             Line::Forwarded => self.forwarded += 1,
-            Line::Other => self.unread += u64::from(!line.trim_ascii().is_empty()),
+            Line::Other => self.unparsed += u64::from(!line.trim_ascii().is_empty()),
         }
     }
 }
 
 /// Parses a log line, which ends with the client's address and the RTT. The peer address of the connection may precede
 /// these two fields.
-fn read(line: &str) -> Line {
-    let is_between = |c: char| c.is_whitespace() || matches!(c, ',' | ';' | '"');
-    let mut words = line.rsplit(is_between).filter(|word| !word.is_empty());
+fn parse(line: &str) -> Line {
+    let is_separator = |c: char| c.is_whitespace() || matches!(c, ',' | ';' | '"');
+    let mut words = line.rsplit(is_separator).filter(|word| !word.is_empty());
     let Some(Ok(us)) = words.next().map(str::parse::<f64>) else { return Line::Other };
     let mut address = || words.next()?.parse::<IpAddr>().ok().map(|ip| ip.to_canonical());
     let Some(client) = address() else { return Line::Other };
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_client_and_its_round_trip_are_found_at_the_end_of_a_line() {
+    fn client_and_rtt_are_parsed_from_line_end() {
         let network = |text: &str, us| Line::Connection(text.parse().unwrap(), us);
         for (line, expected) in [
             ("Dec 22 21:00:00 lb haproxy[7]: 203.0.113.9 12000", network("203.0.113.0/24", 12e3)),
@@ -75,12 +75,12 @@ mod tests {
             ("unix: 900", Line::Other),
             ("", Line::Other),
         ] {
-            assert_eq!(read(line), expected, "{line}");
+            assert_eq!(parse(line), expected, "{line}");
         }
         let mut log = Log::default();
         for line in ["203.0.113.9 0", "203.0.113.9 5000", "192.0.2.1 203.0.113.9 5", "?", "\r"] {
             log.add(line.as_bytes());
         }
-        assert_eq!((log.networks.len(), log.unread, log.forwarded), (1, 2, 1));
+        assert_eq!((log.networks.len(), log.unparsed, log.forwarded), (1, 2, 1));
     }
 }

@@ -18,11 +18,11 @@ use tokio::time::{Instant, timeout_at};
 
 /// The weight, in connections, that a network's earlier RTTs keep after each report. The median thus follows the newest
 /// connections.
-const NEWEST: u32 = 10;
+const RETAINED_CONNECTIONS: u32 = 10;
 /// Number of networks per request, which keeps a request within its size limit.
-const BATCH: usize = 500;
+const BATCH_SIZE: usize = 500;
 /// Capacity of the queue of log lines that wait to be processed.
-const WAITING: usize = 10_000;
+const QUEUE_CAPACITY: usize = 10_000;
 const DAY_S: f64 = 86_400.0;
 
 /// Report the RTTs that a load balancer logs, for the `latency` filter.
@@ -58,7 +58,7 @@ pub struct Report {
 
 /// A network's connection count over about the last day, and whether it had connections since the last report.
 #[derive(Default)]
-struct Counted {
+struct Activity {
     day: f64,
     is_new: bool,
 }
@@ -70,11 +70,11 @@ impl Report {
         if let Some(path) = self.file.as_ref().filter(|path| !path.exists()) {
             return Err(CtlError::File(format!("{}: no such file", path.display())));
         }
-        let (sender, mut lines) = channel(WAITING);
+        let (sender, mut lines) = channel(QUEUE_CAPACITY);
         follow(self.file, sender);
         let (mut log, mut counted) = (Log::default(), BTreeMap::new());
         loop {
-            let goes_on = read_for(every, &mut lines, &mut log, &mut counted).await;
+            let is_open = read_for(every, &mut lines, &mut log, &mut counted).await;
             let report = |networks| LatencyReport {
                 region: self.region.clone(),
                 reporter: self.name.clone(),
@@ -82,15 +82,15 @@ impl Report {
             };
             match send(&client, due(&log, &counted), report).await {
                 Ok((sent, taken)) => {
-                    session.output.progress(&told(sent, taken, &log));
-                    fade(&mut log, &mut counted, every);
+                    session.output.progress(&describe_report(sent, taken, &log));
+                    decay(&mut log, &mut counted, every);
                 }
                 // A client error would recur on every retry, so give up.
                 Err(error @ CtlError::Refused { status: 400..=499, .. }) => return Err(error),
-                Err(error) if !goes_on => return Err(error),
+                Err(error) if !is_open => return Err(error),
                 Err(error) => session.output.progress(&format!("{error}; trying again")),
             }
-            if !goes_on {
+            if !is_open {
                 return Ok(());
             }
         }
@@ -102,33 +102,33 @@ async fn read_for(
     time: Duration,
     lines: &mut Receiver<Vec<u8>>,
     log: &mut Log,
-    counted: &mut BTreeMap<Prefix, Counted>,
+    counted: &mut BTreeMap<Prefix, Activity>,
 ) -> bool {
     let end = Instant::now() + time;
     let before: BTreeMap<Prefix, u32> =
-        log.networks.iter().map(|(network, of)| (*network, of.count())).collect();
-    let goes_on = loop {
+        log.networks.iter().map(|(network, connections)| (*network, connections.count())).collect();
+    let is_open = loop {
         match timeout_at(end, lines.recv()).await {
             Ok(Some(line)) => log.add(&line),
             Ok(None) => break false,
             Err(_) => break true,
         }
     };
-    for (network, of) in &log.networks {
-        let new = of.count() - before.get(network).copied().unwrap_or(0);
+    for (network, connections) in &log.networks {
+        let new = connections.count() - before.get(network).copied().unwrap_or(0);
         if new > 0 {
             let counted = counted.entry(*network).or_default();
             counted.day += f64::from(new);
             counted.is_new = true;
         }
     }
-    goes_on
+    is_open
 }
 
 /// Returns the measurements of the networks that had new connections since the last report.
-fn due(log: &Log, counted: &BTreeMap<Prefix, Counted>) -> Vec<MeasuredNetwork> {
-    let new = counted.iter().filter(|(_, of)| of.is_new);
-    let network = |(clients, counted): (&Prefix, &Counted)| {
+fn due(log: &Log, counted: &BTreeMap<Prefix, Activity>) -> Vec<MeasuredNetwork> {
+    let new = counted.iter().filter(|(_, activity)| activity.is_new);
+    let network = |(clients, counted): (&Prefix, &Activity)| {
         let ms = f64::from(log.networks.get(clients)?.median_tenths()) / 10.0;
         let connections = counted.day.round() as u32;
         Some(MeasuredNetwork { clients: *clients, ms, connections })
@@ -142,7 +142,7 @@ async fn send(
     report: impl Fn(Vec<MeasuredNetwork>) -> LatencyReport,
 ) -> Result<(usize, LatencyTaken)> {
     let mut sum = LatencyTaken::default();
-    for batch in networks.chunks(BATCH) {
+    for batch in networks.chunks(BATCH_SIZE) {
         let taken: LatencyTaken = client.post(REPORTS_PATH, &report(batch.to_vec())).await?;
         sum.taken += taken.taken;
         sum.impossible += taken.impossible;
@@ -150,16 +150,16 @@ async fn send(
     Ok((networks.len(), sum))
 }
 
-fn told(sent: usize, taken: LatencyTaken, log: &Log) -> String {
+fn describe_report(sent: usize, taken: LatencyTaken, log: &Log) -> String {
     let mut left_out = Vec::new();
-    let mut add = |count: u64, what: &str| {
+    let mut add = |count: u64, label: &str| {
         if count > 0 {
-            left_out.push(format!("{count} {what}"));
+            left_out.push(format!("{count} {label}"));
         }
     };
     add(taken.impossible.into(), "networks with RTTs faster than the speed of light allows");
     add(log.forwarded, "lines of clients behind a proxy");
-    add(log.unread, "lines without an RTT");
+    add(log.unparsed, "lines without an RTT");
     match left_out.is_empty() {
         true => format!("reported {sent} networks"),
         false => format!("reported {sent} networks; does not count: {}", left_out.join(", ")),
@@ -167,18 +167,18 @@ fn told(sent: usize, taken: LatencyTaken, log: &Log) -> String {
 }
 
 /// Decays the weight of old connections, and drops networks that have had no connections for days.
-fn fade(log: &mut Log, counted: &mut BTreeMap<Prefix, Counted>, passed: Duration) {
-    (log.unread, log.forwarded) = (0, 0);
-    let rest = (-passed.as_secs_f64() / DAY_S).exp();
-    counted.retain(|network, of| {
-        of.day *= rest;
-        of.is_new = false;
-        if of.day < 0.1 {
+fn decay(log: &mut Log, counted: &mut BTreeMap<Prefix, Activity>, elapsed: Duration) {
+    (log.unparsed, log.forwarded) = (0, 0);
+    let factor = (-elapsed.as_secs_f64() / DAY_S).exp();
+    counted.retain(|network, activity| {
+        activity.day *= factor;
+        activity.is_new = false;
+        if activity.day < 0.1 {
             log.networks.remove(network);
         }
-        of.day >= 0.1
+        activity.day >= 0.1
     });
-    log.networks.values_mut().for_each(|of| of.fade(NEWEST));
+    log.networks.values_mut().for_each(|connections| connections.fade(RETAINED_CONNECTIONS));
 }
 
 #[cfg(test)]
@@ -186,7 +186,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn only_networks_with_new_connections_are_sent_with_those_of_the_day() {
+    async fn only_active_networks_are_reported_with_daily_counts() {
         let (mut log, mut counted) = (Log::default(), BTreeMap::new());
         let mut read = async |all: &[(&str, usize)]| {
             let (sender, mut lines) = channel(1_000);
@@ -196,9 +196,15 @@ mod tests {
             drop(sender);
             assert!(!read_for(Duration::from_secs(5), &mut lines, &mut log, &mut counted).await);
             let due = due(&log, &counted);
-            fade(&mut log, &mut counted, Duration::from_secs(60));
-            assert!(log.networks.values().all(|of| of.count() <= NEWEST));
-            due.iter().map(|of| (of.clients.to_string(), of.connections)).collect::<Vec<_>>()
+            decay(&mut log, &mut counted, Duration::from_secs(60));
+            assert!(
+                log.networks
+                    .values()
+                    .all(|connections| connections.count() <= RETAINED_CONNECTIONS)
+            );
+            due.iter()
+                .map(|network| (network.clients.to_string(), network.connections))
+                .collect::<Vec<_>>()
         };
         let first = [("203.0.113.9 12000", 300), ("198.51.100.1 9000", 2)];
         let expected = [("198.51.100.0/24".to_owned(), 2), ("203.0.113.0/24".to_owned(), 300)];

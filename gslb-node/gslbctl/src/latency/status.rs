@@ -1,7 +1,7 @@
 //! The `gslbctl latency status` command.
 
-use crate::print::{Table, Tone, ago, many, now_ms};
-use crate::read::{Read, tell_age};
+use crate::print::{Table, Tone, ago, now_ms, plural};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{LatencyReply, MeasuredLatency};
@@ -29,7 +29,7 @@ impl Status {
                 None => o.line("no RTTs are measured: see gslbctl latency report --help"),
                 Some(at_ms) => o.line(&format!(
                     "{} measured, {}; reporting now: {}",
-                    many(measured.networks as usize, "client network"),
+                    plural(measured.networks as usize, "client network"),
                     ago(at_ms, now_ms()),
                     if measured.reporting.is_empty() {
                         "no region".to_owned()
@@ -39,29 +39,30 @@ impl Status {
                 )),
             }
             for region in &measured.doubted {
-                let what = "reports RTTs faster than the speed of light allows, so they are ignored";
-                let why = "is its load balancer behind a proxy?";
-                o.say(Tone::Warn, &format!("! {region} {what}: {why}"));
+                let problem =
+                    "reports RTTs faster than the speed of light allows, so they are ignored";
+                let hint = "is its load balancer behind a proxy?";
+                o.paragraph(Tone::Warn, &format!("! {region} {problem}: {hint}"));
             }
-            if let Some(held) = &reply.rolled_back {
-                let (by, reason) = (&held.by, &held.reason);
-                let what = "no new measurements are taken (gslbctl latency resume)";
-                o.say(Tone::Warn, &format!("! rolled back by {by}: {reason}; {what}"));
+            if let Some(rollback) = &reply.rolled_back {
+                let (by, reason) = (&rollback.by, &rollback.reason);
+                let effect = "no new measurements are taken (gslbctl latency resume)";
+                o.paragraph(Tone::Warn, &format!("! rolled back by {by}: {reason}; {effect}"));
             }
             if let Some(gain) = gain(measured) {
                 o.line(&gain);
                 o.line("");
                 let mut table =
                     Table::new(&["CLIENTS", "NEAREST", "FASTEST", "GAIN", "CONNECTIONS"]);
-                for of in &measured.detours {
-                    let country = of.country.as_deref().unwrap_or("unknown");
+                for detour in &measured.detours {
+                    let country = detour.country.as_deref().unwrap_or("unknown");
                     let (ms, percent) =
-                        (format!("{:.0} ms", of.gain_ms), format!("{:.1} %", of.percent));
-                    table.row(&[&country, &of.nearest, &of.fastest, &ms, &percent]);
+                        (format!("{:.0} ms", detour.gain_ms), format!("{:.1} %", detour.percent));
+                    table.row(&[&country, &detour.nearest, &detour.fastest, &ms, &percent]);
                 }
                 o.table(&table);
             }
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }

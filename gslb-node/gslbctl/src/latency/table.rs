@@ -53,7 +53,7 @@ impl Table {
             add_all(BufReader::new(File::open(path).map_err(in_file)?), &mut log)?;
         }
         let all = log.networks.len();
-        let rows: Vec<Row> = log.networks.iter().filter_map(|of| self.row(of)).collect();
+        let rows: Vec<Row> = log.networks.iter().filter_map(|entry| self.row(entry)).collect();
         session.output.show(&rows, |o| {
             o.line("clients,region,ms");
             for Row { clients, region, ms, .. } in &rows {
@@ -66,15 +66,15 @@ impl Table {
             rows.len(),
             all - rows.len(),
             self.least,
-            log.unread,
+            log.unparsed,
             log.forwarded
         ));
         Ok(())
     }
 
-    fn row(&self, (clients, of): (&Prefix, &Connections)) -> Option<Row> {
-        let connections = of.count();
-        let ms = f64::from(of.median_tenths()) / 10.0;
+    fn row(&self, (clients, samples): (&Prefix, &Connections)) -> Option<Row> {
+        let connections = samples.count();
+        let ms = f64::from(samples.median_tenths()) / 10.0;
         let row = Row { clients: *clients, region: self.region.clone(), ms, connections };
         (connections >= self.least).then_some(row)
     }

@@ -23,7 +23,7 @@ pub(super) fn read(text: &str) -> Result<Vec<Module>, String> {
     let modules = file.get("modules").and_then(Value::as_object).filter(|all| !all.is_empty());
     let modules =
         modules.ok_or("this is not a blackbox_exporter configuration: it has no `modules`")?;
-    Ok(modules.iter().map(|(name, of)| module(name, of)).collect())
+    Ok(modules.iter().map(|(name, config)| module(name, config)).collect())
 }
 
 /// A monitor under construction.
@@ -38,27 +38,28 @@ impl Draft {
         self.lines.push(format!("{key} = {}", value.into()));
     }
 
-    fn note(&mut self, what: impl Display) {
-        self.notes.push(what.to_string());
+    fn note(&mut self, text: impl Display) {
+        self.notes.push(text.to_string());
     }
 }
 
-fn module(name: &str, of: &Value) -> Module {
+fn module(name: &str, config: &Value) -> Module {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
     let id = name.to_lowercase().replace(|letter| !is_plain(letter), "-");
-    let (mut draft, mut fields) = (Draft::default(), of.as_object().cloned().unwrap_or_default());
+    let (mut draft, mut fields) =
+        (Draft::default(), config.as_object().cloned().unwrap_or_default());
     let prober = text(&mut fields, "prober").unwrap_or_default();
-    let mut own = match fields.remove(&prober) {
-        Some(Value::Object(own)) => own,
+    let mut probe = match fields.remove(&prober) {
+        Some(Value::Object(probe)) => probe,
         _ => Fields::new(),
     };
     draft.put("id", id.clone());
     match prober.as_str() {
-        "http" => http(&mut draft, &mut own),
-        "tcp" => tcp(&mut draft, &mut own),
+        "http" => http(&mut draft, &mut probe),
+        "tcp" => tcp(&mut draft, &mut probe),
         "icmp" => draft.put("kind", "icmp"),
-        "dns" => dns(&mut draft, &mut own),
-        "grpc" => grpc(&mut draft, &mut own),
+        "dns" => dns(&mut draft, &mut probe),
+        "grpc" => grpc(&mut draft, &mut probe),
         _ => draft.note(format!("the prober {prober:?} is not known")),
     }
     if let Some(timeout) = text(&mut fields, "timeout") {
@@ -66,15 +67,15 @@ fn module(name: &str, of: &Value) -> Module {
     }
     // Nodes probe the address of each endpoint.
     for key in ["preferred_ip_protocol", "ip_protocol_fallback"] {
-        own.remove(key);
+        probe.remove(key);
     }
-    let left = fields.keys().chain(own.keys()).map(String::as_str).collect::<Vec<_>>().join(", ");
+    let left = fields.keys().chain(probe.keys()).map(String::as_str).collect::<Vec<_>>().join(", ");
     if !left.is_empty() {
         draft.note(format!("not carried over: {left}"));
     }
     let monitor = format!("[[monitors]]\n{}\n", draft.lines.join("\n"));
-    if let Err(faults) = document::read(&monitor, None, &|_| Ok(Vec::new())) {
-        draft.notes.extend(faults.0.iter().map(|fault| format!("needs fixing: {}", fault.message)));
+    if let Err(errors) = document::read(&monitor, None, &|_| Ok(Vec::new())) {
+        draft.notes.extend(errors.0.iter().map(|error| format!("needs fixing: {}", error.message)));
     }
     Module { id, monitor, notes: draft.notes }
 }
@@ -99,8 +100,8 @@ fn list(fields: &mut Fields, key: &str) -> Vec<String> {
     }
 }
 
-fn tls(draft: &mut Draft, own: &mut Fields) -> bool {
-    let Some(Value::Object(mut tls)) = own.remove("tls_config") else { return false };
+fn tls(draft: &mut Draft, probe: &mut Fields) -> bool {
+    let Some(Value::Object(mut tls)) = probe.remove("tls_config") else { return false };
     if flag(&mut tls, "insecure_skip_verify") {
         draft.put("verify", false);
     }
@@ -113,16 +114,16 @@ fn tls(draft: &mut Draft, own: &mut Fields) -> bool {
     true
 }
 
-fn http(draft: &mut Draft, own: &mut Fields) {
-    let has_tls = own.contains_key("tls_config");
-    let is_https = flag(own, "fail_if_not_ssl") || has_tls;
+fn http(draft: &mut Draft, probe: &mut Fields) {
+    let has_tls = probe.contains_key("tls_config");
+    let is_https = flag(probe, "fail_if_not_ssl") || has_tls;
     draft.put("kind", if is_https { "https" } else { "http" });
     if !is_https {
         draft.note("kind is http: write https where the targets begin with https://");
     }
-    tls(draft, own);
-    let method = text(own, "method").unwrap_or_default();
-    let body = text(own, "body").filter(|body| !body.is_empty());
+    tls(draft, probe);
+    let method = text(probe, "method").unwrap_or_default();
+    let body = text(probe, "body").filter(|body| !body.is_empty());
     if ["POST", "HEAD"].contains(&method.as_str()) {
         draft.put("method", method);
     } else if !["", "GET"].contains(&method.as_str()) {
@@ -132,7 +133,7 @@ fn http(draft: &mut Draft, own: &mut Fields) {
         draft.put("send", body);
     }
     let mut headers = Vec::new();
-    if let Some(Value::Object(all)) = own.remove("headers") {
+    if let Some(Value::Object(all)) = probe.remove("headers") {
         for (name, value) in &all {
             let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             match name.eq_ignore_ascii_case("host") {
@@ -141,39 +142,40 @@ fn http(draft: &mut Draft, own: &mut Fields) {
             }
         }
     }
-    if let Some(token) = text(own, "bearer_token") {
+    if let Some(token) = text(probe, "bearer_token") {
         headers.push(format!("authorization: Bearer {token}"));
     }
     if !headers.is_empty() {
         draft.put("headers", headers);
     }
-    let status = list(own, "valid_status_codes");
+    let status = list(probe, "valid_status_codes");
     if !status.is_empty() {
         draft.put("status", status);
     }
-    let follows = own.remove("follow_redirects").and_then(|value| value.as_bool()).unwrap_or(true);
-    if follows && !flag(own, "no_follow_redirects") {
+    let follows =
+        probe.remove("follow_redirects").and_then(|value| value.as_bool()).unwrap_or(true);
+    if follows && !flag(probe, "no_follow_redirects") {
         draft.put("redirects", 5);
     }
-    let mut wanted = list(own, "fail_if_body_not_matches_regexp").into_iter();
-    if let Some(first) = wanted.next() {
+    let mut patterns = list(probe, "fail_if_body_not_matches_regexp").into_iter();
+    if let Some(first) = patterns.next() {
         draft.put("body_regex", first);
     }
-    wanted.for_each(|more| draft.note(format!("only one body_regex is possible: {more}")));
+    patterns.for_each(|more| draft.note(format!("only one body_regex is possible: {more}")));
 }
 
-fn tcp(draft: &mut Draft, own: &mut Fields) {
-    let (is_tls, mut steps) = (flag(own, "tls"), Vec::new());
-    let mut asks_tls = false;
-    if let Some(Value::Array(all)) = own.remove("query_response") {
+fn tcp(draft: &mut Draft, probe: &mut Fields) {
+    let (is_tls, mut steps) = (flag(probe, "tls"), Vec::new());
+    let mut uses_starttls = false;
+    if let Some(Value::Array(all)) = probe.remove("query_response") {
         for step in all {
             let Value::Object(mut step) = step else { continue };
-            asks_tls |= flag(&mut step, "starttls");
+            uses_starttls |= flag(&mut step, "starttls");
             let mut table = toml::Table::new();
             if let Some(send) = text(&mut step, "send") {
                 table.insert("send".to_owned(), format!("{send}\r\n").into());
             }
-            if let Some(expect) = text(&mut step, "expect").filter(|_| !asks_tls) {
+            if let Some(expect) = text(&mut step, "expect").filter(|_| !uses_starttls) {
                 let plain = expect.trim_start_matches('^');
                 if plain.contains(['*', '+', '[', '(', '\\', '$', '|', '?']) {
                     draft.note(format!("expect {expect:?} is an expression: write a text"));
@@ -185,9 +187,9 @@ fn tcp(draft: &mut Draft, own: &mut Fields) {
             }
         }
     }
-    draft.put("kind", if is_tls || asks_tls { "tls" } else { "tcp" });
-    let has_tls = tls(draft, own);
-    if asks_tls {
+    draft.put("kind", if is_tls || uses_starttls { "tls" } else { "tcp" });
+    let has_tls = tls(draft, probe);
+    if uses_starttls {
         draft.put("starttls", "smtp");
         draft.note("starttls is smtp: write imap, pop3 or ftp if it is one of these");
     } else if is_tls || has_tls {
@@ -199,28 +201,28 @@ fn tcp(draft: &mut Draft, own: &mut Fields) {
     }
 }
 
-fn dns(draft: &mut Draft, own: &mut Fields) {
+fn dns(draft: &mut Draft, probe: &mut Fields) {
     draft.put("kind", "dns");
     for (theirs, ours) in [("query_name", "query"), ("query_type", "type")] {
-        if let Some(value) = text(own, theirs) {
+        if let Some(value) = text(probe, theirs) {
             draft.put(ours, value);
         }
     }
-    if text(own, "transport_protocol").is_some_and(|of| of == "tcp") {
+    if text(probe, "transport_protocol").is_some_and(|protocol| protocol == "tcp") {
         draft.put("transport", "tcp");
     }
-    let mut codes = list(own, "valid_rcodes").into_iter();
+    let mut codes = list(probe, "valid_rcodes").into_iter();
     if let Some(code) = codes.next() {
         draft.put("rcode", code);
     }
     codes.for_each(|more| draft.note(format!("only one rcode is possible: {more}")));
 }
 
-fn grpc(draft: &mut Draft, own: &mut Fields) {
-    let is_tls = flag(own, "tls") | own.contains_key("tls_config");
+fn grpc(draft: &mut Draft, probe: &mut Fields) {
+    let is_tls = flag(probe, "tls") | probe.contains_key("tls_config");
     draft.put("kind", if is_tls { "grpcs" } else { "grpc" });
-    tls(draft, own);
-    if let Some(service) = text(own, "service") {
+    tls(draft, probe);
+    if let Some(service) = text(probe, "service") {
         draft.put("service", service);
     }
 }
@@ -264,10 +266,10 @@ modules:
 "#;
 
     #[test]
-    fn modules_become_monitors_and_what_is_lost_is_told() {
+    fn modules_convert_to_monitors_with_notes() {
         let modules = read(FILE).unwrap();
-        let of = |id: &str| modules.iter().find(|module| module.id == id).unwrap();
-        let web = of("http_2xx");
+        let find = |id: &str| modules.iter().find(|module| module.id == id).unwrap();
+        let web = find("http_2xx");
         for line in [
             "kind = \"https\"",
             "verify = false",
@@ -278,18 +280,18 @@ modules:
             "timeout = \"5s\"",
             "redirects = 5",
         ] {
-            assert!(web.monitor.lines().any(|of| of == line), "{line} in {}", web.monitor);
+            assert!(web.monitor.lines().any(|actual| actual == line), "{line} in {}", web.monitor);
         }
         assert_eq!(web.notes, ["not carried over: valid_http_versions"]);
-        let post = &of("http_post").monitor;
+        let post = &find("http_post").monitor;
         assert!(post.contains("method = \"POST\"") && !post.contains("redirects"), "{post}");
-        let ssh = of("ssh_banner");
+        let ssh = find("ssh_banner");
         assert!(ssh.monitor.contains("expect = \"SSH-2.0-\""), "{}", ssh.monitor);
         assert!(ssh.notes[0].contains("needs a port"));
-        assert!(of("smtp_starttls").monitor.contains("starttls = \"smtp\""));
-        assert_eq!(of("icmp").monitor, "[[monitors]]\nid = \"icmp\"\nkind = \"icmp\"\n");
+        assert!(find("smtp_starttls").monitor.contains("starttls = \"smtp\""));
+        assert_eq!(find("icmp").monitor, "[[monitors]]\nid = \"icmp\"\nkind = \"icmp\"\n");
         for id in ["http_2xx", "http_post", "smtp_starttls", "icmp", "dns_soa"] {
-            let module = of(id);
+            let module = find(id);
             let read = document::read(&module.monitor, None, &|_| Err(String::new()));
             assert!(read.is_ok(), "{id}: {read:?}\n{}", module.monitor);
         }

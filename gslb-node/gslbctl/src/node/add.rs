@@ -53,28 +53,27 @@ pub struct Add {
 impl Add {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { name, raft, api, listen, observer, out, dir, preview } = self;
-        let dir = session.folder(dir)?;
+        let dir = session.cluster_dir(dir)?;
         if preview.plan {
             let change = ChangeRequest::Node(NewNodeRequest { name, raft, api, observer });
-            return session.in_folder(&dir).plan(&change).await;
+            return session.in_dir(&dir).plan(&change).await;
         }
-        let founds = Context::load(&dir.join(FILE_NAME))?.servers().is_empty();
+        let is_founder = Context::load(&dir.join(FILE_NAME))?.servers().is_empty();
         let new = NewNode { name, raft, api, dns_port: DNS_PORT, listen, observer, out };
-        if founds && observer {
-            let what = "the first node cannot be an observer: it founds the cluster";
-            return Err(CtlError::Usage(what.to_owned()));
+        if is_founder && observer {
+            let message = "the first node cannot be an observer: it founds the cluster";
+            return Err(CtlError::Usage(message.to_owned()));
         }
-        let id = if founds { add_founder(&dir, &new)? } else { add(&dir, &new).await? };
-        let told =
-            serde_json::json!({ "id": id, "name": new.name, "founder": founds, "out": new.out });
-        session.output.show(&told, |o| {
+        let id = if is_founder { add_founder(&dir, &new)? } else { add(&dir, &new).await? };
+        let json = serde_json::json!({ "id": id, "name": new.name, "founder": is_founder, "out": new.out });
+        session.output.show(&json, |o| {
             let (name, out) = (&new.name, new.out.display());
-            let what = match (founds, new.observer) {
+            let message = match (is_founder, new.observer) {
                 (true, _) => "founds the cluster",
                 (_, true) => "will follow the cluster once you start it",
                 _ => "will join once you start it",
             };
-            o.line(&format!("node {name} (number {id}) {what}"));
+            o.line(&format!("node {name} (number {id}) {message}"));
             o.line("next:");
             o.line(&format!(
                 "  1. copy the directory {out} to its machine; it contains the node's private key"
@@ -82,7 +81,7 @@ impl Add {
             o.line(&format!("  2. check {out}/node.toml: DNS addresses, GeoIP databases"));
             o.line(&format!("  3. gslb-node check --config {out}/node.toml"));
             o.line(&format!("  4. gslb-node --config {out}/node.toml"));
-            if founds {
+            if is_founder {
                 o.line(
                     "Add more nodes once it runs; with three, the cluster survives the loss of one.",
                 );

@@ -38,7 +38,7 @@ enum OnOrOff {
 impl Autopilot {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { to, dead_after, setting: SettingArgs { reason, preview } } = self;
-        let ask = AutopilotRequest { on: to == OnOrOff::On, dead_after, reason };
-        session.set(&ChangeRequest::Autopilot(ask), preview, "").await
+        let request = AutopilotRequest { on: to == OnOrOff::On, dead_after, reason };
+        session.set(&ChangeRequest::Autopilot(request), preview, "").await
     }
 }

@@ -2,7 +2,7 @@
 
 use super::new_node::refuse_taken_name;
 use crate::change::SettingArgs;
-use crate::cluster::give_issuer;
+use crate::cluster::install_issuer;
 use crate::print::utc;
 use crate::values::{duration, host_port};
 use crate::{CtlError, Result, Session};
@@ -49,35 +49,36 @@ impl Invite {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { name, raft, api, lasts, out, dir, setting } = self;
         let SettingArgs { reason, preview } = setting;
-        let ((context, client), dir) = (session.connect()?, session.folder(dir)?);
+        let ((context, client), dir) = (session.connect()?, session.cluster_dir(dir)?);
         if preview.plan {
             let sha256 = hex(&token::sha256(""));
-            let ask = InviteRequest { name, raft, api, sha256, lasts, reason };
-            return session.plan(&ChangeRequest::Invite(ask)).await;
+            let request = InviteRequest { name, raft, api, sha256, lasts, reason };
+            return session.plan(&ChangeRequest::Invite(request)).await;
         }
         if out.exists() {
-            let what = "already exists: choose another --out";
-            return Err(CtlError::File(format!("{} {what}", out.display())));
+            let message = "already exists: choose another --out";
+            return Err(CtlError::File(format!("{} {message}", out.display())));
         }
         let listed: NodesReply = client.get("/v1/nodes", &ReadParams::default()).await?;
         refuse_taken_name(&listed.nodes, &name)?;
-        let known: InvitesReply = client.get("/v1/invites", &()).await?;
-        let is_first = known.issuer_ends_s.is_none() && dir.join("ca.key").exists();
+        let invites: InvitesReply = client.get("/v1/invites", &()).await?;
+        let is_first = invites.issuer_ends_s.is_none() && dir.join("ca.key").exists();
         if is_first {
-            give_issuer(&client, &dir, reason.clone()).await?;
+            install_issuer(&client, &dir, reason.clone()).await?;
         }
-        let random = || CtlError::File("the operating system returned no random bytes".to_owned());
-        let secret = token::generate(&name).ok_or_else(random)?;
+        let no_randomness =
+            || CtlError::File("the operating system returned no random bytes".to_owned());
+        let secret = token::generate(&name).ok_or_else(no_randomness)?;
         let sha256 = hex(&token::sha256(&secret));
-        let ask = InviteRequest { name: name.clone(), raft, api, sha256, lasts, reason };
-        let invited: Invited = client.change(&ChangeRequest::Invite(ask)).await?;
+        let request = InviteRequest { name: name.clone(), raft, api, sha256, lasts, reason };
+        let invited: Invited = client.change(&ChangeRequest::Invite(request)).await?;
         let file = TokenFile {
             cluster: invited.cluster.clone(),
             cluster_uuid: invited.cluster_uuid.clone(),
             node: name.clone(),
             members: invited.members.clone(),
             token: secret,
-            authority: context.authorities()?,
+            authority: context.ca_pem()?,
         };
         file.save(&out)
             .map_err(|error| CtlError::File(format!("cannot write {}: {error}", out.display())))?;

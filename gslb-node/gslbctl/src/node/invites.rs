@@ -2,7 +2,7 @@
 
 use crate::change::SettingArgs;
 use crate::print::{Cell, Table, Tone, utc};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, InvitesReply, RemoveInviteRequest};
@@ -38,15 +38,22 @@ impl Invites {
         let reply: InvitesReply = session.client()?.get("/v1/invites", &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let mut table = Table::new(&["NODE", "STATE", "ENDS", "RAFT", "API", "BY"])
-                .spare(&["RAFT", "API"])
+                .optional(&["RAFT", "API"])
                 .worst_first()
-                .or_say("no invites");
-            for of in &reply.invites {
-                let state = match of.spent_by {
+                .if_empty("no invites");
+            for invite in &reply.invites {
+                let state = match invite.spent_by {
                     Some(id) => Cell::new(Tone::Plain, format!("joined as node {id}")),
                     None => Cell::new(Tone::Warn, "waits"),
                 };
-                table.row(&[&of.name, &state, &utc(of.expires_ms), &of.raft, &of.api, &of.by]);
+                table.row(&[
+                    &invite.name,
+                    &state,
+                    &utc(invite.expires_ms),
+                    &invite.raft,
+                    &invite.api,
+                    &invite.by,
+                ]);
             }
             o.table(&table);
             match reply.issuer_ends_s {
@@ -58,7 +65,7 @@ impl Invites {
                     "the nodes cannot sign certificates; to change that: gslbctl cluster issuer",
                 ),
             }
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }

@@ -1,7 +1,7 @@
 //! The `gslbctl node list` command.
 
 use crate::print::{Cell, Table, Tone, utc};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{MemberKind, NodeLine, NodesReply, SeatLine};
@@ -29,19 +29,19 @@ impl List {
             // Compare the counts too, because the context may list the same nodes under other host names.
             if !missing.is_empty() && context.servers().len() < voters.len() {
                 let (missing, path) = (missing.join(", "), context.path().display());
-                let what = format!(
+                let hint = format!(
                     "{path} does not list {missing}: add it to `servers`, for when other nodes fail"
                 );
-                o.say(Tone::Faint, &what);
+                o.paragraph(Tone::Faint, &hint);
             }
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }
 
 fn table(nodes: &[NodeLine]) -> Table {
     let mut table = Table::new(&["ID", "NODE", "MEMBER", "RAFT", "API", "CERTIFICATE"])
-        .spare(&["CERTIFICATE", "RAFT"])
+        .optional(&["CERTIFICATE", "RAFT"])
         .worst_first();
     for node in nodes {
         let role = node.seat;

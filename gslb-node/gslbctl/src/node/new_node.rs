@@ -15,7 +15,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 /// The ID of the node that founds a cluster.
-const FOUNDER: u64 = 1;
+const FOUNDER_ID: u64 = 1;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewNode {
@@ -35,17 +35,18 @@ pub struct NewNode {
 /// Creates the identity of the node that founds the cluster in `dir`. Works offline, and returns the node's ID.
 pub fn add_founder(dir: &Path, new: &NewNode) -> Result<u64> {
     add_founders(dir, std::slice::from_ref(new))?;
-    Ok(FOUNDER)
+    Ok(FOUNDER_ID)
 }
 
 /// Creates the identities of the initial nodes of the cluster in `dir`, with consecutive IDs. The first node founds the
 /// cluster and admits the others. No identity is written if any name is invalid.
 pub(crate) fn add_founders(dir: &Path, all: &[NewNode]) -> Result<()> {
     let authority = load_authority(dir, "")?;
-    all.iter().try_for_each(|new| check(&authority, new))?;
-    let known: Vec<KnownNode> = all.iter().zip(FOUNDER..).map(|(new, id)| new.known(id)).collect();
-    for (new, id) in all.iter().zip(FOUNDER..) {
-        if id == FOUNDER {
+    all.iter().try_for_each(|new| prepare_dir(&authority, new))?;
+    let known: Vec<KnownNode> =
+        all.iter().zip(FOUNDER_ID..).map(|(new, id)| new.to_known_node(id)).collect();
+    for (new, id) in all.iter().zip(FOUNDER_ID..) {
+        if id == FOUNDER_ID {
             save_founders(&known, &new.out)?;
         } else {
             save_members(&known, &new.out)?;
@@ -58,11 +59,11 @@ pub(crate) fn add_founders(dir: &Path, all: &[NewNode]) -> Result<()> {
 /// Registers a new node with the running cluster of `dir`, creates the node's identity, and returns its ID.
 pub async fn add(dir: &Path, new: &NewNode) -> Result<u64> {
     // Run the local steps that can fail first, because a node ID is never reused once it is assigned.
-    let authority = load_authority(dir, &new.by_invite())?;
+    let authority = load_authority(dir, &new.invite_hint())?;
     let client = Client::new(&Context::load(&dir.join(FILE_NAME))?)?;
     let listed: NodesReply = client.get("/v1/nodes", &ReadParams::default()).await?;
     refuse_taken_name(&listed.nodes, &new.name)?;
-    check(&authority, new)?;
+    prepare_dir(&authority, new)?;
     let members = listed.nodes.into_iter().filter(|node| node.member != MemberKind::Observer);
     let members =
         members.map(|NodeLine { id, name, raft, api, .. }| KnownNode { id, name, raft, api });
@@ -73,19 +74,19 @@ pub async fn add(dir: &Path, new: &NewNode) -> Result<u64> {
     if new.observer {
         return issue_observer(&authority, new, added.id, &members);
     }
-    members.push(new.known(added.id));
+    members.push(new.to_known_node(added.id));
     save_members(&members, &new.out)?;
     issue(dir, &authority, new, added.id)
 }
 
 impl NewNode {
     /// Returns the entry by which the other nodes refer to this node, given its ID.
-    fn known(&self, id: u64) -> KnownNode {
+    fn to_known_node(&self, id: u64) -> KnownNode {
         KnownNode { id, name: self.name.clone(), raft: self.raft.clone(), api: self.api.clone() }
     }
 
     /// Returns a hint on how to add this node with an invite if the CA key is unavailable. Empty for observers.
-    fn by_invite(&self) -> String {
+    fn invite_hint(&self) -> String {
         if self.observer {
             return String::new();
         }
@@ -112,21 +113,21 @@ pub(super) fn refuse_taken_name(nodes: &[NodeLine], name: &str) -> Result<()> {
 }
 
 /// Checks that the node's identity can be issued, and then creates its directory.
-fn check(authority: &Authority, new: &NewNode) -> Result<()> {
+fn prepare_dir(authority: &Authority, new: &NewNode) -> Result<()> {
     let shown = new.out.display();
     if new.out.join("identity.toml").exists() {
-        let what = "already contains the identity of a node: choose another --out";
-        return Err(CtlError::File(format!("{shown} {what}")));
+        let message = "already contains the identity of a node: choose another --out";
+        return Err(CtlError::File(format!("{shown} {message}")));
     }
     // Issue a throwaway certificate, so that an invalid name is rejected before a node ID is used up.
-    authority.issue_node(FOUNDER, &new.name, false, &hosts_of(&new.api, &new.raft))?;
+    authority.issue_node(FOUNDER_ID, &new.name, false, &hosts_of(&new.api, &new.raft))?;
     std::fs::create_dir_all(&new.out)
         .map_err(|error| CtlError::File(format!("cannot create {shown}: {error}")))
 }
 
 fn issue(dir: &Path, authority: &Authority, new: &NewNode, id: u64) -> Result<u64> {
     authority
-        .issue_node(id, &new.name, id == FOUNDER, &hosts_of(&new.api, &new.raft))?
+        .issue_node(id, &new.name, id == FOUNDER_ID, &hosts_of(&new.api, &new.raft))?
         .save(&new.out)?;
     // Cluster directories from older releases have no cluster key.
     if let Some(key) = ClusterKey::load(dir)? {
@@ -147,10 +148,10 @@ fn issue_observer(
 ) -> Result<u64> {
     let hosts = hosts_of(&new.api, &new.raft);
     authority.issue_observer(id, &new.name, &hosts)?.save(&new.out)?;
-    let from: Vec<String> = members.iter().map(|at| format!("{:?}", at.raft)).collect();
+    let from: Vec<String> = members.iter().map(|member| format!("{:?}", member.raft)).collect();
     let from = from.join(", ");
-    let about = "# Nodes to follow, in order of preference: members, or nearby observers.";
-    write_config(new, &format!("\n[observe]\n{about}\nfrom = [{from}]\n"))?;
+    let comment = "# Nodes to follow, in order of preference: members, or nearby observers.";
+    write_config(new, &format!("\n[observe]\n{comment}\nfrom = [{from}]\n"))?;
     Ok(id)
 }
 
@@ -182,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn the_founder_is_made_offline_and_the_context_names_it() {
+    fn founder_is_created_offline_and_added_to_context() {
         let dir = tempfile::tempdir().unwrap();
         cluster::init(dir.path(), "prod", "ann").unwrap();
         let founder = new(dir.path(), "n1", "10.0.0.1:8053");
@@ -197,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_fits_no_certificate_is_refused_before_anything_is_written() {
+    fn invalid_name_is_rejected_before_writing() {
         let dir = tempfile::tempdir().unwrap();
         cluster::init(dir.path(), "prod", "ann").unwrap();
         let error =

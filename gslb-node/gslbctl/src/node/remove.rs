@@ -25,12 +25,12 @@ pub struct Remove {
 impl Remove {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { node, preview } = self;
-        let apis = apis(&session.client()?, &node).await;
+        let apis = api_addresses(&session.client()?, &node).await;
         let next =
             "Now stop that node, and remove its addresses from the zone's NS records and glue.";
         session.set(&ChangeRequest::RemoveNode(RemoveNodeRequest { node }), preview, next).await?;
         if !preview.plan {
-            forget(session.context()?, apis);
+            remove_from_context(session.context()?, apis);
         }
         Ok(())
     }
@@ -38,17 +38,18 @@ impl Remove {
 
 /// Returns the API address of `node` and the API addresses of the other members. Returns `None` if the node is unknown
 /// or the request fails.
-pub(super) async fn apis(client: &Client, node: &str) -> Option<(String, Vec<String>)> {
+pub(super) async fn api_addresses(client: &Client, node: &str) -> Option<(String, Vec<String>)> {
     let reply: NodesReply = client.get("/v1/nodes", &ReadParams::default()).await.ok()?;
-    let is_it = |line: &NodeLine| line.name == node || line.id.to_string() == node;
-    let (it, others): (Vec<NodeLine>, Vec<NodeLine>) = reply.nodes.into_iter().partition(is_it);
+    let is_target = |line: &NodeLine| line.name == node || line.id.to_string() == node;
+    let (target, others): (Vec<NodeLine>, Vec<NodeLine>) =
+        reply.nodes.into_iter().partition(is_target);
     let members = others.into_iter().filter(|line| line.member != MemberKind::Observer);
     let others = members.map(|line| line.api).collect();
-    Some((it.into_iter().next()?.api, others))
+    Some((target.into_iter().next()?.api, others))
 }
 
 /// Removes a departing node from the context file.
-pub(super) fn forget(mut context: Context, apis: Option<(String, Vec<String>)>) {
+pub(super) fn remove_from_context(mut context: Context, apis: Option<(String, Vec<String>)>) {
     // Ignore errors: if the file is read-only, later commands only lose a moment by trying the removed node.
     let _ = apis.map(|(api, others)| context.drop_server(&api, &others));
 }

@@ -30,14 +30,14 @@ pub struct Renew {
 impl Renew {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { node, out, dir } = self;
-        let (client, dir) = (session.client()?, session.folder(dir)?);
+        let (client, dir) = (session.client()?, session.cluster_dir(dir)?);
         let authority =
             load_authority(&dir, "A node that joined with a token renews its certificate itself.")?;
         let reply: NodesReply = client.get("/v1/nodes", &ReadParams::default()).await?;
         let found = reply.nodes.iter().find(|n| n.name == node || n.id.to_string() == node);
         let Some(line) = found else {
-            let what = format!("there is no node {node}: see gslbctl node list");
-            return Err(CtlError::File(what));
+            let message = format!("there is no node {node}: see gslbctl node list");
+            return Err(CtlError::File(message));
         };
         let hosts = hosts_of(&line.api, &line.raft);
         let files = if line.member == MemberKind::Observer {
@@ -46,8 +46,8 @@ impl Renew {
             authority.issue_node(line.id, &line.name, false, &hosts)?
         };
         files.replace(&out)?;
-        let told = serde_json::json!({ "id": line.id, "name": line.name, "out": out });
-        session.output.show(&told, |o| {
+        let json = serde_json::json!({ "id": line.id, "name": line.name, "out": out });
+        session.output.show(&json, |o| {
             let (name, out) = (&line.name, out.display());
             o.line(&format!("new certificate for node {name} in {out}"));
             o.line(

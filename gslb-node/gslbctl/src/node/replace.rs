@@ -1,6 +1,6 @@
 //! The `gslbctl node replace` command.
 
-use super::remove::{apis, forget};
+use super::remove::{api_addresses, remove_from_context};
 use crate::change::SettingArgs;
 use crate::{Result, Session};
 use clap::Args;
@@ -33,7 +33,7 @@ impl Replace {
              Then stop {node}, and put the addresses of {by} into the zone's NS records and glue."
         );
         let client = session.client()?;
-        let (old, new) = (apis(&client, &node).await, apis(&client, &by).await);
+        let (old, new) = (api_addresses(&client, &node).await, api_addresses(&client, &by).await);
         let role = SeatRequest { node, replaced_by: Some(by), reason, ..SeatRequest::default() };
         session.set(&ChangeRequest::NodeRole(role), preview, &next).await?;
         if preview.plan {
@@ -44,7 +44,7 @@ impl Replace {
             // Ignore errors: the context file may belong to another user.
             let _ = context.add_server(&api);
         }
-        forget(context, old);
+        remove_from_context(context, old);
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! Human-readable formats for times and durations.
 
-pub(crate) use gslb_model::moment::{dated, utc};
+pub(crate) use gslb_model::moment::{format_timestamps, utc};
 
 pub(crate) fn now_ms() -> u64 {
     u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or_default()

@@ -10,35 +10,35 @@
 /// Number of spaces between two table columns.
 pub(super) const GAP: usize = 2;
 /// Minimum width of a column with wrapped text, in characters.
-const READABLE: usize = 32;
+const READABLE_WIDTH: usize = 32;
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Need {
-    pub(super) whole: usize,
-    pub(super) word: usize,
+pub(super) struct ColumnWidths {
+    pub(super) full: usize,
+    pub(super) longest_word: usize,
     /// The order in which the column is dropped if space runs out, lowest first. `None` if the column is never dropped.
-    pub(super) spared: Option<usize>,
+    pub(super) drop_order: Option<usize>,
 }
 
-impl Need {
+impl ColumnWidths {
     /// Returns the smallest width at which the column is still readable.
-    fn least(&self) -> usize {
-        self.word.max(self.whole.min(READABLE))
+    fn min_width(&self) -> usize {
+        self.longest_word.max(self.full.min(READABLE_WIDTH))
     }
 }
 
 /// Returns the width of each column for a terminal that is `room` characters wide. `None` means that the column is
 /// dropped.
-pub(super) fn fit(needs: &[Need], room: usize) -> Vec<Option<usize>> {
+pub(super) fn fit(needs: &[ColumnWidths], room: usize) -> Vec<Option<usize>> {
     let mut kept: Vec<bool> = vec![true; needs.len()];
-    let inside = |kept: &[bool], of: &dyn Fn(&Need) -> usize| -> usize {
+    let total_width = |kept: &[bool], width_of: &dyn Fn(&ColumnWidths) -> usize| -> usize {
         let widths =
-            needs.iter().zip(kept).filter(|(_, kept)| **kept).map(|(need, _)| of(need) + GAP);
+            needs.iter().zip(kept).filter(|(_, kept)| **kept).map(|(need, _)| width_of(need) + GAP);
         widths.sum::<usize>().saturating_sub(GAP)
     };
-    while inside(&kept, &Need::least) > room {
+    while total_width(&kept, &ColumnWidths::min_width) > room {
         let spare = needs.iter().enumerate().filter(|(at, _)| kept.get(*at) == Some(&true));
-        let next = spare.filter_map(|(at, need)| Some((need.spared?, at))).min();
+        let next = spare.filter_map(|(at, need)| Some((need.drop_order?, at))).min();
         let Some(out) = next.and_then(|(_, at)| kept.get_mut(at)) else { break };
         *out = false;
     }
@@ -46,13 +46,13 @@ pub(super) fn fit(needs: &[Need], room: usize) -> Vec<Option<usize>> {
     let room = room.saturating_sub(GAP * columns.saturating_sub(1));
     let mut order: Vec<usize> =
         (0..needs.len()).filter(|at| kept.get(*at) == Some(&true)).collect();
-    let least = |at: &usize| needs.get(*at).map_or(0, Need::least);
+    let least = |at: &usize| needs.get(*at).map_or(0, ColumnWidths::min_width);
     let is_tight = order.iter().map(least).sum::<usize>() > room;
     // Give each column its minimum width, unless even that does not fit. Then share the remaining space, starting with
     // the columns that need the least.
     let base = |at: &usize| if is_tight { 1 } else { least(at) };
     let mut left = room.saturating_sub(order.iter().map(base).sum());
-    let wants = |at: &usize| needs.get(*at).map_or(0, |need| need.whole).saturating_sub(base(at));
+    let wants = |at: &usize| needs.get(*at).map_or(0, |need| need.full).saturating_sub(base(at));
     order.sort_by_key(wants);
     let mut widths = vec![None; needs.len()];
     for (position, at) in order.iter().enumerate() {
@@ -69,21 +69,21 @@ pub(super) fn fit(needs: &[Need], room: usize) -> Vec<Option<usize>> {
 mod tests {
     use super::*;
 
-    fn need(whole: usize, word: usize) -> Need {
-        Need { whole, word, spared: None }
+    fn need(whole: usize, word: usize) -> ColumnWidths {
+        ColumnWidths { full: whole, longest_word: word, drop_order: None }
     }
 
     #[test]
-    fn what_fits_stands_as_it_is() {
+    fn fitting_columns_keep_their_width() {
         assert_eq!(fit(&[need(10, 10), need(30, 8)], 42), [Some(10), Some(30)]);
         assert_eq!(fit(&[], 80), []);
     }
 
     #[test]
-    fn texts_give_way_before_columns_and_columns_before_words() {
+    fn wraps_text_then_drops_columns_then_breaks_words() {
         let text = need(100, 9);
         assert_eq!(fit(&[need(10, 10), text], 80), [Some(10), Some(68)]);
-        let spare = |spared| Need { spared: Some(spared), ..need(20, 20) };
+        let spare = |spared| ColumnWidths { drop_order: Some(spared), ..need(20, 20) };
         let all = [need(10, 10), spare(1), spare(0), text];
         assert_eq!(fit(&all, 100), [Some(10), Some(20), Some(20), Some(44)]);
         assert_eq!(fit(&all, 70), [Some(10), Some(20), None, Some(36)]);
@@ -93,15 +93,19 @@ mod tests {
     }
 
     #[test]
-    fn no_line_is_ever_wider_than_the_terminal() {
+    fn lines_never_exceed_terminal_width() {
         for room in 20..200 {
             for seed in 0..50_usize {
-                let of = |n: usize| {
+                let column = |n: usize| {
                     let whole = (seed * 31 + n * 17) % 90 + 1;
                     let spared = (n % 3 == 1).then_some(n);
-                    Need { whole, word: whole / (n % 4 + 1) + 1, spared }
+                    ColumnWidths {
+                        full: whole,
+                        longest_word: whole / (n % 4 + 1) + 1,
+                        drop_order: spared,
+                    }
                 };
-                let widths = fit(&(0..7).map(of).collect::<Vec<_>>(), room);
+                let widths = fit(&(0..7).map(column).collect::<Vec<_>>(), room);
                 let widths: Vec<usize> = widths.into_iter().flatten().collect();
                 let line = widths.iter().sum::<usize>() + GAP * (widths.len() - 1);
                 assert!(

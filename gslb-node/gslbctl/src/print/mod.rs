@@ -6,7 +6,7 @@ mod output;
 mod table;
 mod text;
 
-pub(crate) use age::{ago, dated, minute, now_ms, span, utc};
+pub(crate) use age::{ago, format_timestamps, minute, now_ms, span, utc};
 pub use output::{Output, Page, Tone, paint};
 pub(crate) use table::{Cell, Screen, Table};
-pub(crate) use text::{count, many, width, wrap};
+pub(crate) use text::{count, plural, width, wrap};

@@ -1,7 +1,7 @@
 //! The output of a command, as text for users or as JSON for programs.
 
 use super::table::{Screen, Table, View};
-use super::text::{plain, wrap};
+use super::text::{sanitize, wrap};
 use crate::{CtlError, Result};
 use gslb_sync::IgnorePoison;
 use serde::Serialize;
@@ -56,14 +56,14 @@ impl Output {
     /// files get the complete text.
     pub fn new(json: bool, wide: bool) -> Self {
         let is_terminal = !json && std::io::stdout().is_terminal();
-        let screen = if is_terminal && !wide { Some(Screen::now()) } else { None };
+        let screen = if is_terminal && !wide { Some(Screen::current()) } else { None };
         let view = View { wide, colour: is_terminal && wants_colour(), screen };
         Self { json, view, page: None }
     }
 
     /// Returns a copy that writes to `page`. Reads the terminal size again, because it may have changed.
-    pub fn on(self, page: &'static Page) -> Self {
-        let screen = self.view.screen.map(|_| Screen::now());
+    pub fn with_page(self, page: &'static Page) -> Self {
+        let screen = self.view.screen.map(|_| Screen::current());
         Self { view: View { screen, ..self.view }, page: Some(page), ..self }
     }
 
@@ -86,36 +86,36 @@ impl Output {
     }
 
     /// Prints `value` as JSON with `--json`, and otherwise calls `print_text`.
-    pub fn show<T: Serialize>(self, value: &T, people: impl FnOnce(Self)) -> Result<()> {
+    pub fn show<T: Serialize>(self, value: &T, print_text: impl FnOnce(Self)) -> Result<()> {
         if self.json {
             let text = serde_json::to_string_pretty(value);
-            self.write(&(text.map_err(|error| CtlError::Answer(error.to_string()))? + "\n"));
+            self.write(&(text.map_err(|error| CtlError::Response(error.to_string()))? + "\n"));
         } else {
-            people(self);
+            print_text(self);
         }
         Ok(())
     }
 
     pub fn json_line<T: Serialize>(self, value: &T) -> Result<()> {
         let text = serde_json::to_string(value);
-        self.write(&(text.map_err(|error| CtlError::Answer(error.to_string()))? + "\n"));
+        self.write(&(text.map_err(|error| CtlError::Response(error.to_string()))? + "\n"));
         Ok(())
     }
 
     /// Prints a line without wrapping, so that it can be copied from a terminal of any width.
     pub fn line(self, text: &str) {
-        self.line_in(Tone::Plain, text);
+        self.styled_line(Tone::Plain, text);
     }
 
     /// Prints a line without wrapping, in the colour of `tone`.
-    pub fn line_in(self, tone: Tone, text: &str) {
-        let text = plain(text, &['\n', '\t']);
+    pub fn styled_line(self, tone: Tone, text: &str) {
+        let text = sanitize(text, &['\n', '\t']);
         self.write(&format!("{}\n", paint(self.view.colour, tone, &text)));
     }
 
     /// Prints a paragraph. On a terminal, wraps it at word boundaries.
-    pub fn say(self, tone: Tone, text: &str) {
-        let text = plain(text, &[]);
+    pub fn paragraph(self, tone: Tone, text: &str) {
+        let text = sanitize(text, &[]);
         match self.view.screen {
             Some(screen) => {
                 for line in wrap(&text, screen.columns, "  ") {
@@ -156,7 +156,7 @@ impl Output {
 
     /// Prints an error to standard error.
     pub fn error(self, error: &CtlError) {
-        if matches!(error, CtlError::Told | CtlError::Ended(_)) {
+        if matches!(error, CtlError::AlreadyReported | CtlError::ChildExited(_)) {
             return;
         }
         let text = if self.json {
@@ -164,7 +164,7 @@ impl Output {
         } else {
             let colour = wants_colour() && std::io::stderr().is_terminal();
             let text = error.to_string();
-            format!("{} {}", paint(colour, Tone::Bad, "error:"), plain(&text, &['\n', '\t']))
+            format!("{} {}", paint(colour, Tone::Bad, "error:"), sanitize(&text, &['\n', '\t']))
         };
         let _ = writeln!(std::io::stderr().lock(), "{text}");
     }
@@ -177,12 +177,13 @@ fn wants_colour() -> bool {
 
 impl Screen {
     /// Returns the current size of the terminal, or 80 by 24 if the size is unknown.
-    fn now() -> Self {
+    fn current() -> Self {
         let size = terminal_size::terminal_size();
         let (columns, lines) = size.map_or((80, 24), |(width, height)| (width.0, height.0));
         // A pseudo-terminal whose size was never set reports 0.
-        let of = |said: u16, usual| if said == 0 { usual } else { usize::from(said) };
-        Self { columns: of(columns, 80), lines: of(lines, 24) }
+        let or_default =
+            |reported: u16, fallback| if reported == 0 { fallback } else { usize::from(reported) };
+        Self { columns: or_default(columns, 80), lines: or_default(lines, 24) }
     }
 }
 

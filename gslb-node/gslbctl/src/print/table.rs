@@ -7,9 +7,9 @@
 //! in a pipe       every row on one line, nothing wrapped or omitted: grep finds everything
 //! ```
 
-use super::fit::{GAP, Need, fit};
+use super::fit::{ColumnWidths, GAP, fit};
 use super::output::{Tone, paint};
-use super::text::{count, plain, width, word_width, wrap};
+use super::text::{count, sanitize, width, word_width, wrap};
 use std::borrow::Cow;
 use std::iter::repeat_n;
 
@@ -20,20 +20,20 @@ pub struct Table {
     worst_first: bool,
     at_most: Option<usize>,
     filters: &'static str,
-    none: &'static str,
+    empty_text: &'static str,
 }
 
 #[derive(Clone, Debug)]
 struct Column {
     heading: String,
-    shown: Shown,
+    shown: Visibility,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Shown {
+enum Visibility {
     Always,
     /// Shown unless the terminal is too narrow. The column with the lowest number is dropped first.
-    Spared(usize),
+    Optional(usize),
     /// Shown only with `--wide`.
     Wide,
 }
@@ -64,7 +64,7 @@ pub struct Screen {
 /// Minimum number of rows that a truncated table shows.
 const ROWS_MIN: usize = 10;
 /// Number of screen lines reserved for the text before and after a table.
-const AROUND: usize = 10;
+const RESERVED_LINES: usize = 10;
 /// Maximum number of lines per cell on a terminal.
 const CELL_LINES_MAX: usize = 4;
 /// Maximum padded column width in a pipe. A wider cell shifts only the rest of its own row.
@@ -74,7 +74,7 @@ impl Cell {
     /// Creates a cell with the colour of `tone`. Control characters in `text` are escaped.
     pub fn new(tone: Tone, text: impl Into<String>) -> Self {
         let text: String = text.into();
-        let text = match plain(&text, &[]) {
+        let text = match sanitize(&text, &[]) {
             Cow::Borrowed(_) => text,
             Cow::Owned(shown) => shown,
         };
@@ -121,25 +121,25 @@ impl<T: Clone + Into<Cell>> Content for T {
 impl Table {
     pub fn new(headings: &[&str]) -> Self {
         let column =
-            |h: &&str| Column { heading: plain(h, &[]).into_owned(), shown: Shown::Always };
+            |h: &&str| Column { heading: sanitize(h, &[]).into_owned(), shown: Visibility::Always };
         Self { columns: headings.iter().map(column).collect(), ..Self::default() }
     }
 
     /// Marks columns that may be dropped on a narrow terminal, in the order in which they are dropped.
-    pub fn spare(mut self, headings: &[&str]) -> Self {
+    pub fn optional(mut self, headings: &[&str]) -> Self {
         for (order, heading) in headings.iter().enumerate() {
-            self.set(heading, Shown::Spared(order));
+            self.set(heading, Visibility::Optional(order));
         }
         self
     }
 
     /// Marks columns that are shown only with `--wide`.
     pub fn wide(mut self, headings: &[&str]) -> Self {
-        headings.iter().for_each(|heading| self.set(heading, Shown::Wide));
+        headings.iter().for_each(|heading| self.set(heading, Visibility::Wide));
         self
     }
 
-    fn set(&mut self, heading: &str, shown: Shown) {
+    fn set(&mut self, heading: &str, shown: Visibility) {
         let column = self.columns.iter_mut().find(|column| column.heading == heading);
         debug_assert!(column.is_some(), "no column {heading}");
         if let Some(column) = column {
@@ -160,19 +160,19 @@ impl Table {
     }
 
     /// Sets the hint about filter options that is shown when rows are omitted.
-    pub fn filters(mut self, how: &'static str) -> Self {
-        self.filters = how;
+    pub fn filters(mut self, hint: &'static str) -> Self {
+        self.filters = hint;
         self
     }
 
     /// Sets the text to print instead of the table if it has no rows.
-    pub fn or_say(mut self, none: &'static str) -> Self {
-        self.none = none;
+    pub fn if_empty(mut self, text: &'static str) -> Self {
+        self.empty_text = text;
         self
     }
 
     pub fn row(&mut self, cells: &[&dyn Content]) {
-        self.cells(cells.iter().map(|of| of.cell()));
+        self.cells(cells.iter().map(|content| content.cell()));
     }
 
     pub fn cells(&mut self, cells: impl IntoIterator<Item = Cell>) {
@@ -182,14 +182,20 @@ impl Table {
     /// Renders the table, with two spaces between columns and no trailing spaces.
     pub fn draw(&self, view: &View) -> String {
         if self.rows.is_empty() {
-            return if self.none.is_empty() { String::new() } else { format!("{}\n", self.none) };
+            return if self.empty_text.is_empty() {
+                String::new()
+            } else {
+                format!("{}\n", self.empty_text)
+            };
         }
         let mut rows: Vec<&[Cell]> = self.rows.iter().map(Vec::as_slice).collect();
         if self.worst_first {
             rows.sort_by_key(|row| self.rank(row));
         }
         let chosen: Vec<usize> = (0..self.columns.len())
-            .filter(|at| view.wide || self.columns.get(*at).is_some_and(|c| c.shown != Shown::Wide))
+            .filter(|at| {
+                view.wide || self.columns.get(*at).is_some_and(|c| c.shown != Visibility::Wide)
+            })
             .collect();
         match view.screen {
             Some(screen) => self.draw_fitting(rows, chosen, view, screen),
@@ -199,13 +205,14 @@ impl Table {
 
     /// Returns the sort rank of a row, ignoring the columns that are shown only with `--wide`.
     fn rank(&self, row: &[Cell]) -> Option<u8> {
-        let seen = row.iter().zip(&self.columns).filter(|(_, of)| of.shown != Shown::Wide);
+        let seen =
+            row.iter().zip(&self.columns).filter(|(_, column)| column.shown != Visibility::Wide);
         seen.map(|(cell, _)| cell.rank()).min()
     }
 
     /// Renders each row on one line, without wrapping or truncation.
     fn draw_whole(&self, rows: &[&[Cell]], chosen: &[usize], view: &View) -> String {
-        let heads = self.heads();
+        let heads = self.heading_cells();
         let all = || std::iter::once(heads.as_slice()).chain(rows.iter().copied());
         let pad = |at: &usize| {
             let cells = all().filter_map(|row| row.get(*at));
@@ -229,21 +236,21 @@ impl Table {
         view: &View,
         screen: Screen,
     ) -> String {
-        let fits = screen.lines.saturating_sub(AROUND).max(ROWS_MIN);
-        let most = self.at_most.unwrap_or(fits);
+        let fits = screen.lines.saturating_sub(RESERVED_LINES).max(ROWS_MIN);
+        let limit = self.at_most.unwrap_or(fits);
         let all = rows.len();
         // Do not omit a single row, because the footer would take up the same space.
-        if all > most.saturating_add(1) {
-            rows.truncate(most);
+        if all > limit.saturating_add(1) {
+            rows.truncate(limit);
         }
-        let says = |at: &usize| {
+        let has_content = |at: &usize| {
             let cells = rows.iter().filter_map(|row| row.get(*at));
             cells.map(|cell| cell.shown(view)).any(|text| !matches!(text, "" | "-"))
         };
-        chosen.retain(says);
-        let heads = self.heads();
-        let needs: Vec<Need> =
-            chosen.iter().map(|at| self.need(*at, &heads, &rows, view)).collect();
+        chosen.retain(has_content);
+        let heads = self.heading_cells();
+        let needs: Vec<ColumnWidths> =
+            chosen.iter().map(|at| self.column_widths(*at, &heads, &rows, view)).collect();
         let widths = fit(&needs, screen.columns);
         let shown = chosen.iter().zip(&widths).filter_map(|(at, width)| Some((*at, (*width)?)));
         let (columns, widths): (Vec<usize>, Vec<usize>) = shown.unzip();
@@ -276,7 +283,7 @@ impl Table {
             .filter(|at| !columns.contains(at))
             .filter_map(|at| Some(self.columns.get(*at)?.heading.as_str()))
             .collect();
-        if let Some(missing) = self.missing(all - rows.len(), &out_of_room, is_cut) {
+        if let Some(missing) = self.footer(all - rows.len(), &out_of_room, is_cut) {
             for part in wrap(&missing, screen.columns, "  ") {
                 out.push_str(&paint(view.colour, Tone::Faint, &part));
                 out.push('\n');
@@ -285,20 +292,26 @@ impl Table {
         out
     }
 
-    fn heads(&self) -> Vec<Cell> {
+    fn heading_cells(&self) -> Vec<Cell> {
         self.columns.iter().map(|column| Cell::new(Tone::Faint, column.heading.as_str())).collect()
     }
 
-    fn need(&self, at: usize, heads: &[Cell], rows: &[&[Cell]], view: &View) -> Need {
+    fn column_widths(
+        &self,
+        at: usize,
+        heads: &[Cell],
+        rows: &[&[Cell]],
+        view: &View,
+    ) -> ColumnWidths {
         let cells = || {
             let rows = std::iter::once(heads).chain(rows.iter().copied());
             rows.filter_map(|row| row.get(at)).map(|cell| cell.shown(view))
         };
-        Need {
-            whole: cells().map(width).max().unwrap_or(0),
-            word: cells().map(word_width).max().unwrap_or(0),
-            spared: match self.columns.get(at).map(|column| column.shown) {
-                Some(Shown::Spared(order)) => Some(order),
+        ColumnWidths {
+            full: cells().map(width).max().unwrap_or(0),
+            longest_word: cells().map(word_width).max().unwrap_or(0),
+            drop_order: match self.columns.get(at).map(|column| column.shown) {
+                Some(Visibility::Optional(order)) => Some(order),
                 _ => None,
             },
         }
@@ -306,23 +319,23 @@ impl Table {
 
     /// Returns the footer that lists the omitted rows, columns and text, and how to show them. Returns `None` if
     /// nothing was omitted.
-    fn missing(&self, rows: usize, columns: &[&str], is_cut: bool) -> Option<String> {
-        let mut what = Vec::new();
+    fn footer(&self, rows: usize, columns: &[&str], is_cut: bool) -> Option<String> {
+        let mut omitted = Vec::new();
         if rows > 0 {
-            what.push(format!("{} more", count(rows)));
+            omitted.push(format!("{} more", count(rows)));
         }
         if !columns.is_empty() {
-            what.push(format!("no room for {}", columns.join(", ")));
+            omitted.push(format!("no room for {}", columns.join(", ")));
         }
         if is_cut {
-            what.push("long texts cut".to_owned());
+            omitted.push("long texts cut".to_owned());
         }
-        let how = match self.filters {
+        let hint = match self.filters {
             "" => "--wide shows all".to_owned(),
             _ if rows == 0 => "--wide shows all".to_owned(),
             filters => format!("--wide, {filters}"),
         };
-        (!what.is_empty()).then(|| format!("... {}: {how}", what.join(", ")))
+        (!omitted.is_empty()).then(|| format!("... {}: {hint}", omitted.join(", ")))
     }
 
     /// Renders the table as for a pipe.
@@ -361,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn columns_stand_by_width_and_lines_end_with_text() {
+    fn columns_are_aligned_without_trailing_spaces() {
         assert_eq!(table().render(false), "NODE    ROLE\nfra-1   leader\nzürich\n");
         assert_eq!(Table::new(&["NODE"]).render(false), "");
     }
@@ -381,22 +394,22 @@ mod tests {
     /// Builds a table with `rows` rows, in which every hundredth row has an error.
     fn long(rows: usize) -> Table {
         let mut table = Table::new(&["ID", "STATE", "WHY", "WHERE", "DIGEST"])
-            .spare(&["WHERE"])
+            .optional(&["WHERE"])
             .wide(&["DIGEST"])
             .worst_first()
             .filters("--state");
         for row in 0..rows {
             let tone = if row % 100 == 99 { Tone::Bad } else { Tone::Good };
-            let why = "the certificate of that name ends in so many days".repeat(1 + row % 2);
+            let reason = "the certificate of that name ends in so many days".repeat(1 + row % 2);
             let place = format!("host-{row}.rack-7.fra.example.net");
             let state = Cell::new(tone, if tone == Tone::Bad { "down" } else { "up" });
-            table.row(&[&format!("id-{row}"), &state, &why, &place, &"0123456789abcdef"]);
+            table.row(&[&format!("id-{row}"), &state, &reason, &place, &"0123456789abcdef"]);
         }
         table
     }
 
     #[test]
-    fn a_terminal_is_never_overrun_however_many_rows_there_are() {
+    fn table_fits_terminal_for_any_row_count() {
         for rows in [1, 100, 20_000] {
             for (columns, lines) in [(80, 24), (120, 50), (200, 24)] {
                 let text = on((columns, lines), &long(rows));
@@ -405,10 +418,10 @@ mod tests {
                 assert!(!text.contains("0123456789abcdef"), "{text}");
                 let first = text.lines().nth(1).unwrap();
                 assert!(rows == 1 || first.starts_with("id-99 "), "{text}");
-                let told = text.lines().last().unwrap();
+                let footer = text.lines().last().unwrap();
                 let shown = if lines == 24 { 14 } else { 40 };
                 let more = format!("... {} more", count(rows.saturating_sub(shown)));
-                assert_eq!(told.starts_with(&more), rows > 1, "{text}");
+                assert_eq!(footer.starts_with(&more), rows > 1, "{text}");
             }
             let whole = long(rows).render(false);
             assert_eq!(whole.lines().count(), rows + 1);
@@ -419,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_narrow_terminal_has_no_room_for_is_named() {
+    fn footer_names_dropped_columns() {
         let text = on((60, 24), &long(1));
         let expected = "\
 ID    STATE  WHY
@@ -431,7 +444,7 @@ id-0  up     the certificate of that name ends in so many
     }
 
     #[test]
-    fn a_cell_of_any_length_is_drawn_and_moves_no_other_row_in_a_pipe() {
+    fn long_cell_does_not_shift_other_rows() {
         let pools = (0..2_500).map(|n| format!("pool-{n} 2/2")).collect::<Vec<_>>().join(", ");
         let mut table = Table::new(&["REGION", "UP", "NOTE"]);
         table.row(&[&"fra", &Cell::from(&pools).or_short("2,500 pools fully up"), &"a"]);
@@ -445,7 +458,7 @@ id-0  up     the certificate of that name ends in so many
     }
 
     #[test]
-    fn what_others_wrote_steers_no_terminal() {
+    fn control_characters_in_cells_are_escaped() {
         let mut table = Table::new(&["WHY"]);
         table.row(&[&Cell::new(Tone::Bad, "a\x1b[2J\nb")]);
         assert_eq!(table.render(false), "WHY\na\\u{1b}[2J b\n");

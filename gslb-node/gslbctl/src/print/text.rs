@@ -25,21 +25,21 @@ pub(crate) fn wrap<'t>(text: &'t str, width: usize, indent: &str) -> Vec<Cow<'t,
 
 /// Returns whether `c` is a control character or a bidirectional formatting character, which a terminal would interpret
 /// instead of displaying.
-fn steers(c: char) -> bool {
+fn is_control_or_bidi(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Escapes the characters that a terminal would interpret, except for those in `breaks`. Reasons, names and endpoint
 /// responses are untrusted input.
-pub(crate) fn plain<'t>(text: &'t str, breaks: &[char]) -> Cow<'t, str> {
-    if !text.chars().any(|c| steers(c) && !breaks.contains(&c)) {
+pub(crate) fn sanitize<'t>(text: &'t str, breaks: &[char]) -> Cow<'t, str> {
+    if !text.chars().any(|c| is_control_or_bidi(c) && !breaks.contains(&c)) {
         return Cow::Borrowed(text);
     }
     let mut out = String::with_capacity(text.len() + 8);
     for c in text.chars() {
         match c {
-            c if breaks.contains(&c) || !steers(c) => out.push(c),
+            c if breaks.contains(&c) || !is_control_or_bidi(c) => out.push(c),
             '\n' | '\t' | '\r' => out.push(' '),
             c => out.extend(c.escape_unicode()),
         }
@@ -61,8 +61,8 @@ pub(crate) fn count(number: usize) -> String {
 }
 
 /// Formats a count with a noun, and appends an `s` to the noun unless the count is 1.
-pub(crate) fn many(number: usize, what: &str) -> String {
-    format!("{} {what}{}", count(number), if number == 1 { "" } else { "s" })
+pub(crate) fn plural(number: usize, noun: &str) -> String {
+    format!("{} {noun}{}", count(number), if number == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]
@@ -70,16 +70,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_would_steer_a_terminal_is_shown() {
-        assert_eq!(plain("zürich 日本", &[]), "zürich 日本");
-        assert_eq!(plain("a\x1b[2Jb\x07\nc", &[]), "a\\u{1b}[2Jb\\u{7} c");
-        assert_eq!(plain("a\nb\u{9b}1m", &['\n']), "a\nb\\u{9b}1m");
-        assert_eq!(plain("fra\u{202e}gro", &[]), "fra\\u{202e}gro");
-        assert_eq!(plain("\x1b[31mred\x1b[0m", &[]), "\\u{1b}[31mred\\u{1b}[0m");
+    fn control_and_bidi_characters_are_escaped() {
+        assert_eq!(sanitize("zürich 日本", &[]), "zürich 日本");
+        assert_eq!(sanitize("a\x1b[2Jb\x07\nc", &[]), "a\\u{1b}[2Jb\\u{7} c");
+        assert_eq!(sanitize("a\nb\u{9b}1m", &['\n']), "a\nb\\u{9b}1m");
+        assert_eq!(sanitize("fra\u{202e}gro", &[]), "fra\\u{202e}gro");
+        assert_eq!(sanitize("\x1b[31mred\x1b[0m", &[]), "\\u{1b}[31mred\\u{1b}[0m");
     }
 
     #[test]
-    fn texts_are_broken_at_spaces_by_what_they_show() {
+    fn wraps_at_spaces_by_display_width() {
         assert_eq!(
             wrap("connection refused by peer", 12, ""),
             ["connection", "refused by", "peer"]
@@ -90,11 +90,11 @@ mod tests {
     }
 
     #[test]
-    fn thousands_stand_apart() {
-        let told = [0, 999, 1_000, 20_000, 1_234_567].map(count);
-        assert_eq!(told, ["0", "999", "1,000", "20,000", "1,234,567"]);
+    fn numbers_have_thousands_separators() {
+        let formatted = [0, 999, 1_000, 20_000, 1_234_567].map(count);
+        assert_eq!(formatted, ["0", "999", "1,000", "20,000", "1,234,567"]);
         assert_eq!(
-            (many(1, "endpoint"), many(2_500, "pool")),
+            (plural(1, "endpoint"), plural(2_500, "pool")),
             ("1 endpoint".into(), "2,500 pools".into())
         );
     }

@@ -1,7 +1,7 @@
 //! The `gslbctl record list` command.
 
 use crate::print::Table;
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::RecordsReply;
@@ -21,14 +21,20 @@ impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let reply: RecordsReply = session.client()?.get("/v1/records", &self.read.params()).await?;
         session.output.show(&reply, |o| {
-            let heads = ["NAME", "TTL", "TYPE", "DATA", "NOT SERVED"];
-            let mut table = Table::new(&heads).or_say("no dynamic records");
-            for of in &reply.records {
-                let hidden = of.hidden.as_deref().unwrap_or_default();
-                table.row(&[&of.name, &of.ttl.to_string(), &of.rtype, &of.data, &hidden]);
+            let headings = ["NAME", "TTL", "TYPE", "DATA", "NOT SERVED"];
+            let mut table = Table::new(&headings).if_empty("no dynamic records");
+            for record in &reply.records {
+                let hidden = record.hidden.as_deref().unwrap_or_default();
+                table.row(&[
+                    &record.name,
+                    &record.ttl.to_string(),
+                    &record.rtype,
+                    &record.data,
+                    &hidden,
+                ]);
             }
             o.table(&table);
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }

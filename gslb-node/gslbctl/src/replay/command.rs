@@ -1,9 +1,9 @@
 //! The arguments of `gslbctl replay`, and the loop over the query logs.
 
 use super::engine::Engine;
-use super::log::{self, Logged, Skipped};
+use super::log::{self, LoggedQuery, Skipped};
 use super::report::{Line, Tally};
-use crate::config::apply::agreed;
+use crate::config::apply::fetch_config;
 use crate::config::read_config;
 use crate::geo::place_table;
 use crate::message::query;
@@ -17,7 +17,7 @@ use gslb_state::Revision;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-const PROGRESS_EVERY: u64 = 1_000_000;
+const QUERIES_PER_PROGRESS_LINE: u64 = 1_000_000;
 
 /// Replay a log of real queries against a traffic file, and show which answers would change.
 #[derive(Debug, Args)]
@@ -68,7 +68,7 @@ impl Replay {
         let candidate = read_config(&self.file)?;
         let places = Arc::new(place_table(&self.places)?);
         let Baseline { config, history, mut warnings } = self.baseline(session, &places).await?;
-        warnings.extend(unknown_here(&candidate));
+        warnings.extend(offline_warnings(&candidate));
         let mut after = Engine::new(candidate, history, &places)?;
         let mut now = config.map(|config| Engine::new(config, history, &places)).transpose()?;
         let (output, mut tally, mut skipped) =
@@ -76,7 +76,7 @@ impl Replay {
         let (is_listing, mut replayed) = (self.each || self.changed, 0);
         for file in &self.logs {
             let before = replayed;
-            log::read(file, &mut skipped, &mut |logged: Logged| {
+            log::read(file, &mut skipped, &mut |logged: LoggedQuery| {
                 replayed += 1;
                 let packet = query(0, &logged.name, logged.qtype, logged.subnet);
                 let now_s = logged.time_s.unwrap_or(replayed);
@@ -88,7 +88,7 @@ impl Replay {
                 } else if self.each || is_changed {
                     Line::new(&logged, now.as_ref(), &after).print(output);
                 }
-                if replayed.is_multiple_of(PROGRESS_EVERY) && !is_listing {
+                if replayed.is_multiple_of(QUERIES_PER_PROGRESS_LINE) && !is_listing {
                     output.progress(&format!("{} queries", count(replayed as usize)));
                 }
             })?;
@@ -100,9 +100,9 @@ impl Replay {
             }
         }
         if replayed == 0 {
-            let why = skipped.first.map(|why| format!(" ({why})")).unwrap_or_default();
+            let reason = skipped.first.map(|reason| format!(" ({reason})")).unwrap_or_default();
             return Err(CtlError::File(format!(
-                "no query was found{why}: expected JSON lines with a name, a type and a client, a query log of \
+                "no query was found{reason}: expected JSON lines with a name, a type and a client, a query log of \
                  Route 53 or BIND, dnstap, pcap or pcapng"
             )));
         }
@@ -123,15 +123,16 @@ impl Replay {
         let client = session.client().map_err(|error| {
             CtlError::Context(format!("{error}. Without a cluster use --against FILE or --alone"))
         })?;
-        let (config, revision) = agreed(&client).await?;
+        let (config, revision) = fetch_config(&client).await?;
         let revision: Revision = revision.and_then(|text| text.parse().ok()).unwrap_or_default();
         let data: PlaceDataReply = client.get("/v1/place-data", &ReadParams::default()).await?;
-        let other = data.nodes.iter().find(|of| of.places.label != places.edition().label);
-        let is_same = data.nodes.iter().any(|of| of.places.id == places.edition().id.to_string());
-        let warnings = other.or(data.nodes.first()).filter(|_| !is_same).map(|of| {
+        let other = data.nodes.iter().find(|node| node.places.label != places.edition().label);
+        let is_same =
+            data.nodes.iter().any(|node| node.places.id == places.edition().id.to_string());
+        let warnings = other.or(data.nodes.first()).filter(|_| !is_same).map(|node| {
             format!(
                 "the nodes use different GeoIP data, {}: give their files with --places",
-                of.places.label
+                node.places.label
             )
         });
         Ok(Baseline {
@@ -143,9 +144,12 @@ impl Replay {
 }
 
 /// Returns warnings about data that only running nodes have: resolved host names and secondary zones.
-fn unknown_here(config: &Config) -> impl Iterator<Item = String> {
-    let flattened = config.resolved_names().first().map(|of| {
-        format!("host names are not looked up: {} and names like it lack their addresses", of.name)
+fn offline_warnings(config: &Config) -> impl Iterator<Item = String> {
+    let flattened = config.resolved_names().first().map(|resolved| {
+        format!(
+            "host names are not looked up: {} and names like it lack their addresses",
+            resolved.name
+        )
     });
     let secondary = config.zones.values().find(|zone| zone.is_secondary());
     let secondary =

@@ -1,9 +1,9 @@
 //! An offline node: compiles a configuration and answers queries with the real data path, without sockets.
 
-use crate::message::{Answer, without_records};
+use crate::message::{Answer, describe_empty_answer};
 use crate::{CtlError, Result};
 use geo::PlaceTable;
-use gslb_data_path::answer::{Identity, Meta, Staleness, Verdict, Worker, answer};
+use gslb_data_path::answer::{Disposition, Identity, Meta, Staleness, Worker, answer};
 use gslb_data_path::compile::{Compiler, Published};
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_data_path::wire::{header, name::encoded_length};
@@ -20,7 +20,7 @@ pub(super) struct Engine {
     regions: Vec<(Arc<str>, u64)>,
 }
 
-pub(super) struct Given<'e> {
+pub(super) struct Response<'e> {
     /// The response message. Empty if the data path does not answer the query itself, as for a zone transfer.
     message: &'e [u8],
     /// The chosen region. `None` if the answer is not steered or has no records.
@@ -32,7 +32,7 @@ impl Engine {
         let state = State { config: Arc::new(config), history, ..State::default() };
         let state = State { config: state.served_config(), ..state };
         let published = Compiler::new(0).compile(&state, places);
-        let published = published.map_err(|fault| CtlError::Usage(fault.to_string()))?;
+        let published = published.map_err(|error| CtlError::Usage(error.to_string()))?;
         Ok(Self {
             regions: published.regions.iter().map(|id| (Arc::from(&**id), 0)).collect(),
             published,
@@ -41,28 +41,28 @@ impl Engine {
         })
     }
 
-    pub(super) fn answer(&mut self, query: &[u8], source: IpAddr, now_s: u64) -> Given<'_> {
+    pub(super) fn answer(&mut self, query: &[u8], source: IpAddr, now_s: u64) -> Response<'_> {
         // Answer as over TCP, because a real client would retry a truncated answer.
         let meta =
-            Meta { source, tcp: true, now_s, stale: Staleness::Fresh, signatures_ended: false };
+            Meta { source, tcp: true, now_s, stale: Staleness::Fresh, signatures_expired: false };
         if let Some(start) = self.buffer.get_mut(..query.len()) {
             start.copy_from_slice(query);
         }
         let verdict =
             answer(&mut self.worker, &self.published, &mut self.buffer, query.len(), &meta);
-        let length = if let Verdict::Send(length) = verdict { length } else { 0 };
+        let length = if let Disposition::Send(length) = verdict { length } else { 0 };
         let message = self.buffer.get(..length).unwrap_or_default();
         let counters = self.worker.counters();
-        let region = (0..).zip(&mut self.regions).find_map(|(number, (id, known))| {
-            let counted = counters.of_region(number);
-            (std::mem::replace(known, counted) != counted).then_some(&*id)
+        let region = (0..).zip(&mut self.regions).find_map(|(number, (id, last))| {
+            let counted = counters.steered_to(number);
+            (std::mem::replace(last, counted) != counted).then_some(&*id)
         });
         let has_records = message.get(6..8).is_some_and(|count| count != [0, 0]);
-        Given { message, region: region.filter(|_| has_records) }
+        Response { message, region: region.filter(|_| has_records) }
     }
 }
 
-impl Given<'_> {
+impl Response<'_> {
     pub(super) fn code(&self) -> u16 {
         self.message.get(3).map_or(rcode::NOTIMP, |flags| u16::from(flags & 0x0f))
     }
@@ -102,13 +102,13 @@ impl Given<'_> {
         let Answer { mut records, is_referral, .. } =
             Answer::read(self.message).unwrap_or_default();
         if records.is_empty() {
-            return vec![without_records(self.code())];
+            return vec![describe_empty_answer(self.code())];
         }
         let aliases = records.iter().take_while(|record| record.rtype == rtype::CNAME).count();
         if let Some(others) = records.get_mut(aliases..) {
             others.sort_by(|a, b| a.data.cmp(&b.data));
         }
-        records.iter().map(|record| record.in_words(is_referral)).collect()
+        records.iter().map(|record| record.describe(is_referral)).collect()
     }
 }
 
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn only_other_records_make_another_answer() {
+    fn answers_differ_only_by_record_data() {
         let (query, client) = (query(0, &"w.a.example".parse().unwrap(), 1, None), [0; 4].into());
         let mut now = engine("w 60 A 192.0.2.1\\nw 60 A 192.0.2.2");
         for (records, differs) in [

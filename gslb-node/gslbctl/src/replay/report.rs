@@ -1,14 +1,14 @@
 //! The totals of a replay, as text and as JSON.
 
-use super::engine::Given;
-use super::log::Logged;
-use crate::message::code_word;
+use super::engine::Response;
+use super::log::LoggedQuery;
+use crate::message::rcode_name;
 use crate::print::{Cell, Output, Table, Tone, count, span};
 use geo::Prefix;
 use gslb_data_path::wire::code::rcode;
 use gslb_model::DnsName;
 use gslb_model::percent::Rounding;
-use gslb_model::zone::type_word;
+use gslb_model::zone::type_mnemonic;
 use serde::Serialize;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -18,7 +18,7 @@ use std::sync::Arc;
 /// Maximum number of names in each list, so that a flood of random names cannot exhaust memory.
 const NAMES_MAX: usize = 100_000;
 /// Number of rows per list that are printed without `--wide`.
-const LISTED: usize = 20;
+const LISTED_MAX: usize = 20;
 
 type Region = Option<Arc<str>>;
 
@@ -30,7 +30,7 @@ pub(super) struct Tally {
     times: Option<(u64, u64)>,
     codes: BTreeMap<u16, u64>,
     /// Query counts, keyed by the current region and the region with the candidate.
-    ways: BTreeMap<(Region, Region), u64>,
+    by_regions: BTreeMap<(Region, Region), u64>,
     changes: HashMap<(DnsName, u16), Change>,
     /// The failed names. The second map holds the names that the log shows as answered, so that a flood of other names
     /// cannot crowd them out.
@@ -73,25 +73,29 @@ struct Reply {
 }
 
 impl Reply {
-    fn of(given: &Given<'_>) -> Self {
-        Self { region: given.region.cloned(), answer: given.records() }
+    fn new(response: &Response<'_>) -> Self {
+        Self { region: response.region.cloned(), answer: response.records() }
     }
 
-    fn in_words(&self) -> String {
+    fn describe(&self) -> String {
         let region = self.region.as_ref().map(|id| format!(" ({id})")).unwrap_or_default();
         self.answer.join(", ") + &region
     }
 }
 
 impl Line {
-    pub(super) fn new(logged: &Logged, now: Option<&Given<'_>>, after: &Given<'_>) -> Self {
+    pub(super) fn new(
+        logged: &LoggedQuery,
+        now: Option<&Response<'_>>,
+        after: &Response<'_>,
+    ) -> Self {
         Self {
             client: logged.client,
             subnet: logged.subnet,
             name: logged.name.clone(),
-            qtype: type_word(logged.qtype),
-            now: now.map(Reply::of),
-            after: Reply::of(after),
+            qtype: type_mnemonic(logged.qtype),
+            now: now.map(Reply::new),
+            after: Reply::new(after),
         }
     }
 
@@ -101,8 +105,8 @@ impl Line {
         }
         let Self { client, name, qtype, .. } = self;
         let subnet = self.subnet.map_or_else(|| "-".to_owned(), |subnet| subnet.to_string());
-        let after = self.after.in_words();
-        let now = self.now.as_ref().map(Reply::in_words).filter(|now| *now != after);
+        let after = self.after.describe();
+        let now = self.now.as_ref().map(Reply::describe).filter(|now| *now != after);
         let now = now.map(|now| now + " -> ").unwrap_or_default();
         o.line(&format!("{client} {subnet} {name} {qtype}: {now}{after}"));
     }
@@ -111,20 +115,20 @@ impl Line {
 impl Tally {
     pub(super) fn add(
         &mut self,
-        logged: &Logged,
-        now: Option<&Given<'_>>,
-        after: &Given<'_>,
+        logged: &LoggedQuery,
+        now: Option<&Response<'_>>,
+        after: &Response<'_>,
         is_changed: bool,
     ) {
-        let queries = u64::from(logged.stands_for);
+        let queries = u64::from(logged.weight);
         self.queries += queries;
         if let Some(time) = logged.time_s {
             let (first, last) = self.times.unwrap_or((time, time));
             self.times = Some((first.min(time), last.max(time)));
         }
         *self.codes.entry(after.code()).or_default() += queries;
-        let way = (now.and_then(|now| now.region.cloned()), after.region.cloned());
-        *self.ways.entry(way).or_default() += queries;
+        let regions = (now.and_then(|now| now.region.cloned()), after.region.cloned());
+        *self.by_regions.entry(regions).or_default() += queries;
         if is_changed {
             self.changed += queries;
             let key = (logged.name.clone(), logged.qtype);
@@ -139,7 +143,7 @@ impl Tally {
         if after.code() != rcode::NOERROR && is_kept() {
             let failure = failures.entry(logged.name.clone()).or_insert_with(|| Failure {
                 name: logged.name.clone(),
-                rcode: code_word(after.code()),
+                rcode: rcode_name(after.code()),
                 queries: 0,
                 answered_in_log: logged.was_answered,
             });
@@ -149,7 +153,7 @@ impl Tally {
 
     pub(super) fn report(self, is_compared: bool, places: &str, warnings: Vec<String>) -> Report {
         let (mut regions, mut moves) = (BTreeMap::<_, Load>::new(), Vec::new());
-        for ((from, to), queries) in self.ways {
+        for ((from, to), queries) in self.by_regions {
             if let Some(region) = &from {
                 regions.entry(region.clone()).or_default().now += queries;
             }
@@ -160,17 +164,21 @@ impl Tally {
                 moves.push(Move { from, to, queries });
             }
         }
-        moves.sort_by_key(|of| Reverse(of.queries));
+        moves.sort_by_key(|shift| Reverse(shift.queries));
         let mut changes: Vec<_> = self.changes.into_iter().collect();
-        changes.sort_by(|(a, of_a), (b, of_b)| (of_b.queries, a).cmp(&(of_a.queries, b)));
+        changes.sort_by(|(a, change_a), (b, change_b)| {
+            (change_b.queries, a).cmp(&(change_a.queries, b))
+        });
         let mut failures: Vec<_> =
             self.failures.into_iter().flat_map(HashMap::into_values).collect();
-        failures.sort_by_key(|of| (!of.answered_in_log, Reverse(of.queries), of.name.clone()));
+        failures.sort_by_key(|failure| {
+            (!failure.answered_in_log, Reverse(failure.queries), failure.name.clone())
+        });
         Report {
             queries: self.queries,
             seconds: self.times.map(|(first, last)| last - first),
             changed: is_compared.then_some(self.changed),
-            rcodes: self.codes.into_iter().map(|(code, sum)| (code_word(code), sum)).collect(),
+            rcodes: self.codes.into_iter().map(|(code, sum)| (rcode_name(code), sum)).collect(),
             regions,
             moves,
             changes: changes.into_iter().map(|(_, change)| change).collect(),
@@ -230,8 +238,8 @@ impl Report {
             )
         });
         let (time, changed) = (time.unwrap_or_default(), changed.unwrap_or_default());
-        o.say(Tone::Strong, &format!("{} queries{time}{changed}", number(self.queries)));
-        let listed = if o.wide() { usize::MAX } else { LISTED };
+        o.paragraph(Tone::Strong, &format!("{} queries{time}{changed}", number(self.queries)));
+        let listed = if o.wide() { usize::MAX } else { LISTED_MAX };
         let list = |headings: &[&str], rows: &mut dyn ExactSizeIterator<Item = Vec<Cell>>| {
             let (mut table, all) = (Table::new(headings).at_most(usize::MAX), rows.len());
             rows.take(listed).for_each(|row| table.cells(row));
@@ -248,33 +256,45 @@ impl Report {
             None => &["REGION", "QUERIES", "SHARE"],
         };
         list(headings, &mut self.region_rows().into_iter());
-        let region = |of: &Region| of.as_deref().unwrap_or("(none)").into();
-        let row = |of: &Move| vec![region(&of.from), region(&of.to), number(of.queries).into()];
+        let region = |id: &Region| id.as_deref().unwrap_or("(none)").into();
+        let row = |shift: &Move| {
+            vec![region(&shift.from), region(&shift.to), number(shift.queries).into()]
+        };
         list(&["FROM", "TO", "QUERIES"], &mut self.moves.iter().map(row));
-        let row = |Change { queries, example: of }: &Change| {
-            let now = of.now.as_ref().map(Reply::in_words).unwrap_or_default();
-            let cells =
-                [of.name.to_string(), of.qtype.clone(), number(*queries), now, of.after.in_words()];
+        let row = |Change { queries, example: line }: &Change| {
+            let now = line.now.as_ref().map(Reply::describe).unwrap_or_default();
+            let cells = [
+                line.name.to_string(),
+                line.qtype.clone(),
+                number(*queries),
+                now,
+                line.after.describe(),
+            ];
             cells.map(Cell::from).to_vec()
         };
         list(&["NAME", "TYPE", "CHANGED", "SUCH AS", "TO"], &mut self.changes.iter().map(row));
-        let row = |of: &Failure| {
-            let logged = Cell::new(Tone::Bad, if of.answered_in_log { "NOERROR" } else { "" });
-            vec![(&of.name).into(), number(of.queries).into(), (&of.rcode).into(), logged]
+        let row = |failure: &Failure| {
+            let logged = Cell::new(Tone::Bad, if failure.answered_in_log { "NOERROR" } else { "" });
+            vec![
+                (&failure.name).into(),
+                number(failure.queries).into(),
+                (&failure.rcode).into(),
+                logged,
+            ]
         };
         list(
             &["NOT ANSWERED", "QUERIES", "WITH", "IN THE LOG"],
             &mut self.failures.iter().map(row),
         );
         o.line("");
-        self.warnings.iter().for_each(|warning| o.say(Tone::Warn, &format!("! {warning}")));
+        self.warnings.iter().for_each(|warning| o.paragraph(Tone::Warn, &format!("! {warning}")));
         let basis = "every endpoint up, declared weights; counts answers, not clients";
-        o.say(Tone::Faint, &format!("GeoIP data: {}; {basis}", self.places));
+        o.paragraph(Tone::Faint, &format!("GeoIP data: {}; {basis}", self.places));
     }
 
     fn region_rows(&self) -> Vec<Vec<Cell>> {
-        let sum = |of: fn(&Load) -> u64| self.regions.values().map(of).sum::<u64>();
-        let (all_now, all_after) = (sum(|of| of.now), sum(|of| of.after));
+        let sum = |field: fn(&Load) -> u64| self.regions.values().map(field).sum::<u64>();
+        let (all_now, all_after) = (sum(|load| load.now), sum(|load| load.after));
         let row = |(region, Load { now, after }): (&Arc<str>, &Load)| {
             let mut row =
                 vec![region.into(), number(*after).into(), percent(*after, all_after).into()];

@@ -1,7 +1,7 @@
 //! The `gslbctl secondary list` command.
 
 use crate::print::{Table, ago, now_ms};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::SecondariesReply;
@@ -28,39 +28,50 @@ impl List {
                 o.line("");
                 o.table(&transfers(&reply));
             }
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }
 
 fn settings(reply: &SecondariesReply) -> Table {
-    let heads = ["SECONDARY", "ZONES", "KEY", "FROM", "NOTIFY", "STEERED NAMES"];
-    let mut table = Table::new(&heads).or_say("no secondary servers");
-    let or =
-        |of: &[String], none: &str| if of.is_empty() { none.to_owned() } else { of.join(", ") };
-    for of in &reply.secondaries {
-        let steered = match &of.place {
+    let headings = ["SECONDARY", "ZONES", "KEY", "FROM", "NOTIFY", "STEERED NAMES"];
+    let mut table = Table::new(&headings).if_empty("no secondary servers");
+    let join_or = |values: &[String], fallback: &str| {
+        if values.is_empty() { fallback.to_owned() } else { values.join(", ") }
+    };
+    for secondary in &reply.secondaries {
+        let steered = match &secondary.place {
             Some(place) => format!("as for {place}"),
-            None if of.without_steered => "left out".to_owned(),
+            None if secondary.without_steered => "left out".to_owned(),
             None => "as for an unknown location".to_owned(),
         };
-        let from = or(&of.from, "anywhere") + if of.tls_only { ", over TLS" } else { "" };
-        let (zones, key) = (or(&of.zones, "all"), or(of.key.as_slice(), "-"));
-        table.row(&[&of.name, &zones, &key, &from, &or(&of.notify, "-"), &steered]);
+        let from = join_or(&secondary.from, "anywhere")
+            + if secondary.tls_only { ", over TLS" } else { "" };
+        let (zones, key) =
+            (join_or(&secondary.zones, "all"), join_or(secondary.key.as_slice(), "-"));
+        table.row(&[
+            &secondary.name,
+            &zones,
+            &key,
+            &from,
+            &join_or(&secondary.notify, "-"),
+            &steered,
+        ]);
     }
     table
 }
 
 fn transfers(reply: &SecondariesReply) -> Table {
-    let heads = ["SECONDARY", "ADDRESS", "ZONE", "SERIAL", "TRANSFERRED", "BY"];
-    let mut table = Table::new(&heads).or_say("no transfers yet");
-    for of in &reply.transfers {
-        let serial = match reply.serials.get(&of.zone).filter(|now| **now != of.serial) {
-            Some(now) => format!("{}, behind {now}", of.serial),
-            None => of.serial.to_string(),
+    let headings = ["SECONDARY", "ADDRESS", "ZONE", "SERIAL", "TRANSFERRED", "BY"];
+    let mut table = Table::new(&headings).if_empty("no transfers yet");
+    for transfer in &reply.transfers {
+        let serial = match reply.serials.get(&transfer.zone).filter(|now| **now != transfer.serial)
+        {
+            Some(now) => format!("{}, behind {now}", transfer.serial),
+            None => transfer.serial.to_string(),
         };
-        let (address, when) = (of.address.to_string(), ago(of.at_ms, now_ms()));
-        table.row(&[&of.secondary, &address, &of.zone, &serial, &when, &of.node]);
+        let (address, when) = (transfer.address.to_string(), ago(transfer.at_ms, now_ms()));
+        table.row(&[&transfer.secondary, &address, &transfer.zone, &serial, &when, &transfer.node]);
     }
     table
 }

@@ -2,8 +2,8 @@
 
 use super::audit_retention::Retention;
 use super::audit_verify::Verify;
-use crate::print::{Cell, Table, dated, utc};
-use crate::read::{Read, tell_age};
+use crate::print::{Cell, Table, format_timestamps, utc};
+use crate::read::{Read, print_staleness};
 use crate::values::duration;
 use crate::{Result, Session};
 use clap::Args;
@@ -57,7 +57,7 @@ impl Audit {
         let reply: AuditReply = session.client()?.get("/v1/audit", &params).await?;
         session.output.show(&reply, |o| {
             o.table(&table(&reply.entries));
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }
@@ -66,20 +66,31 @@ fn table(entries: &[AuditLine]) -> Table {
     let headings = ["WHEN", "REVISION", "WHO", "BY", "FROM", "WHAT", "BEFORE", "AFTER", "WHY"];
     // Never truncate the table: the user chose the number of rows, and the newest are at the bottom.
     let mut table = Table::new(&headings)
-        .spare(&["REVISION", "BY", "FROM", "BEFORE", "AFTER"])
+        .optional(&["REVISION", "BY", "FROM", "BEFORE", "AFTER"])
         .at_most(usize::MAX)
-        .or_say("no changes in that time");
-    for of in entries {
-        let (when, at, change) = (utc(of.at_ms), &of.revision, &of.change);
-        let [before, after] = [&of.before, &of.after].map(|text| in_short(&dated(text)));
-        let why = &of.reason;
-        table.row(&[&when, at, &of.actor, &of.proof, &of.from, change, &before, &after, why]);
+        .if_empty("no changes in that time");
+    for entry in entries {
+        let (when, at, change) = (utc(entry.at_ms), &entry.revision, &entry.change);
+        let [before, after] =
+            [&entry.before, &entry.after].map(|text| truncated_cell(&format_timestamps(text)));
+        let reason = &entry.reason;
+        table.row(&[
+            &when,
+            at,
+            &entry.actor,
+            &entry.proof,
+            &entry.from,
+            change,
+            &before,
+            &after,
+            reason,
+        ]);
     }
     table
 }
 
 /// Returns a cell whose text is truncated to `TEXT_MAX` characters on a terminal.
-fn in_short(text: &str) -> Cell {
+fn truncated_cell(text: &str) -> Cell {
     if text.chars().count() <= TEXT_MAX {
         return text.into();
     }
@@ -93,7 +104,7 @@ mod tests {
     use crate::print::Output;
 
     #[test]
-    fn a_change_is_one_line_and_only_a_terminal_cuts_long_texts() {
+    fn long_texts_are_truncated_only_on_terminals() {
         let line = AuditLine {
             number: 7,
             revision: "1.42".parse().unwrap(),

@@ -1,7 +1,7 @@
 //! The `gslbctl audit retention` command.
 
 use crate::change::SettingArgs;
-use crate::read::tell_age;
+use crate::read::print_staleness;
 use crate::values::duration;
 use crate::{Result, Session};
 use clap::Args;
@@ -45,7 +45,7 @@ impl Retention {
         session.output.show(&reply, |o| {
             let limits = Limits { max_records: reply.max_records, max_age_ms: reply.max_age_ms };
             o.line(&format!("audit retention: {limits}"));
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }

@@ -1,7 +1,7 @@
 //! The tables of `gslbctl health`: the endpoints, and the individual probe measurements.
 
-use crate::print::{Cell, Output, Table, Tone, ago, count, many};
-use crate::traffic::said;
+use crate::print::{Cell, Output, Table, Tone, ago, count, plural};
+use crate::traffic::describe_override;
 use gslb_api::{
     EndpointCause, EndpointHealth, HealthReply, HealthState, OverrideLine, OverrideScope,
     ProbeLine, ProbePhase, Recovery, VoteLine,
@@ -12,52 +12,60 @@ use std::collections::{BTreeMap, HashMap};
 const FILTERS: &str = "--region, --pool or --state";
 
 /// A health response with lookup indexes, which keep rendering fast for many endpoints.
-pub(super) struct Seen<'r> {
+pub(super) struct HealthView<'r> {
     reply: &'r HealthReply,
     names: HashMap<u64, &'r str>,
     probes: HashMap<(&'r str, u64), Vec<&'r ProbeLine>>,
     overrides: HashMap<(OverrideScope, &'r str, Option<&'r str>), &'r OverrideLine>,
 }
 
-impl<'r> Seen<'r> {
+impl<'r> HealthView<'r> {
     pub(super) fn new(reply: &'r HealthReply) -> Self {
         let mut probes: HashMap<(&str, u64), Vec<&ProbeLine>> = HashMap::new();
         for probe in &reply.probes {
             probes.entry((&probe.endpoint, probe.node)).or_default().push(probe);
         }
-        let key = |of: &'r OverrideLine| (of.scope.clone(), of.target.as_str(), of.pool.as_deref());
+        let key = |entry: &'r OverrideLine| {
+            (entry.scope.clone(), entry.target.as_str(), entry.pool.as_deref())
+        };
         Self {
             reply,
-            names: reply.vantages.iter().map(|of| (of.node, of.name.as_str())).collect(),
+            names: reply
+                .vantages
+                .iter()
+                .map(|vantage| (vantage.node, vantage.name.as_str()))
+                .collect(),
             probes,
-            overrides: reply.overrides.iter().map(|of| (key(of), of)).collect(),
+            overrides: reply.overrides.iter().map(|entry| (key(entry), entry)).collect(),
         }
     }
 
-    pub(super) fn tell(&self, o: Output, is_for_some: bool) {
+    pub(super) fn print(&self, o: Output, is_filtered: bool) {
         let reply = self.reply;
-        match (reply.endpoints.is_empty(), is_for_some) {
+        match (reply.endpoints.is_empty(), is_filtered) {
             (true, true) => o.line("no endpoint matches"),
             (true, false) => {
                 o.line("no endpoints are declared; to add some: gslbctl apply -f traffic.toml")
             }
-            (false, _) => o.say(Tone::Strong, &summary(&reply.endpoints)),
+            (false, _) => o.paragraph(Tone::Strong, &summary(&reply.endpoints)),
         }
         for frozen in &reply.frozen {
             let (pool, since) = (&frozen.pool, ago(frozen.since_ms, reply.now_ms));
-            let held = many(frozen.held.len(), "endpoint");
-            let what = "too many endpoints failed at once, so failed ones stay in the answers";
+            let held = plural(frozen.held.len(), "endpoint");
+            let explanation =
+                "too many endpoints failed at once, so failed ones stay in the answers";
             let text = format!(
-                "! pool {pool} is frozen since {since}: {what} ({held}); see gslbctl unfreeze --help"
+                "! pool {pool} is frozen since {since}: {explanation} ({held}); see gslbctl unfreeze --help"
             );
-            o.say(Tone::Warn, &text);
+            o.paragraph(Tone::Warn, &text);
         }
-        let is_outdated =
-            |of: &'r EndpointHealth| of.votes.iter().any(|vote| self.is_outdated(of, vote));
+        let is_outdated = |endpoint: &'r EndpointHealth| {
+            endpoint.votes.iter().any(|vote| self.is_outdated(endpoint, vote))
+        };
         if reply.endpoints.iter().any(is_outdated) {
             let text = "! some probe results have not taken effect yet; without a quorum they cannot \
                         (see gslbctl status)";
-            o.say(Tone::Warn, text);
+            o.paragraph(Tone::Warn, text);
         }
         if !reply.endpoints.is_empty() {
             o.line("");
@@ -72,9 +80,9 @@ impl<'r> Seen<'r> {
         let nodes: Vec<String> =
             self.reply.vantages.iter().map(|v| name(&v.name, v.live)).collect();
         let nodes: Vec<&str> = nodes.iter().map(String::as_str).collect();
-        let heads = ["ENDPOINT", "STATE", "SINCE", "WHY", "LATENCY", "REGION", "POOL", "TARGET"];
-        let mut table = Table::new(&[&heads, nodes.as_slice()].concat())
-            .spare(&["TARGET", "LATENCY", "POOL", "REGION"])
+        let headings = ["ENDPOINT", "STATE", "SINCE", "WHY", "LATENCY", "REGION", "POOL", "TARGET"];
+        let mut table = Table::new(&[&headings, nodes.as_slice()].concat())
+            .optional(&["TARGET", "LATENCY", "POOL", "REGION"])
             .wide(&nodes)
             .worst_first()
             .filters(FILTERS);
@@ -84,7 +92,7 @@ impl<'r> Seen<'r> {
                 endpoint.id.as_str().into(),
                 state(endpoint.state),
                 since.unwrap_or_else(|| "-".to_owned()).into(),
-                self.why(endpoint),
+                self.cause_cell(endpoint),
                 self.slowest(endpoint).map_or_else(|| "-".to_owned(), ms).into(),
                 endpoint.region.as_str().into(),
                 endpoint.pool.as_str().into(),
@@ -98,9 +106,9 @@ impl<'r> Seen<'r> {
                     if vote.up { "up, probe: down" } else { "down, probe: up" },
                 ),
                 Some(vote) if vote.up => {
-                    let takes = slowest(self.probes_of(&endpoint.id, line.node));
-                    let takes = takes.map_or_else(String::new, |us| format!(" {}", ms(us)));
-                    Cell::new(Tone::Good, format!("up{takes}"))
+                    let latency = slowest(self.probes_of(&endpoint.id, line.node));
+                    let latency = latency.map_or_else(String::new, |us| format!(" {}", ms(us)));
+                    Cell::new(Tone::Good, format!("up{latency}"))
                 }
                 Some(_) => Cell::new(Tone::Bad, "down"),
                 None => Cell::new(Tone::Faint, "-"),
@@ -111,7 +119,7 @@ impl<'r> Seen<'r> {
     }
 
     /// Builds the cell that explains an endpoint's state. The cell is empty if all nodes see the endpoint as up.
-    fn why(&self, endpoint: &'r EndpointHealth) -> Cell {
+    fn cause_cell(&self, endpoint: &'r EndpointHealth) -> Cell {
         let set = match endpoint.why {
             EndpointCause::OwnOverride => {
                 self.overrides.get(&(OverrideScope::Endpoint, endpoint.id.as_str(), None))
@@ -125,10 +133,10 @@ impl<'r> Seen<'r> {
             }
             _ => None,
         };
-        let probes = self.seen_down(endpoint);
-        if let Some(of) = set {
+        let probes = self.failure_reason(endpoint);
+        if let Some(entry) = set {
             let probes = if probes.is_empty() { probes } else { format!("; probes: {probes}") };
-            return format!("{}{probes}", said(of, self.reply.now_ms)).into();
+            return format!("{}{probes}", describe_override(entry, self.reply.now_ms)).into();
         }
         match (&endpoint.why, endpoint.state) {
             (EndpointCause::Probes, HealthState::Up) if probes.is_empty() => "".into(),
@@ -139,14 +147,14 @@ impl<'r> Seen<'r> {
                 Cell::new(Tone::Warn, probes)
             }
             (EndpointCause::Probes, _) => probes.into(),
-            (why, _) if probes.is_empty() => why.as_str().into(),
-            (why, _) => Cell::new(Tone::Warn, format!("{why}: {probes}")),
+            (reason, _) if probes.is_empty() => reason.as_str().into(),
+            (reason, _) => Cell::new(Tone::Warn, format!("{reason}: {probes}")),
         }
     }
 
     /// Returns the failure reason from the nodes that vote down, with a note if the endpoint has recovered but is still
     /// held down.
-    fn seen_down(&self, endpoint: &'r EndpointHealth) -> String {
+    fn failure_reason(&self, endpoint: &'r EndpointHealth) -> String {
         let downs = || endpoint.votes.iter().filter(|vote| !vote.up);
         let phase = |vote: &VoteLine| {
             let probes = self.probes_of(&endpoint.id, vote.node);
@@ -160,12 +168,12 @@ impl<'r> Seen<'r> {
             ("", Some(vote)) => vote.reason.as_str(),
             (reason, _) => reason,
         };
-        let back = if reason.is_empty() || downs().next().is_none() {
+        let recovery = if reason.is_empty() || downs().next().is_none() {
             ""
         } else {
             Recovery::from_phases(downs().map(phase)).map_or("", Recovery::suffix)
         };
-        format!("{reason}{back}")
+        format!("{reason}{recovery}")
     }
 
     fn probes_of(&self, endpoint: &'r str, node: u64) -> &[&'r ProbeLine] {
@@ -190,8 +198,8 @@ impl<'r> Seen<'r> {
         )
     }
 
-    pub(super) fn measured(&self) -> Table {
-        let heads = [
+    pub(super) fn probe_table(&self) -> Table {
+        let headings = [
             "ENDPOINT",
             "SEEN BY",
             "PHASE",
@@ -203,24 +211,24 @@ impl<'r> Seen<'r> {
             "MONITOR",
             "LAST PROBE",
         ];
-        let mut table = Table::new(&heads)
-            .spare(&["P50", "FLAPS", "MONITOR", "P99"])
+        let mut table = Table::new(&headings)
+            .optional(&["P50", "FLAPS", "MONITOR", "P99"])
             .worst_first()
             .filters(FILTERS);
-        for of in &self.reply.probes {
-            let name = self.names.get(&of.node);
-            let node = name.map_or_else(|| format!("node {}", of.node), ToString::to_string);
-            let tone = match of.phase {
+        for probe in &self.reply.probes {
+            let name = self.names.get(&probe.node);
+            let node = name.map_or_else(|| format!("node {}", probe.node), ToString::to_string);
+            let tone = match probe.phase {
                 ProbePhase::Up => Tone::Good,
                 ProbePhase::Down => Tone::Bad,
                 _ => Tone::Warn,
             };
-            let phase = Cell::new(tone, of.phase.as_str());
-            let [mean, p50, p99] = [of.rtt_us_ewma, of.rtt_us_p50, of.rtt_us_p99].map(ms);
-            let errors = format!("{}.{}%", of.errors_permille / 10, of.errors_permille % 10);
-            let warning = of.warning.iter().map(|warning| format!("; warning: {warning}"));
-            let last = format!("{}{}", of.reason, warning.collect::<String>());
-            let (id, flaps, monitor) = (&of.endpoint, &of.flaps, &of.monitor);
+            let phase = Cell::new(tone, probe.phase.as_str());
+            let [mean, p50, p99] = [probe.rtt_us_ewma, probe.rtt_us_p50, probe.rtt_us_p99].map(ms);
+            let errors = format!("{}.{}%", probe.errors_permille / 10, probe.errors_permille % 10);
+            let warning = probe.warning.iter().map(|warning| format!("; warning: {warning}"));
+            let last = format!("{}{}", probe.reason, warning.collect::<String>());
+            let (id, flaps, monitor) = (&probe.endpoint, &probe.flaps, &probe.monitor);
             table.row(&[id, &node, &phase, &mean, &p50, &p99, &errors, flaps, monitor, &last]);
         }
         table
@@ -230,11 +238,11 @@ impl<'r> Seen<'r> {
 /// Summarizes the number of endpoints in each state, worst state first.
 fn summary(endpoints: &[EndpointHealth]) -> String {
     let mut states: BTreeMap<(u8, &str), usize> = BTreeMap::new();
-    for state in endpoints.iter().map(|of| of.state) {
-        *states.entry((state.rank(), state.word())).or_default() += 1;
+    for state in endpoints.iter().map(|endpoint| endpoint.state) {
+        *states.entry((state.rank(), state.as_str())).or_default() += 1;
     }
-    let told = states.iter().map(|((_, word), of)| format!("{} {word}", count(*of)));
-    format!("{}: {}", many(endpoints.len(), "endpoint"), told.collect::<Vec<_>>().join(", "))
+    let parts = states.iter().map(|((_, word), number)| format!("{} {word}", count(*number)));
+    format!("{}: {}", plural(endpoints.len(), "endpoint"), parts.collect::<Vec<_>>().join(", "))
 }
 
 /// Returns the highest average response time of `probes`, in µs.
@@ -254,7 +262,7 @@ pub(super) fn state(state: HealthState) -> Cell {
         HealthState::Down | HealthState::Failing => Tone::Bad,
         _ => Tone::Warn,
     };
-    Cell::new(tone, state.word())
+    Cell::new(tone, state.as_str())
 }
 
 #[cfg(test)]
@@ -302,9 +310,9 @@ mod tests {
 
     fn reply(endpoints: Vec<EndpointHealth>) -> HealthReply {
         let phase = |vote: &VoteLine| if vote.up { "up" } else { "down" };
-        let probes = endpoints
-            .iter()
-            .flat_map(|of| of.votes.iter().map(move |vote| probe(&of.id, vote.node, phase(vote))));
+        let probes = endpoints.iter().flat_map(|endpoint| {
+            endpoint.votes.iter().map(move |vote| probe(&endpoint.id, vote.node, phase(vote)))
+        });
         let drain = r#"{"scope":"region","target":"fra","kind":"drain","reason":"CHG-1","owner":"ann",
             "since_ms":1000,"expires_ms":121000,"changed":"1.41"}"#;
         HealthReply {
@@ -322,14 +330,14 @@ mod tests {
         }
     }
 
-    fn told(reply: &HealthReply, screen: Option<(usize, usize)>) -> String {
+    fn printed(reply: &HealthReply, screen: Option<(usize, usize)>) -> String {
         let (o, page) = Output::on_page(screen);
-        Seen::new(reply).tell(o, false);
+        HealthView::new(reply).print(o, false);
         page.take()
     }
 
     #[test]
-    fn each_endpoint_is_one_line_with_its_reason_and_what_is_wrong_comes_first() {
+    fn endpoint_table_lists_problems_first() {
         let reply = reply(vec![
             endpoint("web-1", HealthState::Up, "by probes", ""),
             endpoint("web-2", HealthState::Up, "by probes", "timed out (n3)"),
@@ -346,15 +354,15 @@ web-3     drained  1m ago  drained by ann (1m left): CHG-1  1.2ms    fra     web
 web-1     up       1m ago                                   1.2ms    fra     web
 ... no room for TARGET: --wide shows all
 ";
-        assert_eq!(told(&reply, Some((85, 24))), expected);
-        let whole = Seen::new(&reply).endpoints().render(false);
+        assert_eq!(printed(&reply, Some((85, 24))), expected);
+        let whole = HealthView::new(&reply).endpoints().render(false);
         assert!(whole.contains("192.0.2.1") && !whole.contains("n1"), "{whole}");
     }
 
     #[test]
-    fn long_tables_fit_the_screen_and_a_pipe_has_every_endpoint() {
+    fn long_table_is_truncated_only_on_terminals() {
         for count in [1, 100, 20_000] {
-            let of = |n: usize| match n % 500 {
+            let numbered = |n: usize| match n % 500 {
                 0 => endpoint(
                     &format!("web-fra-{n}"),
                     HealthState::Down,
@@ -363,31 +371,31 @@ web-1     up       1m ago                                   1.2ms    fra     web
                 ),
                 _ => endpoint(&format!("web-fra-{n}"), HealthState::Up, "by probes", ""),
             };
-            let reply = reply((0..count).map(of).collect());
+            let reply = reply((0..count).map(numbered).collect());
             for (columns, lines) in [(80, 24), (120, 50)] {
-                let text = told(&reply, Some((columns, lines)));
+                let text = printed(&reply, Some((columns, lines)));
                 let widest = text.lines().map(|line| line.chars().count()).max().unwrap();
                 assert!(widest <= columns && text.lines().count() < lines, "{text}");
                 assert!(text.lines().nth(3).unwrap().contains("connection refused"), "{text}");
                 assert_eq!(text.contains(" more"), count > 1, "{text}");
             }
-            let whole = told(&reply, None);
+            let whole = printed(&reply, None);
             assert_eq!(whole.lines().count(), count + 3);
             assert!(whole.contains(&format!("web-fra-{} ", count - 1)));
         }
     }
 
     #[test]
-    fn what_is_held_down_though_it_is_well_says_so_and_frozen_pools_come_first() {
+    fn held_endpoints_and_frozen_pools_are_flagged() {
         let mut reply = reply(vec![endpoint("web-1", HealthState::Down, "by probes", "HTTP 500")]);
         reply.probes.iter_mut().for_each(|probe| probe.phase = "held".into());
-        assert!(told(&reply, None).contains("HTTP 500; recovered, held down"));
+        assert!(printed(&reply, None).contains("HTTP 500; recovered, held down"));
         reply.frozen.push(FrozenPool {
             pool: "web".into(),
             since_ms: 1_000,
             held: vec!["e".into()],
         });
-        let text = told(&reply, None);
+        let text = printed(&reply, None);
         assert!(
             text.lines().nth(1).unwrap().starts_with("! pool web is frozen since 1m ago"),
             "{text}"

@@ -1,7 +1,7 @@
 //! The `gslbctl events` command, which lists health transitions, changes and warnings in chronological order.
 
-use crate::client::{Client, WITHIN};
-use crate::print::{Output, Tone, dated, utc};
+use crate::client::{Client, REQUEST_TIMEOUT};
+use crate::print::{Output, Tone, format_timestamps, utc};
 use crate::read::Read;
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -12,10 +12,10 @@ use std::time::Duration;
 use tokio::time::{MissedTickBehavior, interval};
 
 /// The interval at which the cluster is polled with `--follow`.
-const ASK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Number of past changes that each poll fetches.
-const CHANGES: usize = 1_000;
+const CHANGES_MAX: usize = 1_000;
 
 /// Show health transitions, changes and warnings in chronological order.
 #[derive(Debug, Args)]
@@ -61,13 +61,13 @@ pub(crate) fn votes(transition: &TurnLine) -> String {
 }
 
 /// Describes a change. The actor is omitted for changes that the nodes made automatically.
-pub(crate) fn change(of: &AuditLine) -> String {
-    let change = dated(&of.change);
-    if of.role.is_empty() { change } else { format!("{}: {change}", of.actor) }
+pub(crate) fn change(record: &AuditLine) -> String {
+    let change = format_timestamps(&record.change);
+    if record.role.is_empty() { change } else { format!("{}: {change}", record.actor) }
 }
 
 /// The result of polling the cluster once.
-pub(crate) struct Look {
+pub(crate) struct Observation {
     /// The recent health transitions and changes.
     pub(crate) events: BTreeSet<Event>,
     /// The active warnings, keyed by their text without numbers and times, which change while a warning is active.
@@ -80,21 +80,23 @@ impl Events {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, output) = (session.client()?, session.output);
         let read = self.read.params();
-        let mut last = look(&client, &read, CHANGES, WITHIN).await?;
+        let mut last = observe(&client, &read, CHANGES_MAX, REQUEST_TIMEOUT).await?;
         let past = last.events.iter().rev().take(self.limit.into()).collect::<Vec<_>>();
-        past.into_iter().rev().try_for_each(|event| tell(event, &utc(event.at_ms), output))?;
+        past.into_iter()
+            .rev()
+            .try_for_each(|event| print_event(event, &utc(event.at_ms), output))?;
         // Warnings have no start time, so print "now" instead.
         last.warnings
             .values()
-            .try_for_each(|event| tell(event, &format!("{:<20}", "now"), output))?;
+            .try_for_each(|event| print_event(event, &format!("{:<20}", "now"), output))?;
         if !self.follow {
             return Ok(());
         }
-        let mut ticks = interval(ASK_EVERY);
+        let mut ticks = interval(POLL_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let now = match look(&client, &read, CHANGES, WITHIN).await {
+            let now = match observe(&client, &read, CHANGES_MAX, REQUEST_TIMEOUT).await {
                 Ok(now) => now,
                 // Keep polling until a node responds again.
                 Err(error @ CtlError::Unreachable(_)) => {
@@ -103,30 +105,30 @@ impl Events {
                 }
                 Err(error) => return Err(error),
             };
-            let new = now.warnings.iter().filter(|(gist, _)| !last.warnings.contains_key(*gist));
+            let new = now.warnings.iter().filter(|(key, _)| !last.warnings.contains_key(*key));
             let mut new = now.events.difference(&last.events).chain(new.map(|(_, event)| event));
-            new.try_for_each(|event| tell(event, &utc(event.at_ms), output))?;
+            new.try_for_each(|event| print_event(event, &utc(event.at_ms), output))?;
             last = now;
         }
     }
 }
 
 /// Fetches the status, all stored health transitions and the latest `changes` audit records.
-pub(crate) async fn look(
+pub(crate) async fn observe(
     client: &Client,
     read: &ReadParams,
     changes: usize,
-    within: Duration,
-) -> Result<Look> {
+    timeout: Duration,
+) -> Result<Observation> {
     let newest = AuditParams {
         limit: Some(changes),
         consistency: read.consistency,
         ..AuditParams::default()
     };
     let (transitions, audit, status) = tokio::join!(
-        client.get_within::<TurnsReply>("/v1/turns", read, within),
-        client.get_within::<AuditReply>("/v1/audit", &newest, within),
-        client.get_within::<StatusReply>("/v1/status", read, within),
+        client.get_with_timeout::<TurnsReply>("/v1/turns", read, timeout),
+        client.get_with_timeout::<AuditReply>("/v1/audit", &newest, timeout),
+        client.get_with_timeout::<StatusReply>("/v1/status", read, timeout),
     );
     let transitions = transitions?.turns.into_iter().map(|transition| Event {
         at_ms: transition.at_ms,
@@ -134,31 +136,31 @@ pub(crate) async fn look(
         what: format!("{} is {}", transition.endpoint, if transition.up { "up" } else { "down" }),
         detail: votes(&transition),
     });
-    let changes = audit?.entries.into_iter().map(|of| Event {
-        at_ms: of.at_ms,
+    let changes = audit?.entries.into_iter().map(|record| Event {
+        at_ms: record.at_ms,
         kind: Kind::Change,
-        what: change(&of),
-        detail: dated(&of.reason),
+        what: change(&record),
+        detail: format_timestamps(&record.reason),
     });
     let status = status?;
-    let warning = |what: &String| {
+    let warning = |text: &String| {
         let (kind, detail) = (Kind::Warning, String::new());
-        (gist(what), Event { at_ms: status.now_ms, kind, what: what.clone(), detail })
+        (stable_text(text), Event { at_ms: status.now_ms, kind, what: text.clone(), detail })
     };
     let warnings = status.warnings.iter().map(warning).collect();
-    Ok(Look { events: transitions.chain(changes).collect(), warnings, status })
+    Ok(Observation { events: transitions.chain(changes).collect(), warnings, status })
 }
 
 /// Returns the text of a warning without numbers and time units, which identifies the warning for as long as it is
 /// active.
-pub(crate) fn gist(warning: &str) -> String {
+pub(crate) fn stable_text(warning: &str) -> String {
     const TIMES: [&str; 10] =
         ["s", "second", "seconds", "minute", "minutes", "hour", "hours", "day", "days", "ago"];
     let stays = |word: &&str| !word.contains(|c: char| c.is_ascii_digit()) && !TIMES.contains(word);
     warning.split(' ').filter(stays).collect::<Vec<_>>().join(" ")
 }
 
-fn tell(event: &Event, time: &str, output: Output) -> Result<()> {
+fn print_event(event: &Event, time: &str, output: Output) -> Result<()> {
     if output.json {
         return output.json_line(event);
     }
@@ -170,7 +172,7 @@ fn tell(event: &Event, time: &str, output: Output) -> Result<()> {
     };
     let detail =
         if event.detail.is_empty() { String::new() } else { format!(" ({})", event.detail) };
-    output.say(tone, &format!("{time}  {}{detail}", event.what));
+    output.paragraph(tone, &format!("{time}  {}{detail}", event.what));
     Ok(())
 }
 
@@ -179,9 +181,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_warning_that_only_grows_older_is_the_same() {
-        let at = |time: &str| gist(&format!("region fra failed over {time} ago"));
+    fn warning_identity_ignores_its_age() {
+        let at = |time: &str| stable_text(&format!("region fra failed over {time} ago"));
         assert_eq!(at("59 s"), at("2 minutes"));
-        assert_ne!(gist("region fra is down"), gist("region iad is down"));
+        assert_ne!(stable_text("region fra is down"), stable_text("region iad is down"));
     }
 }

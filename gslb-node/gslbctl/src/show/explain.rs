@@ -41,25 +41,26 @@ pub struct Explain {
 
 impl Explain {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { name, client: of, resolver, rtype, without } = self;
+        let Self { name, client: address, resolver, rtype, without } = self;
         // Without `--client`, use the resolver's address as the client address.
-        let of = of.or_else(|| resolver.clone()).unwrap_or_default();
-        let params = ExplainParams { name, client: of, resolver, rtype, without };
+        let address = address.or_else(|| resolver.clone()).unwrap_or_default();
+        let params = ExplainParams { name, client: address, resolver, rtype, without };
         let reply: ExplainReply = session.client()?.get("/v1/explain", &params).await?;
         session.output.show(&reply, |o| {
             let (name, rtype) = (&reply.name, &reply.rtype);
             let behind = reply.resolver.as_ref().filter(|resolver| **resolver != reply.client);
-            let behind = behind.map_or_else(String::new, |at| format!(" behind resolver {at}"));
-            o.say(Tone::Strong, &format!("{name} {rtype} for {}{behind}", reply.client));
-            o.say(Tone::Plain, &reply.summary);
-            o.say(Tone::Plain, &whose_address(&reply));
-            reply.answering_sites().iter().for_each(|sites| o.say(Tone::Plain, sites));
+            let behind =
+                behind.map_or_else(String::new, |resolver| format!(" behind resolver {resolver}"));
+            o.paragraph(Tone::Strong, &format!("{name} {rtype} for {}{behind}", reply.client));
+            o.paragraph(Tone::Plain, &reply.summary);
+            o.paragraph(Tone::Plain, &describe_deciding_address(&reply));
+            reply.answering_sites().iter().for_each(|sites| o.paragraph(Tone::Plain, sites));
             reply.records.iter().for_each(|record| o.line(&format!("  {record}")));
             if let Some(decision) = &reply.decision {
                 facts(&reply, decision, o.wide()).iter().for_each(|line| o.line(line));
                 for (position, step) in steps(&reply.reasons, decision) {
                     o.line("");
-                    o.line_in(Tone::Strong, &heading(position, step, decision));
+                    o.styled_line(Tone::Strong, &heading(position, step, decision));
                     o.table(&step_table(position, step, decision));
                     let notes = decision
                         .steps
@@ -71,11 +72,11 @@ impl Explain {
                 o.table(&shares(&decision.regions, &reply.rtype, decision.max_answers));
                 if let Some(fallback) = &decision.fallback {
                     o.line("");
-                    let what = match &fallback.pool {
+                    let title = match &fallback.pool {
                         Some(pool) => format!("fallback: pool {pool}"),
                         None => format!("fallback: {}", fallback.addresses.join(", ")),
                     };
-                    o.line_in(Tone::Strong, &what);
+                    o.styled_line(Tone::Strong, &title);
                     if !fallback.regions.is_empty() {
                         o.table(&shares(&fallback.regions, &reply.rtype, decision.max_answers));
                     }
@@ -99,7 +100,7 @@ fn steps<'r>(
 }
 
 /// Explains whether the client's or the resolver's address decided the answer. Most resolvers send no ECS option.
-fn whose_address(reply: &ExplainReply) -> String {
+fn describe_deciding_address(reply: &ExplainReply) -> String {
     match reply.decided_by {
         DecidedBy::Nobody => {
             "every client gets the same answer; its location does not matter".to_owned()
@@ -135,7 +136,7 @@ fn facts(reply: &ExplainReply, decision: &Explanation, is_wide: bool) -> Vec<Str
     let whose = if reply.decided_by == DecidedBy::Resolver { " (the resolver's)" } else { "" };
     let mut lines = vec![
         String::new(),
-        format!("place   {}{whose}", place(&decision.place)),
+        format!("place   {}{whose}", describe_location(&decision.place)),
         format!("        by {}, prefix {}{class}", reply.places.label, decision.place_prefix),
     ];
     let policy = decision.policy.as_deref().unwrap_or("none: shared by region weight");
@@ -143,12 +144,13 @@ fn facts(reply: &ExplainReply, decision: &Explanation, is_wide: bool) -> Vec<Str
     if decision.steered != decision.name {
         lines.push(format!("name    matches {}", decision.steered));
     }
-    let against = decision.regions.iter().filter_map(|of| Some((&of.id, of.against.as_ref()?)));
-    for (position, (region, what)) in against.enumerate() {
-        lines.push(format!("{:8}{region} {what}", if position == 0 { "but" } else { "" }));
+    let against =
+        decision.regions.iter().filter_map(|region| Some((&region.id, region.against.as_ref()?)));
+    for (position, (region, objection)) in against.enumerate() {
+        lines.push(format!("{:8}{region} {objection}", if position == 0 { "but" } else { "" }));
     }
     let ttl = match &decision.ttl_why {
-        Some(why) => format!("{} s (reduced: {why})", decision.ttl),
+        Some(reason) => format!("{} s (reduced: {reason})", decision.ttl),
         None => format!("{} s", decision.ttl),
     };
     let from = format!(
@@ -159,7 +161,7 @@ fn facts(reply: &ExplainReply, decision: &Explanation, is_wide: bool) -> Vec<Str
     lines
 }
 
-pub(crate) fn place(place: &Place) -> String {
+pub(crate) fn describe_location(place: &Place) -> String {
     let mut parts: Vec<String> = Vec::new();
     parts.extend(place.continent.map(|c| c.to_string()));
     parts.extend(place.country.map(|c| c.to_string()));
@@ -203,14 +205,14 @@ fn step_table(position: usize, step: &StepReasons, decision: &Explanation) -> Ta
 
 /// Builds the table of regions, largest share first, with each region's endpoints below it. If more than `max_answers`
 /// endpoints are eligible, the table shows that they rotate.
-fn shares(regions: &[ExplainedRegion], rtype: &str, most: u8) -> Table {
-    let heads = ["REGION", "SHARE", "WEIGHT", "STATE", "ENDPOINT", "TARGET", "IN ANSWER"];
-    let mut table = Table::new(&heads).spare(&["WEIGHT"]);
+fn shares(regions: &[ExplainedRegion], rtype: &str, max_answers: u8) -> Table {
+    let headings = ["REGION", "SHARE", "WEIGHT", "STATE", "ENDPOINT", "TARGET", "IN ANSWER"];
+    let mut table = Table::new(&headings).optional(&["WEIGHT"]);
     let mut regions: Vec<&ExplainedRegion> = regions.iter().collect();
     regions.sort_by(|a, b| b.share.total_cmp(&a.share));
     for region in regions {
         let share = format!("{:.1} %", region.share * 100.0);
-        let mut given = region.endpoints.iter().filter(|of| of.given).peekable();
+        let mut given = region.endpoints.iter().filter(|endpoint| endpoint.given).peekable();
         let fails = given.peek().is_some() && given.all(released_text::is_failing);
         let state = match region.up {
             true if fails => Cell::new(Tone::Bad, "failing"),
@@ -225,18 +227,26 @@ fn shares(regions: &[ExplainedRegion], rtype: &str, most: u8) -> Table {
         };
         let mut given: Vec<&ExplainedEndpoint> = region.endpoints.iter().collect();
         given.retain(|endpoint| endpoint.given && other_type(endpoint).is_none());
-        let (given, most) = (given.len(), usize::from(most));
-        let yes = match most > 0 && given > most {
-            true => format!("{most} of {given} at a time"),
+        let (given, max_answers) = (given.len(), usize::from(max_answers));
+        let yes = match max_answers > 0 && given > max_answers {
+            true => format!("{max_answers} of {given} at a time"),
             false => "yes".to_owned(),
         };
-        for of in &region.endpoints {
-            let given = match (of.given, other_type(of)) {
+        for endpoint in &region.endpoints {
+            let given = match (endpoint.given, other_type(endpoint)) {
                 (false, _) => "no".into(),
                 (true, Some(other)) => other.into(),
                 (true, None) => Cell::new(Tone::Good, yes.clone()),
             };
-            table.row(&[&"", &"", &of.weight, &of.state, &of.id, &of.target, &given]);
+            table.row(&[
+                &"",
+                &"",
+                &endpoint.weight,
+                &endpoint.state,
+                &endpoint.id,
+                &endpoint.target,
+                &given,
+            ]);
         }
     }
     table
@@ -248,8 +258,8 @@ mod tests {
     use crate::print::Output;
 
     #[test]
-    fn an_unknown_place_says_so() {
-        assert_eq!(place(&Place::default()), "unknown");
+    fn location_is_formatted_or_unknown() {
+        assert_eq!(describe_location(&Place::default()), "unknown");
         let known = Place {
             continent: "EU".parse().ok(),
             country: "DE".parse().ok(),
@@ -258,11 +268,11 @@ mod tests {
             asn: Some(64_500),
             ..Place::default()
         };
-        assert_eq!(place(&known), "EU DE (50.11, 8.68 within 20 km) AS64500");
+        assert_eq!(describe_location(&known), "EU DE (50.11, 8.68 within 20 km) AS64500");
     }
 
     #[test]
-    fn endpoints_take_turns_where_an_answer_has_no_room_for_all() {
+    fn endpoints_rotate_beyond_max_answers() {
         let endpoint = |id: u8| ExplainedEndpoint {
             id: format!("f{id}"),
             target: format!("192.0.2.{id}"),
@@ -281,12 +291,12 @@ mod tests {
             against: None,
             endpoints: (1..=4).map(endpoint).collect(),
         };
-        let told = |most| {
+        let printed = |max_answers| {
             let (output, page) = Output::on_page(None);
-            output.table(&shares(std::slice::from_ref(&region), "A", most));
+            output.table(&shares(std::slice::from_ref(&region), "A", max_answers));
             page.take()
         };
-        assert_eq!(told(2).matches("2 of 3 at a time").count(), 3, "{}", told(2));
-        assert_eq!(told(3).matches("yes").count(), 3, "{}", told(3));
+        assert_eq!(printed(2).matches("2 of 3 at a time").count(), 3, "{}", printed(2));
+        assert_eq!(printed(3).matches("yes").count(), 3, "{}", printed(3));
     }
 }

@@ -1,11 +1,11 @@
 //! The `gslbctl health` command.
 
-use super::endpoints::Seen;
+use super::endpoints::HealthView;
 use super::transitions::history;
 use super::watch::Watch;
 use crate::client::Client;
 use crate::print::Output;
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
@@ -61,13 +61,13 @@ impl Health {
         };
         let reply: HealthReply = client.get("/v1/health", &params).await?;
         output.show(&reply, |o| {
-            let seen = Seen::new(&reply);
+            let view = HealthView::new(&reply);
             if self.probes {
-                o.table(&seen.measured());
+                o.table(&view.probe_table());
             } else {
-                seen.tell(o, params.is_for_some());
+                view.print(o, params.has_filter());
             }
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }
@@ -83,12 +83,12 @@ struct Only {
     pool: Vec<String>,
     /// Only endpoints in this state; repeatable.
     #[arg(long, value_enum, ignore_case = true, value_delimiter = ',')]
-    state: Vec<EndpointWord>,
+    state: Vec<StateArg>,
 }
 
 /// An endpoint state, as a value of `--state`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum EndpointWord {
+enum StateArg {
     /// Included in answers.
     Up,
     /// Failing its health checks, whether clients still get it or not.

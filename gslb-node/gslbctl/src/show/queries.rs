@@ -14,9 +14,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The request timeout. A node searches for at most 10 s, and then finishes the current file.
-const SEARCH_WITHIN: Duration = Duration::from_secs(30);
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of nodes that are contacted concurrently. A cluster may have hundreds of observers.
-const AT_ONCE: usize = 64;
+const CONCURRENT_NODES: usize = 64;
 
 /// Show which resolvers and client subnets queried a name.
 #[derive(Debug, Args)]
@@ -62,11 +62,11 @@ impl Queries {
         let since = Some(self.since.clone());
         let params = QueriesParams { name: self.name.clone(), below: self.below, since };
         let search = async |node: &NodeLine| -> Result<QueriesReply> {
-            let client = Client::new(&context.only(&format!("https://{}", node.api)))?;
-            client.get_within("/v1/queries", &params, SEARCH_WITHIN).await
+            let client = Client::new(&context.with_only_server(&format!("https://{}", node.api)))?;
+            client.get_with_timeout("/v1/queries", &params, SEARCH_TIMEOUT).await
         };
         let searches = nodes.nodes.iter().map(async |node| (node.name.clone(), search(node).await));
-        let mut replies: Vec<_> = stream::iter(searches).buffered(AT_ONCE).collect().await;
+        let mut replies: Vec<_> = stream::iter(searches).buffered(CONCURRENT_NODES).collect().await;
         // An invalid or forbidden request fails at every node, so report the error once.
         let is_wrong =
             |reply: &Result<_>| matches!(reply, Err(CtlError::Refused { status: 400 | 403, .. }));
@@ -76,7 +76,7 @@ impl Queries {
             return replies.swap_remove(first).1.map(drop);
         }
         let read = logs(&replies).count();
-        let summary = Summary::of(&replies, self.limit);
+        let summary = Summary::from_replies(&replies, self.limit);
         session.output.show(&summary, |o| {
             if read > 0 {
                 let (queries, nodes) = (count(summary.queries as usize), replies.len());
@@ -87,7 +87,7 @@ impl Queries {
             }
             summary.print(o);
         })?;
-        if read > 0 { Ok(()) } else { Err(CtlError::Told) }
+        if read > 0 { Ok(()) } else { Err(CtlError::AlreadyReported) }
     }
 }
 
@@ -96,13 +96,14 @@ fn logs(replies: &[(String, Result<QueriesReply>)]) -> impl Iterator<Item = &Log
 }
 
 impl Summary {
-    fn of(replies: &[(String, Result<QueriesReply>)], limit: usize) -> Self {
+    fn from_replies(replies: &[(String, Result<QueriesReply>)], limit: usize) -> Self {
         let warnings = replies.iter().map(|(node, reply)| (node.clone(), warnings(reply)));
-        let warnings: BTreeMap<_, _> = warnings.filter(|(_, told)| !told.is_empty()).collect();
+        let warnings: BTreeMap<_, _> =
+            warnings.filter(|(_, messages)| !messages.is_empty()).collect();
         Self {
             queries: logs(replies).map(|log| log.queries).sum(),
-            resolvers: together(logs(replies).map(|log| &log.resolvers), limit),
-            subnets: together(logs(replies).map(|log| &log.subnets), limit),
+            resolvers: merge(logs(replies).map(|log| &log.resolvers), limit),
+            subnets: merge(logs(replies).map(|log| &log.subnets), limit),
             complete: warnings.is_empty(),
             warnings,
         }
@@ -111,8 +112,12 @@ impl Summary {
     fn print(&self, o: Output) {
         for (heading, askers) in [("RESOLVER", &self.resolvers), ("CLIENT SUBNET", &self.subnets)] {
             let mut table = Table::new(&[heading, "QUERIES", "LAST"]).at_most(usize::MAX);
-            for of in &askers.listed {
-                table.row(&[&of.address, &count(of.queries as usize), &ago(of.last_ms, now_ms())]);
+            for client in &askers.listed {
+                table.row(&[
+                    &client.address,
+                    &count(client.queries as usize),
+                    &ago(client.last_ms, now_ms()),
+                ]);
             }
             if askers.others > 0 {
                 table.row(&[&"others", &count(askers.others as usize), &""]);
@@ -127,21 +132,24 @@ impl Summary {
             warnings.iter().for_each(|warning| nodes_of.entry(warning).or_default().push(node));
         }
         for (warning, nodes) in nodes_of {
-            o.say(Tone::Warn, &format!("! {}: {warning}", nodes.join(", ")));
+            o.paragraph(Tone::Warn, &format!("! {}: {warning}", nodes.join(", ")));
         }
     }
 }
 
-fn together<'a>(lists: impl Iterator<Item = &'a Askers>, limit: usize) -> Askers {
+fn merge<'a>(lists: impl Iterator<Item = &'a Askers>, limit: usize) -> Askers {
     let (mut all, mut others) = (BTreeMap::new(), 0);
     for list in lists {
         others += list.others;
-        for of in &list.listed {
-            let sum = all.entry(&of.address).or_insert_with(|| Asker { queries: 0, ..of.clone() });
-            (sum.queries, sum.last_ms) = (sum.queries + of.queries, sum.last_ms.max(of.last_ms));
+        for client in &list.listed {
+            let sum = all
+                .entry(&client.address)
+                .or_insert_with(|| Asker { queries: 0, ..client.clone() });
+            (sum.queries, sum.last_ms) =
+                (sum.queries + client.queries, sum.last_ms.max(client.last_ms));
         }
     }
-    Askers::most(all.into_values().collect(), others, limit)
+    Askers::top(all.into_values().collect(), others, limit)
 }
 
 fn warnings(reply: &Result<QueriesReply>) -> Vec<String> {
@@ -153,7 +161,7 @@ fn warnings(reply: &Result<QueriesReply>) -> Vec<String> {
                 "not counted: an observer answers only the certificate of an admin".to_owned(),
             ];
         }
-        Err(error) => return vec![format!("not counted: {}", error.in_short())],
+        Err(error) => return vec![format!("not counted: {}", error.summary())],
     };
     let sampled = (log.sample > 1).then(|| {
         format!(
@@ -179,7 +187,7 @@ mod tests {
     use super::*;
     use gslb_api::LogGap;
 
-    fn asked(
+    fn node_reply(
         node: &str,
         rows: &[(&str, u64)],
         log: LoggedQueries,
@@ -196,19 +204,19 @@ mod tests {
     }
 
     #[test]
-    fn nodes_are_added_up_and_whatever_is_missing_is_said() {
+    fn counts_are_summed_and_gaps_reported() {
         let whole = || LoggedQueries { sample: 1, ..LoggedQueries::default() };
         let mut replies = vec![
-            asked("n1", &[("192.0.2.1", 5), ("192.0.2.2", 4)], whole()),
-            asked("n2", &[("192.0.2.2", 3)], whole()),
+            node_reply("n1", &[("192.0.2.1", 5), ("192.0.2.2", 4)], whole()),
+            node_reply("n2", &[("192.0.2.2", 3)], whole()),
         ];
-        let summary = Summary::of(&replies, 1);
+        let summary = Summary::from_replies(&replies, 1);
         let most = Asker { address: "192.0.2.2".into(), queries: 7, last_ms: 4 };
         assert_eq!(summary.resolvers, Askers { listed: vec![most], others: 7 });
         assert_eq!((summary.queries, summary.complete), (14, true));
 
         let gap = Some(LogGap { until_ms: 0, why: "the node started then".into() });
-        replies.push(asked(
+        replies.push(node_reply(
             "n3",
             &[],
             LoggedQueries { sample: 10, dropped: 1_200, gap, ..whole() },
@@ -224,7 +232,7 @@ mod tests {
             ["n5", "n6"]
                 .map(|node| (node.into(), Ok(QueriesReply { node: node.into(), logged: None }))),
         );
-        let (summary, (o, page)) = (Summary::of(&replies, 1), Output::on_page(None));
+        let (summary, (o, page)) = (Summary::from_replies(&replies, 1), Output::on_page(None));
         summary.print(o);
         let text = page.take();
         for part in [

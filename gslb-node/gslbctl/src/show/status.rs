@@ -1,12 +1,12 @@
 //! The `gslbctl status` command.
 
-use super::status_check::Verdict;
-use super::status_tables::{FEW, balancers, down, nodes, regions};
+use super::status_check::CheckResult;
+use super::status_tables::{LIST_ROWS_MAX, balancers, down, nodes, regions};
 use super::watch::Watch;
 use crate::latency::status as latency;
-use crate::print::{Output, Tone, count, many};
-use crate::read::{Read, tell_age};
-use crate::traffic::{said, target};
+use crate::print::{Output, Tone, count, plural};
+use crate::read::{Read, print_staleness};
+use crate::traffic::{describe_override, target};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{ClientsState, DownEndpoint, OverrideScope, StatusReply, WarningCode};
@@ -40,20 +40,22 @@ impl Status {
         let params = self.read.params();
         if self.check {
             let reply = async { session.client()?.get("/v1/status", &params).await }.await;
-            let verdict =
-                reply.map_or_else(|error| Verdict::unknown(&error), |of| Verdict::of(&of));
-            return verdict.tell(session.output);
+            let verdict = reply.map_or_else(
+                |error| CheckResult::unknown(&error),
+                |status| CheckResult::from_status(&status),
+            );
+            return verdict.print(session.output);
         }
         let client = session.client()?;
-        let ask_once = async |o: Output| {
+        let show_once = async |o: Output| {
             let reply: StatusReply = client.get("/v1/status", &params).await?;
-            o.show(&reply, |o| tell(&reply, o))
+            o.show(&reply, |o| print_status(&reply, o))
         };
-        self.watch.run(session.output, ask_once).await
+        self.watch.run(session.output, show_once).await
     }
 }
 
-fn tell(reply: &StatusReply, o: Output) {
+fn print_status(reply: &StatusReply, o: Output) {
     let tone = match reply.clients.as_ref().map(|clients| clients.state) {
         Some(ClientsState::Failing) => Tone::Bad,
         _ if reply.warnings.is_empty() => Tone::Good,
@@ -61,24 +63,25 @@ fn tell(reply: &StatusReply, o: Output) {
     };
     match reply.summary.as_str() {
         // Older nodes send no summary, so show the number of warnings instead.
-        "" => o.say(tone, &many(reply.warnings.len(), "warning")),
-        summary => o.say(tone, summary),
+        "" => o.paragraph(tone, &plural(reply.warnings.len(), "warning")),
+        summary => o.paragraph(tone, summary),
     }
-    let clients = reply.clients.as_ref().filter(|of| of.state != ClientsState::Unknown);
-    if let Some(clients) = clients.filter(|of| o.wide() || of.state != ClientsState::Well) {
-        o.say(Tone::Plain, &format!("{}.", clients.in_words()));
+    let clients = reply.clients.as_ref().filter(|clients| clients.state != ClientsState::Unknown);
+    if let Some(clients) = clients.filter(|clients| o.wide() || clients.state != ClientsState::Well)
+    {
+        o.paragraph(Tone::Plain, &format!("{}.", clients.describe()));
     }
     if o.wide() {
-        o.say(Tone::Faint, &headline(reply));
+        o.paragraph(Tone::Faint, &headline(reply));
     }
     if let Some(gain) = reply.latency.as_ref().and_then(latency::gain) {
-        o.say(Tone::Faint, &format!("Latency: {gain} (gslbctl latency status)."));
+        o.paragraph(Tone::Faint, &format!("Latency: {gain} (gslbctl latency status)."));
     }
-    warnings(reply, o);
+    print_warnings(reply, o);
     if !reply.down.is_empty() {
         o.line("");
-        if reply.down.len() > FEW {
-            o.say(Tone::Bad, &down_by_region(&reply.down));
+        if reply.down.len() > LIST_ROWS_MAX {
+            o.paragraph(Tone::Bad, &down_by_region(&reply.down));
         }
         o.table(&down(&reply.down, reply.now_ms));
     }
@@ -92,12 +95,12 @@ fn tell(reply: &StatusReply, o: Output) {
     }
     o.line("");
     o.table(&nodes(&reply.nodes));
-    tell_age(o, reply.revision, &reply.read);
+    print_staleness(o, reply.revision, &reply.read);
 }
 
 /// Prints the warnings, and the overrides of pools and endpoints. Regions that are out of service appear in the region
 /// table instead.
-fn warnings(reply: &StatusReply, o: Output) {
+fn print_warnings(reply: &StatusReply, o: Output) {
     let codes = reply.codes.iter().map(Some).chain(std::iter::repeat(None));
     let warnings = reply
         .warnings
@@ -105,22 +108,30 @@ fn warnings(reply: &StatusReply, o: Output) {
         .zip(codes)
         .filter(|(_, code)| !matches!(code, Some(WarningCode::RegionOut)));
     let warnings: Vec<&String> = warnings.map(|(warning, _)| warning).collect();
-    let smaller: Vec<_> =
-        reply.overrides.iter().filter(|of| of.scope != OverrideScope::Region).collect();
-    if !(warnings.is_empty() && smaller.is_empty()) {
+    let narrower: Vec<_> =
+        reply.overrides.iter().filter(|entry| entry.scope != OverrideScope::Region).collect();
+    if !(warnings.is_empty() && narrower.is_empty()) {
         o.line("");
     }
-    let few = |all: usize| if o.screen().is_some() && all > FEW + 1 { FEW } else { all };
-    for warning in warnings.iter().take(few(warnings.len())) {
-        o.say(Tone::Warn, &format!("! {warning}"));
+    let shown_count = |all: usize| {
+        if o.screen().is_some() && all > LIST_ROWS_MAX + 1 { LIST_ROWS_MAX } else { all }
+    };
+    for warning in warnings.iter().take(shown_count(warnings.len())) {
+        o.paragraph(Tone::Warn, &format!("! {warning}"));
     }
-    for of in smaller.iter().take(few(smaller.len())) {
-        o.say(Tone::Plain, &format!("{} {}", target(of), said(of, reply.now_ms)));
+    for entry in narrower.iter().take(shown_count(narrower.len())) {
+        o.paragraph(
+            Tone::Plain,
+            &format!("{} {}", target(entry), describe_override(entry, reply.now_ms)),
+        );
     }
-    for (all, hint) in [(warnings.len(), "--wide shows all"), (smaller.len(), "gslbctl overrides")]
+    for (all, hint) in [(warnings.len(), "--wide shows all"), (narrower.len(), "gslbctl overrides")]
     {
-        if few(all) < all {
-            o.say(Tone::Faint, &format!("... {} more: {hint}", count(all - few(all))));
+        if shown_count(all) < all {
+            o.paragraph(
+                Tone::Faint,
+                &format!("... {} more: {hint}", count(all - shown_count(all))),
+            );
         }
     }
 }
@@ -144,18 +155,18 @@ fn headline(reply: &StatusReply) -> String {
 /// Summarizes the number of down endpoints per region, highest count first.
 fn down_by_region(down: &[DownEndpoint]) -> String {
     let mut regions: BTreeMap<&str, usize> = BTreeMap::new();
-    down.iter().for_each(|of| *regions.entry(&of.region).or_default() += 1);
+    down.iter().for_each(|endpoint| *regions.entry(&endpoint.region).or_default() += 1);
     let mut regions: Vec<(&str, usize)> = regions.into_iter().collect();
     regions.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
-    let told: Vec<String> = regions
+    let parts: Vec<String> = regions
         .iter()
-        .take(FEW)
-        .map(|(region, of)| format!("{} in {region}", count(*of)))
+        .take(LIST_ROWS_MAX)
+        .map(|(region, number)| format!("{} in {region}", count(*number)))
         .collect();
-    let more = regions.len().saturating_sub(FEW);
+    let more = regions.len().saturating_sub(LIST_ROWS_MAX);
     let more =
-        if more > 0 { format!(", and in {}", many(more, "other region")) } else { String::new() };
-    format!("{} down: {}{more}", many(down.len(), "endpoint"), told.join(", "))
+        if more > 0 { format!(", and in {}", plural(more, "other region")) } else { String::new() };
+    format!("{} down: {}{more}", plural(down.len(), "endpoint"), parts.join(", "))
 }
 
 #[cfg(test)]
@@ -164,7 +175,7 @@ mod tests {
     use gslb_api::HealthState;
 
     #[test]
-    fn a_status_fits_the_terminal_however_much_is_wrong() {
+    fn status_fits_terminal_with_many_problems() {
         let down = |n: usize| DownEndpoint {
             id: format!("web-fra-{n}"),
             pool: "web".into(),
@@ -184,13 +195,13 @@ mod tests {
             reply.down = (0..count).map(down).collect();
             reply.warnings =
                 (0..count).map(|n| format!("thing {n} needs a look, and here is how")).collect();
-            let told = |screen| {
+            let printed = |screen| {
                 let (o, page) = Output::on_page(screen);
-                tell(&reply, o);
+                print_status(&reply, o);
                 page.take()
             };
             for columns in [80, 120] {
-                let text = told(Some((columns, 40)));
+                let text = printed(Some((columns, 40)));
                 let widest = text.lines().map(|line| line.chars().count()).max().unwrap();
                 assert!(widest <= columns && text.lines().count() < 40, "{text}");
                 assert!(text.starts_with("Clients of www.shop.example get iad"), "{text}");
@@ -199,7 +210,7 @@ mod tests {
                 let by_region = "20,000 endpoints down: 19,999 in fra, 1 in iad";
                 assert_eq!(text.contains(by_region), count == 20_000, "{text}");
             }
-            let whole = told(None);
+            let whole = printed(None);
             assert!(
                 whole.contains(&format!("thing {} needs", count - 1)),
                 "nothing is cut in a pipe"

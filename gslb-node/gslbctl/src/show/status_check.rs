@@ -1,7 +1,7 @@
 //! `gslbctl status --check`, which reports the cluster's state in the plugin format of Nagios, Icinga, Checkmk and
 //! Sensu.
 
-use crate::print::{Output, Tone, many};
+use crate::print::{Output, Tone, plural};
 use crate::{CtlError, Result};
 use gslb_api::{
     ClientsState, HealthState, MemberKind, NodeReport, SIGNATURES_LOW_S, StatusReply, WarningCode,
@@ -27,7 +27,7 @@ pub(crate) enum Severity {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Verdict {
+pub(crate) struct CheckResult {
     pub(crate) state: Severity,
     pub(crate) summary: String,
     warnings: Vec<String>,
@@ -36,50 +36,50 @@ pub(crate) struct Verdict {
     figures: String,
 }
 
-impl Verdict {
-    pub(crate) fn of(reply: &StatusReply) -> Self {
+impl CheckResult {
+    pub(crate) fn from_status(reply: &StatusReply) -> Self {
         let (state, mut summary) = (severity(reply), reply.summary.clone());
         if !reply.down.is_empty() {
             // `status` has no warning for down endpoints while others in their region take over, so mention them in the
             // summary.
             let rest = released_text::without_all_well(&summary);
-            summary = format!("{} down. {rest}", many(reply.down.len(), "endpoint"));
+            summary = format!("{} down. {rest}", plural(reply.down.len(), "endpoint"));
         }
-        let heard = reply.nodes.iter().filter(|node| node.heard).count();
+        let reachable = reply.nodes.iter().filter(|node| node.heard).count();
         let (nodes, down, warnings) = (reply.nodes.len(), reply.down.len(), reply.warnings.len());
         let figures =
-            format!("nodes_up={heard};;;0;{nodes} endpoints_down={down} warnings={warnings}");
+            format!("nodes_up={reachable};;;0;{nodes} endpoints_down={down} warnings={warnings}");
         Self { state, summary, warnings: reply.warnings.clone(), figures }
     }
 
     pub(crate) fn unknown(error: &CtlError) -> Self {
-        let (summary, warnings) = (error.in_short(), Vec::new());
+        let (summary, warnings) = (error.summary(), Vec::new());
         Self { state: Severity::Unknown, summary, warnings, figures: String::new() }
     }
 
     /// Prints the result. For any state but OK, returns an error that carries the exit code.
-    pub(crate) fn tell(&self, output: Output) -> Result<()> {
+    pub(crate) fn print(&self, output: Output) -> Result<()> {
         // Remove `|` from the texts, because monitoring tools parse everything after it as performance data.
         let text = |text: &str| text.replace('|', "/").replace('\n', " ");
         output.show(self, |o| {
             let state = format!("{:?}", self.state).to_uppercase();
             let bar = if self.figures.is_empty() { "" } else { " | " };
             o.line(&format!("GSLB {state} - {}{bar}{}", text(&self.summary), self.figures));
-            self.warnings.iter().for_each(|warning| o.line_in(Tone::Warn, &text(warning)));
+            self.warnings.iter().for_each(|warning| o.styled_line(Tone::Warn, &text(warning)));
         })?;
         match self.state {
             Severity::Ok => Ok(()),
-            state => Err(CtlError::Ended(state as u8)),
+            state => Err(CtlError::ChildExited(state as u8)),
         }
     }
 }
 
 /// Determines the severity. The critical conditions match the critical Prometheus alerts.
 fn severity(reply: &StatusReply) -> Severity {
-    let asked = reply.nodes.iter().find(|node| node.node.id == reply.asked);
-    let feed = asked.and_then(|node| node.report.as_ref()?.feed.as_ref());
+    let responder = reply.nodes.iter().find(|node| node.node.id == reply.asked);
+    let feed = responder.and_then(|node| node.report.as_ref()?.feed.as_ref());
     let clients = reply.clients.as_ref().map(|clients| clients.state);
-    if clients == Some(ClientsState::Unknown) || feed.is_some_and(|of| of.upstream.is_none()) {
+    if clients == Some(ClientsState::Unknown) || feed.is_some_and(|feed| feed.upstream.is_none()) {
         return Severity::Unknown;
     }
     let has_quorum = (feed.is_some() || reply.leader.is_some())
@@ -109,7 +109,7 @@ fn severity(reply: &StatusReply) -> Severity {
 fn is_in_trouble(report: &NodeReport) -> bool {
     report.halted.is_some()
         || report.zones_without_key.is_some_and(|zones| zones > 0)
-        || report.signing.as_ref().is_some_and(|of| of.ends_in_s < SIGNATURES_LOW_S)
+        || report.signing.as_ref().is_some_and(|signing| signing.ends_in_s < SIGNATURES_LOW_S)
 }
 
 #[cfg(test)]
@@ -117,16 +117,16 @@ mod tests {
     use super::*;
     use serde_json::{Value, json};
 
-    fn verdict(changed: &Value) -> Verdict {
+    fn verdict(changed: &Value) -> CheckResult {
         let mut reply = json!({ "summary": "All well: 2 regions up.", "cluster": "prod", "asked": 1,
             "revision": "1.42", "consistency": "local", "age_ms": 1, "time_ms": 0, "now_ms": 0, "leader": 1,
             "config": "1.40", "regions": [], "overrides": [], "warnings": [], "nodes": [] });
         reply.as_object_mut().unwrap().extend(changed.as_object().unwrap().clone());
-        Verdict::of(&serde_json::from_value(reply).unwrap())
+        CheckResult::from_status(&serde_json::from_value(reply).unwrap())
     }
 
     #[test]
-    fn what_clients_notice_or_soon_will_is_critical() {
+    fn problems_that_affect_clients_are_critical() {
         let clients = |state: &str| {
             json!({ "clients": { "state": state, "healthy": 0, "failing": 0, "unchecked": 0, "fallback": 0,
                 "unanswered": 0, "away": 0, "measured": true } })
@@ -169,12 +169,12 @@ mod tests {
     }
 
     #[test]
-    fn the_first_line_has_the_state_and_nothing_but_figures_follows_its_bar() {
+    fn output_follows_nagios_plugin_format() {
         let down = json!([{ "id": "a", "pool": "web", "region": "fra", "target": "192.0.2.1", "state": "down",
             "reason": "refused" }]);
         let (output, page) = Output::on_page(Some((20, 5)));
-        let told = verdict(&json!({ "down": down, "warnings": ["a | b\nc"] })).tell(output);
-        assert_eq!(told.unwrap_err().exit_code(), 1);
+        let result = verdict(&json!({ "down": down, "warnings": ["a | b\nc"] })).print(output);
+        assert_eq!(result.unwrap_err().exit_code(), 1);
         let lines = "GSLB WARNING - 1 endpoint down. 2 regions up. | nodes_up=0;;;0;0 endpoints_down=1 \
                      warnings=1\na / b c\n";
         assert_eq!(page.take(), lines);

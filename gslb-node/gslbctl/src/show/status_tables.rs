@@ -1,49 +1,58 @@
 //! The tables of `gslbctl status`.
 
 use super::endpoints::state;
-use crate::print::{Cell, Table, Tone, ago, many, span};
-use crate::traffic::said;
+use crate::print::{Cell, Table, Tone, ago, plural, span};
+use crate::traffic::describe_override;
 use gslb_api::{Answers, DownEndpoint, NodeRole, NodeStatus, RegionPool, RegionStatus};
 
 /// A node that was last seen longer ago than this, in ms, has missed a heartbeat.
 const LATE_MS: u64 = 2_500;
 /// On a terminal, the maximum number of warnings, and of rows in a table that is followed by more output.
-pub(super) const FEW: usize = 8;
+pub(super) const LIST_ROWS_MAX: usize = 8;
 /// Maximum number of a region's pools that are listed by name on a terminal.
-const POOLS: usize = 3;
+const NAMED_POOLS_MAX: usize = 3;
 
 /// Builds the table of down endpoints with their reasons, most recent failure first.
 pub(super) fn down(down: &[DownEndpoint], now_ms: u64) -> Table {
-    let heads = ["DOWN", "SINCE", "WHY", "REGION", "POOL", "TARGET"];
-    let mut table = Table::new(&heads)
-        .spare(&["TARGET", "POOL", "REGION"])
+    let headings = ["DOWN", "SINCE", "WHY", "REGION", "POOL", "TARGET"];
+    let mut table = Table::new(&headings)
+        .optional(&["TARGET", "POOL", "REGION"])
         .filters("gslbctl health --state down")
-        .at_most(FEW);
+        .at_most(LIST_ROWS_MAX);
     let mut newest: Vec<&DownEndpoint> = down.iter().collect();
-    newest.sort_by_key(|of| std::cmp::Reverse(of.since_ms));
-    for of in newest {
-        let id = Cell::new(Tone::Bad, of.id.as_str());
-        let since = of.since_ms.map_or_else(|| "-".to_owned(), |at| ago(at, now_ms));
-        table.row(&[&id, &since, &of.reason, &of.region, &of.pool, &of.target]);
+    newest.sort_by_key(|endpoint| std::cmp::Reverse(endpoint.since_ms));
+    for endpoint in newest {
+        let id = Cell::new(Tone::Bad, endpoint.id.as_str());
+        let since = endpoint.since_ms.map_or_else(|| "-".to_owned(), |at| ago(at, now_ms));
+        table.row(&[
+            &id,
+            &since,
+            &endpoint.reason,
+            &endpoint.region,
+            &endpoint.pool,
+            &endpoint.target,
+        ]);
     }
     table
 }
 
 pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
-    let heads =
+    let headings =
         ["NODE", "ROLE", "LAST SEEN", "ANSWERS/S", "UPTIME", "REVISION", "SERVES", "PLACE DATA"];
-    let mut table =
-        Table::new(&heads).wide(&["REVISION", "SERVES", "PLACE DATA"]).worst_first().at_most(FEW);
+    let mut table = Table::new(&headings)
+        .wide(&["REVISION", "SERVES", "PLACE DATA"])
+        .worst_first()
+        .at_most(LIST_ROWS_MAX);
     for status in nodes {
         let name = &status.node.name;
-        let heard = match (status.heard, status.heard_ms_ago) {
+        let last_seen = match (status.heard, status.heard_ms_ago) {
             (true, Some(ms)) if ms > LATE_MS => Cell::new(Tone::Warn, format!("{} ago", span(ms))),
             (true, _) => Cell::new(Tone::Good, "now"),
             (false, Some(ms)) => Cell::new(Tone::Bad, format!("{} ago", span(ms))),
             (false, None) => Cell::new(Tone::Bad, "never"),
         };
         let Some(report) = &status.report else {
-            table.row(&[name, &"-", &heard, &"-", &"-", &"-", &"-", &"-"]);
+            table.row(&[name, &"-", &last_seen, &"-", &"-", &"-", &"-", &"-"]);
             continue;
         };
         let served = if report.served < report.revision { Tone::Warn } else { Tone::Plain };
@@ -60,7 +69,7 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
             role => role.as_str(),
         };
         let revision = &report.revision;
-        table.row(&[name, &role, &heard, &answers, &uptime, revision, &served, &places]);
+        table.row(&[name, &role, &last_seen, &answers, &uptime, revision, &served, &places]);
     }
     table
 }
@@ -73,16 +82,23 @@ fn used(region: &RegionStatus) -> Cell {
 }
 
 pub(super) fn regions(regions: &[RegionStatus], now_ms: u64) -> Table {
-    let heads = ["REGION", "STATE", "SHARE", "ANSWERS/S", "USED", "WEIGHT", "OVERRIDE", "IN USE"];
-    let mut table = Table::new(&heads).spare(&["ANSWERS/S", "USED"]).worst_first().at_most(2 * FEW);
+    let headings =
+        ["REGION", "STATE", "SHARE", "ANSWERS/S", "USED", "WEIGHT", "OVERRIDE", "IN USE"];
+    let mut table = Table::new(&headings)
+        .optional(&["ANSWERS/S", "USED"])
+        .worst_first()
+        .at_most(2 * LIST_ROWS_MAX);
     for region in regions {
-        let overridden = region.overridden.as_ref().map_or_else(String::new, |of| said(of, now_ms));
+        let overridden = region
+            .overridden
+            .as_ref()
+            .map_or_else(String::new, |entry| describe_override(entry, now_ms));
         let overridden = Cell::new(Tone::Warn, overridden);
         let share = region.share_percent.map_or_else(|| "-".to_owned(), |p| format!("{p:.1} %"));
         let answers = format!("{:.1}", region.answers_per_second);
         let (used, weight) = (used(region), weight(region));
-        let in_use = region.pools.iter().map(up).collect::<Vec<_>>().join(", ");
-        let in_use = Cell::from(in_use).or_short(up_in_short(&region.pools));
+        let in_use = region.pools.iter().map(describe_pool).collect::<Vec<_>>().join(", ");
+        let in_use = Cell::from(in_use).or_short(summarize_pools(&region.pools));
         let (id, state) = (&region.id, state(region.state));
         table.row(&[id, &state, &share, &answers, &used, &weight, &overridden, &in_use]);
     }
@@ -92,7 +108,7 @@ pub(super) fn regions(regions: &[RegionStatus], now_ms: u64) -> Table {
 /// Builds the table of the metrics that the regions' load balancers report. Returns `None` if no load balancer is
 /// polled.
 pub(super) fn balancers(regions: &[RegionStatus]) -> Option<Table> {
-    let heads = [
+    let headings = [
         "REGION",
         "SERVERS UP",
         "CONNECTIONS",
@@ -102,10 +118,10 @@ pub(super) fn balancers(regions: &[RegionStatus]) -> Option<Table> {
         "RESPONSE",
         "LIMIT",
     ];
-    let mut table = Table::new(&heads);
-    let told = regions.iter().filter_map(|region| Some((region, region.balancers?)));
-    for (region, load) in told.clone() {
-        let number = |of: Option<u64>| of.map_or_else(|| "-".to_owned(), |n| n.to_string());
+    let mut table = Table::new(&headings);
+    let reporting = regions.iter().filter_map(|region| Some((region, region.balancers?)));
+    for (region, load) in reporting.clone() {
+        let number = |value: Option<u64>| value.map_or_else(|| "-".to_owned(), |n| n.to_string());
         let errors = load.errors_permille.map(|errors| f64::from(errors) / 10.0);
         let errors = errors.map_or_else(|| "-".to_owned(), |percent| format!("{percent:.1} %"));
         let response = load.response_ms.map_or_else(|| "-".to_owned(), |ms| format!("{ms} ms"));
@@ -120,7 +136,7 @@ pub(super) fn balancers(regions: &[RegionStatus]) -> Option<Table> {
         let id = &region.id;
         table.row(&[id, &servers, &connections, &queue, &requests, &errors, &response, &limit]);
     }
-    (told.count() > 0).then_some(table)
+    (reporting.count() > 0).then_some(table)
 }
 
 /// Formats a region's effective weight, with the declared weight if a runtime weight overrides it, and any per-pool
@@ -137,7 +153,7 @@ fn weight(region: &RegionStatus) -> String {
 }
 
 /// Formats the number of a pool's endpoints that are in use, and the number of healthy endpoints if that differs.
-fn up(pool: &RegionPool) -> String {
+fn describe_pool(pool: &RegionPool) -> String {
     let in_use = pool.up.max(pool.failing);
     let mut text = format!("{} {in_use} of {}", pool.pool, pool.of);
     if let Some(kept) = pool.started_per_mille {
@@ -151,21 +167,23 @@ fn up(pool: &RegionPool) -> String {
 }
 
 /// Summarizes many pools for a terminal: lists the first pools that are not fully up, and counts the others.
-fn up_in_short(pools: &[RegionPool]) -> String {
-    let is_whole =
-        |of: &&RegionPool| of.up == of.of && of.sound == of.of && of.started_per_mille.is_none();
-    let whole = pools.iter().filter(is_whole).count();
-    if pools.len() <= POOLS {
-        return pools.iter().map(up).collect::<Vec<_>>().join(", ");
+fn summarize_pools(pools: &[RegionPool]) -> String {
+    let is_fully_up = |pool: &&RegionPool| {
+        pool.up == pool.of && pool.sound == pool.of && pool.started_per_mille.is_none()
+    };
+    let fully_up = pools.iter().filter(is_fully_up).count();
+    if pools.len() <= NAMED_POOLS_MAX {
+        return pools.iter().map(describe_pool).collect::<Vec<_>>().join(", ");
     }
-    let mut lacking = pools.iter().filter(|of| !is_whole(of));
-    let mut told: Vec<String> = lacking.by_ref().take(POOLS).map(up).collect();
-    let more = lacking.count();
+    let mut degraded = pools.iter().filter(|pool| !is_fully_up(pool));
+    let mut parts: Vec<String> =
+        degraded.by_ref().take(NAMED_POOLS_MAX).map(describe_pool).collect();
+    let more = degraded.count();
     if more > 0 {
-        told.push(format!("{} with problems", many(more, "more pool")));
+        parts.push(format!("{} with problems", plural(more, "more pool")));
     }
-    told.push(format!("{} fully up", many(whole, "pool")));
-    told.join(", ")
+    parts.push(format!("{} fully up", plural(fully_up, "pool")));
+    parts.join(", ")
 }
 
 #[cfg(test)]
@@ -194,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_node_is_shown_as_such() {
+    fn unreachable_nodes_are_listed_first() {
         let all =
             [status(1, true, Some(0)), status(2, false, Some(12_000)), status(3, false, None)];
         let expected = "\

@@ -3,21 +3,28 @@
 use crate::Result;
 use crate::client::Client;
 use crate::print::{Cell, Output, Table, Tone, utc};
-use crate::read::tell_age;
+use crate::read::print_staleness;
 use gslb_api::{ReadParams, TurnsReply};
 
 /// Prints the committed health transitions, with their votes and reasons.
-pub(super) async fn history(client: &Client, ask: ReadParams, output: Output) -> Result<()> {
-    let reply: TurnsReply = client.get("/v1/turns", &ask).await?;
+pub(super) async fn history(client: &Client, params: ReadParams, output: Output) -> Result<()> {
+    let reply: TurnsReply = client.get("/v1/turns", &params).await?;
     output.show(&reply, |o| {
-        let heads = ["WHEN", "ENDPOINT", "NOW", "VOTES", "WHY"];
-        let mut table = Table::new(&heads).spare(&["VOTES"]).or_say("no health transitions");
-        for of in &reply.turns {
-            let (tone, word) = if of.up { (Tone::Good, "up") } else { (Tone::Bad, "down") };
-            let votes = format!("{} up, {} down", of.ups, of.downs);
-            table.row(&[&utc(of.at_ms), &of.endpoint, &Cell::new(tone, word), &votes, &of.reason]);
+        let headings = ["WHEN", "ENDPOINT", "NOW", "VOTES", "WHY"];
+        let mut table =
+            Table::new(&headings).optional(&["VOTES"]).if_empty("no health transitions");
+        for transition in &reply.turns {
+            let (tone, word) = if transition.up { (Tone::Good, "up") } else { (Tone::Bad, "down") };
+            let votes = format!("{} up, {} down", transition.ups, transition.downs);
+            table.row(&[
+                &utc(transition.at_ms),
+                &transition.endpoint,
+                &Cell::new(tone, word),
+                &votes,
+                &transition.reason,
+            ]);
         }
         o.table(&table);
-        tell_age(o, reply.revision, &reply.read);
+        print_staleness(o, reply.revision, &reply.read);
     })
 }

@@ -15,9 +15,9 @@ use std::time::Duration;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
 /// Minimum refresh interval, because each refresh contacts every node.
-const EVERY_MIN: Duration = Duration::from_secs(1);
+const INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// A response that takes longer than this is reported as late.
-const LATE: Duration = Duration::from_secs(3);
+const LATE_AFTER: Duration = Duration::from_secs(3);
 
 /// The option that repeats a command at an interval.
 #[derive(Clone, Copy, Debug, Args)]
@@ -35,7 +35,7 @@ fn ms(every: Duration) -> u64 {
 fn every(text: &str) -> Result<Duration, String> {
     let every = parse_ms(text).map_err(|error| error.to_string())?;
     let every = Duration::from_millis(every);
-    if every < EVERY_MIN {
+    if every < INTERVAL_MIN {
         Err("must be at least 1s: each refresh contacts every node".to_owned())
     } else {
         Ok(every)
@@ -47,11 +47,11 @@ impl Watch {
     pub(super) async fn run(
         self,
         output: Output,
-        ask: impl AsyncFn(Output) -> Result<()>,
+        render: impl AsyncFn(Output) -> Result<()>,
     ) -> Result<()> {
-        let Some(every) = self.watch else { return ask(output).await };
+        let Some(every) = self.watch else { return render(output).await };
         tokio::select! {
-            ended = repeat(every, output, ask) => ended,
+            ended = repeat(every, output, render) => ended,
             stopped = tokio::signal::ctrl_c() => {
                 stopped.map_err(|error| CtlError::File(format!("cannot wait for Ctrl-C: {error}")))
             }
@@ -62,20 +62,20 @@ impl Watch {
 async fn repeat(
     every: Duration,
     output: Output,
-    ask: impl AsyncFn(Output) -> Result<()>,
+    render: impl AsyncFn(Output) -> Result<()>,
 ) -> Result<()> {
     // Two buffers that live as long as the process: the command's output, and the banner and footer around it.
     let [page, notes]: &'static [Page; 2] = Box::leak(Box::default());
-    let notes_output = output.on(notes);
+    let notes_output = output.with_page(notes);
     let mut ticks = interval(every);
     // After a slow refresh, wait a full interval instead of catching up with a burst of requests.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut last = Last::default();
+    let mut last = LastPage::default();
     loop {
         ticks.tick().await;
-        let asking = ask(output.on(page));
-        tokio::pin!(asking);
-        let answered = match timeout(LATE, &mut asking).await {
+        let pending = render(output.with_page(page));
+        tokio::pin!(pending);
+        let answered = match timeout(LATE_AFTER, &mut pending).await {
             Ok(answered) => answered,
             Err(_) => {
                 if !last.page.is_empty()
@@ -83,21 +83,26 @@ async fn repeat(
                 {
                     return Ok(());
                 }
-                asking.await
+                pending.await
             }
         };
         let answer = page.take();
         let failed = match answered {
             Ok(()) => {
-                last = Last { is_first: last.page.is_empty(), page: answer, at_ms: now_ms() };
+                last = LastPage { is_first: last.page.is_empty(), page: answer, at_ms: now_ms() };
                 None
             }
             // If the first attempt fails, the arguments or the context are probably wrong, so stop.
             Err(error) if last.page.is_empty() => return Err(error),
             Err(error) => Some(error.to_string()),
         };
-        let why = failed.as_deref().and_then(|why| why.lines().next());
-        if !last.print(notes_output, notes, every, why.map(|why| why.trim_end_matches(':'))) {
+        let reason = failed.as_deref().and_then(|reason| reason.lines().next());
+        if !last.print(
+            notes_output,
+            notes,
+            every,
+            reason.map(|reason| reason.trim_end_matches(':')),
+        ) {
             return Ok(());
         }
         last.is_first = false;
@@ -105,26 +110,29 @@ async fn repeat(
 }
 
 #[derive(Default)]
-struct Last {
+struct LastPage {
     page: String,
     at_ms: u64,
     is_first: bool,
 }
 
-impl Last {
+impl LastPage {
     /// Prints the last page. If `reason` is set, a banner above the page shows since when and why there is no new data.
     /// Returns `false` if the reader, such as `head`, has closed the pipe.
-    fn print(&self, on: Output, notes: &Page, every: Duration, why: Option<&str>) -> bool {
+    fn print(&self, output: Output, notes: &Page, every: Duration, reason: Option<&str>) -> bool {
         let now = utc(now_ms());
-        if let Some(why) = why {
+        if let Some(reason) = reason {
             let since = utc(self.at_ms);
-            on.say(Tone::Bad, &format!("NO ANSWER SINCE {since}: {why}. All below is from then."));
+            output.paragraph(
+                Tone::Bad,
+                &format!("NO ANSWER SINCE {since}: {reason}. All below is from then."),
+            );
         }
         let head = notes.take();
         let shown = format!("{head}{}", self.page);
-        let frame = match on.screen() {
+        let frame = match output.screen() {
             Some(screen) => {
-                on.say(
+                output.paragraph(
                     Tone::Faint,
                     &format!("{now}, refreshed every {}; Ctrl-C to stop", span(ms(every))),
                 );
@@ -133,8 +141,8 @@ impl Last {
                 before + &in_place(&shown, &notes.take(), screen)
             }
             // Do not repeat stale JSON, which a program would mistake for a new result.
-            None if on.json && why.is_some() => return true,
-            None if on.json => self.page.clone(),
+            None if output.json && reason.is_some() => return true,
+            None if output.json => self.page.clone(),
             None => format!("--- {now}\n{shown}"),
         };
         let mut out = std::io::stdout().lock();
@@ -144,16 +152,16 @@ impl Last {
 
 /// Returns the text and escape sequences that redraw a page in place without flicker. The page is truncated so that the
 /// terminal does not scroll; the footer is always shown.
-fn in_place(page: &str, foot: &str, screen: Screen) -> String {
+fn in_place(page: &str, footer: &str, screen: Screen) -> String {
     let rows = |line: &str| width(line).div_ceil(screen.columns.max(1)).max(1);
-    let mut room = screen.lines.saturating_sub(1 + foot.lines().map(rows).sum::<usize>());
+    let mut room = screen.lines.saturating_sub(1 + footer.lines().map(rows).sum::<usize>());
     let mut frame = "\x1b[H".to_owned();
     for line in page.lines() {
         let Some(left) = room.checked_sub(rows(line)) else { break };
         room = left;
         frame += &format!("{line}\x1b[K\n");
     }
-    foot.lines().for_each(|line| frame += &format!("{line}\x1b[K\n"));
+    footer.lines().for_each(|line| frame += &format!("{line}\x1b[K\n"));
     frame + "\x1b[J"
 }
 
@@ -162,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_is_drawn_in_place_and_never_scrolls_the_terminal() {
+    fn page_is_redrawn_without_scrolling() {
         let screen = Screen { columns: 10, lines: 5 };
         assert_eq!(
             in_place("a\nb\n", "foot\n", screen),
@@ -174,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_asked_more_than_once_a_second() {
+    fn interval_is_at_least_one_second() {
         assert_eq!(every("5s"), Ok(Duration::from_secs(5)));
         assert!(every("900ms").unwrap_err().contains("at least 1s"));
         assert!(every("often").is_err());

@@ -79,40 +79,40 @@ fn contents(file: &BackupFile) -> Contents {
     }
 }
 
-pub(super) fn tell(file: &BackupFile, output: Output) -> Result<()> {
-    let of = contents(file);
-    output.show(&of, |o| {
+pub(super) fn print_contents(file: &BackupFile, output: Output) -> Result<()> {
+    let summary = contents(file);
+    output.show(&summary, |o| {
         let mut table = Table::new(&["ITEM", "IN THE BACKUP"]);
-        let mut row = |what: &str, says: String| table.row(&[&what, &says]);
-        row("cluster", format!("{} ({})", of.cluster, of.cluster_uuid));
-        row("revision", of.revision.clone());
-        row("made", format!("{} by node {}, version {}", utc(of.made_ms), of.node, of.version));
-        row("file", format!("format {}, {} bytes, intact", of.format, of.bytes));
-        row("sha256", of.sha256.clone());
-        row("zones", format!("{} with {} records", of.zones, of.records));
-        row("regions", of.regions.to_string());
-        row("pools", format!("{} with {} endpoints", of.pools, of.endpoints));
-        row("policies", of.policies.to_string());
-        row("names", of.names.to_string());
-        row("runtime settings", format!("{} weights, {} overrides", of.weights, of.overrides));
-        row("nodes", of.nodes.join(", "));
-        if !of.geoip_files.is_empty() {
-            row("GeoIP files", of.geoip_files.join(", "));
+        let mut row = |item: &str, value: String| table.row(&[&item, &value]);
+        row("cluster", format!("{} ({})", summary.cluster, summary.cluster_uuid));
+        row("revision", summary.revision.clone());
+        row("made", format!("{} by node {}, version {}", utc(summary.made_ms), summary.node, summary.version));
+        row("file", format!("format {}, {} bytes, intact", summary.format, summary.bytes));
+        row("sha256", summary.sha256.clone());
+        row("zones", format!("{} with {} records", summary.zones, summary.records));
+        row("regions", summary.regions.to_string());
+        row("pools", format!("{} with {} endpoints", summary.pools, summary.endpoints));
+        row("policies", summary.policies.to_string());
+        row("names", summary.names.to_string());
+        row("runtime settings", format!("{} weights, {} overrides", summary.weights, summary.overrides));
+        row("nodes", summary.nodes.join(", "));
+        if !summary.geoip_files.is_empty() {
+            row("GeoIP files", summary.geoip_files.join(", "));
         }
-        if of.sealed {
+        if summary.sealed {
             row(
                 "secrets",
                 "encrypted: to restore them you need the cluster.key of this cluster".to_owned(),
             );
         }
         o.table(&table);
-        if !of.missing_geoip_files.is_empty() {
-            let files = of.missing_geoip_files.join(", ");
+        if !summary.missing_geoip_files.is_empty() {
+            let files = summary.missing_geoip_files.join(", ");
             let warning = format!(
                 "warning: the backup lacks these rolled-out GeoIP files: {files}. Keep a copy to roll out \
                  after a restore."
             );
-            o.say(Tone::Warn, &warning);
+            o.paragraph(Tone::Warn, &warning);
         }
     })
 }

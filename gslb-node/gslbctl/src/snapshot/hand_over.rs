@@ -6,11 +6,11 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::process::Command;
 
-const PROGRAM: &str = "gslb-node";
+const NODE_BINARY: &str = "gslb-node";
 
 /// Runs `gslb-node ctl` with the same arguments, and passes on its exit code.
-pub(super) fn to_node(args: &[OsString]) -> Result<()> {
-    let status = Command::new(program()).arg("ctl").args(args.iter().skip(1)).status();
+pub(super) fn run_node_binary(args: &[OsString]) -> Result<()> {
+    let status = Command::new(node_binary_path()).arg("ctl").args(args.iter().skip(1)).status();
     let status = status.map_err(|error| {
         CtlError::File(match error.kind() {
             ErrorKind::NotFound => {
@@ -18,18 +18,18 @@ pub(super) fn to_node(args: &[OsString]) -> Result<()> {
                                     installed here: run the command there"
                     .to_owned()
             }
-            _ => format!("{PROGRAM} cannot be started: {error}"),
+            _ => format!("{NODE_BINARY} cannot be started: {error}"),
         })
     })?;
     if status.success() {
         return Ok(());
     }
     let code = status.code().and_then(|code| u8::try_from(code).ok());
-    Err(CtlError::Ended(code.unwrap_or(1)))
+    Err(CtlError::ChildExited(code.unwrap_or(1)))
 }
 
 /// Returns the path of the `gslb-node` binary next to this executable, or else its bare name for a lookup in `PATH`.
-fn program() -> PathBuf {
-    let beside = std::env::current_exe().ok().map(|own| own.with_file_name(PROGRAM));
-    beside.filter(|path| path.exists()).unwrap_or_else(|| PROGRAM.into())
+fn node_binary_path() -> PathBuf {
+    let sibling = std::env::current_exe().ok().map(|own| own.with_file_name(NODE_BINARY));
+    sibling.filter(|path| path.exists()).unwrap_or_else(|| NODE_BINARY.into())
 }

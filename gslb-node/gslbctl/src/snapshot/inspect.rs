@@ -1,6 +1,6 @@
 //! The `gslbctl snapshot inspect` command.
 
-use super::contents::{open, tell};
+use super::contents::{open, print_contents};
 use crate::{Result, Session};
 use clap::Args;
 use std::path::PathBuf;
@@ -20,6 +20,6 @@ pub struct Inspect {
 
 impl Inspect {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        tell(&open(&self.file)?, session.output)
+        print_contents(&open(&self.file)?, session.output)
     }
 }

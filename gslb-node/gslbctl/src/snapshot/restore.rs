@@ -1,6 +1,6 @@
 //! The `gslbctl snapshot restore` command.
 
-use super::hand_over::to_node;
+use super::hand_over::run_node_binary;
 use crate::print::Output;
 use crate::{Result, Session};
 use clap::Args;
@@ -67,7 +67,7 @@ impl SnapshotRestore {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         match session.restore {
             Some(restore) => restore(self, session.output),
-            None => to_node(&session.typed),
+            None => run_node_binary(&session.args),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The `gslbctl snapshot save` command.
 
-use super::contents::{in_file, tell};
+use super::contents::{in_file, print_contents};
 use crate::read::Read;
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -33,6 +33,6 @@ impl Save {
         let write = |chunk: &[u8]| pending.write_all(chunk).map_err(io_error);
         client.download("/v1/snapshot", &self.read.params(), write).await?;
         let saved = pending.commit().map_err(|error| in_file(&self.file, &error))?;
-        tell(&saved, session.output)
+        print_contents(&saved, session.output)
     }
 }

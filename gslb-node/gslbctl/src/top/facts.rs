@@ -1,73 +1,76 @@
 //! The cluster data that `gslbctl top` displays.
 
 use crate::Result;
-use crate::client::{Client, STATUS_WITHIN};
+use crate::client::{Client, STATUS_TIMEOUT};
 use crate::print::utc;
-use crate::show::events::{self, Look};
+use crate::show::events::{self, Observation};
 use gslb_api::{LoadParams, LoadReply, ReadParams, RegionHistory};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// Number of past changes that each poll fetches.
-const CHANGES: usize = 50;
+const CHANGES_MAX: usize = 50;
 
 /// Fetches the frequently changing data: the status and the recent events.
-pub(super) async fn look(client: &Client) -> Result<Look> {
-    events::look(client, &ReadParams::default(), CHANGES, STATUS_WITHIN).await
+pub(super) async fn poll(client: &Client) -> Result<Observation> {
+    events::observe(client, &ReadParams::default(), CHANGES_MAX, STATUS_TIMEOUT).await
 }
 
 /// The sparkline characters, from the lowest load to the highest.
 const LEVELS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
 /// The time without a response after which the displayed data counts as stale.
-const LATE: Duration = Duration::from_millis(4_500);
+const STALE_AFTER: Duration = Duration::from_millis(4_500);
 
-pub(super) struct Facts {
-    pub(super) look: Look,
-    pub(super) days: Days,
+pub(super) struct ClusterData {
+    pub(super) latest: Observation,
+    pub(super) days: Sparklines,
     /// The local time of the last successful poll.
-    heard: Instant,
+    updated_at: Instant,
     /// The error of the last poll, if that poll failed.
     failed: Option<String>,
 }
 
-impl Facts {
-    pub(super) async fn ask(client: &Client) -> Result<Self> {
-        let (look, days) = (look(client).await?, days(client).await.unwrap_or_default());
-        Ok(Self { look, days, heard: Instant::now(), failed: None })
+impl ClusterData {
+    pub(super) async fn fetch(client: &Client) -> Result<Self> {
+        let (latest, days) =
+            (poll(client).await?, fetch_sparklines(client).await.unwrap_or_default());
+        Ok(Self { latest, days, updated_at: Instant::now(), failed: None })
     }
 
     /// Updates the data with the result of a poll.
-    pub(super) fn take(&mut self, answer: Result<Look>) {
-        match answer {
-            Ok(look) => (self.look, self.heard, self.failed) = (look, Instant::now(), None),
-            Err(error) => self.failed = Some(error.in_short()),
+    pub(super) fn update(&mut self, result: Result<Observation>) {
+        match result {
+            Ok(latest) => {
+                (self.latest, self.updated_at, self.failed) = (latest, Instant::now(), None)
+            }
+            Err(error) => self.failed = Some(error.summary()),
         }
     }
 
     /// Returns a message that shows since when and why the data is stale, or `None` if the data is current.
-    pub(super) fn unknown(&self) -> Option<String> {
-        let is_late = self.heard.elapsed() > LATE;
-        let why = self.failed.as_deref().or(is_late.then_some("no answer"))?;
-        let since = utc(self.look.status.now_ms);
-        Some(format!("Unknown since {}: {why}", since.get(11..).unwrap_or_default()))
+    pub(super) fn stale_message(&self) -> Option<String> {
+        let is_late = self.updated_at.elapsed() > STALE_AFTER;
+        let reason = self.failed.as_deref().or(is_late.then_some("no answer"))?;
+        let since = utc(self.latest.status.now_ms);
+        Some(format!("Unknown since {}: {reason}", since.get(11..).unwrap_or_default()))
     }
 }
 
 /// A sparkline of the last day for each region, with one character per hour.
-pub(super) type Days = BTreeMap<String, String>;
+pub(super) type Sparklines = BTreeMap<String, String>;
 
 /// Fetches the load of the last day. Returns `None` on errors, such as from older nodes that lack the load history.
-pub(super) async fn days(client: &Client) -> Option<Days> {
+pub(super) async fn fetch_sparklines(client: &Client) -> Option<Sparklines> {
     let hours = LoadParams { step_minutes: 60, ..LoadParams::default() };
     let reply = client.get::<LoadReply>("/v1/load", &hours).await.ok()?;
-    Some(reply.regions.iter().map(|of| (of.region.clone(), day(of))).collect())
+    Some(reply.regions.iter().map(|history| (history.region.clone(), sparkline(history))).collect())
 }
 
 /// Draws the sparkline of a day, scaled to the region's capacity or to the day's peak, whichever is higher.
-fn day(history: &RegionHistory) -> String {
-    let most = history.answers.iter().flatten().fold(f64::MIN_POSITIVE, |a, b| a.max(*b));
-    let top = history.answers_max.unwrap_or(most).max(most);
+fn sparkline(history: &RegionHistory) -> String {
+    let peak = history.answers.iter().flatten().fold(f64::MIN_POSITIVE, |a, b| a.max(*b));
+    let top = history.answers_max.unwrap_or(peak).max(peak);
     let letter = |load: &Option<f64>| {
         let level = load.map(|load| (load / top * 7.0).round() as usize);
         level.map_or(' ', |level| LEVELS.get(level).copied().unwrap_or('█'))
@@ -80,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_day_is_drawn_against_the_capacity_with_gaps_where_nothing_is_known() {
+    fn sparkline_scales_to_capacity_and_shows_gaps() {
         let answers = vec![None, Some(0.0), Some(50.0), Some(100.0)];
         let history = RegionHistory {
             region: "fra".into(),
@@ -88,7 +91,7 @@ mod tests {
             answers,
             ..RegionHistory::default()
         };
-        assert_eq!(day(&history), " ▁▅█");
-        assert_eq!(day(&RegionHistory { answers_max: Some(200.0), ..history }), " ▁▃▅");
+        assert_eq!(sparkline(&history), " ▁▅█");
+        assert_eq!(sparkline(&RegionHistory { answers_max: Some(200.0), ..history }), " ▁▃▅");
     }
 }

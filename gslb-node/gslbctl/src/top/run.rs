@@ -1,11 +1,11 @@
 //! The event loop of `gslbctl top`, which handles key presses, redraws and cluster polling concurrently.
 
-use super::board::{Board, Mode, Topic, Wish};
-use super::facts::{Days, Facts, days, look};
+use super::board::{Action, InputState, Mode, Topic};
+use super::facts::{ClusterData, Sparklines, fetch_sparklines, poll};
 use super::screen::{draw, in_order};
 use crate::change::ChangeForm;
 use crate::client::Client;
-use crate::show::events::Look;
+use crate::show::events::Observation;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{Applied, ExplainParams, ExplainReply, PlanReply};
@@ -18,11 +18,11 @@ use std::time::Duration;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{MissedTickBehavior, interval};
 
-const EVERY: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The redraw interval while no events arrive, so that the screen can show when its data becomes stale.
-const DRAW: Duration = Duration::from_millis(500);
+const REDRAW_INTERVAL: Duration = Duration::from_millis(500);
 /// Number of polls (one minute) after which the load history is fetched again.
-const A_MINUTE: u32 = 30;
+const POLLS_PER_HISTORY_REFRESH: u32 = 30;
 
 /// Show the cluster live, with keys to drain regions, set weights and explain answers.
 #[derive(Debug, Args)]
@@ -38,11 +38,11 @@ pub struct Top;
 impl Top {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         if !(stdout().is_terminal() && stdin().is_terminal()) {
-            let what = "top needs a terminal; elsewhere use `gslbctl status --watch` or `gslbctl events --follow`";
-            return Err(CtlError::Usage(what.to_owned()));
+            let message = "top needs a terminal; elsewhere use `gslbctl status --watch` or `gslbctl events --follow`";
+            return Err(CtlError::Usage(message.to_owned()));
         }
         let client = session.client()?;
-        let facts = Facts::ask(&client).await?;
+        let facts = ClusterData::fetch(&client).await?;
         let failed = |error: std::io::Error| CtlError::File(format!("the terminal: {error}"));
         let mut terminal = ratatui::try_init().map_err(failed)?;
         let ended = follow(&client, facts, &mut terminal).await;
@@ -53,7 +53,7 @@ impl Top {
 
 async fn follow(
     client: &Client,
-    facts: Facts,
+    facts: ClusterData,
     terminal: &mut DefaultTerminal,
 ) -> std::io::Result<()> {
     let (sender, keys) = mpsc::channel(16);
@@ -65,51 +65,51 @@ async fn follow(
             }
         }
     });
-    let (news_of, news) = mpsc::channel(1);
-    let again = Notify::new();
+    let (update_sender, updates) = mpsc::channel(1);
+    let refresh = Notify::new();
     tokio::select! {
-        () = ask(client, &again, news_of) => Ok(()),
-        ended = show(client, facts, terminal, keys, news, &again) => ended,
+        () = poll_loop(client, &refresh, update_sender) => Ok(()),
+        ended = ui_loop(client, facts, terminal, keys, updates, &refresh) => ended,
     }
 }
 
 /// Polls the cluster in a loop, separately from drawing, so that slow responses do not freeze the screen.
-async fn ask(client: &Client, again: &Notify, news: mpsc::Sender<News>) {
-    let (mut ticks, mut count) = (interval(EVERY), 0_u32);
+async fn poll_loop(client: &Client, refresh: &Notify, updates: mpsc::Sender<Update>) {
+    let (mut ticks, mut count) = (interval(POLL_INTERVAL), 0_u32);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
-            () = again.notified() => {}
+            () = refresh.notified() => {}
         }
-        if news.send(News::Look(Box::new(look(client).await))).await.is_err() {
+        if updates.send(Update::Status(Box::new(poll(client).await))).await.is_err() {
             return;
         }
         count += 1;
-        if count.is_multiple_of(A_MINUTE)
-            && let Some(days) = days(client).await
+        if count.is_multiple_of(POLLS_PER_HISTORY_REFRESH)
+            && let Some(days) = fetch_sparklines(client).await
         {
-            let _ = news.send(News::Days(days)).await;
+            let _ = updates.send(Update::Days(days)).await;
         }
     }
 }
 
-enum News {
-    Look(Box<Result<Look>>),
-    Days(Days),
+enum Update {
+    Status(Box<Result<Observation>>),
+    Days(Sparklines),
 }
 
-async fn show(
+async fn ui_loop(
     client: &Client,
-    mut facts: Facts,
+    mut facts: ClusterData,
     terminal: &mut DefaultTerminal,
     mut keys: mpsc::Receiver<Event>,
-    mut news: mpsc::Receiver<News>,
-    again: &Notify,
+    mut news: mpsc::Receiver<Update>,
+    refresh: &Notify,
 ) -> std::io::Result<()> {
-    let (mut board, mut ticks) = (Board::default(), interval(DRAW));
+    let (mut board, mut ticks) = (InputState::default(), interval(REDRAW_INTERVAL));
     // The request that a key press started, until the cluster responds.
-    let mut wished: Option<Pin<Box<dyn Future<Output = Mode> + '_>>> = None;
+    let mut in_flight: Option<Pin<Box<dyn Future<Output = Mode> + '_>>> = None;
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         terminal.draw(|frame| draw(frame, &board, &facts))?;
@@ -120,7 +120,7 @@ async fn show(
                 if key.kind == KeyEventKind::Release {
                     continue;
                 }
-                if wished.is_some() {
+                if in_flight.is_some() {
                     // Ignore all keys but quit, because a second action would cancel the request in flight.
                     let is_ctrl_c = key.modifiers.contains(KeyModifiers::CONTROL)
                         && key.code == KeyCode::Char('c');
@@ -129,29 +129,29 @@ async fn show(
                     }
                     continue;
                 }
-                match board.key(key, &in_order(&facts.look.status.regions)) {
-                    Wish::Nothing => {}
-                    Wish::Quit => return Ok(()),
-                    wish => {
-                        let (form, asked) = (board.form.clone(), board.asked.clone());
-                        wished = Some(Box::pin(fulfil(client, wish, form, asked)));
+                match board.handle_key(key, &in_order(&facts.latest.status.regions)) {
+                    Action::Nothing => {}
+                    Action::Quit => return Ok(()),
+                    action => {
+                        let (form, explain_input) = (board.form.clone(), board.explain_input.clone());
+                        in_flight = Some(Box::pin(perform(client, action, form, explain_input)));
                         let lines = vec!["waiting for the cluster; q quits".to_owned()];
                         board.mode = Mode::Read(Topic::Waiting, lines);
                     }
                 }
             }
             mode = async {
-                match &mut wished {
-                    Some(wished) => wished.await,
+                match &mut in_flight {
+                    Some(request) => request.await,
                     None => pending().await,
                 }
             } => {
-                (board.mode, wished) = (mode, None);
-                again.notify_one();
+                (board.mode, in_flight) = (mode, None);
+                refresh.notify_one();
             }
             Some(news) = news.recv() => match news {
-                News::Look(answer) => facts.take(*answer),
-                News::Days(days) => facts.days = days,
+                Update::Status(answer) => facts.update(*answer),
+                Update::Days(days) => facts.days = days,
             },
             _ = ticks.tick() => {}
         }
@@ -159,13 +159,18 @@ async fn show(
 }
 
 /// Sends the request for an action, and returns the mode that displays the result.
-async fn fulfil(client: &Client, wish: Wish, form: ChangeForm, of: [String; 2]) -> Mode {
-    let asked = match wish {
-        Wish::Preview => preview(client, &form).await,
-        Wish::Make => make(client, &form).await,
-        _ => explain(client, of).await,
+async fn perform(
+    client: &Client,
+    action: Action,
+    form: ChangeForm,
+    explain_input: [String; 2],
+) -> Mode {
+    let result = match action {
+        Action::Preview => preview(client, &form).await,
+        Action::Apply => apply(client, &form).await,
+        _ => explain(client, explain_input).await,
     };
-    asked.unwrap_or_else(|error| Mode::from_error(&error))
+    result.unwrap_or_else(|error| Mode::from_error(&error))
 }
 
 async fn preview(client: &Client, form: &ChangeForm) -> Result<Mode> {
@@ -176,12 +181,12 @@ async fn preview(client: &Client, form: &ChangeForm) -> Result<Mode> {
         lines.push(format!("{region}: {:.1} answers/s, then {:.1}", load.now, load.after));
     }
     lines.extend(plan.notes);
-    let Some(why) = plan.refused else { return Ok(Mode::Confirm(lines)) };
-    lines.extend(why.lines().map(str::to_owned));
+    let Some(reason) = plan.refused else { return Ok(Mode::Confirm(lines)) };
+    lines.extend(reason.lines().map(str::to_owned));
     Ok(Mode::Read(Topic::Refused, lines))
 }
 
-async fn make(client: &Client, form: &ChangeForm) -> Result<Mode> {
+async fn apply(client: &Client, form: &ChangeForm) -> Result<Mode> {
     let request = form.request().map_err(CtlError::Usage)?;
     let applied: Applied = client.change(&request).await?;
     let done = format!("{}: done at revision {}", form.title(), applied.revision);
@@ -191,13 +196,18 @@ async fn make(client: &Client, form: &ChangeForm) -> Result<Mode> {
     ))
 }
 
-async fn explain(client: &Client, [name, of]: [String; 2]) -> Result<Mode> {
-    let params = ExplainParams { name, client: of, resolver: None, rtype: None, without: None };
+async fn explain(client: &Client, [name, address]: [String; 2]) -> Result<Mode> {
+    let params =
+        ExplainParams { name, client: address, resolver: None, rtype: None, without: None };
     let reply: ExplainReply = client.get("/v1/explain", &params).await?;
     let mut lines = vec![format!("{} for {}: {}", reply.name, reply.client, reply.summary)];
     for step in &reply.reasons {
         lines.extend([String::new(), step.filter.to_string()]);
-        lines.extend(step.regions.iter().map(|of| format!("  {}: {}", of.region, of.why)));
+        lines.extend(
+            step.regions
+                .iter()
+                .map(|step_region| format!("  {}: {}", step_region.region, step_region.why)),
+        );
     }
     lines.extend(reply.records);
     Ok(Mode::Read(Topic::Explanation, lines))

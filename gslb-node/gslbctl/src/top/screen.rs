@@ -1,7 +1,7 @@
 //! Draws the screen of `gslbctl top` from the cluster data and the input state.
 
-use super::board::{Board, Mode, Topic};
-use super::facts::Facts;
+use super::board::{InputState, Mode, Topic};
+use super::facts::ClusterData;
 use crate::print::{minute, wrap};
 use crate::show::events::Kind;
 use gslb_api::{ClientsNow, ClientsState, HealthState, RegionStatus, StatusReply};
@@ -29,18 +29,18 @@ const COLUMNS: [(&str, u16); 8] = [
 const SPACE: u16 = 2;
 
 /// Draws the whole screen, with problems first.
-pub(super) fn draw(frame: &mut Frame<'_>, board: &Board, facts: &Facts) {
-    let status = &facts.look.status;
+pub(super) fn draw(frame: &mut Frame<'_>, board: &InputState, facts: &ClusterData) {
+    let status = &facts.latest.status;
     let area = frame.area();
-    let unknown = facts.unknown();
+    let unknown = facts.stale_message();
     let (text, colour) = match &unknown {
-        Some(why) => (why.as_str(), Color::Reset),
+        Some(reason) => (reason.as_str(), Color::Reset),
         None => (status.summary.as_str(), tone(status)),
     };
     let columns = area.width.into();
     let headline = wrap(text, columns, "").into_iter();
     let clients = status.clients.as_ref().filter(|_| unknown.is_none());
-    let clients = clients.map_or_else(String::new, ClientsNow::in_words);
+    let clients = clients.map_or_else(String::new, ClientsNow::describe);
     let clients = wrap(&clients, columns, "").into_iter().map(Line::from);
     let head: Vec<Line<'_>> =
         headline.map(|line| Line::styled(line, BOLD.fg(colour))).chain(clients).collect();
@@ -57,9 +57,9 @@ pub(super) fn draw(frame: &mut Frame<'_>, board: &Board, facts: &Facts) {
     match &board.mode {
         Mode::Confirm(lines) => draw_text(frame, rest, " Preview ", lines),
         Mode::Read(topic, lines) => draw_text(frame, rest, title(*topic), lines),
-        Mode::Look | Mode::Type(_) => draw_news(frame, rest, facts),
+        Mode::Browse | Mode::Type(_) => draw_warnings_and_events(frame, rest, facts),
     }
-    frame.render_widget(Paragraph::new(foot_line(board)), foot);
+    frame.render_widget(Paragraph::new(footer_line(board)), foot);
     if unknown.is_some() {
         // The data is stale, so remove all colours.
         frame.buffer_mut().set_style(area, Style::new().fg(Color::Reset).bg(Color::Reset));
@@ -87,23 +87,24 @@ fn sorted(regions: &[RegionStatus]) -> Vec<&RegionStatus> {
     regions
 }
 
-fn draw_regions(frame: &mut Frame<'_>, area: Rect, board: &Board, facts: &Facts) {
-    let percent = |of: Option<f64>| of.map_or_else(|| "-".to_owned(), |of| format!("{of:.0} %"));
+fn draw_regions(frame: &mut Frame<'_>, area: Rect, board: &InputState, facts: &ClusterData) {
+    let percent =
+        |value: Option<f64>| value.map_or_else(|| "-".to_owned(), |value| format!("{value:.0} %"));
     let row = |region: &&RegionStatus| {
         let in_use = region.pools.iter().map(|pool| pool.up.max(pool.failing)).sum::<usize>();
-        let of = region.pools.iter().map(|pool| pool.of).sum::<usize>();
+        let total = region.pools.iter().map(|pool| pool.of).sum::<usize>();
         Row::new([
             Line::from(region.id.clone()),
-            Line::styled(region.state.word(), Style::new().fg(colour(region.state))),
+            Line::styled(region.state.as_str(), Style::new().fg(colour(region.state))),
             Line::from(format!("{:.1}", region.answers_per_second)).right_aligned(),
             Line::from(percent(region.share_percent)).right_aligned(),
             Line::from(percent(region.used_percent)).right_aligned(),
             Line::from(region.weight.to_string()).right_aligned(),
-            Line::from(format!("{in_use} of {of}")),
+            Line::from(format!("{in_use} of {total}")),
             Line::from(facts.days.get(&region.id).cloned().unwrap_or_default()),
         ])
     };
-    let regions = sorted(&facts.look.status.regions);
+    let regions = sorted(&facts.latest.status.regions);
     let mut left = area.width + SPACE;
     let fitting = COLUMNS.iter().take_while(|(_, width)| {
         let fits = left >= width + SPACE;
@@ -116,7 +117,7 @@ fn draw_regions(frame: &mut Frame<'_>, area: Rect, board: &Board, facts: &Facts)
     let table = Table::new(regions.iter().map(row), widths).column_spacing(SPACE);
     let table = table.header(Row::new(heads).style(DIM));
     let table = table.row_highlight_style(Style::new().add_modifier(Modifier::REVERSED));
-    let selected = board.place(regions.iter().map(|region| region.id.as_str()));
+    let selected = board.selected_index(regions.iter().map(|region| region.id.as_str()));
     let mut state = TableState::new().with_selected(selected);
     frame.render_stateful_widget(table, area, &mut state);
 }
@@ -148,14 +149,14 @@ fn draw_text(frame: &mut Frame<'_>, area: Rect, title: &str, lines: &[String]) {
 }
 
 /// Draws the warnings and the latest events, side by side if the terminal is wide enough.
-fn draw_news(frame: &mut Frame<'_>, area: Rect, facts: &Facts) {
+fn draw_warnings_and_events(frame: &mut Frame<'_>, area: Rect, facts: &ClusterData) {
     let halves = [Constraint::Percentage(50), Constraint::Percentage(50)];
     let [left, right] = match area.width {
         0..110 => Layout::vertical(halves).areas(area),
         _ => Layout::horizontal(halves).areas(area),
     };
     let warnings: Vec<String> =
-        facts.look.status.warnings.iter().map(|warning| format!("• {warning}")).collect();
+        facts.latest.status.warnings.iter().map(|warning| format!("• {warning}")).collect();
     draw_text(frame, left, " Needs a look ", &warnings);
     let event = |event: &crate::show::events::Event| {
         let tone = match event.kind {
@@ -167,20 +168,20 @@ fn draw_news(frame: &mut Frame<'_>, area: Rect, facts: &Facts) {
         Line::from(vec![time, Span::styled(event.what.clone(), Style::new().fg(tone))])
     };
     let events: Vec<Line<'_>> =
-        facts.look.events.iter().rev().take(usize::from(right.height)).map(event).collect();
+        facts.latest.events.iter().rev().take(usize::from(right.height)).map(event).collect();
     let block = Block::bordered().title(" Latest events, UTC ").border_style(DIM);
     frame.render_widget(Paragraph::new(events).block(block), right);
 }
 
 /// Returns the footer line: the field that is being edited, or the available keys.
-fn foot_line(board: &Board) -> Line<'static> {
+fn footer_line(board: &InputState) -> Line<'static> {
     match &board.mode {
-        Mode::Look => Line::styled(KEYS, DIM),
+        Mode::Browse => Line::styled(KEYS, DIM),
         Mode::Type(field) => Line::from(vec![
             Span::styled(format!("{}: ", field.prompt()), BOLD),
             Span::raw(format!("{}▏", board.text)),
-            match &board.refused {
-                Some(why) => Span::styled(format!("   {why}"), Style::new().fg(Color::Red)),
+            match &board.error {
+                Some(reason) => Span::styled(format!("   {reason}"), Style::new().fg(Color::Red)),
                 None => Span::styled("   Enter: next   Esc: cancel", DIM),
             },
         ]),

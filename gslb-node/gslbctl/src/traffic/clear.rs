@@ -1,7 +1,7 @@
 //! The `gslbctl clear` command.
 
 use super::set_weight::SetWeight;
-use super::standing::{standing, weight, with_hints};
+use super::standing::{active_settings, clear_weight_command, with_hints};
 use super::target::Target;
 use crate::change::{Expect, PlanOrWait};
 use crate::{Result, Session};
@@ -50,10 +50,10 @@ impl Clear {
             Err(error) if error.is_not_found() => error,
             done => return done,
         };
-        let standing = standing(&session.client()?, &target).await;
-        let weight = weight(&target, pool.as_ref().map(|pool| pool.as_str()));
-        if !standing.iter().any(|one| one.ends_by == weight) || standing.len() > 1 {
-            return Err(with_hints(error, &standing));
+        let settings = active_settings(&session.client()?, &target).await;
+        let weight = clear_weight_command(&target, pool.as_ref().map(|pool| pool.as_str()));
+        if !settings.iter().any(|setting| setting.clear_command == weight) || settings.len() > 1 {
+            return Err(with_hints(error, &settings));
         }
         let Ok(region) = target.parse() else { return Err(error) };
         let (weight, clear) = (None, true);

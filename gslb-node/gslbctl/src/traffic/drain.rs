@@ -1,6 +1,6 @@
 //! The `gslbctl drain` command.
 
-use super::target::{Over, Target};
+use super::target::{OverrideArgs, Target};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::OverrideWord;
@@ -18,7 +18,7 @@ pub struct Drain {
     #[command(flatten)]
     pub target: Target,
     #[command(flatten)]
-    pub over: Over,
+    pub over: OverrideArgs,
 }
 
 impl Drain {

@@ -1,6 +1,6 @@
 //! The `gslbctl failback` command.
 
-use super::standing::or_what_stands;
+use super::standing::add_hints_if_not_found;
 use crate::change::PlanOrWait;
 use crate::{Result, Session};
 use clap::Args;
@@ -42,7 +42,7 @@ impl Failback {
         let target = region.to_string();
         let change = ChangeRequest::Resume(ResumeRequest { region, pool, reason, override_safety });
         match session.change(&change, &how).await {
-            Err(error) => Err(or_what_stands(session, error, &target).await),
+            Err(error) => Err(add_hints_if_not_found(session, error, &target).await),
             done => done,
         }
     }

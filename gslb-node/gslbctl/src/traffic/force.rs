@@ -1,6 +1,6 @@
 //! The `gslbctl force` command.
 
-use super::target::{Over, Target};
+use super::target::{OverrideArgs, Target};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::OverrideWord;
@@ -21,7 +21,7 @@ pub struct Force {
     #[arg(ignore_case = true, required_unless_present = "clear", conflicts_with = "clear")]
     to: Option<UpOrDown>,
     #[command(flatten)]
-    over: Over,
+    over: OverrideArgs,
 }
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]

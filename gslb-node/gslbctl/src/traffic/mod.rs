@@ -12,5 +12,5 @@ mod target;
 pub(crate) mod unfreeze;
 pub(crate) mod weights;
 
-pub(crate) use overrides::{said, target, word};
-pub(crate) use standing::what_stands;
+pub(crate) use overrides::{describe_override, target, word};
+pub(crate) use standing::active_setting_hints;

@@ -1,7 +1,7 @@
 //! The `gslbctl overrides` command.
 
 use crate::print::{Cell, Table, Tone, ago, span};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{HealthReply, OverrideLine, OverrideWord};
@@ -25,26 +25,33 @@ impl Overrides {
         let reply: HealthReply = session.client()?.get("/v1/health", &self.read.params()).await?;
         session.output.show(&reply.overrides, |o| {
             o.table(&table(&reply.overrides, reply.now_ms));
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }
 
 fn table(overrides: &[OverrideLine], now_ms: u64) -> Table {
-    let heads = ["TARGET", "SAYS", "LEFT", "SINCE", "WHO", "WHY"];
-    let mut table = Table::new(&heads).spare(&["SINCE"]).or_say("no overrides");
-    for of in overrides {
-        let (says, since) = (Cell::new(Tone::Warn, word(of.kind)), ago(of.since_ms, now_ms));
-        table.row(&[&target(of), &says, &left(of, now_ms), &since, &of.owner, &of.reason]);
+    let headings = ["TARGET", "SAYS", "LEFT", "SINCE", "WHO", "WHY"];
+    let mut table = Table::new(&headings).optional(&["SINCE"]).if_empty("no overrides");
+    for entry in overrides {
+        let (kind, since) = (Cell::new(Tone::Warn, word(entry.kind)), ago(entry.since_ms, now_ms));
+        table.row(&[
+            &target(entry),
+            &kind,
+            &time_left(entry, now_ms),
+            &since,
+            &entry.owner,
+            &entry.reason,
+        ]);
     }
     table
 }
 
 /// Describes the region, pool or endpoint that an override applies to.
-pub(crate) fn target(of: &OverrideLine) -> String {
-    match &of.pool {
-        Some(pool) => format!("pool {pool} in {}", of.target),
-        None => format!("{} {}", of.scope, of.target),
+pub(crate) fn target(entry: &OverrideLine) -> String {
+    match &entry.pool {
+        Some(pool) => format!("pool {pool} in {}", entry.target),
+        None => format!("{} {}", entry.scope, entry.target),
     }
 }
 
@@ -57,19 +64,21 @@ pub(crate) fn word(kind: OverrideWord) -> &'static str {
 }
 
 /// Describes an override for use in a sentence: its kind, owner, remaining time and reason.
-pub(crate) fn said(of: &OverrideLine, now_ms: u64) -> String {
-    let left = left(of, now_ms);
-    let ends = if of.expires_ms.is_some() { format!("{left} left") } else { left };
+pub(crate) fn describe_override(entry: &OverrideLine, now_ms: u64) -> String {
+    let left = time_left(entry, now_ms);
+    let ends = if entry.expires_ms.is_some() { format!("{left} left") } else { left };
     // An observer receives neither owners nor reasons.
-    if of.owner.is_empty() {
-        return format!("{} ({ends})", word(of.kind));
+    if entry.owner.is_empty() {
+        return format!("{} ({ends})", word(entry.kind));
     }
-    format!("{} by {} ({ends}): {}", word(of.kind), of.owner, of.reason)
+    format!("{} by {} ({ends}): {}", word(entry.kind), entry.owner, entry.reason)
 }
 
 /// Formats the remaining duration of an override.
-fn left(of: &OverrideLine, now_ms: u64) -> String {
-    of.expires_ms.map_or_else(|| "until cleared".to_owned(), |at| span(at.saturating_sub(now_ms)))
+fn time_left(entry: &OverrideLine, now_ms: u64) -> String {
+    entry
+        .expires_ms
+        .map_or_else(|| "until cleared".to_owned(), |at| span(at.saturating_sub(now_ms)))
 }
 
 #[cfg(test)]
@@ -77,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_override_shows_how_long_it_lasts_by_agreed_time() {
+    fn remaining_time_uses_cluster_time() {
         let drain = r#"{"scope":"region","target":"fra","kind":"drain","reason":"CHG-1","owner":"ann",
             "since_ms":60000,"expires_ms":7260000,"changed":"1.41"}"#;
         let drain: OverrideLine = serde_json::from_str(drain).unwrap();
@@ -95,9 +104,12 @@ pool web in fra  drained  1h 59m         1m ago  ann  CHG-1
     }
 
     #[test]
-    fn an_override_from_an_observer_has_no_owner_or_reason() {
+    fn override_from_observer_omits_owner_and_reason() {
         let drain = r#"{"scope":"region","target":"fra","kind":"drain","reason":"","owner":"",
             "since_ms":0,"expires_ms":60000,"changed":"1.41"}"#;
-        assert_eq!(said(&serde_json::from_str(drain).unwrap(), 0), "drained (1m left)");
+        assert_eq!(
+            describe_override(&serde_json::from_str(drain).unwrap(), 0),
+            "drained (1m left)"
+        );
     }
 }

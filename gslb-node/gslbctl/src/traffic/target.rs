@@ -26,7 +26,7 @@ fn id(text: &str) -> Result<String, String> {
 
 #[derive(Debug, Args)]
 #[group(skip)]
-pub struct Over {
+pub struct OverrideArgs {
     /// Duration, such as 30m or 2h; at most 72h.
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     #[arg(required_unless_present_any = ["permanent", "clear"], conflicts_with = "permanent")]
@@ -49,7 +49,7 @@ pub struct Over {
     pub how: PlanOrWait,
 }
 
-impl Over {
+impl OverrideArgs {
     /// Sets an override, or clears the existing override if `kind` is `None`.
     pub(super) async fn set(
         self,

@@ -1,7 +1,7 @@
 //! The `gslbctl weights` command.
 
 use crate::print::{Table, ago};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{RuntimeWeightLine, WeightLine, WeightsReply};
@@ -20,17 +20,17 @@ impl Weights {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let reply: WeightsReply = session.client()?.get("/v1/weights", &self.read.params()).await?;
         session.output.show(&reply, |o| {
-            let heads = ["REGION", "POOL", "WEIGHT", "FILE", "SET AT", "SINCE", "WHO"];
-            let mut table = Table::new(&heads)
-                .spare(&["SET AT"])
-                .or_say("no runtime weights; the declared weights apply");
+            let headings = ["REGION", "POOL", "WEIGHT", "FILE", "SET AT", "SINCE", "WHO"];
+            let mut table = Table::new(&headings)
+                .optional(&["SET AT"])
+                .if_empty("no runtime weights; the declared weights apply");
             for WeightLine { region, pool, declared, runtime } in &reply.weights {
                 let RuntimeWeightLine { weight, actor, at_ms, changed } = runtime;
                 let (pool, since) = (pool.as_deref().unwrap_or("all"), ago(*at_ms, reply.now_ms));
                 table.row(&[region, &pool, weight, declared, changed, &since, actor]);
             }
             o.table(&table);
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }

@@ -1,7 +1,7 @@
 //! The `gslbctl zone list` command.
 
 use crate::print::{Table, ago, now_ms, span};
-use crate::read::{Read, tell_age};
+use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{PrimaryLine, ZonesReply};
@@ -21,45 +21,47 @@ impl List {
         let reply: ZonesReply = session.client()?.get("/v1/zones", &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let mut table =
-                Table::new(&["ZONE", "SERIAL", "SIGNED", "FROM", "STATE"]).or_say("no zones");
-            for of in &reply.zones {
-                let serial = of.serial.map_or_else(|| "-".to_owned(), |serial| serial.to_string());
-                let signed = if of.is_signed { "yes" } else { "no" }.to_owned();
-                let (from, state) = match &of.primary {
+                Table::new(&["ZONE", "SERIAL", "SIGNED", "FROM", "STATE"]).if_empty("no zones");
+            for zone in &reply.zones {
+                let serial =
+                    zone.serial.map_or_else(|| "-".to_owned(), |serial| serial.to_string());
+                let signed = if zone.is_signed { "yes" } else { "no" }.to_owned();
+                let (from, state) = match &zone.primary {
                     Some(primary) => (source(primary), state(primary)),
                     None => ("traffic file".to_owned(), "-".to_owned()),
                 };
-                table.row(&[&of.zone, &serial, &signed, &from, &state]);
+                table.row(&[&zone.zone, &serial, &signed, &from, &state]);
             }
             o.table(&table);
-            tell_age(o, reply.revision, &reply.read);
+            print_staleness(o, reply.revision, &reply.read);
         })
     }
 }
 
-fn source(of: &PrimaryLine) -> String {
-    let addresses = of.addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    match &of.listed_by {
+fn source(primary: &PrimaryLine) -> String {
+    let addresses =
+        primary.addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    match &primary.listed_by {
         Some(catalog) => format!("catalog {catalog}"),
-        None if of.is_catalog => format!("{addresses} (a catalog)"),
+        None if primary.is_catalog => format!("{addresses} (a catalog)"),
         None => addresses,
     }
 }
 
-fn state(of: &PrimaryLine) -> String {
+fn state(primary: &PrimaryLine) -> String {
     let now_ms = now_ms();
-    let mut state = match (of.serial, of.transferred_ms) {
+    let mut state = match (primary.serial, primary.transferred_ms) {
         (Some(serial), Some(at_ms)) => {
             format!("serial {serial} transferred {}", ago(at_ms, now_ms))
         }
         (None, Some(_)) => "expired".to_owned(),
         (_, None) => "not transferred yet".to_owned(),
     };
-    if let Some(at_ms) = of.expires_ms {
+    if let Some(at_ms) = primary.expires_ms {
         state += &format!("; expires in {}", span(at_ms.saturating_sub(now_ms)));
     }
-    if let Some(why) = &of.failure {
-        state += &format!("; {why}");
+    if let Some(reason) = &primary.failure {
+        state += &format!("; {reason}");
     }
     state
 }

@@ -11,23 +11,23 @@ mod views;
 mod zone_lines;
 mod zone_words;
 
-pub(crate) use rules::{Rules, Tiers, rule_for, steer};
-pub(crate) use sources::{At, Sources};
-pub(crate) use views::{Answer, Pick, Views, by_weight, steer_views};
+pub(crate) use rules::{Rules, Tiers, add_filters, rule_for};
+pub(crate) use sources::{Position, Sources};
+pub(crate) use views::{Answer, Pick, Views, steer_by_weight, steer_views};
 pub(crate) use zone_lines::{Dialect, DynamicLine, read_zone};
-pub(crate) use zone_words::{absolute, seconds, strings, unescaped, words_of};
+pub(crate) use zone_words::{absolute, parse_seconds, take_tokens, txt_strings, unescaped};
 
 use crate::{Draft, Origin};
 
 /// Notes that the GeoIP database is not imported. The traffic file cannot name a database, so the operator must roll it
 /// out to the cluster.
 pub(crate) fn note_database(draft: &mut Draft, origin: &Origin, file: &str) {
-    let what =
+    let message =
         format!("its GeoIP database: load it into the nodes with `gslbctl geo rollout {file}`");
-    draft.left_out(origin, what);
+    draft.left_out(origin, message);
 }
 
 pub(crate) fn note_client_subnets(draft: &mut Draft, origin: &Origin) {
-    let what = "the source ignores EDNS Client Subnet; the nodes use it if a query has it";
-    draft.guess(origin, what);
+    let message = "the source ignores EDNS Client Subnet; the nodes use it if a query has it";
+    draft.guess(origin, message);
 }

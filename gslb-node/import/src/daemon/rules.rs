@@ -19,12 +19,12 @@ const NETWORK_CHOICES_MAX: usize = 6;
 
 /// Returns the rule that applies to `clients`: their own rule, or else the rule of the nearest enclosing location.
 pub(crate) fn rule_for<'r, T>(rules: &'r BTreeMap<Clients, T>, clients: &Clients) -> Option<&'r T> {
-    let mut around = std::iter::successors(Some(clients.clone()), Clients::wider);
-    around.find_map(|clients| rules.get(&clients)).or_else(|| rules.get(&Clients::ALL))
+    let mut enclosing = std::iter::successors(Some(clients.clone()), Clients::enclosing_location);
+    enclosing.find_map(|clients| rules.get(&clients)).or_else(|| rules.get(&Clients::ALL))
 }
 
 /// Adds the filters that implement `rules` to a steered name. The name must already have its endpoints.
-pub(crate) fn steer(steered: &mut Steered, rules: &Rules, draft: &mut Draft) {
+pub(crate) fn add_filters(steered: &mut Steered, rules: &Rules, draft: &mut Draft) {
     let count = steered.regions().len();
     let is_checked = steered.endpoints.iter().any(|endpoint| endpoint.monitor.is_some());
     let mut filters = Vec::new();
@@ -32,34 +32,35 @@ pub(crate) fn steer(steered: &mut Steered, rules: &Rules, draft: &mut Draft) {
         filters.extend(fence(&steered.endpoints, rules, count));
         let is_unfenced = |(clients, tiers): (&Clients, &Tiers)| {
             omits_regions(tiers, count)
-                && (filters.is_empty() || !matches!(clients, Clients::Place(_)))
+                && (filters.is_empty() || !matches!(clients, Clients::Location(_)))
         };
         if rules.iter().any(is_unfenced) {
-            let what = "when all regions of their rule are down, some clients are sent to another region that is up";
-            draft.guess(&steered.origin, what);
+            let message = "when all regions of their rule are down, some clients are sent to another region that is up";
+            draft.guess(&steered.origin, message);
         }
     }
-    let is_cut = |(clients, tiers): (&Clients, &Tiers)| {
-        !matches!(clients, Clients::Place(_))
+    let is_truncated = |(clients, tiers): (&Clients, &Tiers)| {
+        !matches!(clients, Clients::Location(_))
             && tiers.len().min(count.saturating_sub(1)) > NETWORK_CHOICES_MAX
     };
-    if rules.iter().any(is_cut) {
+    if rules.iter().any(is_truncated) {
         draft.guess(
             &steered.origin,
             "after their sixth choice, networks follow the order of other clients",
         );
     }
-    let prefix =
-        |of: &Clients| if let Clients::Network(prefix) = of { Some(*prefix) } else { None };
-    let asn = |of: &Clients| if let Clients::Asn(asn) = of { Some(*asn) } else { None };
+    let prefix = |clients: &Clients| {
+        if let Clients::Network(prefix) = clients { Some(*prefix) } else { None }
+    };
+    let asn = |clients: &Clients| if let Clients::Asn(asn) = clients { Some(*asn) } else { None };
     filters.extend(choices(rules, count, prefix).map(Filter::Subnet));
     filters.extend(choices(rules, count, asn).map(Filter::Asn));
-    let places: Vec<GeoRule> = rules.iter().filter_map(geo_rule).collect();
-    let usual = rules.get(&Clients::ALL).cloned().unwrap_or_default();
-    if places.iter().any(|rule| rule.places != Selector::Anywhere) {
-        filters.push(Filter::Geo(places));
-    } else if usual.first().is_some_and(|first| first.len() < count) {
-        filters.push(Filter::tiers(usual));
+    let geo_rules: Vec<GeoRule> = rules.iter().filter_map(geo_rule).collect();
+    let default_tiers = rules.get(&Clients::ALL).cloned().unwrap_or_default();
+    if geo_rules.iter().any(|rule| rule.location != Selector::Anywhere) {
+        filters.push(Filter::Geo(geo_rules));
+    } else if default_tiers.first().is_some_and(|first| first.len() < count) {
+        filters.push(Filter::tiers(default_tiers));
     }
     steered.filters.splice(..0, filters);
     // Turn the mass-failure brake off, because the source servers keep following their health checks when most
@@ -72,11 +73,11 @@ fn omits_regions(tiers: &Tiers, regions: usize) -> bool {
 }
 
 fn geo_rule((clients, tiers): (&Clients, &Tiers)) -> Option<GeoRule> {
-    let Clients::Place(places) = clients else { return None };
+    let Clients::Location(places) = clients else { return None };
     let first = tiers.first()?;
     let is_order = first.len() == 1;
     let regions = if is_order { tiers.concat() } else { first.clone() };
-    Some(GeoRule { places: places.clone(), regions, is_order })
+    Some(GeoRule { location: places.clone(), regions, is_order })
 }
 
 /// Returns the rules for a series of filters: one filter for the first choices, one for the second choices, and so on.
@@ -106,27 +107,31 @@ fn choices<C: Copy>(
 /// source servers do. Returns `None` if the fence would also block the regions of a network rule, or leave clients
 /// without one of the record types.
 fn fence(endpoints: &[Endpoint], rules: &Rules, count: usize) -> Option<Filter> {
-    let place = |(clients, tiers): (&Clients, &Tiers)| match clients {
-        Clients::Place(places) => {
-            Some(GeoRule { places: places.clone(), regions: tiers.concat(), is_order: false })
+    let fence_rule = |(clients, tiers): (&Clients, &Tiers)| match clients {
+        Clients::Location(places) => {
+            Some(GeoRule { location: places.clone(), regions: tiers.concat(), is_order: false })
         }
         _ => None,
     };
-    let short = || rules.iter().filter(|(_, tiers)| omits_regions(tiers, count)).filter_map(place);
-    let widest = short().map(|rule| rule.places.narrowness()).min()?;
+    let partial_rules =
+        || rules.iter().filter(|(_, tiers)| omits_regions(tiers, count)).filter_map(fence_rule);
+    let widest = partial_rules().map(|rule| rule.location.narrowness()).min()?;
     let types = |regions: Option<&[String]>| -> BTreeSet<u16> {
-        let is_there = |of: &&Endpoint| regions.is_none_or(|regions| regions.contains(&of.region));
-        endpoints.iter().filter(is_there).map(Endpoint::rtype).collect()
+        let is_in_regions =
+            |endpoint: &&Endpoint| regions.is_none_or(|regions| regions.contains(&endpoint.region));
+        endpoints.iter().filter(is_in_regions).map(Endpoint::rtype).collect()
     };
-    let of_networks = rules.iter().filter(|(clients, _)| !matches!(clients, Clients::Place(_)));
-    let of_networks: BTreeSet<&String> = of_networks.flat_map(|of| of.1.iter().flatten()).collect();
+    let network_rules =
+        rules.iter().filter(|(clients, _)| !matches!(clients, Clients::Location(_)));
+    let network_regions: BTreeSet<&String> =
+        network_rules.flat_map(|entry| entry.1.iter().flatten()).collect();
     let fits = |rule: GeoRule| {
         types(Some(&rule.regions)) == types(None)
-            && of_networks.iter().all(|of| rule.regions.contains(of))
+            && network_regions.iter().all(|region| rule.regions.contains(region))
     };
     let is_needed =
-        |rule: &GeoRule| rule.regions.len() < count || rule.places.narrowness() > widest;
-    short()
+        |rule: &GeoRule| rule.regions.len() < count || rule.location.narrowness() > widest;
+    partial_rules()
         .all(fits)
-        .then(|| Filter::Fence(rules.iter().filter_map(place).filter(is_needed).collect()))
+        .then(|| Filter::Fence(rules.iter().filter_map(fence_rule).filter(is_needed).collect()))
 }

@@ -1,7 +1,7 @@
 //! Converts the answer of each client group into regions. Knot and PowerDNS have no regions, so each region is named
 //! after the first client group that uses it.
 
-use super::{Rules, Tiers, steer};
+use super::{Rules, Tiers, add_filters};
 use crate::Draft;
 use crate::clients::Clients;
 use crate::draft::{Endpoint, Filter, Site, Steered};
@@ -41,8 +41,8 @@ pub(crate) fn steer_views(
     let count = views.len();
     views.retain(|_, answer| !answer.sets.is_empty());
     if !views.is_empty() && (views.len() < count || !views.contains_key(&Clients::ALL)) {
-        let what = "some clients got no address: they now get the address of a wider rule, or of any region";
-        draft.guess(&steered.origin, what);
+        let message = "some clients got no address: they now get the address of a wider rule, or of any region";
+        draft.guess(&steered.origin, message);
     }
     match pick {
         Pick::All => {}
@@ -55,7 +55,7 @@ pub(crate) fn steer_views(
         && let [set] = only.sets.as_slice()
         && set.iter().any(|endpoint| endpoint.weight.is_some())
     {
-        return by_weight(draft, steered, pairs(set, &only.records));
+        return steer_by_weight(draft, steered, pairs(set, &only.records));
     }
     let (mut rules, mut regions) = (Rules::new(), Regions::default());
     for (clients, answer) in &views {
@@ -67,26 +67,34 @@ pub(crate) fn steer_views(
                 _ => format!("{}-set-{number}", clients.label()),
             };
             tiers.push(match pick {
-                Pick::Closest(places) => regions.by_place(draft, &steered, set, answer, places),
+                Pick::Closest(places) => {
+                    regions.add_by_location(draft, &steered, set, answer, places)
+                }
                 _ => vec![regions.add(&label, set, answer)],
             });
-            Endpoint::rounding(set).into_iter().for_each(|why| draft.guess(&steered.origin, why));
+            Endpoint::rounding_note(set)
+                .into_iter()
+                .for_each(|reason| draft.guess(&steered.origin, reason));
         }
         rules.insert(clients.clone(), tiers);
     }
     if let Pick::Closest(_) = pick {
         // PowerDNS assumes coordinates 0, 0 for a client whose location is unknown.
-        regions.from_nowhere.sort();
-        let order = regions.from_nowhere.iter().map(|(_, region)| region.clone());
+        regions.distances_from_zero.sort();
+        let order = regions.distances_from_zero.iter().map(|(_, region)| region.clone());
         steered.filters.extend([Filter::Proximity, Filter::order(order)]);
     }
-    regions.fill(draft, &mut steered);
-    steer(&mut steered, &rules, draft);
-    draft.name(steered);
+    regions.apply_to(draft, &mut steered);
+    add_filters(&mut steered, &rules, draft);
+    draft.add_name(steered);
 }
 
 /// Adds a steered name in which each answer becomes a weighted region.
-pub(crate) fn by_weight(draft: &mut Draft, mut steered: Steered, answers: Vec<(u64, Answer)>) {
+pub(crate) fn steer_by_weight(
+    draft: &mut Draft,
+    mut steered: Steered,
+    answers: Vec<(u64, Answer)>,
+) {
     let mut regions = Regions::default();
     for ((weight, answer), number) in answers.iter().zip(1..) {
         for set in answer.sets.iter().filter(|set| !set.is_empty()) {
@@ -94,9 +102,9 @@ pub(crate) fn by_weight(draft: &mut Draft, mut steered: Steered, answers: Vec<(u
             *steered.weights.entry(region).or_default() += weight;
         }
     }
-    regions.fill(draft, &mut steered);
-    steer(&mut steered, &Rules::new(), draft);
-    draft.name(steered);
+    regions.apply_to(draft, &mut steered);
+    add_filters(&mut steered, &Rules::new(), draft);
+    draft.add_name(steered);
 }
 
 /// Returns one weighted answer per endpoint, except that an IPv6 address is paired with an IPv4 address of the same
@@ -105,9 +113,13 @@ fn pairs(set: &[Endpoint], records: &BTreeMap<String, Vec<String>>) -> Vec<(u64,
     let mut pairs: Vec<(u64, Vec<Endpoint>)> = Vec::new();
     for endpoint in set {
         let weight = endpoint.weight.unwrap_or(1);
-        let lacks = |pair: &[Endpoint]| pair.iter().all(|of| of.rtype() != endpoint.rtype());
+        let lacks_type =
+            |pair: &[Endpoint]| pair.iter().all(|other| other.rtype() != endpoint.rtype());
         let endpoint = Endpoint { weight: None, ..endpoint.clone() };
-        match pairs.iter_mut().find(|(of, pair)| *of == weight && lacks(pair)) {
+        match pairs
+            .iter_mut()
+            .find(|(pair_weight, pair)| *pair_weight == weight && lacks_type(pair))
+        {
             Some((_, pair)) => pair.push(endpoint),
             None => pairs.push((weight, vec![endpoint])),
         }
@@ -122,7 +134,7 @@ struct Regions<'v> {
     by_content: HashMap<String, String>,
     /// Number of regions that use each label.
     labels: HashMap<String, usize>,
-    from_nowhere: Vec<(u32, String)>,
+    distances_from_zero: Vec<(u32, String)>,
 }
 
 impl<'v> Regions<'v> {
@@ -138,7 +150,7 @@ impl<'v> Regions<'v> {
         region.clone()
     }
 
-    fn by_place(
+    fn add_by_location(
         &mut self,
         draft: &mut Draft,
         steered: &Steered,
@@ -152,44 +164,45 @@ impl<'v> Regions<'v> {
                 Target::Address(address) => places.place_of(address).0.clone(),
                 Target::Alias(_) => geo::Place::default(),
             };
-            let country = place.country.map_or("unplaced".to_owned(), |of| of.to_string());
+            let country = place.country.map_or("unplaced".to_owned(), |code| code.to_string());
             let label = place.city.map_or(country.clone(), |city| format!("{country}-{city}"));
             sites.entry((label, place.location)).or_default().push(endpoint.clone());
         }
-        let nowhere = Point::from_degrees(0.0, 0.0);
+        let zero_point = Point::from_degrees(0.0, 0.0);
         let mut tier = Vec::new();
         for ((label, location), set) in sites {
             if location.is_none() {
-                let what = "the GeoIP database has no location for some of its addresses: set the location of their region";
-                draft.guess(&steered.origin, what);
+                let message = "the GeoIP database has no location for some of its addresses: set the location of their region";
+                draft.guess(&steered.origin, message);
             }
-            let site = Site { location: location.or(nowhere), bias: 0 };
-            let region = self.add(&draft.region(&label, site), &set, answer);
-            draft.region(&region, site);
-            let km = site.location.zip(nowhere).map_or(0, |(at, to)| geo::distance::km(at, to));
-            self.from_nowhere.push((km, region.clone()));
+            let site = Site { location: location.or(zero_point), bias: 0 };
+            let region = self.add(&draft.register_region(&label, site), &set, answer);
+            draft.register_region(&region, site);
+            let km = site.location.zip(zero_point).map_or(0, |(at, to)| geo::distance::km(at, to));
+            self.distances_from_zero.push((km, region.clone()));
             tier.push(region);
         }
         tier
     }
 
-    fn fill(self, draft: &mut Draft, steered: &mut Steered) {
+    fn apply_to(self, draft: &mut Draft, steered: &mut Steered) {
         let mut kinds = BTreeSet::new();
         for (region, (set, answer)) in &self.all {
             kinds.insert(set.iter().map(Endpoint::rtype).collect::<BTreeSet<_>>());
-            let placed = |of: &Endpoint| Endpoint { region: region.clone(), ..of.clone() };
-            steered.endpoints.extend(set.iter().map(placed));
-            for (word, data) in &answer.records {
+            let with_region =
+                |endpoint: &Endpoint| Endpoint { region: region.clone(), ..endpoint.clone() };
+            steered.endpoints.extend(set.iter().map(with_region));
+            for (type_name, data) in &answer.records {
                 steered
                     .records
-                    .entry(word.clone())
+                    .entry(type_name.clone())
                     .or_default()
                     .insert(region.clone(), data.clone());
             }
         }
         let (origin, name) = (&steered.origin, &steered.name);
         if kinds.len() > 1 && !kinds.iter().any(|kinds| kinds.contains(&rtype::CNAME)) {
-            if self.from_nowhere.is_empty() && steered.weights.is_empty() {
+            if self.distances_from_zero.is_empty() && steered.weights.is_empty() {
                 draft.guess(
                     origin,
                     "some clients had only A or only AAAA records: they now get the other type from the next region",
@@ -201,16 +214,25 @@ impl<'v> Regions<'v> {
                 "a CNAME that is mixed with addresses is answered with the addresses of its target",
             );
         }
-        for (word, by_region) in std::mem::take(&mut steered.records) {
+        for (type_name, by_region) in std::mem::take(&mut steered.records) {
             let different: BTreeSet<&Vec<String>> = by_region.values().collect();
             if by_region.len() < self.all.len() {
-                draft.left_out(origin, format!("its {word} records: only some clients had any"));
+                draft.left_out(
+                    origin,
+                    format!("its {type_name} records: only some clients had any"),
+                );
             } else if let (1, Some(apex)) = (different.len(), draft.zone_of(name)) {
                 for data in different.into_iter().flatten() {
-                    draft.record(origin, &apex, name, steered.ttl, &format!("{word} {data}"));
+                    draft.add_record_text(
+                        origin,
+                        &apex,
+                        name,
+                        steered.ttl,
+                        &format!("{type_name} {data}"),
+                    );
                 }
             } else {
-                steered.records.insert(word, by_region);
+                steered.records.insert(type_name, by_region);
             }
         }
     }

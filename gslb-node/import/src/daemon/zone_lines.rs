@@ -3,8 +3,8 @@
 //! Lines with those types are returned to the importer of the format. All other lines are parsed as `apply` parses zone
 //! files. A record that `apply` would reject is left out.
 
-use super::zone_words::{absolute, seconds, strings, words_of};
-use super::{At, Sources};
+use super::zone_words::{absolute, parse_seconds, take_tokens, txt_strings};
+use super::{Position, Sources};
 use crate::Draft;
 use gslb_model::zone::read::{ZoneText, read_all};
 use gslb_model::{DnsName, Fault};
@@ -20,7 +20,7 @@ pub(crate) struct Dialect {
 
 #[derive(Debug)]
 pub(crate) struct DynamicLine {
-    pub(crate) at: At,
+    pub(crate) at: Position,
     pub(crate) owner: DnsName,
     pub(crate) ttl: u32,
     /// Minimum TTL, from the `MAX/MIN` TTL syntax of gdnsd.
@@ -47,7 +47,7 @@ struct Reader<'r> {
     has_soa: bool,
     /// Position and text of each static record. Each text has two lines, `$ORIGIN` and the record, so the line number
     /// of an error identifies the record.
-    records: Vec<(At, String)>,
+    records: Vec<(Position, String)>,
     dynamic: Vec<DynamicLine>,
 }
 
@@ -64,14 +64,14 @@ pub(crate) fn read_zone(
     let mut reader =
         Reader { dialect, sources, apex: origin.clone(), has_soa: false, records, dynamic };
     let (origin, owner) = (origin.clone(), origin.clone());
-    reader.file(
+    reader.read_file(
         path,
         None,
         Context { origin, owner, ttl: dialect.ttl, has_ttl_directive: false },
     )?;
     let Reader { apex, has_soa, mut records, dynamic, .. } = reader;
     if !has_soa {
-        return Err(crate::input::fault_in(
+        return Err(crate::input::error_in(
             path,
             None,
             "it has no SOA record: specify only complete zone files, not the files that they include",
@@ -80,11 +80,12 @@ pub(crate) fn read_zone(
     loop {
         let text: String = records.iter().map(|(_, text)| text.as_str()).collect();
         let sources = &|_: &str| Err(String::new());
-        let index = |fault: &Fault| (fault.line.unwrap_or(1).saturating_sub(1) / 2) as usize;
+        let index =
+            |diagnostic: &Fault| (diagnostic.line.unwrap_or(1).saturating_sub(1) / 2) as usize;
         // Work on a copy, so that only the successful attempt counts against the `$GENERATE` budget.
         let mut budget = draft.generate_budget.clone();
         let text = ZoneText { bytes: text.as_bytes(), file: None, sources };
-        let faults = match read_all(&apex, &text, &mut budget) {
+        let errors = match read_all(&apex, &text, &mut budget) {
             Ok(mut read) => {
                 draft.generate_budget = budget;
                 for warning in std::mem::take(&mut read.warnings) {
@@ -94,20 +95,21 @@ pub(crate) fn read_zone(
                 draft.add_zone(read, Some(path));
                 return Ok((apex, dynamic));
             }
-            Err(faults) => faults.0,
+            Err(errors) => errors.0,
         };
         let mut has_changed = false;
-        for fault in &faults {
-            let Some((at, text)) = records.get_mut(index(fault)) else { continue };
+        for error in &errors {
+            let Some((at, text)) = records.get_mut(index(error)) else { continue };
             has_changed |= std::mem::replace(text, "\n\n".to_owned()).len() > 2;
-            draft.left_out(&at.origin(format!("a record of {apex}")), &fault.message);
+            draft.left_out(&at.origin(format!("a record of {apex}")), &error.message);
         }
-        if !has_changed || faults.len() >= gslb_model::limits::FAULTS_MAX {
-            let Some(first) = faults.first() else {
-                return Err(At::start_of(path).fault("cannot read this zone"));
+        if !has_changed || errors.len() >= gslb_model::limits::DIAGNOSTICS_MAX {
+            let Some(first) = errors.first() else {
+                return Err(Position::start_of(path).error("cannot read this zone"));
             };
-            let at = records.get(index(first)).map_or(At::start_of(path), |(at, _)| at.clone());
-            return Err(at.fault(format!(
+            let at =
+                records.get(index(first)).map_or(Position::start_of(path), |(at, _)| at.clone());
+            return Err(at.error(format!(
                 "{}. There are too many invalid records to leave them out: correct the file",
                 first.message
             )));
@@ -116,15 +118,22 @@ pub(crate) fn read_zone(
 }
 
 impl Reader<'_> {
-    fn file(&mut self, path: &str, from: Option<&At>, mut context: Context) -> Result<(), Fault> {
+    fn read_file(
+        &mut self,
+        path: &str,
+        from: Option<&Position>,
+        mut context: Context,
+    ) -> Result<(), Fault> {
         let first_origin = context.origin.clone();
-        self.sources.within(path, from, |mut rest| {
-            let mut at = At::start_of(path);
+        self.sources.with_file(path, from, |mut rest| {
+            let mut at = Position::start_of(path);
             while !rest.is_empty() {
                 let before = rest;
-                let words = words_of(&mut rest).map_err(|why| at.fault(why))?;
-                let words: Vec<String> =
-                    words.iter().map(|word| self.expanded(word, &first_origin)).collect();
+                let words = take_tokens(&mut rest).map_err(|reason| at.error(reason))?;
+                let words: Vec<String> = words
+                    .iter()
+                    .map(|word| self.expand_abbreviations(word, &first_origin))
+                    .collect();
                 match words.split_first() {
                     None => {}
                     Some(_) if before.starts_with([' ', '\t']) => {
@@ -135,7 +144,7 @@ impl Reader<'_> {
                     }
                     Some((owner, words)) => {
                         context.owner =
-                            absolute(owner, &context.origin).map_err(|why| at.fault(why))?;
+                            absolute(owner, &context.origin).map_err(|reason| at.error(reason))?;
                         self.record(&at, words, &mut context);
                     }
                 }
@@ -146,9 +155,9 @@ impl Reader<'_> {
     }
 
     /// Expands two gdnsd abbreviations in a token: `@Z` to the zone apex, and `@F` to the initial origin of the file.
-    fn expanded(&self, word: &str, first_origin: &DnsName) -> String {
-        for (sign, name) in [("@Z", &self.apex), ("@F", first_origin)] {
-            match word.strip_suffix(sign) {
+    fn expand_abbreviations(&self, word: &str, first_origin: &DnsName) -> String {
+        for (abbreviation, name) in [("@Z", &self.apex), ("@F", first_origin)] {
+            match word.strip_suffix(abbreviation) {
                 Some(start) if start.is_empty() || start.ends_with('.') => {
                     return format!("{start}{name}");
                 }
@@ -158,19 +167,25 @@ impl Reader<'_> {
         word.replace('\n', "\\010")
     }
 
-    fn directive(&mut self, at: &At, words: &[String], context: &mut Context) -> Result<(), Fault> {
+    fn directive(
+        &mut self,
+        at: &Position,
+        words: &[String],
+        context: &mut Context,
+    ) -> Result<(), Fault> {
         let word = |position: usize| words.get(position).map_or("", String::as_str);
-        let name = |word| absolute(word, &context.origin).map_err(|why| at.fault(why));
+        let name = |word| absolute(word, &context.origin).map_err(|reason| at.error(reason));
         match word(0).to_ascii_uppercase().as_str() {
             "$ORIGIN" => context.origin = name(word(1))?,
             "$TTL" => {
-                context.ttl = seconds(word(1)).ok_or_else(|| at.fault("$TTL requires a number of seconds"))?;
+                context.ttl = parse_seconds(word(1))
+                    .ok_or_else(|| at.error("$TTL requires a number of seconds"))?;
                 context.has_ttl_directive = true;
             }
             "$INCLUDE" => {
                 let origin = name(words.get(2).map_or("@", String::as_str))?;
                 let path = self.sources.locate(&at.file, word(1).trim_matches('"'));
-                self.file(&path, Some(at), Context { origin, ..context.clone() })?;
+                self.read_file(&path, Some(at), Context { origin, ..context.clone() })?;
             }
             _ => {
                 self.records.push((at.clone(), format!("$TTL {}\n\n", context.ttl)));
@@ -182,12 +197,12 @@ impl Reader<'_> {
     }
 
     /// Reads one record. `words` are the tokens that follow the owner name.
-    fn record(&mut self, at: &At, mut words: &[String], context: &mut Context) {
+    fn record(&mut self, at: &Position, mut words: &[String], context: &mut Context) {
         let (mut ttl, mut ttl_min) = (context.ttl, None);
         while let Some((word, rest)) = words.split_first() {
-            let (most, least) = word.split_once('/').unwrap_or((word, ""));
-            match seconds(most) {
-                Some(stated) => (ttl, ttl_min) = (stated, seconds(least)),
+            let (max, min) = word.split_once('/').unwrap_or((word, ""));
+            match parse_seconds(max) {
+                Some(stated) => (ttl, ttl_min) = (stated, parse_seconds(min)),
                 None if word.eq_ignore_ascii_case("IN") => {}
                 None => break,
             }
@@ -196,20 +211,21 @@ impl Reader<'_> {
         if self.dialect.keeps_last_ttl && !context.has_ttl_directive {
             context.ttl = ttl;
         }
-        let (word, data) = words.split_first().map_or(("", words), |of| (of.0.as_str(), of.1));
+        let (word, data) =
+            words.split_first().map_or(("", words), |split| (split.0.as_str(), split.1));
         let (at, owner) = (at.clone(), context.owner.clone());
-        let is = |rtype: &str| word.eq_ignore_ascii_case(rtype);
-        if let Some(rtype) = self.dialect.dynamic_types.iter().find(|rtype| is(rtype)) {
+        let is_type = |rtype: &str| word.eq_ignore_ascii_case(rtype);
+        if let Some(rtype) = self.dialect.dynamic_types.iter().find(|rtype| is_type(rtype)) {
             let words = data.to_vec();
             return self.dynamic.push(DynamicLine { at, owner, ttl, ttl_min, rtype, words });
         }
-        if is("SOA") && !std::mem::replace(&mut self.has_soa, true) {
+        if is_type("SOA") && !std::mem::replace(&mut self.has_soa, true) {
             self.apex = owner.clone();
         }
         let mut text = format!("$ORIGIN {}\n{owner} {ttl} {word}", context.origin);
         for word in data {
-            let _ = match is("TXT") && word.starts_with('"') {
-                true => write!(text, " {}", strings(word)),
+            let _ = match is_type("TXT") && word.starts_with('"') {
+                true => write!(text, " {}", txt_strings(word)),
                 false => write!(text, " {word}"),
             };
         }

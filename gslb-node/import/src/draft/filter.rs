@@ -5,7 +5,7 @@ use geo::{Prefix, Selector};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GeoRule {
-    pub places: Selector,
+    pub location: Selector,
     pub regions: Vec<String>,
     /// Whether `regions` is a failover order, in which the first healthy region answers. Otherwise the regions are
     /// equally preferred.
@@ -87,9 +87,11 @@ impl Filter {
             Self::Subnet(rules) => rules.iter_mut().flat_map(|rule| &mut rule.regions).collect(),
             Self::Asn(rules) => rules.iter_mut().flat_map(|rule| &mut rule.regions).collect(),
             Self::Failover(tiers) => tiers.iter_mut().flat_map(|tier| &mut tier.regions).collect(),
-            Self::WeightsByClient(rules) => {
-                rules.iter_mut().flat_map(|rule| &mut rule.regions).map(|of| &mut of.0).collect()
-            }
+            Self::WeightsByClient(rules) => rules
+                .iter_mut()
+                .flat_map(|rule| &mut rule.regions)
+                .map(|weighted| &mut weighted.0)
+                .collect(),
             Self::Proximity | Self::Latency | Self::Weighted | Self::Sticky | Self::All => {
                 Vec::new()
             }

@@ -11,7 +11,7 @@ mod zones;
 pub use filter::{Filter, GeoRule, Rule, Tier};
 pub use monitor::Monitor;
 pub use steered::{AllDown, Endpoint, Steered};
-pub(crate) use steered::{V4, V6};
+pub(crate) use steered::{V4_SUFFIX, V6_SUFFIX};
 
 use crate::{Note, NoteKind, Options, Origin};
 use geo::Point;
@@ -66,28 +66,28 @@ impl Draft {
     /// already registered with a different location or bias.
     ///
     /// Regions without a recorded location are looked up by name in [`crate::cloud`].
-    pub fn region(&mut self, name: &str, site: Site) -> String {
-        let (mut free, mut number) = (name.to_owned(), 1);
-        while *self.sites.entry(free.clone()).or_insert(site) != site {
+    pub fn register_region(&mut self, name: &str, site: Site) -> String {
+        let (mut candidate, mut number) = (name.to_owned(), 1);
+        while *self.sites.entry(candidate.clone()).or_insert(site) != site {
             number += 1;
-            free = format!("{name}-{number}");
+            candidate = format!("{name}-{number}");
         }
-        free
+        candidate
     }
 
     /// Adds a steered name. The same name may be added twice: once with its IPv4 endpoints and once with its IPv6
     /// endpoints.
-    pub fn name(&mut self, steered: Steered) {
+    pub fn add_name(&mut self, steered: Steered) {
         if steered.endpoints.is_empty() {
             return self.left_out(&steered.origin, "it has no address or host name to answer with");
         }
         let origin = steered.origin.clone();
         match self.names.entry(steered.name.clone()) {
-            Entry::Vacant(free) => drop(free.insert(steered)),
+            Entry::Vacant(vacant) => drop(vacant.insert(steered)),
             Entry::Occupied(mut first) => match first.get_mut().add_family(steered) {
                 Ok(None) => {}
                 Ok(Some(guess)) => self.guess(&origin, guess),
-                Err(why) => self.left_out(&origin, why),
+                Err(reason) => self.left_out(&origin, reason),
             },
         }
     }

@@ -12,20 +12,20 @@ pub struct Monitor {
     /// Field values by field name, formatted as TOML.
     pub(crate) fields: BTreeMap<&'static str, String>,
     /// The monitors that a calculated monitor combines.
-    pub(crate) of: Vec<Self>,
+    pub(crate) children: Vec<Self>,
     /// Name of the monitor in the source configuration.
     pub(crate) name: Option<String>,
 }
 
 impl Monitor {
     pub fn new(kind: &'static str) -> Self {
-        Self { kind, fields: BTreeMap::new(), of: Vec::new(), name: None }
+        Self { kind, fields: BTreeMap::new(), children: Vec::new(), name: None }
     }
 
     /// Builds a calculated monitor that is up while `need` of `children` are up. `need` is `all`, `any` or a number.
     /// The children must not be calculated monitors themselves.
-    pub fn calculated(of: Vec<Self>, need: &str) -> Self {
-        Self { of, ..Self::new("calculated") }.with("need", need)
+    pub fn calculated(children: Vec<Self>, need: &str) -> Self {
+        Self { children, ..Self::new("calculated") }.with("need", need)
     }
 
     #[must_use]
@@ -35,7 +35,7 @@ impl Monitor {
 
     #[must_use]
     pub fn with(mut self, field: &'static str, value: impl Into<Value>) -> Self {
-        self.fields.insert(field, written(&value.into()));
+        self.fields.insert(field, format_toml(&value.into()));
         self
     }
 
@@ -57,14 +57,14 @@ impl Monitor {
     }
 }
 
-fn written(value: &Value) -> String {
+fn format_toml(value: &Value) -> String {
     match value {
         Value::String(text) => quoted(text),
         Value::Array(all) => {
-            format!("[{}]", all.iter().map(written).collect::<Vec<_>>().join(", "))
+            format!("[{}]", all.iter().map(format_toml).collect::<Vec<_>>().join(", "))
         }
         Value::Table(all) => {
-            let pairs = all.iter().map(|(key, value)| format!("{key} = {}", written(value)));
+            let pairs = all.iter().map(|(key, value)| format!("{key} = {}", format_toml(value)));
             format!("{{ {} }}", pairs.collect::<Vec<_>>().join(", "))
         }
         other => other.to_string(),

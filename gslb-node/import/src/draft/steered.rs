@@ -32,7 +32,7 @@ impl Endpoint {
     }
 
     /// Parses `text` as an IP address, or else as a host name.
-    pub fn target_of(text: &str) -> Result<Target, String> {
+    pub fn parse_target(text: &str) -> Result<Target, String> {
         let text = text.trim();
         if let Ok(address) = text.trim_matches(['[', ']']).parse::<IpAddr>() {
             return Ok(Target::Address(address.to_canonical()));
@@ -44,11 +44,13 @@ impl Endpoint {
 
     /// Returns the text of a note if rounding would noticeably distort the weighted shares of the endpoints of one
     /// region.
-    pub(crate) fn rounding(region: &[Self]) -> Option<&'static str> {
-        let weights = || region.iter().map(|of| of.weight.unwrap_or(1)).filter(|of| *of > 0);
-        let is_off =
+    pub(crate) fn rounding_note(region: &[Self]) -> Option<&'static str> {
+        let weights = || {
+            region.iter().map(|endpoint| endpoint.weight.unwrap_or(1)).filter(|weight| *weight > 0)
+        };
+        let is_distorted =
             weights().min() != weights().max() && weights().min()? * SHARE_MIN < weights().sum();
-        is_off.then_some("shares within a region are rounded to 1/64")
+        is_distorted.then_some("shares within a region are rounded to 1/64")
     }
 
     pub fn rtype(&self) -> u16 {
@@ -145,9 +147,10 @@ impl Steered {
         for filter in &mut self.filters {
             filter.regions_mut().into_iter().for_each(|region| *region = new(region));
         }
-        self.weights = self.weights.iter().map(|(region, of)| (new(region), *of)).collect();
+        self.weights = self.weights.iter().map(|(region, weight)| (new(region), *weight)).collect();
         for by_region in self.records.values_mut() {
-            *by_region = by_region.iter().map(|(region, of)| (new(region), of.clone())).collect();
+            *by_region =
+                by_region.iter().map(|(region, data)| (new(region), data.clone())).collect();
         }
     }
 
@@ -161,21 +164,22 @@ impl Steered {
         &mut self,
         mut other: Self,
     ) -> Result<Option<&'static str>, &'static str> {
-        let family = |of: &Self| of.endpoints.iter().map(Endpoint::rtype).collect::<BTreeSet<_>>();
+        let family =
+            |steered: &Self| steered.endpoints.iter().map(Endpoint::rtype).collect::<BTreeSet<_>>();
         let is_same = |a: &Endpoint| other.endpoints.iter().any(|b| a == b);
         if self.endpoints.len() == other.endpoints.len() && self.endpoints.iter().all(is_same) {
             let is_alike = (&self.filters, &self.weights, &self.all_down)
                 == (&other.filters, &other.weights, &other.all_down);
-            return Ok((!is_alike).then_some(UNALIKE));
+            return Ok((!is_alike).then_some(FAMILIES_DIFFER_NOTE));
         }
         if !family(self).is_disjoint(&family(&other)) {
             return Err("the name is declared twice; the first one is kept");
         }
-        let overall = |of: &Self| -> Vec<Filter> {
-            let all = of.filters.iter().filter(|of| of.is_for_all_regions());
-            all.filter(|of| **of != Filter::Weighted).cloned().collect()
+        let global_filters = |steered: &Self| -> Vec<Filter> {
+            let all = steered.filters.iter().filter(|filter| filter.is_for_all_regions());
+            all.filter(|filter| **filter != Filter::Weighted).cloned().collect()
         };
-        let is_guess = overall(self) != overall(&other)
+        let is_guess = global_filters(self) != global_filters(&other)
             || self.max_answers != other.max_answers
             || self.min_healthy != other.min_healthy
             || std::mem::discriminant(&self.all_down) != std::mem::discriminant(&other.all_down);
@@ -191,14 +195,14 @@ impl Steered {
         self.weights.extend(other.weights);
         self.records.extend(other.records);
         self.ttl = self.ttl.min(other.ttl);
-        Ok(is_guess.then_some(UNALIKE))
+        Ok(is_guess.then_some(FAMILIES_DIFFER_NOTE))
     }
 
     fn separate(&mut self, other: &mut Self) {
         let is_v6 = other.endpoints.iter().any(|endpoint| endpoint.rtype() == rtype::AAAA);
         let own: BTreeSet<String> = self.regions().into_iter().map(str::to_owned).collect();
         other.rename_regions(&|region| match own.contains(region) {
-            true => format!("{region}{}", if is_v6 { V6 } else { V4 }),
+            true => format!("{region}{}", if is_v6 { V6_SUFFIX } else { V4_SUFFIX }),
             false => region.to_owned(),
         });
         let ordering = other.filters.drain(..).filter(|filter| !filter.is_for_all_regions());
@@ -207,9 +211,10 @@ impl Steered {
     }
 }
 
-const UNALIKE: &str = "A and AAAA are steered differently: both now use the settings of the first";
+const FAMILIES_DIFFER_NOTE: &str =
+    "A and AAAA are steered differently: both now use the settings of the first";
 
 /// Suffixes of the regions that [`Steered::add_family`] splits off. Such a region has the location of the region
 /// without the suffix.
-pub(crate) const V4: &str = "-ipv4";
-pub(crate) const V6: &str = "-ipv6";
+pub(crate) const V4_SUFFIX: &str = "-ipv4";
+pub(crate) const V6_SUFFIX: &str = "-ipv6";

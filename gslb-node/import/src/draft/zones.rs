@@ -4,7 +4,7 @@ use super::{Draft, Endpoint, Steered};
 use crate::{NameServer, Origin};
 use gslb_model::record::rtype;
 use gslb_model::zone::read::{ReadZone, ZoneText, read_all};
-use gslb_model::zone::{data_of, type_number, type_word};
+use gslb_model::zone::{parse_rdata, type_mnemonic, type_number};
 use gslb_model::{DnsName, Fault, Record, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -14,7 +14,7 @@ pub(crate) type Zone = BTreeMap<DnsName, Vec<Record>>;
 
 /// Placeholder for a zone without a name server. The reserved `.invalid` TLD ensures that it is never a real server
 /// (RFC 2606).
-const NO_SERVER: &str = "ns1.invalid";
+const PLACEHOLDER_SERVER: &str = "ns1.invalid";
 
 /// Maximum length of an alias chain. A longer chain is treated as a loop.
 const ALIAS_CHAIN_MAX: usize = 16;
@@ -28,7 +28,7 @@ pub(super) struct Alias {
 
 impl Draft {
     /// Declares a zone. Missing SOA and NS records are added when the draft is finished.
-    pub fn zone(&mut self, apex: &DnsName) {
+    pub fn declare_zone(&mut self, apex: &DnsName) {
         self.zones.entry(apex.clone()).or_default();
     }
 
@@ -45,7 +45,7 @@ impl Draft {
 
     /// Adds a record from its type and data in zone file syntax (`MX 10 mail.example.com`, with fully qualified names).
     /// Adds a note instead if the record is invalid.
-    pub fn record(
+    pub fn add_record_text(
         &mut self,
         origin: &Origin,
         apex: &DnsName,
@@ -57,10 +57,10 @@ impl Draft {
         let Some(rtype) = type_number(word) else {
             return self.left_out(origin, format!("{word} is not a DNS record type"));
         };
-        match data_of(rtype, data) {
+        match parse_rdata(rtype, data) {
             Ok(_) if !owner.is_in(apex) => self.left_out(origin, format!("it is outside {apex}")),
             Ok(rdata) => self.add_record(apex, Record { owner: owner.clone(), rtype, ttl, rdata }),
-            Err(why) => self.left_out(origin, why),
+            Err(reason) => self.left_out(origin, reason),
         }
     }
 
@@ -69,8 +69,8 @@ impl Draft {
     /// # Errors
     /// Returns the first error in the zone file.
     pub fn zone_file(&mut self, apex: &DnsName, text: &ZoneText<'_>) -> Result<(), Fault> {
-        let read = read_all(apex, text, &mut self.generate_budget).map_err(|faults| {
-            faults.0.into_iter().next().unwrap_or_else(|| Fault::new("", "not a zone file"))
+        let read = read_all(apex, text, &mut self.generate_budget).map_err(|errors| {
+            errors.0.into_iter().next().unwrap_or_else(|| Fault::new("", "not a zone file"))
         })?;
         self.add_zone(read, text.file);
         Ok(())
@@ -78,15 +78,15 @@ impl Draft {
 
     pub(crate) fn add_zone(&mut self, read: ReadZone, file: Option<&str>) {
         let apex = &read.zone.name;
-        self.zone(apex);
-        for of in read.zone.records.iter() {
-            let (owner, rdata) = (of.owner_name(), of.rdata.to_vec());
-            self.add_record(apex, Record { owner, rtype: of.rtype, ttl: of.ttl, rdata });
+        self.declare_zone(apex);
+        for record in read.zone.records.iter() {
+            let (owner, rdata) = (record.owner_name(), record.rdata.to_vec());
+            self.add_record(apex, Record { owner, rtype: record.rtype, ttl: record.ttl, rdata });
         }
         let file = file.map(str::to_owned);
         for line in read.aliases {
-            let origin = Origin { file: file.clone(), ..Origin::of(&line.owner) };
-            self.alias(&origin, &line.owner, line.ttl, line.target);
+            let origin = Origin { file: file.clone(), ..Origin::without_file(&line.owner) };
+            self.add_alias(&origin, &line.owner, line.ttl, line.target);
         }
         for Fault { file, line, path, message } in read.warnings {
             let object = if path.is_empty() { apex.to_string() } else { path };
@@ -96,7 +96,7 @@ impl Draft {
     }
 
     /// Adds an ALIAS or ANAME record: queries for `owner` get the same answers as queries for `target`.
-    pub fn alias(&mut self, origin: &Origin, owner: &DnsName, ttl: u32, target: DnsName) {
+    pub fn add_alias(&mut self, origin: &Origin, owner: &DnsName, ttl: u32, target: DnsName) {
         self.aliases.insert(owner.clone(), Alias { origin: origin.clone(), ttl, target });
     }
 
@@ -110,54 +110,56 @@ impl Draft {
 
     pub(crate) fn take_from(&mut self, apex: &DnsName, owner: &DnsName, rtype: u16) -> Vec<Record> {
         let records = self.zones.get_mut(apex).and_then(|zone| zone.get_mut(owner));
-        records.map(|all| all.extract_if(.., |of| of.rtype == rtype).collect()).unwrap_or_default()
+        records
+            .map(|all| all.extract_if(.., |record| record.rtype == rtype).collect())
+            .unwrap_or_default()
     }
 
     pub(crate) fn resolve_aliases(&mut self) {
         let aliases = std::mem::take(&mut self.aliases);
         for (owner, alias) in &aliases {
-            let chain = std::iter::successors(Some(alias), |of| aliases.get(&of.target));
-            let end = chain.take(ALIAS_CHAIN_MAX).last().map_or(&alias.target, |of| &of.target);
+            let chain = std::iter::successors(Some(alias), |link| aliases.get(&link.target));
+            let end = chain.take(ALIAS_CHAIN_MAX).last().map_or(&alias.target, |link| &link.target);
             let (name, origin, ttl) = (owner.clone(), alias.origin.clone(), alias.ttl);
             if aliases.contains_key(end) {
                 self.left_out(&origin, "its aliases form a loop");
             } else if let Some(other) = self.names.get(end) {
-                self.name(Steered { name, origin, ttl, ..other.clone() });
+                self.add_name(Steered { name, origin, ttl, ..other.clone() });
             } else {
                 let endpoints = vec![Endpoint::new("aliases", Target::Alias(end.clone()))];
-                self.name(Steered { ttl, endpoints, ..Steered::new(name, origin) });
+                self.add_name(Steered { ttl, endpoints, ..Steered::new(name, origin) });
             }
         }
     }
 
     /// Ensures that every steered name has a zone, and removes the static records that the steered name replaces.
-    pub(crate) fn place_names(&mut self) {
-        self.options.zones.clone().iter().for_each(|apex| self.zone(apex));
-        let homeless = self.names.keys().filter(|name| self.zone_of(name).is_none());
+    pub(crate) fn assign_zones(&mut self) {
+        self.options.zones.clone().iter().for_each(|apex| self.declare_zone(apex));
+        let without_zone = self.names.keys().filter(|name| self.zone_of(name).is_none());
         let parent = |name: &DnsName| name.parent().filter(|parent| parent.depth() >= 2);
         // In canonical order, a parent zone comes before its child zones.
         let guessed: BTreeSet<DnsName> =
-            homeless.map(|name| parent(name).unwrap_or_else(|| name.clone())).collect();
+            without_zone.map(|name| parent(name).unwrap_or_else(|| name.clone())).collect();
         for apex in guessed {
             if self.zone_of(&apex).is_none() {
-                self.zone(&apex);
-                let why = "the source does not name the zone or contain its other records: add the records, or delegate \
+                self.declare_zone(&apex);
+                let reason = "the source does not name the zone or contain its other records: add the records, or delegate \
                      only these names; use --zone to choose another zone";
-                self.guess(&Origin::of(format!("zone {apex}")), why);
+                self.guess(&Origin::without_file(format!("zone {apex}")), reason);
             }
         }
         let names: Vec<_> = self
             .names
             .values()
-            .map(|of| (of.name.clone(), of.origin.clone(), of.types()))
+            .map(|steered| (steered.name.clone(), steered.origin.clone(), steered.types()))
             .collect();
         for (name, origin, mut types) in names {
             types.insert(rtype::CNAME);
             for rtype in types {
                 if !self.take_records(&name, rtype).is_empty() {
-                    let word = type_word(rtype);
-                    let why = format!("its static {word} records: the name is steered instead");
-                    self.left_out(&origin, why);
+                    let word = type_mnemonic(rtype);
+                    let reason = format!("its static {word} records: the name is steered instead");
+                    self.left_out(&origin, reason);
                 }
             }
         }
@@ -167,20 +169,26 @@ impl Draft {
     pub(crate) fn complete_zones(&mut self) {
         let servers = self.options.name_servers.clone();
         for apex in self.zones.keys().cloned().collect::<Vec<_>>() {
-            let origin = Origin::of(format!("zone {apex}"));
+            let origin = Origin::without_file(format!("zone {apex}"));
             let mut old = self.take_from(&apex, &apex, rtype::NS);
             if !servers.is_empty() {
                 old.clear();
             } else if old.is_empty() {
-                let why = format!(
-                    "its NS record is the placeholder {NO_SERVER}: specify your nodes with --name-server"
+                let reason = format!(
+                    "its NS record is the placeholder {PLACEHOLDER_SERVER}: specify your nodes with --name-server"
                 );
-                self.guess(&origin, why);
-                self.record(&origin, &apex, &apex, 3600, &format!("NS {NO_SERVER}"));
+                self.guess(&origin, reason);
+                self.add_record_text(
+                    &origin,
+                    &apex,
+                    &apex,
+                    3600,
+                    &format!("NS {PLACEHOLDER_SERVER}"),
+                );
             } else {
-                let why = "its NS records are copied from the source: if your nodes have other names or addresses, \
+                let reason = "its NS records are copied from the source: if your nodes have other names or addresses, \
                      specify them with --name-server";
-                self.guess(&origin, why);
+                self.guess(&origin, reason);
             }
             old.into_iter().for_each(|record| self.add_record(&apex, record));
             // If the parent zone is imported too, replace its delegation, which would still point to the old servers.
@@ -190,7 +198,13 @@ impl Draft {
             });
             for zone in parent.iter().chain([&apex]) {
                 for server in &servers {
-                    self.record(&origin, zone, &apex, 3600, &format!("NS {}", server.name));
+                    self.add_record_text(
+                        &origin,
+                        zone,
+                        &apex,
+                        3600,
+                        &format!("NS {}", server.name),
+                    );
                 }
             }
             self.complete_soa(&apex, servers.first());
@@ -200,9 +214,16 @@ impl Draft {
 
     fn complete_soa(&mut self, apex: &DnsName, primary: Option<&NameServer>) {
         let Some(mut soa) = self.take_from(apex, apex, rtype::SOA).pop() else {
-            let primary = primary.map_or(NO_SERVER.to_owned(), |server| server.name.to_string());
+            let primary =
+                primary.map_or(PLACEHOLDER_SERVER.to_owned(), |server| server.name.to_string());
             let data = format!("SOA {primary} hostmaster.{apex} 1 7200 900 1209600 60");
-            return self.record(&Origin::of(format!("zone {apex}")), apex, apex, 3600, &data);
+            return self.add_record_text(
+                &Origin::without_file(format!("zone {apex}")),
+                apex,
+                apex,
+                3600,
+                &data,
+            );
         };
         // MNAME is the first field of the SOA data and ends with the root label (RFC 1035 3.3.13).
         let end = soa.rdata.iter().position(|byte| *byte == 0);

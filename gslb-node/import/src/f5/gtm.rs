@@ -61,15 +61,15 @@ impl<'g> Gtm<'g> {
 
     fn add(&mut self, file: &'g str, object: &'g Object, draft: &mut Draft) {
         let head: Vec<&'g str> = object.head.iter().map(String::as_str).collect();
-        let (name, body) = (short(head.last().copied().unwrap_or_default()), &object.body);
+        let (name, body) = (short_name(head.last().copied().unwrap_or_default()), &object.body);
         let declared = |kind| Declared { file, object, kind, name, body };
-        let mut left_out = |why| draft.left_out(&declared("").origin(head.join(" ")), why);
+        let mut left_out = |reason| draft.left_out(&declared("").origin(head.join(" ")), reason);
         match head.as_slice() {
             ["gtm", "datacenter", _] => drop(self.datacenters.insert(name, body)),
             ["gtm", "server", _] => {
-                for (own, virtual_server) in body.block("virtual-servers").entries() {
+                for (virtual_name, virtual_server) in body.block("virtual-servers").entries() {
                     let found = VirtualServer { server: body, body: virtual_server };
-                    self.virtual_servers.insert((name, short(own)), found);
+                    self.virtual_servers.insert((name, short_name(virtual_name)), found);
                 }
             }
             ["gtm", "pool", _] => drop(self.pools.insert(("", name), declared(""))),
@@ -90,9 +90,7 @@ impl<'g> Gtm<'g> {
                 );
             }
             ["ltm", "dns", "dnssec", "zone", ..] => {
-                left_out(
-                    "DNSSEC keys cannot be imported: see docs/dnssec.md before you delegate",
-                );
+                left_out("DNSSEC keys cannot be imported: see docs/dnssec.md before you delegate");
             }
             ["ltm", "dns", "zone", ..] => {
                 left_out("a DNS Express zone: declare it with `primaries` in the traffic file");
@@ -109,28 +107,28 @@ impl<'g> Gtm<'g> {
 
     /// Returns the block that enables the setting `key`: the wide IP, or else the global settings. Returns `None` if
     /// neither enables it.
-    pub(super) fn enabling(&self, wide_ip: &'g Block, key: &str) -> Option<&'g Block> {
+    pub(super) fn block_enabling(&self, wide_ip: &'g Block, key: &str) -> Option<&'g Block> {
         [wide_ip].into_iter().chain(self.defaults).find(|body| body.is_on(key))
     }
 
     /// Looks up the virtual server of a pool member named `SERVER:VIRTUAL`. Both parts may themselves contain colons.
     pub(super) fn virtual_server(&self, member: &'g str) -> Option<VirtualServer<'g>> {
         member.match_indices(':').find_map(|(at, _)| {
-            let (server, own) = (member.get(..at)?, member.get(at + 1..)?);
-            self.virtual_servers.get(&(short(server), short(own))).copied()
+            let (server, virtual_name) = (member.get(..at)?, member.get(at + 1..)?);
+            self.virtual_servers.get(&(short_name(server), short_name(virtual_name))).copied()
         })
     }
 }
 
 /// Strips the `Common` partition from a name. Configuration files write `/Common/web`, while listings write `web`, or
 /// `Common/web` if they cover all partitions.
-pub(super) fn short(name: &str) -> &str {
+pub(super) fn short_name(name: &str) -> &str {
     let name = name.trim_start_matches('/');
     name.strip_prefix("Common/").unwrap_or(name)
 }
 
 /// Returns an object name without its partition and BIG-IP folder.
-pub(super) fn base(name: &str) -> &str {
+pub(super) fn base_name(name: &str) -> &str {
     name.rsplit('/').next().unwrap_or(name)
 }
 
@@ -144,7 +142,7 @@ pub(super) struct Destination {
 }
 
 impl Destination {
-    pub(super) fn of(text: &str) -> Self {
+    pub(super) fn parse(text: &str) -> Self {
         let separator = if text.matches(':').count() == 1 { ':' } else { '.' };
         let (address, port) = text.rsplit_once(separator).unwrap_or((text, "any"));
         let mut services = SERVICES.split(',').filter_map(|service| service.split_once(' '));

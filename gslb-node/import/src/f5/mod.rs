@@ -13,7 +13,7 @@ mod tmsh;
 mod topology;
 mod wide_ip;
 
-use crate::input::fault_in;
+use crate::input::error_in;
 use crate::{Draft, Input, Origin};
 use gslb_model::Fault;
 use gtm::Gtm;
@@ -23,14 +23,14 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let mut files = Vec::new();
     for file in input.texts(&["gtm.conf"])? {
         let parsed = tmsh::parse(&file.text);
-        let objects = parsed.map_err(|error| file.fault(Some(error.line), error.what))?;
+        let objects = parsed.map_err(|error| file.error(Some(error.line), error.message))?;
         files.push((file.path, objects));
     }
     let gtm = Gtm::new(&files, draft);
     if gtm.wide_ips.is_empty() {
-        let what = "no wide IP found: specify /config/bigip_gtm.conf and the bigip_gtm.conf of each partition, or the \
+        let message = "no wide IP found: specify /config/bigip_gtm.conf and the bigip_gtm.conf of each partition, or the \
              output of `tmsh list gtm`";
-        return Err(fault_in(input.paths.first().map_or("", String::as_str), None, what));
+        return Err(error_in(input.paths.first().map_or("", String::as_str), None, message));
     }
     let topology = topology::Topology::new(&gtm, draft);
     let (origin, status_codes) = Default::default();

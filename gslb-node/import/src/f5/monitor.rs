@@ -1,7 +1,7 @@
 //! Converts the BIG-IP monitors of a pool member.
 
 use super::Reader;
-use super::gtm::{Destination, base, short};
+use super::gtm::{Destination, base_name, short_name};
 use super::tmsh::Block;
 use crate::draft::{Endpoint, Monitor};
 use gslb_model::endpoint::{ProbeAddress, ProbeHost};
@@ -12,7 +12,7 @@ use std::net::IpAddr;
 /// Maximum length of a monitor's `defaults-from` chain. A longer chain is treated as a loop.
 const PARENTS_MAX: usize = 16;
 
-const OVER_UDP: [&str; 7] =
+const UDP_MONITOR_KINDS: [&str; 7] =
     ["udp", "radius", "radius-accounting", "sip", "snmp", "snmp-link", "wap"];
 
 /// HTTP reason phrases that commonly appear in receive strings.
@@ -47,7 +47,7 @@ impl<'g> Settings<'g> {
     }
 
     /// Returns the send string with its escaped CR and LF characters decoded.
-    fn sent(&self) -> Option<String> {
+    fn send_string(&self) -> Option<String> {
         Some(self.text("send")?.replace("\\r", "\r").replace("\\n", "\n"))
     }
 }
@@ -58,9 +58,10 @@ fn rule(body: &Block) -> (Vec<&str>, Option<&str>) {
     match body.words("monitor").as_slice() {
         ["min", need, "of", names @ ..] => (names.to_vec(), Some(*need)),
         ["require", _, "from", _, names @ ..] => (names.to_vec(), None),
-        names => {
-            (names.iter().copied().filter(|of| !["and", "default"].contains(of)).collect(), None)
-        }
+        names => (
+            names.iter().copied().filter(|word| !["and", "default"].contains(word)).collect(),
+            None,
+        ),
     }
 }
 
@@ -68,19 +69,19 @@ impl<'r> Reader<'r> {
     /// Sets the monitor and probe address of an endpoint. The monitor rule of the member overrides the rule of its
     /// pool, and the rule of the virtual server applies in addition. The rule of the server is used only if there is no
     /// other rule.
-    pub(super) fn check(
+    pub(super) fn set_monitor(
         &mut self,
         endpoint: &mut Endpoint,
-        at: Destination,
+        destination: Destination,
         layers: [&'r Block; 4],
     ) {
         let [member, pool, virtual_server, server] = layers.map(rule);
         if virtual_server.0.is_empty() && !(member.0.is_empty() && pool.0.is_empty()) {
-            let own = if member.0.is_empty() { &pool.0 } else { &member.0 };
-            for name in server.0.iter().filter(|name| !own.contains(name)) {
+            let effective = if member.0.is_empty() { &pool.0 } else { &member.0 };
+            for name in server.0.iter().filter(|name| !effective.contains(name)) {
                 self.guess(format!(
                     "monitor {} of its servers is ignored: only the monitor of the pool is used",
-                    short(name)
+                    short_name(name)
                 ));
             }
         }
@@ -96,19 +97,20 @@ impl<'r> Reader<'r> {
         }
         let need = rules.first().and_then(|(_, need)| *need).unwrap_or("all");
         let mut names: Vec<&str> =
-            rules.iter().flat_map(|(names, _)| names).map(|of| short(of)).collect();
+            rules.iter().flat_map(|(names, _)| names).map(|name| short_name(name)).collect();
         names.sort_unstable();
         names.dedup();
-        let mut parts: Vec<_> = names.iter().filter_map(|name| self.monitor(name, at)).collect();
+        let mut parts: Vec<_> =
+            names.iter().filter_map(|name| self.monitor(name, destination)).collect();
         if parts.iter().any(|(_, other)| Some(other) != parts.first().map(|(_, first)| first)) {
             self.left_out("monitors whose alias address differs from that of the other monitors: all probes of an endpoint \
                  go to one address");
-            let kept = parts.iter().map(|(_, address)| *address).min().flatten();
-            parts.retain(|(_, address)| *address == kept);
+            let chosen_address = parts.iter().map(|(_, address)| *address).min().flatten();
+            parts.retain(|(_, address)| *address == chosen_address);
         }
-        let other = parts.first().and_then(|(_, address)| *address);
-        endpoint.probe =
-            other.map(|of| ProbeAddress { address: ProbeHost::Address(of), port: None });
+        let alias_address = parts.first().and_then(|(_, address)| *address);
+        endpoint.probe = alias_address
+            .map(|address| ProbeAddress { address: ProbeHost::Address(address), port: None });
         let mut parts: Vec<Monitor> = parts.into_iter().map(|(monitor, _)| monitor).collect();
         endpoint.monitor = match parts.len() {
             0 | 1 => parts.pop(),
@@ -120,16 +122,18 @@ impl<'r> Reader<'r> {
     /// member's.
     fn monitor(&mut self, name: &'r str, member: Destination) -> Option<(Monitor, Option<IpAddr>)> {
         let parent = |body: &&'r Block| {
-            Some(self.gtm.monitors.get(short(body.text("defaults-from")?))?.body)
+            Some(self.gtm.monitors.get(short_name(body.text("defaults-from")?))?.body)
         };
         let declared = self.gtm.monitors.get(name);
-        let chain =
-            std::iter::successors(declared.map(|of| of.body), parent).take(PARENTS_MAX).collect();
+        let chain = std::iter::successors(declared.map(|found| found.body), parent)
+            .take(PARENTS_MAX)
+            .collect();
         // Built-in BIG-IP monitors appear in no file and are named after their kind.
-        let kind =
-            declared.map_or(name.trim_end_matches("_head_f5"), |of| of.kind).replace('_', "-");
-        let settings = Settings { name: base(name), kind, chain };
-        let alias = settings.text("destination").map(Destination::of).unwrap_or_default();
+        let kind = declared
+            .map_or(name.trim_end_matches("_head_f5"), |found| found.kind)
+            .replace('_', "-");
+        let settings = Settings { name: base_name(name), kind, chain };
+        let alias = settings.text("destination").map(Destination::parse).unwrap_or_default();
         if alias.has_unknown_port || alias.port.is_none() && member.has_unknown_port {
             self.guess("unknown port name: check `port` of the monitor, or import bigip_gtm.conf");
         }
@@ -153,17 +157,18 @@ impl<'r> Reader<'r> {
             ("tcp" | "tcp-half-open", Some(port)) => self.tcp(&settings).with("port", port),
             ("icmp" | "gateway-icmp", _) => Monitor::new("icmp"),
             (kind, port) => {
-                let port = port.filter(|_| !OVER_UDP.contains(&kind));
+                let port = port.filter(|_| !UDP_MONITOR_KINDS.contains(&kind));
                 let instead =
                     if port.is_some() { "a TCP connection to the member" } else { "a ping" };
-                let why = if ["tcp", "tcp-half-open"].contains(&kind) {
+                let reason = if ["tcp", "tcp-half-open"].contains(&kind) {
                     "needs a port, and the virtual server has none"
-                } else if declared.is_some() || kind == "bigip" || OVER_UDP.contains(&kind) {
+                } else if declared.is_some() || kind == "bigip" || UDP_MONITOR_KINDS.contains(&kind)
+                {
                     "has no equivalent"
                 } else {
                     "is not in these files"
                 };
-                self.guess(format!("monitor {name} {why}: {instead} is used"));
+                self.guess(format!("monitor {name} {reason}: {instead} is used"));
                 port.map_or(Monitor::new("icmp"), |port| Monitor::new("tcp").with("port", port))
             }
         };
@@ -194,12 +199,13 @@ impl<'r> Reader<'r> {
                 settings.name
             ));
         }
-        Monitor::new("tcp").with_some("send", settings.sent()).with_some("expect", plain)
+        Monitor::new("tcp").with_some("send", settings.send_string()).with_some("expect", plain)
     }
 
     fn http(&mut self, mut monitor: Monitor, settings: &Settings<'r>) -> Monitor {
-        let usual = if settings.name.ends_with("_head_f5") { "HEAD /" } else { "GET /" };
-        let request = settings.sent().unwrap_or(usual.to_owned()).replace("\r\n", "\n");
+        let default_request = if settings.name.ends_with("_head_f5") { "HEAD /" } else { "GET /" };
+        let request =
+            settings.send_string().unwrap_or(default_request.to_owned()).replace("\r\n", "\n");
         let (head, content) = request.split_once("\n\n").unwrap_or((&request, ""));
         let mut lines = head.lines();
         let mut words = lines.next().unwrap_or_default().split_whitespace();
@@ -220,7 +226,7 @@ impl<'r> Reader<'r> {
             .with("status", status)
             .with_some(
                 "method",
-                Some(method).filter(|of| of != "GET" && (of != "HEAD" || body.is_none())),
+                Some(method).filter(|verb| verb != "GET" && (verb != "HEAD" || body.is_none())),
             )
             .with_some("body_regex", body)
             .with_some("send", content)
@@ -232,12 +238,12 @@ impl<'r> Reader<'r> {
     fn expected(&mut self, settings: &Settings<'r>) -> (Vec<String>, Option<String>) {
         let listed = settings.text("recv-status-code").unwrap_or("200-599");
         let listed: Vec<String> =
-            listed.split([' ', ',']).filter(|of| !of.is_empty()).map(str::to_owned).collect();
+            listed.split([' ', ',']).filter(|code| !code.is_empty()).map(str::to_owned).collect();
         let Some(recv) = settings.text("recv") else { return (listed, None) };
         let (source, is_reversed) =
             (format!("(?i){recv}"), settings.text("reverse") == Some("enabled"));
         let codes = self.status_codes.entry(recv).or_insert_with(|| status_codes(&source)).clone();
-        let why = match codes {
+        let reason = match codes {
             Some(codes) if !codes.is_empty() => {
                 return (
                     ranges((200..600).filter(|code| codes.contains(code) != is_reversed)),
@@ -252,7 +258,7 @@ impl<'r> Reader<'r> {
             _ => return (listed, Some(source)),
         };
         self.left_out(format!(
-            "recv of monitor {}: {why}; status 200 to 399 counts as up",
+            "recv of monitor {}: {reason}; status 200 to 399 counts as up",
             settings.name
         ));
         (vec!["200-399".to_owned()], None)
@@ -264,7 +270,8 @@ impl<'r> Reader<'r> {
 fn status_codes(source: &str) -> Option<Vec<u16>> {
     let regex = BodyMatch::Regex(source.to_owned()).regex().ok()?;
     let matches = |code: &u16| {
-        let reason = REASONS.iter().find(|(of, _)| of == code).map_or("", |(_, reason)| reason);
+        let reason =
+            REASONS.iter().find(|(known, _)| known == code).map_or("", |(_, reason)| reason);
         // Include the reason phrase only for 200 and for codes that the expression names. A word such as `available` is
         // meant for the body, although it also occurs in a reason phrase.
         let reason = if *code == 200 || source.contains(&code.to_string()) { reason } else { "" };

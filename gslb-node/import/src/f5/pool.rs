@@ -1,7 +1,7 @@
 //! Converts a BIG-IP pool: its members, and the order that its load balancing modes give them.
 
 use super::Reader;
-use super::gtm::{Declared, Destination, address, base, short};
+use super::gtm::{Declared, Destination, address, base_name, short_name};
 use super::tmsh::Block;
 use super::topology::Candidate;
 use crate::draft::Endpoint;
@@ -10,13 +10,13 @@ use gslb_model::Target;
 use std::net::IpAddr;
 
 /// Region name for endpoints that belong to no data centre.
-const FIXED: &str = "fixed";
+const FIXED_REGION: &str = "fixed";
 
 /// Load balancing modes that need no measurements.
 const STATIC_MODES: [&str; 5] =
     ["round-robin", "ratio", "global-availability", "topology", "static-persistence"];
 /// Load balancing modes that select no pool member.
-const LAST_MODES: [&str; 4] = ["none", "return-to-dns", "drop-packet", "fallback-ip"];
+const NO_MEMBER_MODES: [&str; 4] = ["none", "return-to-dns", "drop-packet", "fallback-ip"];
 
 pub(super) struct Pool<'g> {
     pub(super) declared: Declared<'g>,
@@ -46,7 +46,7 @@ pub(super) fn fallback_ips(pool: &Block) -> Vec<Endpoint> {
     let keys = ["fallback-ip", "fallback-ipv4", "fallback-ipv6"];
     let addresses = keys.into_iter().filter_map(|key| address(pool.word(key)?));
     let addresses = addresses.filter(|_| modes(pool).contains(&"fallback-ip"));
-    addresses.map(|address| Endpoint::new(FIXED, Target::Address(address))).collect()
+    addresses.map(|address| Endpoint::new(FIXED_REGION, Target::Address(address))).collect()
 }
 
 /// Returns the entries of a list, sorted by their number under `key`. A missing number counts as 0, because listings
@@ -65,7 +65,7 @@ impl<'r> Reader<'r> {
         let (mut endpoints, mut candidates, mut ratios) = (Vec::new(), Vec::new(), Vec::new());
         if let Some(host) = body.text("canonical-name") {
             endpoints.extend(self.host(host));
-        } else if !LAST_MODES.contains(&preferred) || preferred == "none" {
+        } else if !NO_MEMBER_MODES.contains(&preferred) || preferred == "none" {
             for (member, settings) in in_order(body.block("members"), "member-order") {
                 let Some((endpoint, candidate)) = self.member(declared, member, settings) else {
                     continue;
@@ -82,25 +82,28 @@ impl<'r> Reader<'r> {
             endpoints = fallback_ips(body);
         }
         if endpoints.is_empty() {
-            self.left_out(format!("pool {name}: it has no member to answer with in mode {preferred}"));
+            self.left_out(format!(
+                "pool {name}: it has no member to answer with in mode {preferred}"
+            ));
             return None;
         }
         self.report_limits(body, &format!("pool {name}"));
-        let mut usable = [preferred, alternate].into_iter().filter(|of| STATIC_MODES.contains(of));
+        let mut usable =
+            [preferred, alternate].into_iter().filter(|mode| STATIC_MODES.contains(mode));
         let (mode, second) = (usable.next().unwrap_or("round-robin"), usable.next());
-        if mode != preferred && !LAST_MODES.contains(&preferred) && endpoints.len() > 1 {
+        if mode != preferred && !NO_MEMBER_MODES.contains(&preferred) && endpoints.len() > 1 {
             self.guess(format!(
                 "mode {preferred} depends on BIG-IP measurements, so {mode} is used: see the `latency` filter and \
                  `limits` of regions"
             ));
         }
         // In topology mode, the alternate mode orders the members that have no score.
-        let plain = if mode == "topology" { second.unwrap_or("round-robin") } else { mode };
+        let base_mode = if mode == "topology" { second.unwrap_or("round-robin") } else { mode };
         // Global availability returns all members if they fit into one answer, so the order matters only if they do not
         // fit.
         let is_ordered =
-            plain == "global-availability" && (max_answers(body) as usize) < endpoints.len();
-        let rank = |at: usize| match (is_ordered, plain, ratios.get(at)) {
+            base_mode == "global-availability" && (max_answers(body) as usize) < endpoints.len();
+        let rank = |at: usize| match (is_ordered, base_mode, ratios.get(at)) {
             (true, ..) => at as u64,
             (_, "ratio" | "static-persistence", Some(0)) => 1,
             _ => 0,
@@ -109,25 +112,24 @@ impl<'r> Reader<'r> {
         if mode == "topology" && candidates.len() > 1 {
             ranks = Ranks::clone(&self.topology.ranks(&candidates));
             let mut is_fenced = false;
-            for (at, own) in ranks.0.values_mut().flat_map(|row| row.iter_mut().enumerate()) {
-                let has_no_score = *own == u64::from(u32::MAX);
+            for (at, member_rank) in ranks.0.values_mut().flat_map(|row| row.iter_mut().enumerate())
+            {
+                let has_no_score = *member_rank == u64::from(u32::MAX);
                 is_fenced |= has_no_score && second.is_none() && !STATIC_MODES.contains(&fallback);
-                *own += if has_no_score { rank(at) } else { 0 };
+                *member_rank += if has_no_score { rank(at) } else { 0 };
             }
             if is_fenced {
                 self.guess("members without a topology score for a client are now its last choice; BIG-IP never returned them");
             }
         }
-        if matches!(plain, "ratio" | "static-persistence") {
-            endpoints.iter_mut().zip(ratios).for_each(|(of, ratio)| of.weight = Some(ratio.max(1)));
+        if matches!(base_mode, "ratio" | "static-persistence") {
+            endpoints
+                .iter_mut()
+                .zip(ratios)
+                .for_each(|(endpoint, ratio)| endpoint.weight = Some(ratio.max(1)));
         }
-        Some(Pool {
-            declared,
-            endpoints,
-            ranks,
-            is_sticky: mode == "static-persistence",
-            is_emptied,
-        })
+        let is_sticky = mode == "static-persistence";
+        Some(Pool { declared, endpoints, ranks, is_sticky, is_emptied })
     }
 
     fn member(
@@ -138,28 +140,29 @@ impl<'r> Reader<'r> {
     ) -> Option<(Endpoint, Candidate<'r>)> {
         let mut candidate = Candidate { pool: Some(pool.name), ..Candidate::default() };
         let found = self.gtm.virtual_server(name);
-        let datacenter = found.and_then(|of| of.server.text("datacenter")).map(short);
+        let datacenter = found.and_then(|entry| entry.server.text("datacenter")).map(short_name);
         let site = datacenter.and_then(|name| self.gtm.datacenters.get(name).copied());
         let layers = [
             ("it", Some(settings)),
-            ("its virtual server", found.map(|of| of.body)),
-            ("its server", found.map(|of| of.server)),
+            ("its virtual server", found.map(|entry| entry.body)),
+            ("its server", found.map(|entry| entry.server)),
             ("its data centre", site),
         ];
-        let label = format!("member {}", short(name));
-        if let Some((what, _)) =
-            layers.iter().find(|(_, of)| of.is_some_and(|of| of.has("disabled")))
+        let label = format!("member {}", short_name(name));
+        if let Some((layer_name, _)) =
+            layers.iter().find(|(_, layer)| layer.is_some_and(|block| block.has("disabled")))
         {
-            self.left_out(format!("{label}: {what} is disabled"));
+            self.left_out(format!("{label}: {layer_name} is disabled"));
             return None;
         }
         if pool.kind == "cname" {
             if !settings.is_on("static-target") {
                 self.guess("its CNAME targets count as up, also while their own wide IPs are down");
             }
-            return Some((self.host(base(name))?, candidate));
+            return Some((self.host(base_name(name))?, candidate));
         }
-        let destination = found.and_then(|of| of.body.word("destination")).map(Destination::of);
+        let destination =
+            found.and_then(|entry| entry.body.word("destination")).map(Destination::parse);
         let (Some(found), Some(destination @ Destination { address: Some(address), .. })) =
             (found, destination)
         else {
@@ -169,8 +172,13 @@ impl<'r> Reader<'r> {
         for body in [settings, found.body, found.server] {
             self.report_limits(body, &label);
         }
-        let mut endpoint = Endpoint::new(datacenter.map_or(FIXED, base), Target::Address(address));
-        self.check(&mut endpoint, destination, [settings, pool.body, found.body, found.server]);
+        let mut endpoint =
+            Endpoint::new(datacenter.map_or(FIXED_REGION, base_name), Target::Address(address));
+        self.set_monitor(
+            &mut endpoint,
+            destination,
+            [settings, pool.body, found.body, found.server],
+        );
         if endpoint.monitor.is_some() && translation(found.body).is_some() {
             self.guess("probes go to the public address; if the nodes can reach only the translation address, set `probe`");
         }
@@ -181,13 +189,13 @@ impl<'r> Reader<'r> {
     /// Returns an endpoint for a host name. Each host name gets its own region, so that its ratio becomes a weight that
     /// can be changed at run time.
     fn host(&mut self, name: &str) -> Option<Endpoint> {
-        let target = Endpoint::target_of(name).map_err(|why| self.left_out(why)).ok()?;
+        let target = Endpoint::parse_target(name).map_err(|reason| self.left_out(reason)).ok()?;
         Some(Endpoint::new(name.trim_end_matches('.'), target))
     }
 
     fn report_limits(&mut self, body: &Block, label: &str) {
         for key in body.keys() {
-            let why = match key {
+            let reason = match key {
                 "depends-on" if !body.words(key).is_empty() => {
                     "the health of an endpoint cannot depend on other endpoints"
                 }
@@ -204,7 +212,7 @@ impl<'r> Reader<'r> {
                 _ if key.starts_with("limit-") && body.is_on(key) => "set `limits` of the region",
                 _ => continue,
             };
-            self.left_out(format!("{key} of {label}: {why}"));
+            self.left_out(format!("{key} of {label}: {reason}"));
         }
     }
 }

@@ -39,8 +39,9 @@ const STATES: [(&str, &str); 4] = [
 pub(super) fn state(text: &str) -> Option<Selector> {
     let (country, name) = text.split_once('/')?;
     let country = Country::named(country)?;
-    let (_, states) = STATES.iter().find(|(of, _)| *of == country.as_str())?;
+    let (_, states) = STATES.iter().find(|(country_code, _)| *country_code == country.as_str())?;
     let mut states = states.split(',').filter_map(|state| state.split_once(' '));
-    let (code, _) = states.find(|(code, of)| of.eq_ignore_ascii_case(name) || *code == name)?;
+    let (code, _) =
+        states.find(|(code, state_name)| state_name.eq_ignore_ascii_case(name) || *code == name)?;
     Some(Selector::Subdivision(country, code.parse().ok()?))
 }

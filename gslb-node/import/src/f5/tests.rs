@@ -81,7 +81,7 @@ fn with_pool(settings: &str, more: &str) -> Imported {
 }
 
 #[test]
-fn global_availability_follows_the_member_order_also_within_a_data_centre() {
+fn global_availability_keeps_member_order() {
     let imported = with_pool(
         "load-balancing-mode global-availability\nfallback-mode fallback-ip\nfallback-ip 203.0.113.99\nttl 45
          members { /Common/fra:/Shop/app/two { member-order 2 } /Common/iad:one { member-order 1 }
@@ -106,7 +106,7 @@ fn ratios_of_pools_and_members_multiply() {
 }
 
 #[test]
-fn round_robin_shares_by_members_not_by_data_centres() {
+fn round_robin_shares_by_member() {
     let members = "members { fra:one { ratio 9 } fra:/Shop/app/two { } iad:one { } }";
     let imported = with_pool(members, "");
     assert_eq!(imported.answer(WWW, "DE", &[]), format!("{FRA} {FRA_2} 67%, {IAD} 33%"));
@@ -116,7 +116,7 @@ fn round_robin_shares_by_members_not_by_data_centres() {
 }
 
 #[test]
-fn a_ratio_of_zero_and_the_last_resort_pool_come_last() {
+fn zero_ratio_and_last_resort_come_last() {
     let imported = with_servers(
         "gtm pool a web { load-balancing-mode ratio members { fra:one { ratio 0 } iad:one { } } }
          gtm wideip a www.example.com { last-resort-pool a /Common/nrt failure-rcode-response enabled pools { web { } } }",
@@ -138,7 +138,7 @@ gtm topology ldns: subnet 0.0.0.0/0 server: datacenter /Common/Frankfurt { order
 "#;
 
 #[test]
-fn the_first_matching_topology_record_scores_and_the_highest_score_wins() {
+fn topology_ranks_by_first_matching_score() {
     let imported = with_pool(
         "load-balancing-mode topology\nmembers { fra:one { } iad:one { } nrt:one { } }",
         TOPOLOGY,
@@ -173,7 +173,7 @@ fn topology_chooses_pools_by_regions_with_exceptions() {
 }
 
 #[test]
-fn a_and_aaaa_keep_their_own_order_also_under_aliases() {
+fn a_and_aaaa_keep_separate_orders() {
     let imported = with_servers(
         r#"gtm pool aaaa six { load-balancing-mode global-availability members { iad:six { } fra:six { member-order 1 } } }
         gtm wideip a www.example.com {
@@ -209,7 +209,7 @@ fn cname_pools_fixed_addresses_and_persistence() {
 }
 
 #[test]
-fn what_is_disabled_or_has_no_equal_is_reported() {
+fn disabled_and_unsupported_objects_are_reported() {
     let imported = with_servers(
         "gtm rule /Common/block {\nwhen DNS_REQUEST {\n  # a 5\" disk \\{\n  if { 1 } { drop }\n}\n}
          gtm pool a web { manual-resume enabled
@@ -235,7 +235,7 @@ fn what_is_disabled_or_has_no_equal_is_reported() {
 }
 
 #[test]
-fn a_pool_with_all_members_disabled_does_not_put_its_fallback_ip_first() {
+fn fallback_ip_of_disabled_pool_comes_last() {
     let imported = with_servers(
         "gtm pool a web { fallback-mode fallback-ip fallback-ip 192.0.2.99 members { fra:off { } } }
          gtm wideip a www.example.com { pool-lb-mode global-availability pools { web { } iad { order 1 } } }",
@@ -244,7 +244,7 @@ fn a_pool_with_all_members_disabled_does_not_put_its_fallback_ip_first() {
 }
 
 #[test]
-fn global_settings_count_and_what_acts_differently_is_reported() {
+fn global_settings_apply_and_differences_are_reported() {
     let text = "gtm global-settings load-balancing { failure-rcode servfail failure-rcode-response enabled }
         gtm monitor gateway-icmp uplink { destination 192.0.2.50:* transparent enabled }
         gtm server any { datacenter Tokyo monitor tcp virtual-servers { one { destination 192.0.2.7:any } } }
@@ -273,7 +273,7 @@ gtm monitor tcp /Common/mail { destination 192.0.2.25:smtp recv 220 send "NOOP\r
 "#;
 
 #[test]
-fn send_and_receive_strings_become_the_fields_of_a_monitor() {
+fn send_and_receive_strings_become_monitor_fields() {
     let cases: [(&str, &[&str]); 7] = [
         (
             "status",
@@ -326,7 +326,7 @@ gtm wideip old.example.com { pools { sorry { } } }\r
 ";
 
 #[test]
-fn a_listing_of_version_11_on_single_lines() {
+fn imports_version_11_one_line_listing() {
     let imported = import("f5", &[("putty.log", LISTING)]);
     assert_eq!(imported.preference(WWW, "DE", 2), [FRA, FRA_2]);
     assert_eq!(imported.answer_v6(WWW, "DE", &[]), "2001:db8::1");
@@ -336,16 +336,16 @@ fn a_listing_of_version_11_on_single_lines() {
 }
 
 #[test]
-fn a_broken_file_is_refused_with_its_line() {
-    let fault = |text: &str| try_import("f5", &["f"], &[("f", text)]).unwrap_err().to_string();
-    assert_has(&fault("\ngtm pool a web {\n members {\n }\n"), &["f:2", "never closed"]);
-    assert_has(&fault("gtm pool a web {\n description \"x\n}\n"), &["f:2", "quote"]);
-    assert_has(&fault(&format!("gtm pool a web {}", "{".repeat(33))), &["more than 32"]);
-    assert_has(&fault("ltm pool web { }"), &["no wide IP", "tmsh list gtm"]);
+fn syntax_errors_report_line() {
+    let error = |text: &str| try_import("f5", &["f"], &[("f", text)]).unwrap_err().to_string();
+    assert_has(&error("\ngtm pool a web {\n members {\n }\n"), &["f:2", "never closed"]);
+    assert_has(&error("gtm pool a web {\n description \"x\n}\n"), &["f:2", "quote"]);
+    assert_has(&error(&format!("gtm pool a web {}", "{".repeat(33))), &["more than 32"]);
+    assert_has(&error("ltm pool web { }"), &["no wide IP", "tmsh list gtm"]);
 }
 
 #[test]
-fn regions_in_a_circle_are_reported() {
+fn region_loop_is_reported() {
     let imported = with_pool(
         "members { fra:one { } }",
         "gtm region a { region-members { region b { } not region a { } } }

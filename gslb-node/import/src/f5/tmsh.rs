@@ -7,7 +7,7 @@ use std::str::Chars;
 const DEPTH_MAX: usize = 32;
 
 /// Object kinds whose body is a Tcl script, in which quotes need not be balanced.
-const PROGRAMS: [&str; 3] = ["rule", "script", "template"];
+const SCRIPT_KINDS: [&str; 3] = ["rule", "script", "template"];
 
 const TYPES: [&str; 8] = ["a", "aaaa", "cname", "mx", "srv", "naptr", "svcb", "https"];
 
@@ -35,7 +35,7 @@ enum Item {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct SyntaxError {
     pub(super) line: usize,
-    pub(super) what: &'static str,
+    pub(super) message: &'static str,
 }
 
 /// Parses the objects in `text`. Lines without a brace between objects are skipped, because a terminal log has prompts
@@ -54,9 +54,13 @@ pub(super) fn parse(text: &str) -> Result<Vec<Object>, SyntaxError> {
         while reader.skip_space() && reader.rest.next_if_eq(&'{').is_none() {
             head.push(reader.word()?);
         }
-        let is_program = head.iter().rev().nth(1).is_some_and(|kind| PROGRAMS.contains(&&**kind));
-        let body = if is_program && head.len() <= 4 && head.get(1).is_none_or(|of| of != "pool") {
-            reader.skip_program()?
+        let is_script =
+            head.iter().rev().nth(1).is_some_and(|kind| SCRIPT_KINDS.contains(&&**kind));
+        let body = if is_script
+            && head.len() <= 4
+            && head.get(1).is_none_or(|kind_word| kind_word != "pool")
+        {
+            reader.skip_script()?
         } else {
             reader.block(1)?
         };
@@ -90,10 +94,10 @@ impl Reader<'_> {
     }
 
     fn unclosed(line: usize) -> SyntaxError {
-        SyntaxError { line, what: "this { is never closed: is the file truncated?" }
+        SyntaxError { line, message: "this { is never closed: is the file truncated?" }
     }
 
-    fn skip_program(&mut self) -> Result<Block, SyntaxError> {
+    fn skip_script(&mut self) -> Result<Block, SyntaxError> {
         let (line, mut depth) = (self.line, 1_usize);
         while depth > 0 {
             match self.next().ok_or(Self::unclosed(line))? {
@@ -109,7 +113,10 @@ impl Reader<'_> {
     fn block(&mut self, depth: usize) -> Result<Block, SyntaxError> {
         let (opened, mut items) = (self.line, Vec::new());
         if depth > DEPTH_MAX {
-            return Err(SyntaxError { line: opened, what: "braces are nested more than 32 deep" });
+            return Err(SyntaxError {
+                line: opened,
+                message: "braces are nested more than 32 deep",
+            });
         }
         while self.skip_space() {
             if self.rest.next_if_eq(&'}').is_some() {
@@ -130,7 +137,7 @@ impl Reader<'_> {
     fn word(&mut self) -> Result<String, SyntaxError> {
         let (line, mut word, mut is_quoted) = (self.line, String::new(), false);
         if self.rest.next_if_eq(&'}').is_some() {
-            return Err(SyntaxError { line, what: "this } has no matching {" });
+            return Err(SyntaxError { line, message: "this } has no matching {" });
         }
         while self
             .rest
@@ -146,7 +153,7 @@ impl Reader<'_> {
             }
         }
         if is_quoted {
-            return Err(SyntaxError { line, what: "this quote is never closed" });
+            return Err(SyntaxError { line, message: "this quote is never closed" });
         }
         Ok(word)
     }
@@ -188,7 +195,7 @@ impl Block {
     }
 
     fn field(&self, key: &str) -> Option<&[Item]> {
-        self.fields().find(|(of, _)| *of == key).map(|(_, value)| value)
+        self.fields().find(|(name, _)| *name == key).map(|(_, value)| value)
     }
 
     pub(super) fn keys(&self) -> impl Iterator<Item = &str> {
@@ -249,7 +256,7 @@ impl Block {
 /// value ends.
 fn value_length(key: &str, line: usize, rest: &[Item]) -> usize {
     let word = |at: usize| match rest.get(at) {
-        Some(Item::Word { text, line: own }) if *own == line => Some(text.as_str()),
+        Some(Item::Word { text, line: word_line }) if *word_line == line => Some(text.as_str()),
         _ => None,
     };
     let length = match (key, word(0)) {

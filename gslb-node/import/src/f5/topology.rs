@@ -1,7 +1,7 @@
 //! Evaluates BIG-IP topology records. Each pool or member gets the score of the first record that matches both it and
 //! the client. The highest score wins.
 
-use super::gtm::{Declared, Gtm, short};
+use super::gtm::{Declared, Gtm, short_name};
 use super::states::state;
 use crate::Draft;
 use crate::clients::Clients;
@@ -45,11 +45,11 @@ struct Set<'g> {
 impl<'g> Set<'g> {
     /// Returns whether the set matches a client or candidate. `terms` lists all terms that apply to that client or
     /// candidate.
-    fn holds(&self, terms: &[Term<'g>]) -> bool {
+    fn matches(&self, terms: &[Term<'g>]) -> bool {
         let is_rest = self.terms.is_empty() && self.nested.is_empty() && !self.except.is_empty();
         let is_listed = terms.iter().any(|term| self.terms.contains(term))
-            || self.nested.iter().any(|set| set.holds(terms));
-        (is_listed || is_rest) && !self.except.iter().any(|set| set.holds(terms))
+            || self.nested.iter().any(|set| set.matches(terms));
+        (is_listed || is_rest) && !self.except.iter().any(|set| set.matches(terms))
     }
 
     fn is_plain(&self) -> bool {
@@ -82,7 +82,7 @@ struct Index<'s, 'g> {
 }
 
 impl<'s, 'g> Index<'s, 'g> {
-    fn of(scores: &[Score], sets: &'s [Rc<Set<'g>>]) -> Self {
+    fn new(scores: &[Score], sets: &'s [Rc<Set<'g>>]) -> Self {
         let mut index = Self::default();
         for (position, (set, score)) in scores.iter().enumerate() {
             let Some(set) = sets.get(*set) else { continue };
@@ -100,7 +100,7 @@ impl<'s, 'g> Index<'s, 'g> {
     /// Returns the score of the first record that matches the client `terms`, or 0 if no record matches.
     fn score(&self, terms: &[Term<'g>]) -> u32 {
         let listed = terms.iter().filter_map(|term| self.by_term.get(term));
-        let other = self.with_exceptions.iter().find(|(set, _)| set.holds(terms));
+        let other = self.with_exceptions.iter().find(|(set, _)| set.matches(terms));
         listed.chain(other.map(|(_, record)| record)).min().map_or(0, |(_, score)| *score)
     }
 }
@@ -114,7 +114,7 @@ pub(super) struct Topology<'g> {
     by_term: HashMap<Term<'g>, Vec<usize>>,
     others: Vec<(usize, Rc<Set<'g>>)>,
     /// Cache of computed ranks. Most wide IPs choose among the same data centres.
-    known: HashMap<Vec<Vec<Score>>, Rc<Ranks>>,
+    rank_cache: HashMap<Vec<Vec<Score>>, Rc<Ranks>>,
 }
 
 impl<'g> Topology<'g> {
@@ -129,13 +129,14 @@ impl<'g> Topology<'g> {
             let mut sides = words.split(|word| *word == "server:");
             let (ldns, server) =
                 (sides.next().unwrap_or_default(), sides.next().unwrap_or_default());
-            let both = sets.of(ldns, 0).and_then(|clients| Ok((clients, sets.of(server, 0)?)));
+            let both =
+                sets.parse(ldns, 0).and_then(|clients| Ok((clients, sets.parse(server, 0)?)));
             let (clients, server) = match both {
                 Ok(both) => both,
-                Err(why) => {
+                Err(reason) => {
                     let origin =
                         record.origin(format!("topology record ldns: {}", words.join(" ")));
-                    sets.draft.left_out(&origin, why);
+                    sets.draft.left_out(&origin, reason);
                     continue;
                 }
             };
@@ -158,16 +159,21 @@ impl<'g> Topology<'g> {
 
     /// Ranks the candidates for each client group. Candidates without a score get the rank `u32::MAX`.
     pub(super) fn ranks(&mut self, candidates: &[Candidate<'g>]) -> Rc<Ranks> {
-        let scores: Vec<Vec<Score>> = candidates.iter().map(|of| self.scores_of(of)).collect();
+        let scores: Vec<Vec<Score>> =
+            candidates.iter().map(|candidate| self.scores_of(candidate)).collect();
         let sets = &self.clients;
-        let ranks = self.known.entry(scores).or_insert_with_key(|scores| {
+        let ranks = self.rank_cache.entry(scores).or_insert_with_key(|scores| {
             let numbers: BTreeSet<usize> = scores.iter().flatten().map(|(set, _)| *set).collect();
             let mut all = BTreeSet::from([Clients::ALL]);
             numbers.iter().filter_map(|at| sets.get(*at)).for_each(|set| set.add_clients(&mut all));
-            let indexes: Vec<_> = scores.iter().map(|own| Index::of(own, sets)).collect();
+            let indexes: Vec<_> =
+                scores.iter().map(|candidate_scores| Index::new(candidate_scores, sets)).collect();
             let row = |clients: Clients| {
-                let terms: Vec<Term<'_>> = clients.and_wider().map(Term::Clients).collect();
-                (clients, indexes.iter().map(|of| u64::from(u32::MAX - of.score(&terms))).collect())
+                let terms: Vec<Term<'_>> = clients.ancestors().map(Term::Clients).collect();
+                (
+                    clients,
+                    indexes.iter().map(|index| u64::from(u32::MAX - index.score(&terms))).collect(),
+                )
             };
             Rc::new(Ranks(all.into_iter().map(row).collect()))
         });
@@ -177,19 +183,21 @@ impl<'g> Topology<'g> {
     fn scores_of(&self, candidate: &Candidate<'g>) -> Vec<Score> {
         let host = candidate.address.map(|address| Clients::Network(geo::Prefix::host(address)));
         let mut terms: Vec<Term<'g>> =
-            host.iter().flat_map(Clients::and_wider).map(Term::Clients).collect();
+            host.iter().flat_map(Clients::ancestors).map(Term::Clients).collect();
         terms.extend(candidate.pool.map(Term::Pool));
         terms.extend(candidate.datacenter.map(Term::Datacenter));
         let listed = terms.iter().filter_map(|term| self.by_term.get(term)).flatten();
-        let others = self.others.iter().filter(|(_, set)| set.holds(&terms)).map(|(at, _)| at);
+        let others = self.others.iter().filter(|(_, set)| set.matches(&terms)).map(|(at, _)| at);
         let records: BTreeSet<&usize> = listed.chain(others).collect();
         records.into_iter().filter_map(|at| self.scores.get(*at).copied()).collect()
     }
 
     /// Returns whether a client could match both a subnet record and a location record.
     pub(super) fn mixes_kinds(ranks: &Ranks) -> bool {
-        let is_place = |of: &Clients| matches!(of, Clients::Place(_)) && *of != Clients::ALL;
-        ranks.0.keys().any(is_place) && ranks.0.keys().any(|of| matches!(of, Clients::Network(_)))
+        let is_location =
+            |group: &Clients| matches!(group, Clients::Location(_)) && *group != Clients::ALL;
+        ranks.0.keys().any(is_location)
+            && ranks.0.keys().any(|group| matches!(group, Clients::Network(_)))
     }
 }
 
@@ -201,24 +209,27 @@ struct Sets<'g, 'd> {
 
 impl<'g> Sets<'g, '_> {
     /// Parses one side of a topology record, or one region member, from words such as `not country DE`.
-    fn of(&mut self, words: &[&'g str], depth: usize) -> Result<Rc<Set<'g>>, String> {
-        let place = |place: Option<Selector>| {
-            let why = || format!("{} is not a known location", words.join(" "));
-            place.map(|place| Term::Clients(Clients::Place(place))).ok_or_else(why)
+    fn parse(&mut self, words: &[&'g str], depth: usize) -> Result<Rc<Set<'g>>, String> {
+        let location_term = |selector: Option<Selector>| {
+            let reason = || format!("{} is not a known location", words.join(" "));
+            selector.map(|location| Term::Clients(Clients::Location(location))).ok_or_else(reason)
         };
         let term = match words {
             ["not", rest @ ..] if rest.first() != Some(&"not") => {
-                return Ok(Rc::new(Set { except: vec![self.of(rest, depth)?], ..Set::default() }));
+                return Ok(Rc::new(Set {
+                    except: vec![self.parse(rest, depth)?],
+                    ..Set::default()
+                }));
             }
-            ["region", name] => return self.region(short(name), depth),
-            ["pool", .., name] => Term::Pool(short(name)),
-            ["datacenter", name] => Term::Datacenter(short(name)),
+            ["region", name] => return self.region(short_name(name), depth),
+            ["pool", .., name] => Term::Pool(short_name(name)),
+            ["datacenter", name] => Term::Datacenter(short_name(name)),
             ["subnet", prefix] => {
                 Term::Clients(Clients::network_or_all(&without_route_domain(prefix))?)
             }
-            ["continent", code] => place(code.parse().ok().map(Selector::Continent))?,
-            ["country", code] => place(Country::named(code).map(Selector::Country))?,
-            ["state", name @ ..] => place(state(&name.join(" ")))?,
+            ["continent", code] => location_term(code.parse().ok().map(Selector::Continent))?,
+            ["country", code] => location_term(Country::named(code).map(Selector::Country))?,
+            ["state", name @ ..] => location_term(state(&name.join(" ")))?,
             ["isp" | "geoip-isp", ..] => {
                 return Err(
                     "matching ISPs by name is not supported: add an `asn` filter with their AS numbers"
@@ -241,28 +252,30 @@ impl<'g> Sets<'g, '_> {
         let (origin, mut set) = (region.origin(format!("region {name}")), Set::default());
         let mut except = Set::default();
         for words in region.body.block("region-members").phrases() {
-            let (own, into) = match words.as_slice() {
+            let (member_words, target_set) = match words.as_slice() {
                 ["not", rest @ ..] => (rest, &mut except),
                 all => (all, &mut set),
             };
-            let why = match self.of(own, depth + 1) {
+            let reason = match self.parse(member_words, depth + 1) {
                 Ok(member) if member.is_plain() => {
-                    into.terms.extend(member.terms.iter().cloned());
+                    target_set.terms.extend(member.terms.iter().cloned());
                     continue;
                 }
-                Ok(member) if into.parts() + member.parts() <= PARTS_MAX => {
-                    into.nested.push(member);
+                Ok(member) if target_set.parts() + member.parts() <= PARTS_MAX => {
+                    target_set.nested.push(member);
                     continue;
                 }
                 Ok(_) => "too many regions with exceptions are nested here".to_owned(),
-                Err(why) => why,
+                Err(reason) => reason,
             };
-            self.draft.left_out(&origin, format!("{}: {why}", words.join(" ")));
+            self.draft.left_out(&origin, format!("{}: {reason}", words.join(" ")));
         }
         if !except.terms.is_empty() || !except.is_plain() {
             set.except.push(Rc::new(except));
-            self.draft
-                .guess(&origin, "its members with `not` are treated as exceptions to the other members");
+            self.draft.guess(
+                &origin,
+                "its members with `not` are treated as exceptions to the other members",
+            );
         }
         Ok(Rc::clone(self.regions.entry(name).or_insert(Rc::new(set))))
     }

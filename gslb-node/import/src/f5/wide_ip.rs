@@ -2,7 +2,7 @@
 //! one ranking of all members.
 
 use super::Reader;
-use super::gtm::{Declared, base, short};
+use super::gtm::{Declared, base_name, short_name};
 use super::pool::{Pool, fallback_ips, in_order, max_answers, modes};
 use super::tmsh::Block;
 use super::topology::{Candidate, Topology};
@@ -15,7 +15,7 @@ use gslb_model::limits::TTL_DEFAULT;
 use std::collections::{BTreeSet, HashMap};
 
 /// Denominator for member shares. It is divisible by every number up to 16.
-const WHOLE: u64 = 720_720;
+const SHARE_DENOMINATOR: u64 = 720_720;
 
 /// A pool with the settings that a wide IP gives it.
 struct Choice<'g> {
@@ -26,21 +26,22 @@ struct Choice<'g> {
 
 impl<'r> Reader<'r> {
     pub(super) fn wide_ips(&mut self) {
-        let enabled = self.gtm.wide_ips.iter().filter(|of| !of.body.has("disabled"));
-        let by_type: HashMap<_, _> =
-            enabled.map(|of| ((of.kind, base(of.name)), of.body)).collect();
+        let enabled = self.gtm.wide_ips.iter().filter(|declared| !declared.body.has("disabled"));
+        let by_type: HashMap<_, _> = enabled
+            .map(|declared| ((declared.kind, base_name(declared.name)), declared.body))
+            .collect();
         let mut aliases = Vec::new();
         for wide_ip in &self.gtm.wide_ips {
-            let (name, kind) = (base(wide_ip.name), wide_ip.kind);
+            let (name, kind) = (base_name(wide_ip.name), wide_ip.kind);
             let label = format!("wide IP {name} {}", kind.to_uppercase());
             self.origin = wide_ip.origin(label.trim_end());
             let twin = |kind| by_type.get(&(kind, name));
             for rule in wide_ip.body.words("rules") {
-                self.left_out(format!("iRule {}: the answers ignore it", short(rule)));
+                self.left_out(format!("iRule {}: the answers ignore it", short_name(rule)));
             }
             // A CNAME pool serves both address families, so only one of the A and AAAA wide IPs of a name imports it.
             let has_hosts =
-                kind != "aaaa" || twin("a").is_none_or(|of| of.words("pools-cname").is_empty());
+                kind != "aaaa" || twin("a").is_none_or(|body| body.words("pools-cname").is_empty());
             let steered = match kind {
                 _ if wide_ip.body.has("disabled") => Err("it is disabled"),
                 "cname" if twin("a").or(twin("aaaa")).is_some() => {
@@ -51,16 +52,18 @@ impl<'r> Reader<'r> {
                     "only addresses and CNAMEs are imported: add it to the zone, or to `records` of a name",
                 ),
             };
-            let Ok(Some(steered)) = steered.map_err(|why| self.left_out(why)) else { continue };
+            let Ok(Some(steered)) = steered.map_err(|reason| self.left_out(reason)) else {
+                continue;
+            };
             for alias in wide_ip.body.words("aliases") {
                 aliases.extend(self.owner(alias).map(|name| Steered { name, ..steered.clone() }));
             }
             if let Some(name) = self.owner(name) {
-                self.draft.name(Steered { name, ..steered });
+                self.draft.add_name(Steered { name, ..steered });
             }
         }
         // Add aliases last, so that the name of a wide IP takes precedence over an alias of another wide IP.
-        aliases.into_iter().for_each(|alias| self.draft.name(alias));
+        aliases.into_iter().for_each(|alias| self.draft.add_name(alias));
     }
 
     fn owner(&mut self, name: &str) -> Option<DnsName> {
@@ -70,7 +73,7 @@ impl<'r> Reader<'r> {
             }
             false => name.parse::<DnsName>().map_err(|error| error.to_string()),
         };
-        owner.map_err(|why| self.left_out(format!("the name {name}: {why}"))).ok()
+        owner.map_err(|reason| self.left_out(format!("the name {name}: {reason}"))).ok()
     }
 
     /// Converts a wide IP to a steered name. The caller fills in the domain name.
@@ -83,13 +86,15 @@ impl<'r> Reader<'r> {
             return None;
         };
         let mode = wide_ip.body.word("pool-lb-mode").unwrap_or("round-robin");
-        let of_pools = self.pool_ranks(mode, &choices);
-        let ranks = member_ranks(&of_pools, &choices);
+        let ranks_of_pools = self.pool_ranks(mode, &choices);
+        let ranks = member_ranks(&ranks_of_pools, &choices);
         self.report_topology(wide_ip.body, mode, &choices, &ranks);
         let has_order =
             |pool: &Pool<'_>| pool.ranks.0.values().any(|row| row.iter().min() != row.iter().max());
         let has_ties = |row: &Vec<u64>| row.iter().collect::<BTreeSet<_>>().len() < row.len();
-        if of_pools.0.values().any(has_ties) && choices.iter().any(|of| has_order(&of.pool)) {
+        if ranks_of_pools.0.values().any(has_ties)
+            && choices.iter().any(|choice| has_order(&choice.pool))
+        {
             self.guess("pools that share clients use their second choices only when the first choices of all these pools \
                  are down");
         }
@@ -97,30 +102,31 @@ impl<'r> Reader<'r> {
         for guess in ranks.steer(&mut steered, weighted(&choices, mode)) {
             self.guess(guess);
         }
-        let ttls =
-            choices.iter().map(|of| of.pool.declared.body.number("ttl").unwrap_or(TTL_DEFAULT));
+        let ttls = choices
+            .iter()
+            .map(|choice| choice.pool.declared.body.number("ttl").unwrap_or(TTL_DEFAULT));
         let ttls: BTreeSet<u32> = ttls.collect();
         if ttls.len() > 1 {
             self.guess("its pools have different TTLs: the lowest is used");
         }
         steered.ttl = ttls.first().copied().unwrap_or(TTL_DEFAULT);
-        steered.pool_name = (choices.len() == 1).then(|| base(first.name).to_owned());
+        steered.pool_name = (choices.len() == 1).then(|| base_name(first.name).to_owned());
         steered.all_down = self.all_down(wide_ip.body, &choices);
-        let most = max_answers(first.body);
-        steered.max_answers = Some(most);
-        if wide_ip.body.is_on("persistence") || choices.iter().any(|of| of.pool.is_sticky) {
+        let answer_limit = max_answers(first.body);
+        steered.max_answers = Some(answer_limit);
+        if wide_ip.body.is_on("persistence") || choices.iter().any(|choice| choice.pool.is_sticky) {
             steered.filters.push(Filter::Sticky);
-        } else if most > 1 {
+        } else if answer_limit > 1 {
             steered.filters.push(Filter::All);
         }
-        let is_plain = !choices.iter().any(|of| has_order(&of.pool))
-            && !of_pools.0.values().any(has_ties)
+        let is_plain = !choices.iter().any(|choice| has_order(&choice.pool))
+            && !ranks_of_pools.0.values().any(has_ties)
             && !steered.filters.contains(&Filter::Sticky);
-        if choices.iter().any(|of| max_answers(of.pool.declared.body) != most)
-            || most > 1 && !is_plain
+        if choices.iter().any(|choice| max_answers(choice.pool.declared.body) != answer_limit)
+            || answer_limit > 1 && !is_plain
         {
             self.guess(format!(
-                "max-answers-returned: an answer has up to {most} members that are equally preferred, or one with persistence"
+                "max-answers-returned: an answer has up to {answer_limit} members that are equally preferred, or one with persistence"
             ));
         }
         Some(steered)
@@ -138,11 +144,12 @@ impl<'r> Reader<'r> {
                 "topology records for subnets take precedence over records for locations, regardless of their scores",
             );
         }
-        let uses_subnets = self.gtm.enabling(wide_ip, "topology-prefer-edns0-client-subnet");
+        let uses_subnets = self.gtm.block_enabling(wide_ip, "topology-prefer-edns0-client-subnet");
         if ranks.0.len() > 1 && uses_subnets.is_none() {
             note_client_subnets(self.draft, &self.origin);
         }
-        let has_fallback = |of: &Choice<'_>| !matches!(modes(of.pool.declared.body), [.., "none"]);
+        let has_fallback =
+            |choice: &Choice<'_>| !matches!(modes(choice.pool.declared.body), [.., "none"]);
         if mode == "topology" && choices.len() > 1 && choices.iter().any(has_fallback) {
             self.guess("clients of a pool that is down get the next pool; BIG-IP may answer them by its fallback-mode instead");
         }
@@ -155,10 +162,11 @@ impl<'r> Reader<'r> {
             listed.extend(
                 in_order(body.block(key), "order")
                     .into_iter()
-                    .map(|(name, of)| (kind, name, Some(of))),
+                    .map(|(name, entry)| (kind, name, Some(entry))),
             );
         }
-        listed.sort_by_key(|(.., of)| of.and_then(|of| of.number("order")).unwrap_or(0));
+        listed
+            .sort_by_key(|(.., entry)| entry.and_then(|block| block.number("order")).unwrap_or(0));
         match *body.words("last-resort-pool").as_slice() {
             [kind, name] => listed.push((kind, name, None)),
             [name] if name != wide_ip.kind => listed.push((wide_ip.kind, name, None)),
@@ -166,9 +174,10 @@ impl<'r> Reader<'r> {
         }
         let mut choices: Vec<Choice<'r>> = Vec::new();
         for (kind, name, settings) in listed {
-            let name = short(name);
-            let is_known =
-                |of: &Choice<'_>| (of.pool.declared.kind, of.pool.declared.name) == (kind, name);
+            let name = short_name(name);
+            let is_known = |choice: &Choice<'_>| {
+                (choice.pool.declared.kind, choice.pool.declared.name) == (kind, name)
+            };
             match self.gtm.pools.get(&(kind, name)) {
                 _ if choices.iter().any(is_known) || kind == "cname" && !has_hosts => {}
                 None => self.left_out(format!("pool {name}: it is not in these files")),
@@ -176,7 +185,7 @@ impl<'r> Reader<'r> {
                     self.left_out(format!("pool {name}: it is disabled"))
                 }
                 Some(pool) => choices.extend(self.pool(*pool).map(|pool| Choice {
-                    ratio: settings.and_then(|of| of.number("ratio")).map_or(1, u64::from),
+                    ratio: settings.and_then(|block| block.number("ratio")).map_or(1, u64::from),
                     is_last_resort: settings.is_none() || pool.is_emptied,
                     pool,
                 })),
@@ -193,8 +202,8 @@ impl<'r> Reader<'r> {
         };
         let mut ranks = Ranks::for_all(choices.iter().enumerate().map(rank).collect());
         if mode == "topology" && choices.len() > 1 {
-            let candidate = |of: &Choice<'r>| Candidate {
-                pool: Some(of.pool.declared.name),
+            let candidate = |choice: &Choice<'r>| Candidate {
+                pool: Some(choice.pool.declared.name),
                 ..Candidate::default()
             };
             ranks = Ranks::clone(
@@ -214,10 +223,14 @@ impl<'r> Reader<'r> {
     /// Returns the answer for the case that all members are down. The `return-to-dns` mode maps to all endpoints,
     /// because it queries BIND on the BIG-IP, which has the addresses of all members.
     fn all_down(&mut self, wide_ip: &'r Block, choices: &[Choice<'r>]) -> AllDown {
-        let last_resort = choices.iter().filter(|of| of.is_last_resort);
-        for pool in last_resort.chain(choices).map(|of| of.pool.declared.body) {
+        let last_resort = choices.iter().filter(|choice| choice.is_last_resort);
+        for pool in last_resort.chain(choices).map(|choice| choice.pool.declared.body) {
             let addresses = fallback_ips(pool);
-            if choices.iter().flat_map(|of| &of.pool.endpoints).all(|of| of.monitor.is_none()) {
+            if choices
+                .iter()
+                .flat_map(|choice| &choice.pool.endpoints)
+                .all(|endpoint| endpoint.monitor.is_none())
+            {
                 return AllDown::All;
             } else if !addresses.is_empty() {
                 return AllDown::Fallback(addresses);
@@ -226,7 +239,7 @@ impl<'r> Reader<'r> {
                 return AllDown::Servfail;
             }
         }
-        let Some(settings) = self.gtm.enabling(wide_ip, "failure-rcode-response") else {
+        let Some(settings) = self.gtm.block_enabling(wide_ip, "failure-rcode-response") else {
             return AllDown::All;
         };
         match settings.word("failure-rcode").unwrap_or("noerror") {
@@ -244,14 +257,16 @@ impl<'r> Reader<'r> {
 }
 
 /// Ranks all members, first by the rank of their pool and then by their position within the pool.
-fn member_ranks(of_pools: &Ranks, choices: &[Choice<'_>]) -> Ranks {
-    let all = choices.iter().map(|choice| &choice.pool.ranks).chain([of_pools]);
+fn member_ranks(pool_ranks: &Ranks, choices: &[Choice<'_>]) -> Ranks {
+    let all = choices.iter().map(|choice| &choice.pool.ranks).chain([pool_ranks]);
     let all: BTreeSet<&Clients> = all.flat_map(|ranks| ranks.0.keys()).collect();
     let row = |clients: &Clients| {
         let mut pairs = Vec::new();
-        for (choice, rank) in choices.iter().zip(of_pools.of(clients)) {
+        for (choice, rank) in choices.iter().zip(pool_ranks.for_clients(clients)) {
             pairs.extend(
-                positions(choice.pool.ranks.of(clients)).into_iter().map(|own| (*rank, own)),
+                positions(choice.pool.ranks.for_clients(clients))
+                    .into_iter()
+                    .map(|position| (*rank, position)),
             );
         }
         (clients.clone(), positions(&pairs))
@@ -262,7 +277,7 @@ fn member_ranks(of_pools: &Ranks, choices: &[Choice<'_>]) -> Ranks {
 /// Renumbers ranks as 0, 1, 2 and so on, keeping their order and ties.
 fn positions<T: Ord>(ranks: &[T]) -> Vec<u64> {
     let sorted: Vec<&T> = ranks.iter().collect::<BTreeSet<_>>().into_iter().collect();
-    ranks.iter().map(|rank| sorted.partition_point(|of| *of < rank) as u64).collect()
+    ranks.iter().map(|rank| sorted.partition_point(|other| *other < rank) as u64).collect()
 }
 
 /// Returns the members of all pools as weighted endpoints. Members of equal rank in a pool share the ratio of that
@@ -271,18 +286,18 @@ fn weighted(choices: &[Choice<'_>], mode: &str) -> Vec<Endpoint> {
     let mut all = Vec::new();
     for Choice { pool, ratio, .. } in choices {
         let ratio = if mode == "ratio" { (*ratio).clamp(1, 65_535) } else { 1 };
-        let members = || pool.endpoints.iter().zip(pool.ranks.of(&Clients::ALL));
-        let weight = |of: &Endpoint| of.weight.unwrap_or(1).min(65_535);
+        let members = || pool.endpoints.iter().zip(pool.ranks.for_clients(&Clients::ALL));
+        let weight = |member: &Endpoint| member.weight.unwrap_or(1).min(65_535);
         let mut sums: HashMap<u64, u64> = HashMap::new();
-        members().for_each(|(of, rank)| *sums.entry(*rank).or_default() += weight(of));
+        members().for_each(|(member, rank)| *sums.entry(*rank).or_default() += weight(member));
         for (endpoint, rank) in members() {
             let sum = sums.get(rank).copied().filter(|_| choices.len() > 1).unwrap_or(1);
-            let share = (WHOLE * ratio * weight(endpoint) / sum).max(1);
+            let share = (SHARE_DENOMINATOR * ratio * weight(endpoint) / sum).max(1);
             all.push(Endpoint { weight: Some(share), ..endpoint.clone() });
         }
     }
-    let divisor = all.iter().filter_map(|of| of.weight).fold(0, common_divisor).max(1);
-    all.iter_mut().for_each(|of| of.weight = of.weight.map(|weight| weight / divisor));
+    let divisor = all.iter().filter_map(|member| member.weight).fold(0, common_divisor).max(1);
+    all.iter_mut().for_each(|member| member.weight = member.weight.map(|weight| weight / divisor));
     all
 }
 

@@ -29,7 +29,7 @@ impl<'c> Family<'c> {
                 .node
                 .entries()
                 .filter(|(key, _)| !Settings::is_key(key))
-                .map(|of| of.1)
+                .map(|entry| entry.1)
                 .collect(),
             false => self.node.list().iter().collect(),
         }
@@ -42,7 +42,7 @@ impl<'c> Family<'c> {
 
 pub(super) fn target(node: &Node) -> Result<Target, String> {
     let text = node.text().unwrap_or_default();
-    match Endpoint::target_of(text).map_err(|why| format!("{}: {why}", node.at))? {
+    match Endpoint::parse_target(text).map_err(|reason| format!("{}: {reason}", node.at))? {
         // gdnsd 2 completed a relative name with the origin of the DYNC record.
         Target::Alias(_) if !text.ends_with('.') => Err(format!(
             "{}: {text:?} is a relative name: write it in full, with a final dot",
@@ -61,17 +61,17 @@ fn weighted_target(node: &Node) -> Result<(Target, u64), String> {
 
 impl<'c> Addresses<'_, 'c> {
     fn families(&self, node: &'c Node, settings: &Settings<'c>) -> Result<Vec<Family<'c>>, String> {
-        let own: Vec<&Node> =
+        let sections: Vec<&Node> =
             ["addrs_v4", "addrs_v6"].iter().filter_map(|key| node.get(key)).collect();
         let family = |node| {
-            let settings = settings.within(node);
+            let settings = settings.merged_with(node);
             Ok(Family {
                 node,
                 service: self.services.combined(settings.get("service_types"))?,
                 settings,
             })
         };
-        if own.is_empty() { vec![node] } else { own }.into_iter().map(family).collect()
+        if sections.is_empty() { vec![node] } else { sections }.into_iter().map(family).collect()
     }
 
     /// Records the `up_thresh` setting of addresses that form one region.
@@ -136,7 +136,7 @@ impl<'c> Addresses<'_, 'c> {
     ) -> Result<Tiers, String> {
         let families = self.families(node, settings)?;
         let is_one_region =
-            self.datacenter.is_some() || families.iter().any(|of| of.is_set("multi"));
+            self.datacenter.is_some() || families.iter().any(|family| family.is_set("multi"));
         let mut tier = Vec::new();
         if is_one_region {
             tier.push(self.resolved.new_region(self.datacenter.unwrap_or("default")));
@@ -170,8 +170,9 @@ impl<'c> Addresses<'_, 'c> {
         let before = tier.clone();
         for (position, group) in groups.into_iter().enumerate() {
             let total: u64 = group.iter().map(|(_, weight)| weight).sum();
-            let same =
-                before.get(position).filter(|of| self.resolved.weights.get(*of) == Some(&total));
+            let same = before
+                .get(position)
+                .filter(|existing| self.resolved.weights.get(*existing) == Some(&total));
             let region = same.cloned().unwrap_or_else(|| {
                 let region = self.resolved.new_region(&format!("share-{}", tier.len() + 1));
                 tier.push(region.clone());
@@ -195,15 +196,15 @@ impl<'c> Addresses<'_, 'c> {
         groups: Vec<Vec<(Target, u64)>>,
     ) -> Result<(), String> {
         let totals: Vec<u64> =
-            groups.iter().map(|group| group.iter().map(|of| of.1).sum()).collect();
-        let (total, most) =
+            groups.iter().map(|group| group.iter().map(|entry| entry.1).sum()).collect();
+        let (total, max_total) =
             (totals.iter().sum::<u64>(), totals.iter().copied().max().unwrap_or(1).max(1));
         let is_multi = family.is_set("multi");
         if groups.iter().any(|group| group.len() > 1) {
             self.resolved
                 .guess("its groups are flattened: addresses are picked by their own weights");
         }
-        if is_multi && totals.iter().any(|weight| *weight != most) {
+        if is_multi && totals.iter().any(|weight| *weight != max_total) {
             self.resolved.guess(
                 "with `multi`, answers differed in size: now all have the average size, picked by weight",
             );
@@ -213,7 +214,7 @@ impl<'c> Addresses<'_, 'c> {
         }
         let all = groups.concat();
         if all.len() > 1 {
-            let size = if is_multi { (total + most / 2) / most } else { 1 };
+            let size = if is_multi { (total + max_total / 2) / max_total } else { 1 };
             self.resolved
                 .sizes
                 .insert(u32::try_from(size).ok().filter(|size| (*size as usize) < all.len()));

@@ -4,7 +4,7 @@ use super::syntax::{self, Node};
 use crate::Draft;
 use crate::clients::Clients;
 use crate::daemon::{Sources, note_client_subnets, note_database};
-use crate::input::beside;
+use crate::input::sibling_path;
 use geo::{Country, Point, Selector};
 use gslb_model::Fault;
 use std::collections::BTreeMap;
@@ -36,7 +36,7 @@ struct Reader<'r> {
 
 impl Map {
     /// Builds a map with one data centre order for all clients, as the metafo plugin uses.
-    pub(super) fn of(datacenters: Option<&Node>) -> Self {
+    pub(super) fn from_datacenters(datacenters: Option<&Node>) -> Self {
         let datacenters: Vec<String> =
             datacenters.into_iter().flat_map(Node::texts).map(str::to_owned).collect();
         let orders = [(Clients::ALL, Order::Listed(datacenters.clone()))].into();
@@ -53,26 +53,29 @@ impl Map {
         draft: &mut Draft,
     ) -> Result<Self, Fault> {
         let origin = node.at.origin(format!("map {name}"));
-        let in_folder = |file| sources.locate(&beside(main, "geoip/"), file);
+        let geoip_path = |file| sources.locate(&sibling_path(main, "geoip/"), file);
         if let Some(file) = node.get("geoip2_db").and_then(Node::text) {
-            note_database(draft, &origin, &in_folder(file));
+            note_database(draft, &origin, &geoip_path(file));
         }
         if node.get("ignore_ecs").is_some_and(Node::is_true) {
             note_client_subnets(draft, &origin);
         }
-        let mut reader = Reader { name, map: Self::of(node.get("datacenters")), draft };
+        let mut reader =
+            Reader { name, map: Self::from_datacenters(node.get("datacenters")), draft };
         for (datacenter, pair) in node.get("auto_dc_coords").into_iter().flat_map(Node::entries) {
             let point = match pair.list() {
                 [lat, lon] => lat.number().ok().zip(lon.number().ok()),
                 _ => None,
             };
             let point = point.and_then(|(lat, lon)| Point::from_degrees(lat, lon));
-            let point = point.ok_or_else(|| pair.at.fault("expected [latitude, longitude]"))?;
+            let point = point.ok_or_else(|| pair.at.error("expected [latitude, longitude]"))?;
             reader.map.coordinates.insert(datacenter.to_owned(), point);
             reader.map.orders.insert(Clients::ALL, Order::Auto);
         }
-        let limit =
-            node.get("auto_dc_limit").and_then(|of| of.number().ok()).unwrap_or(AUTO_DC_LIMIT);
+        let limit = node
+            .get("auto_dc_limit")
+            .and_then(|setting| setting.number().ok())
+            .unwrap_or(AUTO_DC_LIMIT);
         if (1..reader.map.coordinates.len()).contains(&limit) {
             reader.draft.guess(
                 &origin,
@@ -86,12 +89,12 @@ impl Map {
                 "this is not a map setting of gdnsd 3; the nodes read GeoIP data from .mmdb files",
             );
         }
-        if let Some(places) = node.get("map") {
-            reader.places(Some(&Selector::Anywhere), None, places);
+        if let Some(locations) = node.get("map") {
+            reader.read_locations(Some(&Selector::Anywhere), None, locations);
         }
         if let Some(nets) = node.get("nets") {
             let file =
-                nets.text().map(|file| syntax::read(&in_folder(file), sources)).transpose()?;
+                nets.text().map(|file| syntax::read(&geoip_path(file), sources)).transpose()?;
             for (network, order) in file.as_ref().unwrap_or(nets).entries() {
                 reader.rule(network, Clients::network(network), order);
             }
@@ -103,18 +106,25 @@ impl Map {
 impl Reader<'_> {
     /// Reads a nested map table. The table covers `location`. If `location` is `None`, the table covers a part of
     /// `country` that rules cannot match.
-    fn places(&mut self, places: Option<&Selector>, country: Option<Country>, table: &Node) {
+    fn read_locations(
+        &mut self,
+        location: Option<&Selector>,
+        country: Option<Country>,
+        table: &Node,
+    ) {
         for (key, node) in table.entries() {
             let is_code =
                 key.len() <= 3 && !key.contains(|c: char| c.is_lowercase() || !c.is_ascii());
-            let inner = match (places, country) {
-                _ if key == "default" => places.cloned(),
+            let inner = match (location, country) {
+                _ if key == "default" => location.cloned(),
                 (Some(Selector::Anywhere), _) => key.parse().ok().map(Selector::Continent),
-                (Some(Selector::Continent(_)), _) => {
-                    key.parse().ok().filter(|of: &Country| of.is_assigned()).map(Selector::Country)
-                }
+                (Some(Selector::Continent(_)), _) => key
+                    .parse()
+                    .ok()
+                    .filter(|code: &Country| code.is_assigned())
+                    .map(Selector::Country),
                 (Some(Selector::Country(country)), _) if is_code => {
-                    key.parse().ok().map(|part| Selector::Subdivision(*country, part))
+                    key.parse().ok().map(|subdivision| Selector::Subdivision(*country, subdivision))
                 }
                 (_, Some(country)) if !is_code && !node.is_table() => {
                     Some(Selector::City(country, key.to_owned()))
@@ -122,13 +132,13 @@ impl Reader<'_> {
                 _ => None,
             };
             if node.is_table() {
-                let own = if let Some(Selector::Country(own)) = inner { Some(own) } else { None };
-                self.places(inner.as_ref(), own.or(country), node);
+                let inner_country =
+                    if let Some(Selector::Country(code)) = inner { Some(code) } else { None };
+                self.read_locations(inner.as_ref(), inner_country.or(country), node);
                 continue;
             }
-            let unknown =
-                "supported locations are continents, countries, first-level subdivisions and cities";
-            self.rule(key, inner.map(Clients::Place).ok_or(unknown.to_owned()), node);
+            let unknown = "supported locations are continents, countries, first-level subdivisions and cities";
+            self.rule(key, inner.map(Clients::Location).ok_or(unknown.to_owned()), node);
         }
     }
 
@@ -137,8 +147,9 @@ impl Reader<'_> {
             Some("auto") if !self.map.coordinates.is_empty() => Order::Auto,
             _ => Order::Listed(node.texts().map(str::to_owned).collect()),
         };
-        let is_taken = |clients| self.map.orders.get(clients).is_some_and(|of| *of != order);
-        let why = match clients {
+        let is_taken =
+            |clients| self.map.orders.get(clients).is_some_and(|existing| *existing != order);
+        let reason = match clients {
             _ if order == Order::Listed(Vec::new()) => {
                 "an empty list of data centres: these clients get the answer of the enclosing location"
                     .to_owned()
@@ -147,8 +158,8 @@ impl Reader<'_> {
                 "an earlier rule for the same clients takes precedence".to_owned()
             }
             Ok(clients) => return drop(self.map.orders.insert(clients, order)),
-            Err(why) => why,
+            Err(reason) => reason,
         };
-        self.draft.left_out(&node.at.origin(format!("{key} in map {}", self.name)), why);
+        self.draft.left_out(&node.at.origin(format!("{key} in map {}", self.name)), reason);
     }
 }

@@ -12,8 +12,8 @@ mod resources;
 mod services;
 mod syntax;
 
-use crate::daemon::{At, Dialect, Sources, note_client_subnets, read_zone};
-use crate::input::{beside, fault_in};
+use crate::daemon::{Dialect, Position, Sources, note_client_subnets, read_zone};
+use crate::input::{error_in, sibling_path};
 use crate::{Draft, Input, Origin};
 use gslb_model::{DnsName, Fault};
 use resources::Plugins;
@@ -26,12 +26,15 @@ const READ_OPTIONS: [&str; 4] = ["zones_default_ttl", "edns_client_subnet", "sta
 /// zone files or zone directories to use instead of `zones/`.
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let Some((first, zones)) = input.paths.split_first() else { return Ok(()) };
-    let is_folder = input.files.list(first).is_some();
-    let main =
-        if is_folder { format!("{}/config", first.trim_end_matches('/')) } else { first.clone() };
+    let is_directory = input.files.list(first).is_some();
+    let main = if is_directory {
+        format!("{}/config", first.trim_end_matches('/'))
+    } else {
+        first.clone()
+    };
     let sources = Sources::new(input, &main);
-    let config = match is_folder && !sources.exists(&main) {
-        true => Node { at: At::start_of(&main), value: Value::Table(Vec::new()) },
+    let config = match is_directory && !sources.exists(&main) {
+        true => Node { at: Position::start_of(&main), value: Value::Table(Vec::new()) },
         false => syntax::read(&main, &sources)?,
     };
     let option = |key| config.get("options").and_then(|options| options.get(key));
@@ -39,19 +42,19 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let plugins = Plugins::read(&config, &sources, draft)?;
     let ttl = option("zones_default_ttl").and_then(|ttl| ttl.number().ok()).unwrap_or(86_400);
     let dialect = Dialect { dynamic_types: &["DYNA", "DYNC"], ttl, keeps_last_ttl: false };
-    let usual = [beside(&main, "zones")];
-    if zones.is_empty() && !usual.iter().all(|folder| sources.exists(folder)) {
-        let what = "there is no zones/ directory next to this file: add the zone files as further arguments";
-        return Err(fault_in(&main, None, what));
+    let default_zones = [sibling_path(&main, "zones")];
+    if zones.is_empty() && !default_zones.iter().all(|directory| sources.exists(directory)) {
+        let message = "there is no zones/ directory next to this file: add the zone files as further arguments";
+        return Err(error_in(&main, None, message));
     }
-    let zones = if zones.is_empty() { usual.as_slice() } else { zones };
+    let zones = if zones.is_empty() { default_zones.as_slice() } else { zones };
     for path in zones.iter().flat_map(|path| sources.matching(path)) {
         // The file name is the zone name, with `@` in place of the slash in RFC 2317 names.
         let name = match path.rsplit('/').next().unwrap_or_default() {
             "ROOT_ZONE" => Ok(DnsName::root()),
             name => name.replace('@', "/").parse(),
         };
-        let name = name.map_err(|error| fault_in(&path, None, format!("its name: {error}")))?;
+        let name = name.map_err(|error| error_in(&path, None, format!("its name: {error}")))?;
         let (apex, lines) = read_zone(&path, &name, &dialect, &sources, draft)?;
         lines.iter().for_each(|line| plugins.add(&apex, line, draft));
     }
@@ -64,22 +67,22 @@ fn note_options(config: &Node, sources: &Sources<'_>, draft: &mut Draft) {
     let keys = options.into_iter().flat_map(Node::entries).map(|(key, _)| key);
     let keys: Vec<&str> = keys.filter(|key| !READ_OPTIONS.contains(key)).collect();
     if let Some(options) = options.filter(|_| !keys.is_empty()) {
-        let what =
+        let message =
             format!("{}: server settings belong in the node.toml of each node", keys.join(", "));
-        draft.left_out(&options.at.origin("options"), what);
+        draft.left_out(&options.at.origin("options"), message);
     }
-    if let Some(off) = option("edns_client_subnet").filter(|of| !of.is_true()) {
+    if let Some(off) = option("edns_client_subnet").filter(|setting| !setting.is_true()) {
         note_client_subnets(draft, &off.at.origin("edns_client_subnet"));
     }
-    let folder = option("state_dir").and_then(Node::text).unwrap_or("/var/lib/gdnsd");
-    let path = sources.locate(&config.at.file, &format!("{folder}/admin_state"));
+    let directory = option("state_dir").and_then(Node::text).unwrap_or("/var/lib/gdnsd");
+    let path = sources.locate(&config.at.file, &format!("{directory}/admin_state"));
     if !sources.exists(&path) {
         return;
     }
     let remedy = "a forced state: after `apply`, use `gslbctl drain` or `gslbctl force`";
     match syntax::read(&path, sources) {
-        Ok(states) => states.entries().for_each(|(what, state)| {
-            let object = format!("{what} => {}", state.text().unwrap_or_default());
+        Ok(states) => states.entries().for_each(|(pattern, state)| {
+            let object = format!("{pattern} => {}", state.text().unwrap_or_default());
             draft.left_out(&state.at.origin(object), remedy);
         }),
         Err(_) => draft.left_out(&Origin::new(&path, None, "admin_state"), remedy),

@@ -3,7 +3,7 @@
 use super::services::Service;
 use crate::Draft;
 use crate::clients::Clients;
-use crate::daemon::{Rules, steer};
+use crate::daemon::{Rules, add_filters};
 use crate::draft::{AllDown, Endpoint, Filter, Site, Steered};
 use geo::Point;
 use gslb_model::Target;
@@ -54,8 +54,8 @@ impl Resolved {
         }
     }
 
-    pub(super) fn guess(&mut self, what: &str) {
-        self.guesses.insert(what.to_owned());
+    pub(super) fn guess(&mut self, message: &str) {
+        self.guesses.insert(message.to_owned());
     }
 
     pub(super) fn finish(mut self, mut steered: Steered, mut rules: Rules, draft: &mut Draft) {
@@ -74,42 +74,46 @@ impl Resolved {
         if self.thresholds.len() > 1 {
             self.guess("its data centres differ in up_thresh: all now use the lowest value");
         }
-        let aliases = self.endpoints.iter().filter(|of| of.rtype() == rtype::CNAME).count();
+        let aliases =
+            self.endpoints.iter().filter(|endpoint| endpoint.rtype() == rtype::CNAME).count();
         if (1..self.endpoints.len()).contains(&aliases) {
-            self.guess("a CNAME that is mixed with addresses is answered with the addresses of its target");
+            self.guess(
+                "a CNAME that is mixed with addresses is answered with the addresses of its target",
+            );
         }
         steered.max_answers = self.sizes.iter().flatten().next().copied();
         steered.min_healthy = self.thresholds.first().map(|percent| format!("{percent}%"));
         (steered.endpoints, steered.weights) = (self.endpoints, self.weights);
-        set_last_resort_apart(&mut steered, &mut rules);
-        steer(&mut steered, &rules, draft);
+        extract_last_resort(&mut steered, &mut rules);
+        add_filters(&mut steered, &rules, draft);
         if !self.locations.is_empty() {
             let order = self.locations.iter().map(|(region, _)| region.clone());
             steered.filters.extend([Filter::Proximity, Filter::order(order)]);
             let mut names = BTreeMap::new();
             for region in steered.regions() {
-                let known = self.locations.iter().find(|(of, _)| of == region).map(|of| of.1);
+                let known =
+                    self.locations.iter().find(|(name, _)| name == region).map(|entry| entry.1);
                 if known.is_none() {
-                    let what = format!(
+                    let message = format!(
                         "{region} has no coordinates and is placed at 0, 0: no rule chooses it by distance"
                     );
-                    self.guesses.insert(what);
+                    self.guesses.insert(message);
                 }
                 let site = Site { location: known.or(Point::from_degrees(0.0, 0.0)), bias: 0 };
-                names.insert(region.to_owned(), draft.region(region, site));
+                names.insert(region.to_owned(), draft.register_region(region, site));
             }
             steered.rename_regions(&|region| {
                 names.get(region).map_or(region, String::as_str).to_owned()
             });
         }
-        self.guesses.into_iter().for_each(|what| draft.guess(&steered.origin, what));
-        draft.name(steered);
+        self.guesses.into_iter().for_each(|message| draft.guess(&steered.origin, message));
+        draft.add_name(steered);
     }
 }
 
 /// Turns a data centre into the fallback if it has no health check and is the last choice of all clients. This is
 /// needed because a pool checks either all of its endpoints or none.
-fn set_last_resort_apart(steered: &mut Steered, rules: &mut Rules) {
+fn extract_last_resort(steered: &mut Steered, rules: &mut Rules) {
     let Some([last]) = rules.get(&Clients::ALL).and_then(|tiers| tiers.last()).map(Vec::as_slice)
     else {
         return;
@@ -117,7 +121,7 @@ fn set_last_resort_apart(steered: &mut Steered, rules: &mut Rules) {
     let last = last.clone();
     let is_last = |tiers: &Vec<Vec<String>>| matches!(tiers.as_slice(), [_, .., tier] if *tier == [last.as_str()]);
     let (spare, others): (Vec<_>, Vec<_>) =
-        steered.endpoints.iter().cloned().partition(|of| of.region == last);
+        steered.endpoints.iter().cloned().partition(|endpoint| endpoint.region == last);
     let types = |all: &[Endpoint]| all.iter().map(Endpoint::rtype).collect::<BTreeSet<_>>();
     let is_checked = |all: &[Endpoint]| all.iter().any(|endpoint| endpoint.monitor.is_some());
     if rules.values().all(is_last)

@@ -9,7 +9,7 @@ use crate::Draft;
 use crate::clients::Clients;
 use crate::daemon::{DynamicLine, Rules, Sources, Tiers, rule_for};
 use crate::draft::{Endpoint, Steered};
-use gslb_model::zone::type_word;
+use gslb_model::zone::type_mnemonic;
 use gslb_model::{DnsName, Fault, Target};
 use std::collections::{BTreeMap, HashMap};
 
@@ -32,7 +32,7 @@ impl<'c> Settings<'c> {
         key == "plugin" || Self::INHERITED.contains(&key)
     }
 
-    pub(super) fn within(&self, node: &'c Node) -> Self {
+    pub(super) fn merged_with(&self, node: &'c Node) -> Self {
         let own = node.entries().filter(|(key, _)| Self::is_key(key) || Self::OWN.contains(key));
         Self(self.0.clone().into_iter().chain(own).collect())
     }
@@ -65,7 +65,10 @@ impl<'c> Plugins<'c> {
             let is_meta = ["geoip", "metafo"].contains(&name);
             let resources = if is_meta { node.get("resources") } else { Some(node) };
             let resources = resources.into_iter().flat_map(Node::entries).collect();
-            plugins.insert(name, Plugin { settings: Settings::default().within(node), resources });
+            plugins.insert(
+                name,
+                Plugin { settings: Settings::default().merged_with(node), resources },
+            );
             for (name, map) in
                 node.get("maps").filter(|_| is_meta).into_iter().flat_map(Node::entries)
             {
@@ -82,22 +85,22 @@ impl<'c> Plugins<'c> {
             Walk { plugins: self, resolved: Resolved::default(), depth: 0, count: 0, map: None };
         let rules = match walk.reference(reference, None) {
             Ok(rules) => rules,
-            Err(why) => return draft.left_out(&origin, why),
+            Err(reason) => return draft.left_out(&origin, reason),
         };
         let (plugin, resource) = reference.split_once('!').unwrap_or((reference, ""));
         if ["static", "null"].contains(&plugin) {
             for endpoint in &walk.resolved.endpoints {
-                let text = format!("{} {}", type_word(endpoint.rtype()), endpoint.target);
-                draft.record(&origin, apex, &line.owner, line.ttl, &text);
+                let text = format!("{} {}", type_mnemonic(endpoint.rtype()), endpoint.target);
+                draft.add_record_text(&origin, apex, &line.owner, line.ttl, &text);
             }
             return;
         }
-        let least = line.ttl_min.unwrap_or(line.ttl / 2).min(line.ttl);
+        let ttl_min = line.ttl_min.unwrap_or(line.ttl / 2).min(line.ttl);
         let steered = Steered {
             pool_name: Some(resource.to_owned()),
             policy_name: walk.map.map(str::to_owned),
-            ttl: walk.resolved.seconds_to_fail.unwrap_or(line.ttl).clamp(least, line.ttl),
-            ttl_min: Some(least),
+            ttl: walk.resolved.seconds_to_fail.unwrap_or(line.ttl).clamp(ttl_min, line.ttl),
+            ttl_min: Some(ttl_min),
             ..Steered::new(line.owner.clone(), origin)
         };
         walk.resolved.finish(steered, rules, draft);
@@ -122,7 +125,7 @@ impl<'c> Walk<'_, 'c> {
     fn reference(&mut self, text: &str, datacenter: Option<&str>) -> Result<Rules, String> {
         let (plugin, resource) = text.split_once('!').unwrap_or((text, ""));
         let (resource, only) =
-            resource.split_once('/').map_or((resource, None), |(of, only)| (of, Some(only)));
+            resource.split_once('/').map_or((resource, None), |(name, only)| (name, Some(only)));
         match plugin {
             "reflect" => {
                 return Err(
@@ -131,16 +134,16 @@ impl<'c> Walk<'_, 'c> {
                 );
             }
             "null" => {
-                let zeros = ["0.0.0.0", "::"].map(Endpoint::target_of).into_iter().flatten();
+                let zeros = ["0.0.0.0", "::"].map(Endpoint::parse_target).into_iter().flatten();
                 return Ok(self.fixed(zeros, datacenter, &Service::default()));
             }
             _ => {}
         }
         let known = self.plugins.plugins.get(plugin);
-        let known = known.and_then(|of| Some((of.resources.get(resource)?, &of.settings)));
+        let known = known.and_then(|found| Some((found.resources.get(resource)?, &found.settings)));
         let (node, settings) =
             known.ok_or_else(|| format!("the configuration has no {plugin}!{resource}"))?;
-        let settings = settings.within(node);
+        let settings = settings.merged_with(node);
         match only {
             Some(only) => self.datacenter(only, only, &settings),
             None => self.resource(plugin, node, &settings, datacenter),
@@ -173,7 +176,11 @@ impl<'c> Walk<'_, 'c> {
             "simplefo" => addresses.simplefo(node, settings).map(for_all),
             "weighted" => addresses.weighted(node, settings).map(for_all),
             "static" => Ok(self.fixed([target(node)?], datacenter, &Service::default())),
-            "metafo" => self.by_map(&Map::of(settings.get("datacenters")), settings, datacenter),
+            "metafo" => self.by_map(
+                &Map::from_datacenters(settings.get("datacenters")),
+                settings,
+                datacenter,
+            ),
             "geoip" => {
                 let name = settings.get("map").and_then(Node::text).unwrap_or_default();
                 let map =
@@ -215,12 +222,12 @@ impl<'c> Walk<'_, 'c> {
                     .plugins
                     .plugins
                     .get(plugin)
-                    .map(|of| of.settings.clone())
+                    .map(|found| found.settings.clone())
                     .unwrap_or_default();
                 inherited
                     .0
                     .extend(settings.0.iter().filter(|(key, _)| !Settings::OWN.contains(key)));
-                self.resource(plugin, node, &inherited.within(node), Some(region))
+                self.resource(plugin, node, &inherited.merged_with(node), Some(region))
             }
         };
         self.depth -= 1;
@@ -253,7 +260,9 @@ impl<'c> Walk<'_, 'c> {
             let rules = self.datacenter(name, &region, settings)?;
             if let Some(point) = map.coordinates.get(name).filter(|_| has_auto) {
                 let regions = rules.get(&Clients::ALL).into_iter().flatten().flatten();
-                self.resolved.locations.extend(regions.map(|of| (of.clone(), *point)));
+                self.resolved
+                    .locations
+                    .extend(regions.map(|inner_region| (inner_region.clone(), *point)));
             }
             inner.insert(name, rules);
         }
@@ -272,16 +281,22 @@ impl<'c> Walk<'_, 'c> {
             else {
                 continue;
             };
-            let of = |name: &String| rule_for(inner.get(name.as_str())?, clients);
+            let tiers_of = |name: &String| rule_for(inner.get(name.as_str())?, clients);
             let tiers: Tiers = match order {
                 Order::Listed(names) => {
-                    let all: Vec<&Tiers> = names.iter().filter_map(of).collect();
+                    let all: Vec<&Tiers> = names.iter().filter_map(tiers_of).collect();
                     let skipped = usize::from(skips && all.len() > 1);
                     all.into_iter().skip(skipped).flatten().cloned().collect()
                 }
                 // Put all regions into one tier. The order within a data centre comes from `locations`.
                 Order::Auto => vec![
-                    map.coordinates.keys().filter_map(of).flatten().flatten().cloned().collect(),
+                    map.coordinates
+                        .keys()
+                        .filter_map(tiers_of)
+                        .flatten()
+                        .flatten()
+                        .cloned()
+                        .collect(),
                 ],
             };
             if tiers.iter().all(Vec::is_empty) {

@@ -21,9 +21,9 @@ impl<'c> Services<'c> {
         let down = Service { is_always_down: true, ..Service::default() };
         let mut all = HashMap::from([("up", Service::default()), ("down", down)]);
         for (name, node) in config.get("service_types").into_iter().flat_map(Node::entries) {
-            let service = service(name, node, draft).unwrap_or_else(|why| {
+            let service = service(name, node, draft).unwrap_or_else(|reason| {
                 let origin = node.at.origin(format!("service type {name}"));
-                draft.left_out(&origin, format!("endpoints count as up without it: {why}"));
+                draft.left_out(&origin, format!("endpoints count as up without it: {reason}"));
                 Service::default()
             });
             all.insert(name, service);
@@ -38,25 +38,28 @@ impl<'c> Services<'c> {
         };
         let all: Vec<&Service> =
             names.into_iter().flat_map(Node::texts).map(known).collect::<Result<_, _>>()?;
-        let mut monitors: Vec<Monitor> = all.iter().filter_map(|of| of.monitor.clone()).collect();
+        let mut monitors: Vec<Monitor> =
+            all.iter().filter_map(|service| service.monitor.clone()).collect();
         Ok(Service {
             monitor: match monitors.len() {
                 0 | 1 => monitors.pop(),
                 _ => Some(Monitor::calculated(monitors, "all")),
             },
-            seconds_to_fail: all.iter().filter_map(|of| of.seconds_to_fail).min(),
-            is_always_down: all.iter().any(|of| of.is_always_down),
+            seconds_to_fail: all.iter().filter_map(|service| service.seconds_to_fail).min(),
+            is_always_down: all.iter().any(|service| service.is_always_down),
         })
     }
 }
 
 fn service(name: &str, node: &Node, draft: &mut Draft) -> Result<Service, String> {
     let text = |key| node.get(key).and_then(Node::text);
-    let number = |key, usual: u16| node.get(key).map_or(Ok(usual), Node::number).map(u32::from);
+    let number = |key, default_value: u16| {
+        node.get(key).map_or(Ok(default_value), Node::number).map(u32::from)
+    };
     let monitor = match text("plugin").unwrap_or_default() {
         "http_status" => {
             let codes: Vec<&str> =
-                node.get("ok_codes").map_or(vec!["200"], |of| of.texts().collect());
+                node.get("ok_codes").map_or(vec!["200"], |list| list.texts().collect());
             let monitor =
                 Monitor::new("http").with("port", number("port", 80)?).with("status", codes);
             monitor.with_some("path", text("url_path")).with_some("host", text("vhost"))
@@ -81,9 +84,13 @@ fn service(name: &str, node: &Node, draft: &mut Draft) -> Result<Service, String
     };
     let (interval, fall, rise) =
         (number("interval", 10)?, number("down_thresh", 10)?, number("up_thresh", 20)?);
-    let (most, origin) = (u32::from(RISE_FALL_MAX), node.at.origin(format!("service type {name}")));
-    if fall.max(rise) > most {
-        draft.guess(&origin, format!("its thresholds are capped at {most} probes in a row"));
+    let (max_threshold, origin) =
+        (u32::from(RISE_FALL_MAX), node.at.origin(format!("service type {name}")));
+    if fall.max(rise) > max_threshold {
+        draft.guess(
+            &origin,
+            format!("its thresholds are capped at {max_threshold} probes in a row"),
+        );
     }
     if node.get("ok_thresh").is_some() {
         draft.guess(
@@ -97,10 +104,10 @@ fn service(name: &str, node: &Node, draft: &mut Draft) -> Result<Service, String
         .named(name)
         .with_ms("interval", interval_ms)
         .with_ms("recheck", interval_ms)
-        .with_ms("timeout", timeout.map_or(interval_ms / 2, |of| u64::from(of) * 1000))
+        .with_ms("timeout", timeout.map_or(interval_ms / 2, |seconds| u64::from(seconds) * 1000))
         .with_ms("cooldown", 0)
-        .with("fall", fall.min(most))
-        .with("rise", rise.min(most));
+        .with("fall", fall.min(max_threshold))
+        .with("rise", rise.min(max_threshold));
     Ok(Service {
         monitor: Some(monitor),
         seconds_to_fail: Some(interval * fall),

@@ -1,6 +1,6 @@
 //! Parses the gdnsd configuration syntax: scalars, arrays and hashes, with `$include{}`.
 
-use crate::daemon::{At, Sources, unescaped};
+use crate::daemon::{Position, Sources, unescaped};
 use gslb_model::Fault;
 use std::collections::HashSet;
 
@@ -9,7 +9,7 @@ const DEPTH_MAX: usize = 32;
 
 #[derive(Debug)]
 pub(super) struct Node {
-    pub(super) at: At,
+    pub(super) at: Position,
     pub(super) value: Value,
 }
 
@@ -44,7 +44,7 @@ impl Node {
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&Self> {
-        self.entries().find(|(of, _)| *of == key).map(|(_, node)| node)
+        self.entries().find(|(name, _)| *name == key).map(|(_, node)| node)
     }
 
     pub(super) fn is_true(&self) -> bool {
@@ -63,9 +63,14 @@ pub(super) fn read(path: &str, sources: &Sources<'_>) -> Result<Node, Fault> {
     file(path, None, sources, 0)
 }
 
-fn file(path: &str, from: Option<&At>, sources: &Sources<'_>, depth: usize) -> Result<Node, Fault> {
-    sources.within(path, from, |text| {
-        let mut parser = Parser { rest: text, at: At::start_of(path), sources, depth };
+fn file(
+    path: &str,
+    from: Option<&Position>,
+    sources: &Sources<'_>,
+    depth: usize,
+) -> Result<Node, Fault> {
+    sources.with_file(path, from, |text| {
+        let mut parser = Parser { rest: text, at: Position::start_of(path), sources, depth };
         parser.skip();
         let node = match parser.rest.starts_with('[') {
             true => parser.value()?,
@@ -78,7 +83,7 @@ fn file(path: &str, from: Option<&At>, sources: &Sources<'_>, depth: usize) -> R
 
 struct Parser<'p> {
     rest: &'p str,
-    at: At,
+    at: Position,
     sources: &'p Sources<'p>,
     depth: usize,
 }
@@ -103,33 +108,33 @@ impl<'p> Parser<'p> {
         }
     }
 
-    fn takes(&mut self, sign: &str) -> bool {
+    fn eat(&mut self, token: &str) -> bool {
         self.skip();
-        self.rest.starts_with(sign) && !self.advance(sign.len()).is_empty()
+        self.rest.starts_with(token) && !self.advance(token.len()).is_empty()
     }
 
-    fn expected(&self, what: &str) -> Fault {
+    fn expected(&self, expected: &str) -> Fault {
         match self.rest.chars().next() {
-            Some(found) => self.at.fault(format!("expected {what}, not {found:?}")),
-            None => self.at.fault(format!("expected {what}, but the file ends")),
+            Some(found) => self.at.error(format!("expected {expected}, not {found:?}")),
+            None => self.at.error(format!("expected {expected}, but the file ends")),
         }
     }
 
-    fn text(&mut self, what: &str) -> Result<String, Fault> {
-        let is_quoted = self.takes("\"");
+    fn text(&mut self, description: &str) -> Result<String, Fault> {
+        let is_quoted = self.eat("\"");
         let mut is_escaped = false;
         let ends = |c: char| {
             let was_escaped = std::mem::take(&mut is_escaped);
             is_escaped = c == '\\' && !was_escaped;
-            let is_sign = c.is_whitespace() || "][}{;#,=".contains(c);
-            !was_escaped && (c == '"' || is_sign && !is_quoted)
+            let is_delimiter = c.is_whitespace() || "][}{;#,=".contains(c);
+            !was_escaped && (c == '"' || is_delimiter && !is_quoted)
         };
         let length = match self.rest.find(ends) {
-            None if is_quoted => return Err(self.at.fault("a '\"' is not closed")),
+            None if is_quoted => return Err(self.at.error("a '\"' is not closed")),
             length => length.unwrap_or(self.rest.len()),
         };
         if length == 0 && !is_quoted {
-            return Err(self.expected(what));
+            return Err(self.expected(description));
         }
         let text = unescaped(self.advance(length));
         self.advance(usize::from(is_quoted));
@@ -142,21 +147,21 @@ impl<'p> Parser<'p> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
             return Err(
-                at.fault(format!("hashes and arrays can be nested at most {DEPTH_MAX} deep"))
+                at.error(format!("hashes and arrays can be nested at most {DEPTH_MAX} deep"))
             );
         }
-        let node = if self.takes("{") {
+        let node = if self.eat("{") {
             Node { value: self.table(Some(&at))?, at }
-        } else if self.takes("[") {
+        } else if self.eat("[") {
             let mut list = Vec::new();
-            while !self.takes("]") {
+            while !self.eat("]") {
                 list.push(self.value()?);
             }
             Node { at, value: Value::List(list) }
-        } else if self.takes("$include{") {
+        } else if self.eat("$include{") {
             let only = <[Node; 1]>::try_from(self.included()?);
             let [node] =
-                only.map_err(|_| at.fault("as a value, $include needs exactly one file"))?;
+                only.map_err(|_| at.error("as a value, $include needs exactly one file"))?;
             node
         } else {
             Node { at, value: Value::Text(self.text("a value")?) }
@@ -167,26 +172,26 @@ impl<'p> Parser<'p> {
 
     /// Parses the entries of a hash, up to the brace that closes the brace at `opened`. If `opened` is `None`, parses
     /// to the end of the file.
-    fn table(&mut self, opened: Option<&At>) -> Result<Value, Fault> {
+    fn table(&mut self, opened: Option<&Position>) -> Result<Value, Fault> {
         let mut entries = Vec::new();
-        while !(opened.is_some() && self.takes("}")) {
-            if self.takes("$include{") {
+        while !(opened.is_some() && self.eat("}")) {
+            if self.eat("$include{") {
                 for node in self.included()? {
                     let Value::Table(more) = node.value else {
                         return Err(node
                             .at
-                            .fault("this file is included in a hash, but holds an array"));
+                            .error("this file is included in a hash, but holds an array"));
                     };
                     entries.extend(more);
                 }
             } else if self.rest.is_empty() {
                 match opened {
-                    Some(at) => return Err(at.fault("a '{' is not closed")),
+                    Some(at) => return Err(at.error("a '{' is not closed")),
                     None => break,
                 }
             } else {
                 let key = self.text("a key")?;
-                if !(self.takes("=>") || self.takes("=")) {
+                if !(self.eat("=>") || self.eat("=")) {
                     return Err(self.expected(&format!("`=>` after {key:?}")));
                 }
                 entries.push((key, self.value()?));
@@ -194,14 +199,14 @@ impl<'p> Parser<'p> {
         }
         let mut keys = HashSet::new();
         if let Some((key, node)) = entries.iter().find(|(key, _)| !keys.insert(key)) {
-            return Err(node.at.fault(format!("{key:?} appears twice in this hash")));
+            return Err(node.at.error(format!("{key:?} appears twice in this hash")));
         }
         Ok(Value::Table(entries))
     }
 
     fn included(&mut self) -> Result<Vec<Node>, Fault> {
         let pattern = self.text("the name of a file")?;
-        if !self.takes("}") {
+        if !self.eat("}") {
             return Err(self.expected("`}`"));
         }
         let paths = self.sources.matching(&self.sources.locate(&self.at.file, &pattern));

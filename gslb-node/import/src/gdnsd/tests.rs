@@ -38,11 +38,11 @@ const ZONE: &str = "@ SOA ns1 hostmaster ( 1 2 3 4 5 )\n@ NS ns1.example.net.\nw
 
 fn import(config: &str, zone: &str, more: &[(&str, &str)]) -> Result<Imported, String> {
     let files = [&[("etc/config", config), ("etc/zones/example.com", zone)], more].concat();
-    try_import("gdnsd", &["etc"], &files).map_err(|faults| faults.to_string())
+    try_import("gdnsd", &["etc"], &files).map_err(|errors| errors.to_string())
 }
 
 #[test]
-fn maps_lead_through_other_plugins_to_addresses() {
+fn maps_resolve_through_nested_plugins() {
     let imported = import(CONFIG, ZONE, &[]).unwrap();
     let www = |client, down: &[&str]| imported.answer("www.example.com", client, down);
     assert_eq!(www("JP", &[]), "192.0.2.3");
@@ -63,7 +63,7 @@ fn maps_lead_through_other_plugins_to_addresses() {
 }
 
 #[test]
-fn what_has_no_equivalent_is_reported_with_its_line() {
+fn unsupported_features_are_reported_with_line() {
     let imported = import(CONFIG, ZONE, &[("etc/admin_state", "geoip/world/a => DOWN")]).unwrap();
     imported.assert_left_out(&[
         "options (etc/config:2): listen: server settings",
@@ -83,7 +83,7 @@ fn what_has_no_equivalent_is_reported_with_its_line() {
 }
 
 #[test]
-fn includes_stand_for_values_and_entries() {
+fn includes_expand_to_values_and_entries() {
     let config = "plugins => { $include{ \"d/*.conf\" } $include{empty/*} static => $include{/etc/gdnsd/one} }";
     let more = [
         ("etc/d/a.conf", "multifo => { m => $include{list} }"),
@@ -97,10 +97,10 @@ fn includes_stand_for_values_and_entries() {
 }
 
 #[test]
-fn files_that_cannot_be_read_are_refused_with_the_cause() {
+fn invalid_files_report_the_cause() {
     let nested = |depth| format!("a => {}{}", "[".repeat(depth), "]".repeat(depth));
     assert!(import(&nested(32), HEAD, &[]).is_ok());
-    for (config, zone, fault) in [
+    for (config, zone, message) in [
         ("\na => { b => c", HEAD, "etc/config:2: a '{' is not closed"),
         ("a b", HEAD, "expected `=>` after \"a\", not 'b'"),
         ("a => 1\na => 2", HEAD, "etc/config:2: \"a\" appears twice"),
@@ -109,18 +109,18 @@ fn files_that_cannot_be_read_are_refused_with_the_cause() {
         (&nested(33), HEAD, "at most 32 deep"),
         (
             "",
-            &format!("{HEAD}{}", "www A 192.0.2\n".repeat(gslb_model::limits::FAULTS_MAX)),
+            &format!("{HEAD}{}", "www A 192.0.2\n".repeat(gslb_model::limits::DIAGNOSTICS_MAX)),
             "etc/zones/example.com:3: ",
         ),
         ("", "www A 192.0.2.1", "it has no SOA record"),
         ("", "\nwww TXT \"open", "example.com:2: a '\"' is not closed"),
     ] {
-        assert_has(&import(config, zone, &[]).unwrap_err(), &[fault]);
+        assert_has(&import(config, zone, &[]).unwrap_err(), &[message]);
     }
 }
 
 #[test]
-fn settings_that_act_differently_are_reported() {
+fn behaviour_differences_are_reported() {
     let config = "
         service_types => { web => { plugin => tcp_connect, port => 80, ok_thresh => 5 } }
         plugins => {

@@ -41,7 +41,10 @@ impl Host<'_> {
         mut targets: impl Iterator<Item = &'t str>,
     ) -> bool {
         match object.is_cluster_guessed {
-            true => !self.clusters.is_empty() && targets.all(|of| self.own_addresses.contains(of)),
+            true => {
+                !self.clusters.is_empty()
+                    && targets.all(|address| self.own_addresses.contains(address))
+            }
             false => self.clusters.contains_key(&*object.cluster),
         }
     }
@@ -60,21 +63,22 @@ pub(super) fn find<'o>(objects: &'o [Object], draft: &mut Draft) -> BTreeMap<&'o
         }
     }
     let mut hosts = BTreeMap::new();
-    let gslbs = objects.iter().filter(|of| of.kind() == "Gslb");
-    let annotated =
-        objects.iter().filter(|of| of.kind() != "Gslb" && of.annotation("strategy").is_some());
+    let gslbs = objects.iter().filter(|object| object.kind() == "Gslb");
+    let annotated = objects
+        .iter()
+        .filter(|object| object.kind() != "Gslb" && object.annotation("strategy").is_some());
     for object in gslbs.chain(annotated) {
         add(object, target(object, &index), &mut hosts, draft);
     }
     for object in objects {
         let zone = object.node.text("spec.loadBalancedZone");
-        zone.iter().filter_map(|zone| zone.parse().ok()).for_each(|zone| draft.zone(&zone));
+        zone.iter().filter_map(|zone| zone.parse().ok()).for_each(|zone| draft.declare_zone(&zone));
         if object.kind() == "DNSEndpoint" {
             object
                 .node
                 .items("spec.endpoints")
                 .iter()
-                .for_each(|of| add_record(object, of, &mut hosts, draft));
+                .for_each(|record| add_record(object, record, &mut hosts, draft));
         }
     }
     hosts
@@ -95,10 +99,34 @@ fn target<'o>(object: &'o Object, index: &Index<'o>) -> Option<&'o Object> {
     let (label, value) = wanted.first().copied().unwrap_or(("", name));
     let namespace = node.text("spec.resourceRef.namespace").unwrap_or(object.namespace());
     let kind = node.text("spec.resourceRef.kind").unwrap_or("Ingress");
-    let has_all = |of: &&Object| {
-        wanted.iter().all(|one| labels(&of.node, "metadata.labels").any(|own| own == *one))
+    let has_all = |candidate: &&Object| {
+        wanted.iter().all(|selector| {
+            labels(&candidate.node, "metadata.labels").any(|actual| actual == *selector)
+        })
     };
     index.get(&[&*object.cluster, namespace, kind, label, value])?.iter().copied().find(has_all)
+}
+
+/// Returns the sources of an object's addresses in order of preference. The host name of a cloud load balancer stays
+/// valid longer than the addresses that k8gb resolved it to.
+fn address_sources<'o>(object: &'o Object, target: Option<&'o Object>) -> [BTreeSet<&'o str>; 5] {
+    let [hostnames, annotated] = ["exposed-hostnames", "exposed-ip-addresses"].map(|name| {
+        [object]
+            .into_iter()
+            .chain(target)
+            .filter_map(|object| object.annotation(name))
+            .flat_map(|list| list.split(',').map(str::trim))
+            .collect()
+    });
+    let balancers = || {
+        target
+            .into_iter()
+            .flat_map(|referenced| referenced.node.items("status.loadBalancer.ingress"))
+    };
+    let [balancer_names, balancer_addresses] = ["hostname", "ip"]
+        .map(|key| balancers().filter_map(|balancer| balancer.text(key)).collect());
+    let exposed = object.node.texts("status.loadBalancer.exposedIps").collect();
+    [hostnames, annotated, balancer_names, exposed, balancer_addresses]
 }
 
 fn add<'o>(
@@ -109,14 +137,18 @@ fn add<'o>(
 ) {
     let both = || [object].into_iter().chain(target);
     let specs = || {
-        object.node.get("spec.ingress").into_iter().chain(target.and_then(|of| of.node.get("spec")))
+        object
+            .node
+            .get("spec.ingress")
+            .into_iter()
+            .chain(target.and_then(|referenced| referenced.node.get("spec")))
     };
     let rules = || specs().flat_map(|spec| spec.items("rules"));
     let names: BTreeSet<&str> = (rules().chain(object.node.items("status.servers")))
-        .filter_map(|of| of.text("host"))
+        .filter_map(|entry| entry.text("host"))
         .chain(object.node.entries_of("status.serviceHealth").map(|(name, _)| name))
         .chain(specs().flat_map(|spec| spec.texts("hostnames").chain(spec.texts("hosts"))))
-        .chain(both().filter_map(|of| of.annotation("hostname")))
+        .chain(both().filter_map(|object| object.annotation("hostname")))
         .collect();
     if names.is_empty() {
         draft.left_out(
@@ -124,21 +156,7 @@ fn add<'o>(
             "it has no host name: export it with its status, or with the object that it refers to",
         );
     }
-    let [hostnames, annotated] = ["exposed-hostnames", "exposed-ip-addresses"].map(|name| {
-        both()
-            .filter_map(|of| of.annotation(name))
-            .flat_map(|list| list.split(',').map(str::trim))
-            .collect()
-    });
-    let balancers =
-        || target.into_iter().flat_map(|of| of.node.items("status.loadBalancer.ingress"));
-    let [balancer_names, balancer_addresses] =
-        ["hostname", "ip"].map(|key| balancers().filter_map(|of| of.text(key)).collect());
-    let exposed = object.node.texts("status.loadBalancer.exposedIps").collect();
-    // Address sources in order of preference. The host name of a cloud load balancer stays valid longer than the
-    // addresses that k8gb resolved it to.
-    let sources: [BTreeSet<&str>; 5] =
-        [hostnames, annotated, balancer_names, exposed, balancer_addresses];
+    let sources = address_sources(object, target);
     for name in names {
         let origin =
             Origin { object: format!("{name} of {}", object.origin().object), ..object.origin() };
@@ -147,7 +165,7 @@ fn add<'o>(
             strategy: strategy(object),
             ..Host::default()
         });
-        let targets = || sources.iter().find(|of| !of.is_empty()).into_iter().flatten();
+        let targets = || sources.iter().find(|source| !source.is_empty()).into_iter().flatten();
         if object.kind() != "Gslb" && host.has_cluster_of(object, targets().copied()) {
             continue;
         }
@@ -170,21 +188,21 @@ fn add<'o>(
         host.answered.extend(records.into_iter().flat_map(Node::list).filter_map(Node::as_text));
         host.has_tls |= specs().any(|spec| spec.get("tls").is_some());
         let paths = rules()
-            .filter(|of| of.text("host") == Some(name))
-            .flat_map(|of| of.items("http.paths"));
+            .filter(|rule| rule.text("host") == Some(name))
+            .flat_map(|rule| rule.items("http.paths"));
         let is_plain = |path: &&str| path.starts_with('/') && !path.contains(['*', '(', '[']);
-        host.path = host.path.or(paths.filter_map(|of| of.text("path")).find(is_plain));
+        host.path = host.path.or(paths.filter_map(|entry| entry.text("path")).find(is_plain));
         host.port = host.port.or(port(object, target));
     }
 }
 
 /// Returns the first port of a Service. If no port is listed, assumes 443 for Services and non-HTTP routes.
 fn port(object: &Object, target: Option<&Object>) -> Option<u16> {
-    let ports = target.into_iter().flat_map(|of| of.node.items("spec.ports"));
+    let ports = target.into_iter().flat_map(|referenced| referenced.node.items("spec.ports"));
     let kind = object.node.text("spec.resourceRef.kind");
-    let usual =
+    let default_port =
         matches!(kind, Some("Service" | "TCPRoute" | "TLSRoute" | "UDPRoute")).then_some(443);
-    ports.filter_map(|of| of.text("port")?.parse().ok()).next().or(usual)
+    ports.filter_map(|entry| entry.text("port")?.parse().ok()).next().or(default_port)
 }
 
 fn strategy(object: &Object) -> Strategy<'_> {
@@ -192,13 +210,13 @@ fn strategy(object: &Object) -> Strategy<'_> {
     let kind = text("spec.strategy.type", "strategy").unwrap_or_default();
     let listed = object.annotation("weights").unwrap_or_default().split(',');
     let weights = labels(&object.node, "spec.strategy.weight")
-        .chain(listed.filter_map(|of| of.split_once(':')));
+        .chain(listed.filter_map(|pair| pair.split_once(':')));
     // Early k8gb versions wrote weights as percentages.
     let number = |text: &str| text.trim_matches([' ', '%']).parse::<u32>().ok();
     Strategy {
         kind: ["roundrobin", "failover", "geoip"]
             .into_iter()
-            .find(|of| of.eq_ignore_ascii_case(kind))
+            .find(|known| known.eq_ignore_ascii_case(kind))
             .unwrap_or_default(),
         primary: text("spec.strategy.primaryGeoTag", "primary-geotag")
             .filter(|tag| !tag.is_empty()),
@@ -219,7 +237,7 @@ fn add_record<'o>(
 ) {
     let name = record.text("dnsName").unwrap_or_default();
     if record.text("recordType") == Some("NS") && object.name().starts_with("k8gb-ns") {
-        name.parse().iter().for_each(|zone| draft.zone(zone));
+        name.parse().iter().for_each(|zone| draft.declare_zone(zone));
     }
     let local = name.strip_prefix("localtargets-");
     let Some(host) = hosts.get_mut(local.unwrap_or(name)) else { return };

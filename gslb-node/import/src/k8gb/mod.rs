@@ -8,7 +8,7 @@ mod hosts;
 mod objects;
 
 use crate::draft::{Endpoint, Filter, Monitor, Steered};
-use crate::input::fault_in;
+use crate::input::error_in;
 use crate::{Draft, Input};
 use gslb_model::limits::TTL_DEFAULT;
 use gslb_model::{DnsName, Fault};
@@ -16,15 +16,15 @@ use hosts::Host;
 use std::collections::BTreeSet;
 
 /// Region name for addresses whose cluster is not in any input file.
-const ELSEWHERE: &str = "other-clusters";
+const OTHER_CLUSTERS_REGION: &str = "other-clusters";
 
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let objects = objects::read(input)?;
     let hosts = hosts::find(&objects, draft);
     if hosts.is_empty() {
-        let what = "no k8gb host found: specify the output of `kubectl get gslb,ingress,dnsendpoint -A -o yaml` for each \
+        let message = "no k8gb host found: specify the output of `kubectl get gslb,ingress,dnsendpoint -A -o yaml` for each \
              cluster";
-        return Err(fault_in(input.paths.first().map_or("", String::as_str), None, what));
+        return Err(error_in(input.paths.first().map_or("", String::as_str), None, message));
     }
     for (name, host) in hosts {
         match name.parse() {
@@ -41,7 +41,8 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
     let mut steered = Steered::new(name, origin.clone());
     let mut clusters = host.clusters.clone();
     let is_known = |address: &&str| host.own_addresses.contains(address);
-    let others: BTreeSet<&str> = host.answered.iter().copied().filter(|of| !is_known(of)).collect();
+    let others: BTreeSet<&str> =
+        host.answered.iter().copied().filter(|address| !is_known(address)).collect();
     if !others.is_empty() {
         // A standby cluster answers with the addresses of the primary cluster.
         let primary = strategy
@@ -51,22 +52,22 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
             origin,
             "some addresses belong to clusters that are not in the input files: export those clusters too",
         );
-        clusters.insert(primary.unwrap_or(ELSEWHERE), others);
+        clusters.insert(primary.unwrap_or(OTHER_CLUSTERS_REGION), others);
     }
     for (tag, targets) in &clusters {
         for target in targets {
-            match Endpoint::target_of(target) {
+            match Endpoint::parse_target(target) {
                 Ok(target) => steered.endpoints.push(Endpoint {
                     monitor: Some(monitor.clone()),
                     ..Endpoint::new(*tag, target)
                 }),
-                Err(why) => draft.left_out(origin, why),
+                Err(reason) => draft.left_out(origin, reason),
             }
         }
     }
     if steered.endpoints.is_empty() {
-        let why = "no cluster has an address for it: manifests lack the status, so export the objects with kubectl";
-        return draft.left_out(origin, why);
+        let reason = "no cluster has an address for it: manifests lack the status, so export the objects with kubectl";
+        return draft.left_out(origin, reason);
     }
     let named = strategy.weights.keys().copied().chain(strategy.primary);
     for tag in named.chain(host.clusters.keys().copied()) {
@@ -92,15 +93,15 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
             steered.filters = vec![Filter::tiers([first, rest]), Filter::All];
         }
         "geoip" => {
-            let why = "the GeoIP file of k8gb is not read: clients get the nearest cluster; for networks of your own add a `subnet` filter";
-            draft.guess(origin, why);
+            let reason = "the GeoIP file of k8gb is not read: clients get the nearest cluster; for networks of your own add a `subnet` filter";
+            draft.guess(origin, reason);
             steered.filters = vec![Filter::Proximity, Filter::All];
         }
         _ => return draft.left_out(origin, "its strategy is not roundRobin, failover or geoip"),
     }
     draft.guess(origin, "k8gb uses pod readiness, which the nodes cannot see: check the port and path of the monitor");
     steered.ttl = strategy.ttl.filter(|ttl| *ttl > 0).unwrap_or(TTL_DEFAULT);
-    draft.name(steered);
+    draft.add_name(steered);
 }
 
 /// Builds the monitor for a host. An ingress controller answers 502 or 503 for a service without a ready pod, so any

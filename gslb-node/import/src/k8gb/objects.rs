@@ -45,16 +45,18 @@ pub(super) fn read(input: &Input<'_>) -> Result<Vec<Object>, Fault> {
     let mut objects = Vec::new();
     for file in input.texts(&[".yaml", ".yml", ".json"])? {
         let parsed = yaml::parse(&file.text, &mut |_| Err("Kubernetes has no !include".to_owned()));
-        let documents = parsed.map_err(|error| file.fault(Some(error.line), error.what))?;
-        let lists: Vec<&[Node]> =
-            documents.iter().map(|of| of.get("items").unwrap_or(of).list()).collect();
-        let of_file = only_tag(lists.iter().copied().flatten());
+        let documents = parsed.map_err(|error| file.error(Some(error.line), error.message))?;
+        let lists: Vec<&[Node]> = documents
+            .iter()
+            .map(|document| document.get("items").unwrap_or(document).list())
+            .collect();
+        let file_tag = only_tag(lists.iter().copied().flatten());
         let name = file.path.rsplit('/').next().unwrap_or_default();
         let stem = name.rsplit_once('.').map_or(name, |(stem, _)| stem);
         for list in &lists {
-            let of_list = only_tag(list.iter());
+            let list_tag = only_tag(list.iter());
             for node in *list {
-                let tag = node.text("status.geoTag").or(of_list).or(of_file);
+                let tag = node.text("status.geoTag").or(list_tag).or(file_tag);
                 objects.push(Object {
                     node: node.clone(),
                     cluster: tag.unwrap_or(stem).to_owned(),

@@ -35,7 +35,7 @@ fn three_clusters(strategy: &str) -> Imported {
 }
 
 #[test]
-fn round_robin_answers_with_all_clusters_that_are_up() {
+fn round_robin_answers_with_all_healthy_clusters() {
     let imported = three_clusters("{type: roundRobin, dnsTtlSeconds: 15}");
     assert_eq!(imported.answer(APP, "DE", &["198.51.100.1"]), "192.0.2.1 192.0.2.2 203.0.113.1");
     imported.assert_written(&["ttl = 15", "kind = \"https\"", "path = \"/shop\"", "GUESS"]);
@@ -52,7 +52,7 @@ fn weights_are_shares_of_clusters() {
 }
 
 #[test]
-fn failover_gives_all_other_clusters_while_the_primary_is_down() {
+fn failover_uses_all_standby_clusters() {
     let imported = three_clusters("{type: failover, primaryGeoTag: us-east-1}");
     assert_eq!(
         imported.preference(APP, "DE", 2),
@@ -104,7 +104,7 @@ spec: {ingress: {rules: [{host: new.cloud.example.com}]}, strategy: {type: round
 ";
 
 #[test]
-fn one_cluster_knows_the_addresses_of_the_others() {
+fn other_clusters_are_found_in_one_export() {
     let imported = import("k8gb", &[("export.yaml", ONE_CLUSTER)]);
     assert_eq!(imported.answer(APP, "DE", &[]), "192.0.2.1 20%, 198.51.100.1 80%");
     assert_eq!(imported.preference("db.cloud.example.com", "DE", 2), ["198.51.100.1", "192.0.2.1"]);
@@ -116,7 +116,7 @@ fn one_cluster_knows_the_addresses_of_the_others() {
 }
 
 #[test]
-fn annotated_ingresses_as_json_take_their_cluster_from_the_file_name() {
+fn annotated_ingress_takes_cluster_from_file_name() {
     let ingress = |balancer: &str| {
         format!(
             r#"{{"kind": "List", "items": [{{"kind": "Ingress",
@@ -134,7 +134,7 @@ fn annotated_ingresses_as_json_take_their_cluster_from_the_file_name() {
 }
 
 #[test]
-fn a_second_file_of_a_cluster_is_no_cluster_to_fail_over_to() {
+fn second_file_of_cluster_is_not_a_standby() {
     let gslb = export("eu", "192.0.2.1", "{type: failover, primaryGeoTag: eu}");
     let records = format!(
         "kind: DNSEndpoint\nspec: {{endpoints: [{{dnsName: localtargets-{APP}, targets: [192.0.2.1]}}]}}"
@@ -145,9 +145,9 @@ fn a_second_file_of_a_cluster_is_no_cluster_to_fail_over_to() {
 }
 
 #[test]
-fn files_without_a_host_are_refused_with_the_command_to_run() {
-    let fault = try_import("k8gb", &["a.yaml"], &[("a.yaml", "kind: Deployment")]).unwrap_err();
-    assert_has(&fault.to_string(), &["kubectl get gslb"]);
+fn missing_hosts_error_suggests_kubectl_command() {
+    let error = try_import("k8gb", &["a.yaml"], &[("a.yaml", "kind: Deployment")]).unwrap_err();
+    assert_has(&error.to_string(), &["kubectl get gslb"]);
 }
 
 proptest! {

@@ -4,7 +4,7 @@ use super::syntax::{self, Item, Section};
 use crate::Draft;
 use crate::clients::Clients;
 use crate::daemon::{Answer, Pick, Sources, Views};
-use crate::daemon::{absolute, by_weight, note_database, seconds, steer_views};
+use crate::daemon::{absolute, note_database, parse_seconds, steer_by_weight, steer_views};
 use crate::draft::{Endpoint, Steered};
 use geo::{Continent, Country, Selector};
 use gslb_model::record::rtype;
@@ -41,7 +41,7 @@ impl Module {
             other => {
                 return Err(item
                     .at
-                    .fault(format!("mode must be subnet, geodb or weighted, not {other:?}")));
+                    .error(format!("mode must be subnet, geodb or weighted, not {other:?}")));
             }
         };
         if let Some(file) = item.get("geodb-file") {
@@ -59,16 +59,17 @@ impl Module {
         }
         let file = item
             .get("config-file")
-            .ok_or_else(|| item.at.fault("mod-geoip needs `config-file`"))?;
+            .ok_or_else(|| item.at.error("mod-geoip needs `config-file`"))?;
         let mut names = BTreeMap::<DnsName, Section>::new();
         for mut section in
             syntax::read(&sources.locate(&item.at.file, file), Some(&item.at), sources)?
         {
-            let name = section.name.parse().map_err(|why| section.at.fault(format!("{why}")))?;
+            let name =
+                section.name.parse().map_err(|reason| section.at.error(format!("{reason}")))?;
             let items = std::mem::take(&mut section.items);
             names.entry(name).or_insert(section).items.extend(items);
         }
-        let (ttl, keys) = (item.get("ttl").and_then(seconds), item.all("geodb-key"));
+        let (ttl, keys) = (item.get("ttl").and_then(parse_seconds), item.all("geodb-key"));
         Ok(Self { mode, ttl: ttl.unwrap_or(60), keys: keys.map(str::to_owned).collect(), names })
     }
 
@@ -79,16 +80,19 @@ impl Module {
             );
         }
         let values = view.get("geo").ok_or("`geo` is missing")?.split(';').map(str::trim);
-        let (mut continent, mut country, mut part, mut city, mut asn) =
+        let (mut continent, mut country, mut subdivision, mut city, mut asn) =
             (None, None, None, None, None);
-        for (key, value) in self.keys.iter().zip(values).filter(|of| !["*", ""].contains(&of.1)) {
+        for (key, value) in self.keys.iter().zip(values).filter(|pair| !["*", ""].contains(&pair.1))
+        {
             let unknown = || format!("{value:?} is not a known value of {key}");
             match key.as_str() {
                 "continent/code" => continent = Some(value.parse().map_err(|_| unknown())?),
                 "country/iso_code" | "country/names/en" | "registered_country/iso_code" => {
                     country = Some(Country::named(value).ok_or_else(unknown)?);
                 }
-                "subdivisions/0/iso_code" => part = Some(value.parse().map_err(|_| unknown())?),
+                "subdivisions/0/iso_code" => {
+                    subdivision = Some(value.parse().map_err(|_| unknown())?)
+                }
                 "city/names/en" => city = Some(value.to_owned()),
                 key if key.ends_with("autonomous_system_number") => {
                     asn = Some(value.parse().map_err(|_| unknown())?);
@@ -96,7 +100,7 @@ impl Module {
                 _ => return Err(format!("the nodes cannot match clients by {key}")),
             }
         }
-        Ok(Clients::Place(match (continent, country, part, city, asn) {
+        Ok(Clients::Location(match (continent, country, subdivision, city, asn) {
             (None, None, None, None, Some(asn)) => return Ok(Clients::Asn(asn)),
             (None, None, None, None, None) => Selector::Anywhere,
             (Some(continent), None, None, None, None) => Selector::Continent(continent),
@@ -127,13 +131,13 @@ pub(super) fn add_names(apex: &DnsName, modules: &[&Module], draft: &mut Draft) 
             Steered { ttl: first.ttl, ..Steered::new(name.clone(), section.at.origin(name)) };
         if first.mode == Mode::Weighted {
             let weight = |view: &Item| {
-                let weight = view.get("weight").and_then(|of| of.parse::<u32>().ok());
+                let weight = view.get("weight").and_then(|text| text.parse::<u32>().ok());
                 weight.map(u64::from).ok_or("`weight` is missing".to_owned())
             };
             let mut answers = answers(name, section, weight, draft);
             answers.retain(|(weight, _)| *weight > 0);
             take_from_zone(name, answers.iter().map(|(_, answer)| answer), draft);
-            by_weight(draft, steered, answers);
+            steer_by_weight(draft, steered, answers);
         } else {
             let views = views(&steered, &sections, draft);
             steer_views(draft, steered, views, Pick::All);
@@ -166,19 +170,23 @@ fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft)
             views.entry(clients).or_insert(answer);
         }
     }
-    let of_zone = take_from_zone(name, views.values(), draft);
+    let zone_answer = take_from_zone(name, views.values(), draft);
     let [ipv4, ipv6] =
         ["0.0.0.0/0", "::/0"].map(|all| views.get(&Clients::network(all).ok()?).cloned());
-    let Some(usual) = ipv4.clone().filter(|_| ipv6.is_some()).or(of_zone).or(ipv4).or(ipv6) else {
+    let Some(default_answer) =
+        ipv4.clone().filter(|_| ipv6.is_some()).or(zone_answer).or(ipv4).or(ipv6)
+    else {
         return views;
     };
-    views.retain(|clients, own| !matches!(clients, Clients::Network(all) if all.length() == 0 && *own == usual));
+    views.retain(|clients, view| !matches!(clients, Clients::Network(all) if all.length() == 0 && *view == default_answer));
     // In Knot, `*` matches only clients that are in the GeoIP database. All other clients get the records of the zone
     // file.
-    if let Some(known) = views.insert(Clients::ALL, usual.clone()).filter(|known| *known != usual) {
+    if let Some(known) =
+        views.insert(Clients::ALL, default_answer.clone()).filter(|known| *known != default_answer)
+    {
         for continent in Continent::ALL {
             views
-                .entry(Clients::Place(Selector::Continent(continent)))
+                .entry(Clients::Location(Selector::Continent(continent)))
                 .or_insert_with(|| known.clone());
         }
     }
@@ -194,10 +202,11 @@ fn answers<K>(
 ) -> Vec<(K, Answer)> {
     let mut answers = Vec::new();
     for view in &section.items {
-        let records = view.values.iter().skip(1).map(|(word, data)| (word.as_str(), data.as_str()));
+        let records =
+            view.values.iter().skip(1).map(|(type_name, data)| (type_name.as_str(), data.as_str()));
         match key(view).and_then(|key| Ok((key, answer(name, records)?))) {
             Ok(read) => answers.push(read),
-            Err(why) => draft.left_out(&view.at.origin(format!("a view of {name}")), why),
+            Err(reason) => draft.left_out(&view.at.origin(format!("a view of {name}")), reason),
         }
     }
     answers
@@ -208,17 +217,17 @@ fn answer<'r>(
     records: impl Iterator<Item = (&'r str, &'r str)>,
 ) -> Result<Answer, String> {
     let (mut set, mut others) = (Vec::new(), BTreeMap::<String, Vec<String>>::new());
-    for (word, data) in records {
-        match type_number(word).ok_or_else(|| format!("{word:?} is not a record type"))? {
+    for (type_name, data) in records {
+        match type_number(type_name).ok_or_else(|| format!("{type_name:?} is not a record type"))? {
             rtype::A | rtype::AAAA => {
                 let address = data.parse().map_err(|_| format!("{data:?} is not an IP address"))?;
                 set.push(Endpoint::new("", Target::Address(address)));
             }
             rtype::CNAME => set.push(Endpoint::new("", Target::Alias(absolute(data, name)?))),
             _ => {
-                let word = word.to_ascii_uppercase();
-                let data = qualified(&word, data, name)?;
-                others.entry(word).or_default().push(data);
+                let upper_type = type_name.to_ascii_uppercase();
+                let data = qualified(&upper_type, data, name)?;
+                others.entry(upper_type).or_default().push(data);
             }
         }
     }

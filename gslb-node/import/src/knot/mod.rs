@@ -3,8 +3,8 @@
 mod geoip;
 mod syntax;
 
-use crate::daemon::{Dialect, Sources, note_client_subnets, read_zone, seconds};
-use crate::input::fault_in;
+use crate::daemon::{Dialect, Sources, note_client_subnets, parse_seconds, read_zone};
+use crate::input::error_in;
 use crate::{Draft, Input};
 use geoip::Module;
 use gslb_model::{DnsName, Fault};
@@ -12,7 +12,7 @@ use std::collections::HashMap;
 use syntax::{Item, Section};
 
 /// Zone settings that have no equivalent in a traffic file, each with advice for the operator.
-const ELSEWHERE: [(&str, &str); 6] = [
+const UNSUPPORTED_SETTINGS: [(&str, &str); 6] = [
     (
         "dnssec-signing",
         "its signing: import the key with `gslbctl dnssec enable --import` (docs/dnssec.md)",
@@ -43,8 +43,9 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
         let sources = Sources::new(input, &main);
         let sections = syntax::read(&main, None, &sources)?;
         if items(&sections, "zone").next().is_none() {
-            let what = "it has no zones: specify knot.conf, or the output of `knotc conf-export`";
-            return Err(fault_in(&main, None, what));
+            let message =
+                "it has no zones: specify knot.conf, or the output of `knotc conf-export`";
+            return Err(error_in(&main, None, message));
         }
         read_zones(&sections, &sources, draft)?;
     }
@@ -66,7 +67,8 @@ fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) ->
     for (id, item) in by_id("mod-geoip") {
         modules.insert(format!("mod-geoip/{id}"), Module::read(item, sources, draft)?);
     }
-    let subnets = items(sections, "server").filter_map(|of| of.get("edns-client-subnet")).last();
+    let subnets =
+        items(sections, "server").filter_map(|server| server.get("edns-client-subnet")).last();
     if let Some((_, item)) = by_id("mod-geoip").next().filter(|_| subnets.is_none_or(is_off)) {
         note_client_subnets(draft, &item.at.origin("mod-geoip"));
     }
@@ -76,14 +78,17 @@ fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) ->
         }
     }
     for zone in items(sections, "zone") {
-        let domain = zone.get("domain").ok_or_else(|| zone.at.fault("a zone needs `domain`"))?;
+        let domain = zone.get("domain").ok_or_else(|| zone.at.error("a zone needs `domain`"))?;
         let apex: DnsName =
-            domain.parse().map_err(|why| zone.at.fault(format!("{domain}: {why}")))?;
+            domain.parse().map_err(|reason| zone.at.error(format!("{domain}: {reason}")))?;
         let template = templates.get(zone.get("template").unwrap_or("default"));
-        let holder = |key| template.filter(|_| zone.get(key).is_none()).map_or(zone, |of| of);
-        let setting = |key| holder(key).get(key);
+        let defining_item =
+            |key| template.filter(|_| zone.get(key).is_none()).map_or(zone, |inherited| inherited);
+        let setting = |key| defining_item(key).get(key);
         let origin = zone.at.origin(format!("zone {apex}"));
-        for (_, remedy) in ELSEWHERE.iter().filter(|(key, _)| !setting(key).is_none_or(is_off)) {
+        for (_, remedy) in
+            UNSUPPORTED_SETTINGS.iter().filter(|(key, _)| !setting(key).is_none_or(is_off))
+        {
             draft.left_out(&origin, *remedy);
         }
         let file = file_name(setting("file").unwrap_or("%s.zone"), &apex);
@@ -97,7 +102,7 @@ fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) ->
             );
             continue;
         }
-        let ttl = setting("default-ttl").and_then(seconds).unwrap_or(3600);
+        let ttl = setting("default-ttl").and_then(parse_seconds).unwrap_or(3600);
         read_zone(
             &path,
             &apex,
@@ -106,7 +111,7 @@ fn read_zones(sections: &[Section], sources: &Sources<'_>, draft: &mut Draft) ->
             draft,
         )?;
         let mut used = Vec::new();
-        for id in holder("module").all("module") {
+        for id in defining_item("module").all("module") {
             match modules.get(id) {
                 Some(module) => used.push(module),
                 None => {

@@ -1,27 +1,27 @@
 //! Parses knot.conf and the mod-geoip files. The syntax resembles YAML, but keys may repeat and indentation is mostly
 //! insignificant.
 
-use crate::daemon::{At, Sources};
+use crate::daemon::{Position, Sources};
 use gslb_model::Fault;
 
 #[derive(Debug)]
 pub(super) struct Section {
     pub(super) name: String,
-    pub(super) at: At,
+    pub(super) at: Position,
     /// The items of the section, one per dash. A section without dashes has a single item.
     pub(super) items: Vec<Item>,
 }
 
 #[derive(Debug)]
 pub(super) struct Item {
-    pub(super) at: At,
+    pub(super) at: Position,
     /// Key-value pairs. A key with several values appears once per value.
     pub(super) values: Vec<(String, String)>,
 }
 
 impl Item {
     pub(super) fn all(&self, key: &str) -> impl Iterator<Item = &str> {
-        self.values.iter().filter(move |(of, _)| of == key).map(|(_, value)| value.as_str())
+        self.values.iter().filter(move |(name, _)| name == key).map(|(_, value)| value.as_str())
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&str> {
@@ -31,11 +31,11 @@ impl Item {
 
 pub(super) fn read(
     path: &str,
-    from: Option<&At>,
+    from: Option<&Position>,
     sources: &Sources<'_>,
 ) -> Result<Vec<Section>, Fault> {
-    sources.within(path, from, |text| {
-        let (mut sections, mut at) = (Vec::<Section>::new(), At::start_of(path));
+    sources.with_file(path, from, |text| {
+        let (mut sections, mut at) = (Vec::<Section>::new(), Position::start_of(path));
         for (line, number) in text.lines().zip(1..) {
             at.line = number;
             let content = line.trim_start();
@@ -44,12 +44,13 @@ pub(super) fn read(
             }
             let after_dash = content.strip_prefix('-');
             let Some((key, rest)) = after_dash.unwrap_or(content).split_once(':') else {
-                return Err(at.fault("expected KEY: VALUE"));
+                return Err(at.error("expected KEY: VALUE"));
             };
-            let (key, values) = (key.trim(), values(rest).map_err(|why| at.fault(why))?);
+            let (key, values) = (key.trim(), values(rest).map_err(|reason| at.error(reason))?);
             if after_dash.is_some() || content.len() < line.len() {
-                let section =
-                    sections.last_mut().ok_or_else(|| at.fault("this line is outside any section"))?;
+                let section = sections
+                    .last_mut()
+                    .ok_or_else(|| at.error("this line is outside any section"))?;
                 if after_dash.is_some() || section.items.is_empty() {
                     section.items.push(Item { at: at.clone(), values: Vec::new() });
                 }
@@ -57,8 +58,9 @@ pub(super) fn read(
                     item.values.extend(values.into_iter().map(|value| (key.to_owned(), value)));
                 }
             } else if key == "include" {
-                let paths =
-                    values.iter().flat_map(|of| sources.matching(&sources.locate(path, of)));
+                let paths = values
+                    .iter()
+                    .flat_map(|pattern| sources.matching(&sources.locate(path, pattern)));
                 for included in paths {
                     sections.extend(read(&included, Some(&at), sources)?);
                 }

@@ -46,11 +46,11 @@ fn import(config: &str, views: &str) -> Result<Imported, String> {
     let zone = "@ SOA ns1 host 1 2 3 4 5\n@ NS ns1.example.net.\nwww A 192.0.2.9\ntext TXT hello\n$GENERATE 1-2 h$ A 192.0.2.$";
     let files =
         [("k/knot.conf", config), ("k/geo.conf", views), ("k/zones/ex/example.com.zone", zone)];
-    try_import("knot", &["k"], &files).map_err(|faults| faults.to_string())
+    try_import("knot", &["k"], &files).map_err(|errors| errors.to_string())
 }
 
 #[test]
-fn a_copied_configuration_is_read_and_the_zone_answers_clients_without_a_view() {
+fn imports_copied_configuration_with_zone_as_default() {
     let imported = import(CONFIG, VIEWS).unwrap();
     let www = |client| imported.answer("www.example.com", client, &[]);
     assert_eq!(
@@ -74,19 +74,19 @@ fn a_copied_configuration_is_read_and_the_zone_answers_clients_without_a_view() 
 }
 
 #[test]
-fn files_that_cannot_be_read_are_refused_with_the_cause() {
-    for (config, fault) in [
+fn invalid_files_report_the_cause() {
+    for (config, message) in [
         (VIEWS, "it has no zones: specify knot.conf"),
         ("zone:\n  - domain example.com", "k/knot.conf:2: expected KEY: VALUE"),
         ("include: knot.conf", "includes itself"),
         (&CONFIG.replace("geo.conf", "lost.conf"), "k/knot.conf:3: /etc/knot/lost.conf"),
     ] {
-        assert_has(&import(config, VIEWS).unwrap_err(), &[fault]);
+        assert_has(&import(config, VIEWS).unwrap_err(), &[message]);
     }
 }
 
 #[test]
-fn names_in_the_data_of_a_view_are_relative_to_its_owner() {
+fn view_data_is_relative_to_owner() {
     let views =
         "eu.example.com:\n  - geo: DE\n    A: 192.0.2.1\n    MX: 10 mail\n    TXT: \"two\\ words\"";
     let mut records = import(CONFIG, views).unwrap().records("eu.example.com");
@@ -95,7 +95,7 @@ fn names_in_the_data_of_a_view_are_relative_to_its_owner() {
 }
 
 #[test]
-fn settings_that_act_differently_are_reported() {
+fn behaviour_differences_are_reported() {
     let config = CONFIG.replace("country/iso_code", "registered_country/iso_code").replace(
         "mod-stats]",
         "mod-geoip/geo]\n    catalog-role: interpret\n    reverse-generate: example.org",

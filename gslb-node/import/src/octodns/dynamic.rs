@@ -13,7 +13,7 @@ use geo::{Country, Selector};
 use std::collections::{BTreeMap, HashMap};
 
 /// Region name for the record's own values.
-const DEFAULT: &str = "default-values";
+const DEFAULT_REGION: &str = "default-values";
 
 /// The pools of each client group, in failover order.
 type Chains<'r> = BTreeMap<Clients, Vec<&'r str>>;
@@ -25,15 +25,15 @@ pub(super) fn add(record: &Record, draft: &mut Draft) {
         let status = value.text("status").unwrap_or("obey");
         let target = match status {
             "down" => Err(format!("{text}: its status is down")),
-            _ => Endpoint::target_of(text),
+            _ => Endpoint::parse_target(text),
         };
-        let target = target.map_err(|why| draft.left_out(&record.origin, why)).ok()?;
+        let target = target.map_err(|reason| draft.left_out(&record.origin, reason)).ok()?;
         let written = value.text("weight");
         let weight = written.and_then(|text| text.parse::<u16>().ok()).map(u64::from);
         if let (Some(written), None) = (written, weight) {
-            let why =
+            let reason =
                 format!("{text}: weight {written} is not a whole number up to 65535: 1 is used");
-            draft.guess(&record.origin, why);
+            draft.guess(&record.origin, reason);
         }
         let monitor = Some(monitor.clone()).filter(|_| status != "up");
         Some(Endpoint { weight, monitor, ..Endpoint::new(region, target) })
@@ -45,22 +45,25 @@ pub(super) fn add(record: &Record, draft: &mut Draft) {
         endpoints.extend(values.iter().filter_map(|value| endpoint(id, value, draft)));
         pools.push(id);
     }
-    let mut chains = if is_dynamic { by_rules(record, draft) } else { by_places(record, draft) };
+    let mut chains = if is_dynamic { by_rules(record, draft) } else { by_locations(record, draft) };
     chains.entry(Clients::ALL).or_default();
     let defaults: Vec<Endpoint> =
-        record.values().filter_map(|of| endpoint(DEFAULT, of, draft)).collect();
+        record.values().filter_map(|value| endpoint(DEFAULT_REGION, value, draft)).collect();
     let mut steered = Steered::new(record.owner.clone(), record.origin.clone());
-    if !defaults.is_empty() && endpoints.iter().any(|of| of.monitor.is_some()) {
-        let unchecked = defaults.iter().map(|of| Endpoint { monitor: None, ..of.clone() });
+    if !defaults.is_empty() && endpoints.iter().any(|member| member.monitor.is_some()) {
+        let unchecked = defaults.iter().map(|member| Endpoint { monitor: None, ..member.clone() });
         steered.all_down = AllDown::Fallback(unchecked.collect());
     }
     // A policy's fallback is used only after all pools are down. Clients whose chain omits a pool must get the default
     // values sooner, so those values also become a region.
     if endpoints.is_empty() || chains.values().any(|chain| chain.len() < pools.len()) {
-        let is_checked = endpoints.iter().any(|of| of.monitor.is_some());
-        let own = |of: Endpoint| Endpoint { monitor: of.monitor.filter(|_| is_checked), ..of };
-        endpoints.extend(defaults.into_iter().map(own));
-        chains.values_mut().for_each(|chain| chain.push(DEFAULT));
+        let is_checked = endpoints.iter().any(|member| member.monitor.is_some());
+        let with_pool_monitor = |member: Endpoint| Endpoint {
+            monitor: member.monitor.filter(|_| is_checked),
+            ..member
+        };
+        endpoints.extend(defaults.into_iter().map(with_pool_monitor));
+        chains.values_mut().for_each(|chain| chain.push(DEFAULT_REGION));
     }
     let others = chains.get(&Clients::ALL).cloned().unwrap_or_default();
     let row = |(clients, chain): (Clients, Vec<&str>)| {
@@ -68,14 +71,20 @@ pub(super) fn add(record: &Record, draft: &mut Draft) {
         for (pool, rank) in chain.iter().chain(&others).chain(&pools).zip(0..) {
             ranks.entry(*pool).or_insert(rank);
         }
-        (clients, endpoints.iter().map(|of| ranks.get(&*of.region).copied().unwrap_or(0)).collect())
+        (
+            clients,
+            endpoints
+                .iter()
+                .map(|member| ranks.get(&*member.region).copied().unwrap_or(0))
+                .collect(),
+        )
     };
     let ranks = Ranks(chains.into_iter().map(row).collect());
     for guess in ranks.steer(&mut steered, endpoints) {
         draft.guess(&record.origin, guess);
     }
     (steered.ttl, steered.max_answers) = (record.ttl, is_dynamic.then_some(1));
-    draft.name(steered);
+    draft.add_name(steered);
 }
 
 fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
@@ -94,8 +103,8 @@ fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
             next = pool.text("fallback");
         }
         let subnets = rule.texts("subnets").map(|text| ("", Clients::network_or_all(text)));
-        let places = rule.texts("geos").map(|code| (code, place(code)));
-        let mut all: Vec<_> = subnets.chain(places).collect();
+        let locations = rule.texts("geos").map(|code| (code, parse_location(code)));
+        let mut all: Vec<_> = subnets.chain(locations).collect();
         if all.is_empty() {
             all.push(("", Ok(Clients::ALL)));
         }
@@ -103,8 +112,8 @@ fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
             // octoDNS assigns some countries to a different continent than the nodes do, so a rule for EU must not
             // shadow AS-CY.
             let has_rule = |wider: Clients| match wider {
-                Clients::Place(Selector::Continent(of))
-                    if code.get(..2).and_then(|own| own.parse().ok()) != Some(of) =>
+                Clients::Location(Selector::Continent(continent))
+                    if code.get(..2).and_then(|prefix| prefix.parse().ok()) != Some(continent) =>
                 {
                     false
                 }
@@ -112,9 +121,9 @@ fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
             };
             match clients {
                 // An earlier rule already matches these clients.
-                Ok(clients) if clients.and_wider().any(has_rule) => {}
+                Ok(clients) if clients.ancestors().any(has_rule) => {}
                 Ok(clients) => drop(chains.insert(clients, chain.clone())),
-                Err(why) => draft.left_out(&record.origin, why),
+                Err(reason) => draft.left_out(&record.origin, reason),
             }
         }
     }
@@ -122,31 +131,34 @@ fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
 }
 
 /// Builds the failover chains of a `geo` record. Each location falls back to its enclosing locations.
-fn by_places<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
+fn by_locations<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
     let mut codes = BTreeMap::new();
     for (code, _) in record.data.entries_of("geo") {
-        match place(code) {
+        match parse_location(code) {
             Ok(clients) => drop(codes.insert(clients, code)),
-            Err(why) => draft.left_out(&record.origin, why),
+            Err(reason) => draft.left_out(&record.origin, reason),
         }
     }
-    let chain =
-        |clients: &Clients| clients.and_wider().filter_map(|of| codes.get(&of).copied()).collect();
+    let chain = |clients: &Clients| {
+        clients.ancestors().filter_map(|group| codes.get(&group).copied()).collect()
+    };
     codes.keys().map(|clients| (clients.clone(), chain(clients))).collect()
 }
 
 /// Parses an octoDNS location code such as `NA`, `NA-US` or `NA-US-CA`.
-fn place(code: &str) -> Result<Clients, String> {
-    let place = match code.split('-').collect::<Vec<_>>().as_slice() {
+fn parse_location(code: &str) -> Result<Clients, String> {
+    let selector = match code.split('-').collect::<Vec<_>>().as_slice() {
         [continent] => continent.parse().ok().map(Selector::Continent),
         [_, country] => Country::named(country).map(Selector::Country),
-        [_, country, part] => Country::named(country)
-            .zip(part.parse().ok())
-            .map(|(of, part)| Selector::Subdivision(of, part)),
+        [_, country, subdivision] => Country::named(country).zip(subdivision.parse().ok()).map(
+            |(parsed_country, parsed_subdivision)| {
+                Selector::Subdivision(parsed_country, parsed_subdivision)
+            },
+        ),
         _ => None,
     };
-    place
-        .map(Clients::Place)
+    selector
+        .map(Clients::Location)
         .ok_or_else(|| format!("{code}: expected a location such as EU, NA-US or NA-US-CA"))
 }
 
@@ -168,11 +180,11 @@ fn monitor(record: &Record, draft: &mut Draft) -> Monitor {
             return Monitor::new("icmp");
         }
     };
-    let own = record.owner.to_string();
+    let owner_name = record.owner.to_string();
     // `host: null` means that the probe sends the address instead of the record's name as the Host header.
     let host = match settings.entries().find(|(key, _)| *key == "host") {
         Some((_, host)) => host.as_text(),
-        None => Some(own.trim_end_matches('.').trim_start_matches("*.")),
+        None => Some(owner_name.trim_end_matches('.').trim_start_matches("*.")),
     };
     let path = settings.text("path").unwrap_or("/_dns");
     monitor

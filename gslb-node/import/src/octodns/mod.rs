@@ -34,12 +34,12 @@ impl Record {
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let mut records = BTreeMap::new();
     for source in sources::find(input, draft)? {
-        draft.zone(&source.zone);
+        draft.declare_zone(&source.zone);
         let file = sources::load(input, &source.path)?;
         if !file.is_map() && !file.is_null() {
-            let what =
+            let message =
                 "expected names with their records, such as `www: {type: A, value: 192.0.2.1}`";
-            return Err(crate::input::fault_in(&source.path, Some(file.line), what));
+            return Err(crate::input::error_in(&source.path, Some(file.line), message));
         }
         for (label, all) in file.entries() {
             for data in all.list() {
@@ -63,7 +63,7 @@ fn record(source: &sources::Source, label: &str, data: &Node, draft: &mut Draft)
     let object = format!("{} {kind}", name.trim_end_matches('.'));
     let origin = Origin::new(&source.path, Some(data.line), object.trim_end());
     let ttl = data.text("ttl").map_or(Ok(source.default_ttl), str::parse);
-    let why = match (name.parse::<DnsName>(), ttl) {
+    let reason = match (name.parse::<DnsName>(), ttl) {
         _ if kind.is_empty() => "it has no `type`".to_owned(),
         _ if data.is_true("octodns.ignored") => {
             "octoDNS ignores it, so the live value may differ".to_owned()
@@ -74,7 +74,7 @@ fn record(source: &sources::Source, label: &str, data: &Node, draft: &mut Draft)
         (Err(error), _) => error.to_string(),
         (_, Err(_)) => "its `ttl` is not a number of seconds".to_owned(),
     };
-    draft.left_out(&origin, why);
+    draft.left_out(&origin, reason);
     None
 }
 
@@ -104,11 +104,11 @@ fn add(zone: &DnsName, record: &Record, draft: &mut Draft) {
     for value in record.values() {
         match rdata::rdata(kind, value) {
             Ok(host) if kind == "ALIAS" => match host.parse() {
-                Ok(target) => draft.alias(origin, owner, *ttl, target),
+                Ok(target) => draft.add_alias(origin, owner, *ttl, target),
                 Err(error) => draft.left_out(origin, format!("{host}: {error}")),
             },
-            Ok(text) => draft.record(origin, zone, owner, *ttl, &format!("{kind} {text}")),
-            Err(why) => draft.left_out(origin, why),
+            Ok(text) => draft.add_record_text(origin, zone, owner, *ttl, &format!("{kind} {text}")),
+            Err(reason) => draft.left_out(origin, reason),
         }
     }
 }

@@ -50,11 +50,11 @@ pub(super) fn rdata(kind: &str, value: &Node) -> Result<String, String> {
         "DS" if value.get("public_key").is_some() => OLD_DS,
         _ => {
             let kind = if kind == "HTTPS" { "SVCB" } else { kind };
-            let known = FIELDS.iter().find(|(of, _)| *of == kind);
+            let known = FIELDS.iter().find(|(name, _)| *name == kind);
             known.ok_or("this type is a feature of a DNS provider, not a DNS record")?.1
         }
     };
-    let mut parts = fields.iter().map(|of| field(of, value)).collect::<Result<Vec<_>, _>>()?;
+    let mut parts = fields.iter().map(|spec| field(spec, value)).collect::<Result<Vec<_>, _>>()?;
     for (key, values) in value.entries_of("svcparams") {
         let values: Vec<&str> = values.list().iter().filter_map(Node::as_text).collect();
         parts.push(match values.is_empty() {
@@ -65,13 +65,13 @@ pub(super) fn rdata(kind: &str, value: &Node) -> Result<String, String> {
     Ok(parts.join(" "))
 }
 
-fn field(described: &str, value: &Node) -> Result<String, String> {
-    let (names, default) = described.split_once('=').unzip();
-    let names = names.unwrap_or(described).trim_start_matches(['"', '.']);
+fn field(spec: &str, value: &Node) -> Result<String, String> {
+    let (names, default) = spec.split_once('=').unzip();
+    let names = names.unwrap_or(spec).trim_start_matches(['"', '.']);
     let text = names.split('|').find_map(|name| value.text(name)).or(default);
     let text =
         text.ok_or_else(|| format!("`{}` is missing", names.split('|').next().unwrap_or(names)))?;
-    Ok(match described.chars().next() {
+    Ok(match spec.chars().next() {
         Some('"') => quoted(text.replace("\\;", ";").as_bytes()),
         Some('.') => host(text),
         _ => word(text),

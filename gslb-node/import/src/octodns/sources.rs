@@ -1,7 +1,7 @@
 //! Determines which files contain which zone. An octoDNS file does not state its zone, so the zone is derived from the
 //! file name or the directory name.
 
-use crate::input::{beside, fault_in};
+use crate::input::{error_in, sibling_path};
 use crate::yaml::{self, Node};
 use crate::{Draft, Input, Origin};
 use gslb_model::limits::INCLUDES_MAX;
@@ -31,7 +31,7 @@ fn load_at(
     let file = input.text(path)?;
     let mut inner = None;
     let documents = yaml::parse(&file.text, &mut |named| {
-        let path = beside(path, named);
+        let path = sibling_path(path, named);
         if depth >= INCLUDES_MAX {
             return Err(format!(
                 "includes are nested more than {INCLUDES_MAX} deep, or form a loop"
@@ -40,20 +40,21 @@ fn load_at(
         if let Some(node) = loaded.get(&path) {
             return Ok(node.clone());
         }
-        let node = load_at(input, &path, depth + 1, loaded).map_err(|fault| {
-            let what = format!("{path}: {}", fault.message);
-            inner = fault.line.map(|_| fault);
-            what
+        let node = load_at(input, &path, depth + 1, loaded).map_err(|cause| {
+            let message = format!("{path}: {}", cause.message);
+            inner = cause.line.map(|_| cause);
+            message
         })?;
         Ok(loaded.entry(path).or_insert(node).clone())
     });
     let documents = documents
-        .map_err(|error| inner.unwrap_or_else(|| file.fault(Some(error.line), error.what)))?;
+        .map_err(|error| inner.unwrap_or_else(|| file.error(Some(error.line), error.message)))?;
     let mut documents = documents.into_iter().filter(|document| !document.is_null());
     match (documents.next(), documents.next()) {
-        (_, Some(second)) => {
-            Err(file.fault(Some(second.line), "unexpected second YAML document: a file can contain only one zone"))
-        }
+        (_, Some(second)) => Err(file.error(
+            Some(second.line),
+            "unexpected second YAML document: a file can contain only one zone",
+        )),
         (first, None) => Ok(first.unwrap_or(Node::NULL)),
     }
 }
@@ -66,8 +67,8 @@ pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, 
         .collect();
     let mut sources = Vec::new();
     for file in &files {
-        let (path, (folder, stem, _)) = (&file.path, parts(&file.path));
-        let (folder_name, is_named) = (parts(folder).2, input.paths.contains(path));
+        let (path, (directory, stem, _)) = (&file.path, parts(&file.path));
+        let (directory_name, is_named) = (parts(directory).2, input.paths.contains(path));
         if file.text.lines().any(|line| line.starts_with("providers:")) {
             let main = load(input, path)?;
             if main.entries_of("providers").any(|(_, provider)| provider.get("class").is_some()) {
@@ -82,17 +83,18 @@ pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, 
             }
         }
         let given = &input.options.zones;
-        let zone = (split.get(folder).and_then(|name| zone_named(name)))
-            .or_else(|| folder_name.parse().ok().filter(|zone| given.contains(zone)))
-            .or_else(|| zone_named(folder_name).filter(|_| folder_name.ends_with('.')))
+        let zone = (split.get(directory).and_then(|name| zone_named(name)))
+            .or_else(|| directory_name.parse().ok().filter(|zone| given.contains(zone)))
+            .or_else(|| zone_named(directory_name).filter(|_| directory_name.ends_with('.')))
             .or_else(|| zone_named(stem))
             .or_else(|| given.first().filter(|_| is_named && given.len() == 1).cloned());
-        let why = "the file name is not a zone name: rename the file to ZONE.yaml, or use --zone";
+        let reason =
+            "the file name is not a zone name: rename the file to ZONE.yaml, or use --zone";
         match zone {
             Some(zone) => {
                 sources.push(Source { path: path.clone(), zone, default_ttl: DEFAULT_TTL })
             }
-            None if is_named => return Err(file.fault(None, why)),
+            None if is_named => return Err(file.error(None, reason)),
             None => draft.left_out(
                 &Origin::new(path, None, "file"),
                 "its name is not a zone name; it is used only where another file includes it",
@@ -101,8 +103,8 @@ pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, 
     }
     // If there are notes, the import fails later and prints them, which is more informative than this error.
     if sources.is_empty() && draft.notes.is_empty() {
-        let what = "no zone found: expected files such as example.com.yaml, or directories such as example.com./";
-        return Err(fault_in(input.paths.first().map_or("", String::as_str), None, what));
+        let message = "no zone found: expected files such as example.com.yaml, or directories such as example.com./";
+        return Err(error_in(input.paths.first().map_or("", String::as_str), None, message));
     }
     Ok(sources)
 }
@@ -110,8 +112,8 @@ pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, 
 /// Splits a path into the directory, the file name without its YAML extension, and the full file name.
 fn parts(path: &str) -> (&str, &str, &str) {
     let path = path.trim_end_matches('/');
-    let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
-    (folder, name.strip_suffix(".yaml").or(name.strip_suffix(".yml")).unwrap_or(name), name)
+    let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
+    (directory, name.strip_suffix(".yaml").or(name.strip_suffix(".yml")).unwrap_or(name), name)
 }
 
 fn zone_named(name: &str) -> Option<DnsName> {
@@ -121,8 +123,10 @@ fn zone_named(name: &str) -> Option<DnsName> {
 /// Returns the zone files that a main configuration refers to.
 fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> Vec<Source> {
     let zones: HashMap<&str, &Node> = main.entries_of("zones").collect();
-    let providers: HashMap<&str, _> =
-        main.entries_of("providers").map(|(id, of)| (id, Provider::of(input, path, of))).collect();
+    let providers: HashMap<&str, _> = main
+        .entries_of("providers")
+        .map(|(id, provider_settings)| (id, Provider::new(input, path, provider_settings)))
+        .collect();
     let mut sources = Vec::new();
     for (name, settings) in main.entries_of("zones") {
         let origin = Origin::new(path, Some(settings.line), format!("zone {name}"));
@@ -138,15 +142,15 @@ fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> 
         for id in settings.texts("sources") {
             let provider = match providers.get(id).unwrap_or(&Err("it is not under `providers`")) {
                 Ok(provider) => provider,
-                Err(why) => {
-                    draft.left_out(&origin, format!("source {id}: {why}"));
+                Err(reason) => {
+                    draft.left_out(&origin, format!("source {id}: {reason}"));
                     continue;
                 }
             };
             // `*` matches all zones of the sources that are not listed by name.
-            let is_own = |zone: &String| !zones.contains_key(zone.as_str());
+            let is_unlisted = |zone: &String| !zones.contains_key(zone.as_str());
             let found: Vec<String> = match name.starts_with('*') {
-                true => provider.zones().into_iter().filter(is_own).collect(),
+                true => provider.zones().into_iter().filter(is_unlisted).collect(),
                 false => vec![name.to_owned()],
             };
             if name.starts_with('*') && settings.get("glob").or(settings.get("regex")).is_some() {
@@ -155,12 +159,13 @@ fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> 
                     "all zones of its sources are imported, regardless of `glob` or `regex`",
                 );
             }
-            for own in &found {
-                let Ok(zone) = own.parse::<DnsName>() else { continue };
+            for zone_name in &found {
+                let Ok(zone) = zone_name.parse::<DnsName>() else { continue };
                 let default_ttl =
-                    provider.settings.text("default_ttl").and_then(|of| of.parse().ok());
+                    provider.settings.text("default_ttl").and_then(|text| text.parse().ok());
                 let default_ttl = default_ttl.unwrap_or(DEFAULT_TTL);
-                let files = provider.files(input, if original == name { own } else { original });
+                let files =
+                    provider.files(input, if original == name { zone_name } else { original });
                 sources.extend(files.into_iter().map(|path| Source {
                     path,
                     zone: zone.clone(),
@@ -178,7 +183,7 @@ fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> 
 /// An octoDNS `YamlProvider`, which reads zones from a directory.
 struct Provider<'p> {
     settings: &'p Node,
-    folder: String,
+    directory: String,
     paths: BTreeSet<String>,
     /// Suffix of the directory names of split zones.
     split: Option<&'p str>,
@@ -187,21 +192,26 @@ struct Provider<'p> {
 impl<'p> Provider<'p> {
     /// Reads the settings of a provider and finds its directory. octoDNS resolves the path against the working
     /// directory, which is usually the directory of the configuration or its parent.
-    fn of(input: &Input<'_>, main: &str, settings: &'p Node) -> Result<Self, &'static str> {
+    fn new(input: &Input<'_>, main: &str, settings: &'p Node) -> Result<Self, &'static str> {
         let class = settings.text("class").filter(|class| class.ends_with("YamlProvider"));
         let class = class.ok_or("it is not a directory of YAML files; use octodns-dump")?;
         let named = settings.text("directory").ok_or("it has no `directory`")?;
         let named = named.trim_end_matches('/').trim_start_matches("./");
-        let folders = [named.to_owned(), beside(main, named), beside(parts(main).0, named)];
+        let directories =
+            [named.to_owned(), sibling_path(main, named), sibling_path(parts(main).0, named)];
         let old =
             class.ends_with("SplitYamlProvider").then(|| settings.text("extension").unwrap_or("."));
-        let split = settings.text("split_extension").filter(|of| *of != "false").or(old);
-        let at = |folder: String| {
-            let paths = input.files.list(&folder)?.into_iter().collect();
-            Some(Self { settings, folder, paths, split })
+        let split =
+            settings.text("split_extension").filter(|extension| *extension != "false").or(old);
+        let open_directory = |directory: String| {
+            let paths = input.files.list(&directory)?.into_iter().collect();
+            Some(Self { settings, directory, paths, split })
         };
         // The path `.` exists relative to every base, so prefer the first directory that contains zones.
-        let found = folders.into_iter().filter_map(at).min_by_key(|of| of.zones().is_empty());
+        let found = directories
+            .into_iter()
+            .filter_map(open_directory)
+            .min_by_key(|provider| provider.zones().is_empty());
         found.ok_or(
             "its `directory` is not found: run the import in the working directory of octoDNS",
         )
@@ -217,14 +227,17 @@ impl<'p> Provider<'p> {
     }
 
     fn files(&self, input: &Input<'_>, zone: &str) -> Vec<String> {
-        let (folder, zone) = (&self.folder, zone.trim_end_matches('.'));
+        let (directory, zone) = (&self.directory, zone.trim_end_matches('.'));
         let split =
-            self.split.and_then(|ending| input.files.list(&format!("{folder}/{zone}{ending}")));
+            self.split.and_then(|ending| input.files.list(&format!("{directory}/{zone}{ending}")));
         let mut files: Vec<String> =
-            split.into_iter().flatten().filter(|of| of.ends_with(".yaml")).collect();
-        let whole = Some(format!("{folder}/{zone}.yaml")).filter(|path| self.paths.contains(path));
+            split.into_iter().flatten().filter(|path| path.ends_with(".yaml")).collect();
+        let whole =
+            Some(format!("{directory}/{zone}.yaml")).filter(|path| self.paths.contains(path));
         files.extend(whole.filter(|_| !self.settings.is_true("disable_zonefile")));
-        files.extend(self.settings.text("shared_filename").map(|name| format!("{folder}/{name}")));
+        files.extend(
+            self.settings.text("shared_filename").map(|name| format!("{directory}/{name}")),
+        );
         files.sort();
         files
     }

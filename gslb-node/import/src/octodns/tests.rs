@@ -90,7 +90,7 @@ www:
 ";
 
 #[test]
-fn rules_choose_a_pool_then_come_its_fallbacks_and_the_default_values() {
+fn rules_select_pool_then_fallbacks_then_defaults() {
     let imported = import("octodns", &[("example.com.yaml", DYNAMIC)]);
     let (ams, iad, sfo, default) =
         ("192.0.2.1 192.0.2.2", "198.51.100.1", "203.0.113.1", "203.0.113.99");
@@ -119,7 +119,7 @@ fn rules_choose_a_pool_then_come_its_fallbacks_and_the_default_values() {
 }
 
 #[test]
-fn a_narrow_rule_is_not_lost_to_that_of_a_continent() {
+fn narrow_rule_overrides_continent_rule() {
     // The test helper gives clients with a location an address in this subnet.
     let subnet = DYNAMIC.replace("[10.0.0.0/8], pool: office", "[100.128.0.0/24], pool: iad");
     let imported = import("octodns", &[("example.com.yaml", &subnet)]);
@@ -140,7 +140,7 @@ fn an_invalid_weight_is_reported() {
 }
 
 #[test]
-fn geo_records_fall_back_to_wider_places_and_status_up_is_not_checked() {
+fn geo_fallback_and_status_up() {
     let text = "
 old:
   type: A
@@ -163,7 +163,7 @@ cdn:
     assert_eq!(imported.answer("cdn.example.com", "NZ", &[]), "b.example.net");
 }
 
-const FOLDER: [(&str, &str); 7] = [
+const DIRECTORY: [(&str, &str); 7] = [
     ("dns/config/main.yaml", "providers: # ours
   files: {class: octodns.provider.yaml.YamlProvider, directory: ./zones, default_ttl: 300, split_extension: ., shared_filename: all.yaml}
   cloud: {class: octodns_route53.Route53Provider}
@@ -181,8 +181,8 @@ zones:
 ];
 
 #[test]
-fn zones_are_found_by_the_names_of_files_and_folders() {
-    let imported = try_import("octodns", &["dns"], &FOLDER).unwrap();
+fn zones_found_by_file_and_directory_names() {
+    let imported = try_import("octodns", &["dns"], &DIRECTORY).unwrap();
     assert_eq!(imported.config.zones.len(), 3);
     assert_eq!(imported.records("www.example.org"), ["3600 A 192.0.2.1"]);
     assert_eq!(imported.records("ftp.example.org"), ["9 A 192.0.2.1"]);
@@ -192,40 +192,40 @@ fn zones_are_found_by_the_names_of_files_and_folders() {
 }
 
 #[test]
-fn the_main_configuration_gives_ttl_shared_files_and_aliases() {
-    let imported = try_import("octodns", &["dns/config/main.yaml"], &FOLDER).unwrap();
+fn main_configuration_sets_ttl_shared_files_and_aliases() {
+    let imported = try_import("octodns", &["dns/config/main.yaml"], &DIRECTORY).unwrap();
     assert_eq!(imported.records("www.example.info"), ["300 A 192.0.2.1"]);
     assert_eq!(imported.records("www.sub.example.com"), ["300 A 192.0.2.2"]);
     assert_eq!(imported.records("shared.example.org"), ["300 TXT \"everywhere\""]);
     imported.assert_left_out(&["source cloud"]);
     assert_eq!(imported.noted(Guess), "");
-    let main = FOLDER[0].1.replace("./zones", "./");
+    let main = DIRECTORY[0].1.replace("./zones", "./");
     let files = [
         ("d/main.yaml", &*main),
         ("./x", ""),
         ("d/./all.yaml", ""),
-        ("d/./example.org.yaml", FOLDER[1].1),
+        ("d/./example.org.yaml", DIRECTORY[1].1),
     ];
     let beside = try_import("octodns", &["d/main.yaml"], &files).unwrap();
     assert_eq!(beside.records("shared.example.org").len(), 1);
-    let alone = try_import("octodns", &[FOLDER[0].0], &FOLDER[..1]).unwrap_err();
+    let alone = try_import("octodns", &[DIRECTORY[0].0], &DIRECTORY[..1]).unwrap_err();
     assert_has(&alone.to_string(), &["source files: its `directory` is not found"]);
 }
 
 #[test]
-fn a_broken_file_is_refused_with_its_line() {
-    let fault = |text: &str| {
+fn invalid_files_report_line() {
+    let error = |text: &str| {
         try_import("octodns", &["a.test.yaml"], &[("a.test.yaml", text)]).unwrap_err().to_string()
     };
-    assert_has(&fault("a: 1\nb: [\n"), &["a.test.yaml:", "not YAML"]);
-    assert_has(&fault("a: 1\nb: 2\na: 3\n"), &["a.test.yaml:3", "twice"]);
-    assert_has(&fault("a: !include [b.yaml]"), &["one file"]);
-    assert_has(&fault("a: !include a.test.yaml"), &["form a loop"]);
-    assert_has(&fault("a: 1\nb: !include gone.yaml"), &["a.test.yaml:2", "gone.yaml"]);
-    assert_has(&fault(&format!("a: {}{}", "[".repeat(64), "]".repeat(64))), &["more than 64 deep"]);
+    assert_has(&error("a: 1\nb: [\n"), &["a.test.yaml:", "not YAML"]);
+    assert_has(&error("a: 1\nb: 2\na: 3\n"), &["a.test.yaml:3", "twice"]);
+    assert_has(&error("a: !include [b.yaml]"), &["one file"]);
+    assert_has(&error("a: !include a.test.yaml"), &["form a loop"]);
+    assert_has(&error("a: 1\nb: !include gone.yaml"), &["a.test.yaml:2", "gone.yaml"]);
+    assert_has(&error(&format!("a: {}{}", "[".repeat(64), "]".repeat(64))), &["more than 64 deep"]);
     let doubling: String =
         (1..30).map(|n| format!("k{n}: &k{n} [*k{0}, *k{0}]\n", n - 1)).collect();
-    assert_has(&fault(&format!("k0: &k0 x\n{doubling}")), &["repeat more than"]);
+    assert_has(&error(&format!("k0: &k0 x\n{doubling}")), &["repeat more than"]);
 }
 
 proptest! {

@@ -15,26 +15,26 @@ const PAIRS_MAX: usize = 500;
 pub(super) struct Client {
     pub(super) place: Place,
     pub(super) network: Option<Prefix>,
-    asked: RefCell<Vec<Clients>>,
+    tested: RefCell<Vec<Clients>>,
 }
 
 impl Client {
-    pub(super) fn of(clients: &Clients) -> Self {
+    pub(super) fn new(clients: &Clients) -> Self {
         let network = if let Clients::Network(prefix) = clients { Some(*prefix) } else { None };
-        Self { place: clients.place(), network, asked: RefCell::default() }
+        Self { place: clients.common_location(), network, tested: RefCell::default() }
     }
 
     pub(super) fn is_among(&self, clients: Clients) -> bool {
         let is_among = match &clients {
-            Clients::Place(places) => places.matches(&self.place),
+            Clients::Location(selector) => selector.matches(&self.place),
             Clients::Asn(asn) => self.place.asn == Some(*asn),
             // A /0 prefix matches all remaining clients, regardless of their address family.
             Clients::Network(prefix) if prefix.length() == 0 => return true,
-            Clients::Network(prefix) => self.network.is_some_and(|own| {
-                own.length() >= prefix.length() && prefix.contains(own.address())
+            Clients::Network(prefix) => self.network.is_some_and(|network| {
+                network.length() >= prefix.length() && prefix.contains(network.address())
             }),
         };
-        self.asked.borrow_mut().push(clients);
+        self.tested.borrow_mut().push(clients);
         is_among
     }
 }
@@ -46,14 +46,16 @@ pub(super) fn explore<T>(
     known: impl IntoIterator<Item = Clients>,
     mut decide: impl FnMut(&Client) -> Result<T, String>,
 ) -> Result<Branches<T>, String> {
-    let mut open: BTreeSet<Clients> = known.into_iter().chain([Clients::ALL]).collect();
+    let mut pending: BTreeSet<Clients> = known.into_iter().chain([Clients::ALL]).collect();
     let mut branches = Branches::new();
-    while let Some(clients) = open.pop_first() {
-        let client = Client::of(&clients);
+    while let Some(clients) = pending.pop_first() {
+        let client = Client::new(&clients);
         let decided = decide(&client)?;
-        open.extend(clients.wider().filter(|wider| !branches.contains_key(wider)));
+        pending.extend(clients.enclosing_location().filter(|wider| !branches.contains_key(wider)));
         branches.insert(clients, decided);
-        open.extend(client.asked.take().into_iter().filter(|asked| !branches.contains_key(asked)));
+        pending.extend(
+            client.tested.take().into_iter().filter(|tested| !branches.contains_key(tested)),
+        );
     }
     Ok(branches)
 }
@@ -63,16 +65,16 @@ pub(super) fn mixes_networks_and_places<T: PartialEq>(
     branches: &Branches<T>,
     mut decide: impl FnMut(&Client) -> Result<T, String>,
 ) -> bool {
-    let is_place = |clients: &Clients| matches!(clients, Clients::Place(_));
-    let networks = branches.iter().filter(|(clients, _)| !is_place(clients));
-    let places = || {
-        let places = branches.keys().take_while(|clients| is_place(clients));
-        places.filter(|of| **of != Clients::Place(Selector::Anywhere))
+    let is_location = |clients: &Clients| matches!(clients, Clients::Location(_));
+    let networks = branches.iter().filter(|(clients, _)| !is_location(clients));
+    let locations = || {
+        let location_keys = branches.keys().take_while(|clients| is_location(clients));
+        location_keys.filter(|group| **group != Clients::Location(Selector::Anywhere))
     };
-    let pairs = networks.flat_map(|network| places().map(move |place| (network, place)));
-    pairs.take(PAIRS_MAX).any(|((network, decided), place)| {
-        let mut client = Client::of(network);
-        client.place = Place { asn: client.place.asn, ..place.place() };
+    let pairs = networks.flat_map(|network| locations().map(move |location| (network, location)));
+    pairs.take(PAIRS_MAX).any(|((network, decided), location)| {
+        let mut client = Client::new(network);
+        client.place = Place { asn: client.place.asn, ..location.common_location() };
         decide(&client).as_ref() != Ok(decided)
     })
 }

@@ -6,9 +6,9 @@ use super::lua::{Decision, Item, Picked, Scripts, Selector};
 use super::names::Names;
 use super::services::{Formats, Service};
 use crate::clients::Clients;
-use crate::daemon::{Sources, words_of};
+use crate::daemon::{Sources, take_tokens};
 use crate::draft::Steered;
-use crate::input::fault_in;
+use crate::input::error_in;
 use crate::yaml::{self, Node};
 use crate::{Draft, Origin};
 use gslb_model::{DnsName, Fault};
@@ -37,7 +37,7 @@ pub(super) fn read(
 ) -> Result<(), Fault> {
     let top = document(path, sources)?;
     if !top.entries().any(|(key, _)| key == "domains" || key == "zones_dir") {
-        return Err(fault_in(
+        return Err(error_in(
             path,
             None,
             "this is not a zones file of the geoip backend: it has no `domains`",
@@ -47,7 +47,7 @@ pub(super) fn read(
         Zone::read(path, domain, draft)?.add_names(path, domain, &top, names, draft);
     }
     let more =
-        top.text("zones_dir").map(|folder| sources.locate(path, &format!("{folder}/*.yaml")));
+        top.text("zones_dir").map(|directory| sources.locate(path, &format!("{directory}/*.yaml")));
     for path in more.iter().flat_map(|pattern| sources.matching(pattern)) {
         let document = document(&path, sources)?;
         let domain = document.get("zone").unwrap_or(&document);
@@ -57,9 +57,9 @@ pub(super) fn read(
 }
 
 fn document(path: &str, sources: &Sources<'_>) -> Result<Node, Fault> {
-    sources.within(path, None, |text| {
+    sources.with_file(path, None, |text| {
         let all = yaml::parse(text, &mut |_| Err("PowerDNS has no !include".to_owned()));
-        let all = all.map_err(|error| fault_in(path, Some(error.line), error.what))?;
+        let all = all.map_err(|error| error_in(path, Some(error.line), error.message))?;
         Ok(all.into_iter().next().unwrap_or(Node::NULL))
     })
 }
@@ -68,9 +68,9 @@ impl Zone {
     fn read(path: &str, domain: &Node, draft: &mut Draft) -> Result<Self, Fault> {
         let apex = domain.text("domain").and_then(|name| name.parse::<DnsName>().ok());
         let apex = apex
-            .ok_or_else(|| fault_in(path, Some(domain.line), "expected `domain: example.com`"))?;
+            .ok_or_else(|| error_in(path, Some(domain.line), "expected `domain: example.com`"))?;
         let ttl = domain.text("ttl").and_then(|ttl| ttl.parse().ok()).unwrap_or(3600);
-        draft.zone(&apex);
+        draft.declare_zone(&apex);
         let mut zone = Self { scripts: Scripts::new(&apex), apex, ttl, records: HashMap::new() };
         let mut scripted = Vec::new();
         for (name, list) in domain.entries_of("records") {
@@ -81,10 +81,10 @@ impl Zone {
             };
             let mut records = Records { origin, sets: BTreeMap::new() };
             for (rtype, record) in list.list().iter().flat_map(Node::entries) {
-                if let Err(why) =
+                if let Err(reason) =
                     zone.add_record(&name, &rtype.to_ascii_uppercase(), record, &mut records, draft)
                 {
-                    draft.left_out(&records.origin, why);
+                    draft.left_out(&records.origin, reason);
                 }
             }
             // If any record of a name has a weight, PowerDNS picks one random record of every type.
@@ -94,7 +94,8 @@ impl Zone {
                     .values_mut()
                     .for_each(|(_, picked)| picked.selector = Selector::Random(1));
             } else {
-                let items = records.sets.values_mut().flat_map(|of| of.1.sets.iter_mut().flatten());
+                let items =
+                    records.sets.values_mut().flat_map(|set| set.1.sets.iter_mut().flatten());
                 items.for_each(|item| item.weight = 1);
             }
             if zone.scripts.has(&name) {
@@ -120,7 +121,7 @@ impl Zone {
         if rtype == "LUA" {
             return self
                 .scripts
-                .add(name, &words_of(&mut content)?, &records.origin, draft)
+                .add(name, &take_tokens(&mut content)?, &records.origin, draft)
                 .map(drop);
         }
         if Formats::has_placeholder(content) {
@@ -134,8 +135,8 @@ impl Zone {
         };
         let (ttl, weight) = (number("ttl").unwrap_or(Ok(self.ttl))?, number("weight").transpose()?);
         let empty = || (ttl, Picked { sets: vec![Vec::new()], ..Picked::default() });
-        let (least, picked) = records.sets.entry(rtype.to_owned()).or_insert_with(empty);
-        *least = ttl.min(*least);
+        let (min_ttl, picked) = records.sets.entry(rtype.to_owned()).or_insert_with(empty);
+        *min_ttl = ttl.min(*min_ttl);
         if weight.is_some() {
             picked.selector = Selector::Random(1);
         }
@@ -148,7 +149,7 @@ impl Zone {
     fn decide(&self, name: &DnsName, client: &Client) -> Result<Decision, String> {
         let sets = self.records.get(name).into_iter().flat_map(|records| &records.sets);
         let mut decision: Decision =
-            sets.map(|(rtype, of)| (rtype.clone(), of.1.clone())).collect();
+            sets.map(|(rtype, set)| (rtype.clone(), set.1.clone())).collect();
         decision.extend(self.scripts.run(name, client)?);
         Ok(decision)
     }
@@ -161,8 +162,8 @@ impl Zone {
         names: &Names<'_>,
         draft: &mut Draft,
     ) {
-        let none = Node::NULL;
-        let setting = |key| domain.get(key).or(top.get(key)).unwrap_or(&none);
+        let null = Node::NULL;
+        let setting = |key| domain.get(key).or(top.get(key)).unwrap_or(&null);
         let formats = Formats::new(
             self.records.keys(),
             setting("mapping_lookup_formats"),
@@ -173,38 +174,39 @@ impl Zone {
             let origin = Origin::new(path, Some(node.line), format!("service {name}"));
             match name
                 .parse::<DnsName>()
-                .map_err(|why| why.to_string())
+                .map_err(|reason| reason.to_string())
                 .and_then(|name| Ok((name, Service::read(node, &formats)?)))
             {
                 Ok((name, service)) => drop(services.insert(name, (origin, service))),
-                Err(why) => draft.left_out(&origin, why),
+                Err(reason) => draft.left_out(&origin, reason),
             }
         }
-        let own: BTreeMap<&DnsName, &Records> =
-            self.records.iter().filter(|of| of.0.is_in(&self.apex)).collect();
-        for (name, records) in own {
+        let zone_records: BTreeMap<&DnsName, &Records> =
+            self.records.iter().filter(|entry| entry.0.is_in(&self.apex)).collect();
+        for (name, records) in zone_records {
             self.add_records(name, records, names, draft);
         }
         for (name, (origin, service)) in &services {
             let ttl = Cell::new(None::<u32>);
             let decide = |client: &Client| {
-                let target = service.target(client, &formats, &|of| self.records.contains_key(of));
+                let target = service
+                    .target(client, &formats, &|candidate| self.records.contains_key(candidate));
                 let Some(target) = target else { return Ok(Decision::new()) };
-                if let Some((holder, records)) = self.holder(&target) {
-                    ttl.set(records.sets.values().map(|of| of.0).chain(ttl.get()).min());
+                if let Some((holder, records)) = self.find_records(&target) {
+                    ttl.set(records.sets.values().map(|set| set.0).chain(ttl.get()).min());
                     return self.decide(holder, client);
                 }
                 let exists = services.contains_key(&target) || !target.is_in(&self.apex);
-                Ok(if exists && !Service::is_vague(&target) {
+                Ok(if exists && !Service::varies_within_group(&target) {
                     cname(&target)
                 } else {
                     Decision::new()
                 })
             };
-            service.guesses.iter().for_each(|what| draft.guess(origin, *what));
+            service.guesses.iter().for_each(|message| draft.guess(origin, *message));
             // Evaluate the service for all clients, so that the name gets the lowest TTL of its target records.
             let all = service.clients.iter().cloned().chain([Clients::ALL]);
-            all.for_each(|of| drop(decide(&Client::of(&of))));
+            all.for_each(|group| drop(decide(&Client::new(&group))));
             let ttl = ttl.get().unwrap_or(self.ttl);
             let steered = Steered { ttl, ..Steered::new(name.clone(), origin.clone()) };
             names.add(&self.apex, steered, service.clients.clone(), &decide, draft);
@@ -213,18 +215,20 @@ impl Zone {
 
     /// Returns the records of `name`, or else of the closest matching wildcard. PowerDNS follows its own CNAME to those
     /// records.
-    fn holder(&self, name: &DnsName) -> Option<(&DnsName, &Records)> {
-        let above = std::iter::successors(name.parent(), DnsName::parent);
-        let mut all = [name.clone()].into_iter().chain(above.filter_map(|of| of.wildcard_below()));
-        all.find_map(|of| self.records.get_key_value(&of))
+    fn find_records(&self, name: &DnsName) -> Option<(&DnsName, &Records)> {
+        let ancestors = std::iter::successors(name.parent(), DnsName::parent);
+        let mut all = [name.clone()]
+            .into_iter()
+            .chain(ancestors.filter_map(|ancestor| ancestor.wildcard_below()));
+        all.find_map(|candidate| self.records.get_key_value(&candidate))
     }
 
     /// Adds the records of one name. Static records keep the TTL of their type. Weighted or scripted records become a
     /// steered name.
     fn add_records(&self, name: &DnsName, records: &Records, names: &Names<'_>, draft: &mut Draft) {
         let steered = |ttl| Steered { ttl, ..Steered::new(name.clone(), records.origin.clone()) };
-        let is_drawn = records.sets.values().any(|(_, picked)| picked.selector != Selector::All);
-        if is_drawn || self.scripts.has(name) {
+        let is_weighted = records.sets.values().any(|(_, picked)| picked.selector != Selector::All);
+        if is_weighted || self.scripts.has(name) {
             let ttl = records.sets.values().map(|(ttl, _)| *ttl).min().unwrap_or(self.ttl);
             return names.add(
                 &self.apex,

@@ -15,7 +15,7 @@ mod settings;
 
 use crate::daemon::{Dialect, DynamicLine, Sources, read_zone};
 use crate::draft::Steered;
-use crate::input::fault_in;
+use crate::input::error_in;
 use crate::{Draft, Input};
 use gslb_model::{DnsName, Fault};
 use lua::Scripts;
@@ -33,8 +33,8 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     let sources = Sources::new(input, &main);
     let settings = Settings::read(input, &sources, draft)?;
     if settings.zones.is_empty() && settings.geoip_files.is_empty() {
-        let what = "no zones found. Export zones from a database with `pdnsutil list-zone ZONE`, and specify the files";
-        return Err(fault_in(first, None, what));
+        let message = "no zones found. Export zones from a database with `pdnsutil list-zone ZONE`, and specify the files";
+        return Err(error_in(first, None, message));
     }
     let names = Names::new(&settings, input.files);
     for ZoneFile { path, origin } in &settings.zones {
@@ -53,7 +53,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
             match added {
                 Ok(true) => drop(by_owner.entry(&line.owner).or_insert(line)),
                 Ok(false) => {}
-                Err(why) => draft.left_out(&origin, why),
+                Err(reason) => draft.left_out(&origin, reason),
             }
         }
         for (owner, line) in by_owner {

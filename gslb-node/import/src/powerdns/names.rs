@@ -5,7 +5,7 @@ use super::branches::{Client, explore, mixes_networks_and_places};
 use super::lua::{Check, Decision, Item, Picked, Selector};
 use super::settings::Settings;
 use crate::clients::Clients;
-use crate::daemon::{Answer, Pick, Views, note_client_subnets, steer_views, strings};
+use crate::daemon::{Answer, Pick, Views, note_client_subnets, steer_views, txt_strings};
 use crate::draft::{AllDown, Endpoint, Monitor, Steered};
 use crate::{Draft, Files};
 use geo::PlaceTable;
@@ -31,12 +31,12 @@ pub(super) struct Names<'n> {
     files: &'n dyn Files,
     /// GeoIP table, loaded for the first `pickclosest` call. The flag is true if the table comes from the PowerDNS
     /// database files.
-    places: OnceCell<(PlaceTable, bool)>,
+    geoip_table: OnceCell<(PlaceTable, bool)>,
 }
 
 impl<'n> Names<'n> {
     pub(super) fn new(settings: &'n Settings, files: &'n dyn Files) -> Self {
-        Self { settings, files, places: OnceCell::new() }
+        Self { settings, files, geoip_table: OnceCell::new() }
     }
 
     /// Adds a name whose answers `decide` computes. `known` lists the client groups that `decide` distinguishes without
@@ -50,8 +50,8 @@ impl<'n> Names<'n> {
         draft: &mut Draft,
     ) {
         let origin = steered.origin.clone();
-        if let Err(why) = self.try_add(apex, steered, known, decide, draft) {
-            draft.left_out(&origin, why);
+        if let Err(reason) = self.try_add(apex, steered, known, decide, draft) {
+            draft.left_out(&origin, reason);
         }
     }
 
@@ -71,17 +71,20 @@ impl<'n> Names<'n> {
                 "it tests both network and location: where both match, the network wins",
             );
         }
-        let is_same = |(clients, own): &(&Clients, &Decision)| {
-            clients.wider().is_some_and(|wider| branches.get(&wider) == Some(*own))
+        let is_same = |(clients, decision): &(&Clients, &Decision)| {
+            clients
+                .enclosing_location()
+                .is_some_and(|wider| branches.get(&wider) == Some(*decision))
         };
-        let same: Vec<Clients> = branches.iter().filter(is_same).map(|of| of.0.clone()).collect();
+        let same: Vec<Clients> =
+            branches.iter().filter(is_same).map(|branch| branch.0.clone()).collect();
         same.iter().for_each(|clients| drop(branches.remove(clients)));
         let all = || branches.values().flatten();
         if branches.len() == 1 && all().all(|(_, picked)| is_fixed(picked)) {
             for (rtype, picked) in all() {
                 for item in picked.sets.iter().flatten() {
                     let text = format!("{rtype} {}", data(rtype, &item.data));
-                    draft.record(&origin, apex, &steered.name, steered.ttl, &text);
+                    draft.add_record_text(&origin, apex, &steered.name, steered.ttl, &text);
                 }
             }
             return Ok(());
@@ -111,7 +114,7 @@ impl<'n> Names<'n> {
                 draft.guess(&origin, "each client keeps one address, but it may differ from the address that PowerDNS returned");
                 Pick::Sticky
             }
-            Selector::Closest => Pick::Closest(self.places(&steered, draft)),
+            Selector::Closest => Pick::Closest(self.load_geoip_table(&steered, draft)),
         };
         steer_views(draft, steered, views, pick);
         Ok(())
@@ -126,9 +129,13 @@ impl<'n> Names<'n> {
         draft: &mut Draft,
     ) -> Result<Answer, String> {
         let mut answer = Answer::default();
-        let has_twin = |rtype: &String| decision.iter().filter(|of| of.0 == *rtype).count() > 1;
+        let has_twin =
+            |rtype: &String| decision.iter().filter(|entry| entry.0 == *rtype).count() > 1;
         if decision.iter().any(|(rtype, picked)| !is_fixed(picked) && has_twin(rtype)) {
-            draft.guess(&steered.origin, "it has several records of one type: their addresses are merged into one set");
+            draft.guess(
+                &steered.origin,
+                "it has several records of one type: their addresses are merged into one set",
+            );
         }
         for (rtype, picked) in decision {
             if !ADDRESS_TYPES.contains(&rtype.as_str()) {
@@ -175,11 +182,11 @@ impl<'n> Names<'n> {
         draft: &mut Draft,
     ) -> Result<Monitor, String> {
         let option = |key: &str| check.options.get(key).map(String::as_str);
-        let number = |key: &str, usual: u32| match option(key) {
+        let number = |key: &str, default_value: u32| match option(key) {
             Some(text) => {
                 text.parse().map_err(|_| format!("{key} = {text:?} is not a whole number"))
             }
-            None => Ok(usual),
+            None => Ok(default_value),
         };
         for key in check.options.keys().filter(|key| !KNOWN_OPTIONS.contains(&key.as_str())) {
             draft.left_out(
@@ -216,22 +223,23 @@ impl<'n> Names<'n> {
             .with("rise", 1))
     }
 
-    fn places(&self, steered: &Steered, draft: &mut Draft) -> &PlaceTable {
-        let (places, is_own) = self.places.get_or_init(|| {
+    fn load_geoip_table(&self, steered: &Steered, draft: &mut Draft) -> &PlaceTable {
+        let (table, is_from_source) = self.geoip_table.get_or_init(|| {
             let read = |path: &'n String| Some((path.as_str(), self.files.read(path).ok()?));
             let files: Vec<(&str, Vec<u8>)> =
                 self.settings.databases.iter().filter_map(read).collect();
             let files: Vec<(&str, &[u8])> =
-                files.iter().map(|(path, of)| (*path, of.as_slice())).collect();
-            let own = PlaceTable::from_bytes(&files).ok().filter(|_| !files.is_empty());
-            own.map_or_else(|| (PlaceTable::builtin(), false), |own| (own, true))
+                files.iter().map(|(path, bytes)| (*path, bytes.as_slice())).collect();
+            let loaded = PlaceTable::from_bytes(&files).ok().filter(|_| !files.is_empty());
+            loaded
+                .map_or_else(|| (PlaceTable::builtin(), false), |loaded_table| (loaded_table, true))
         });
-        if !is_own {
-            let what = "its regions are located by the countries of their addresses: add the .mmdb file of PowerDNS to \
+        if !is_from_source {
+            let message = "its regions are located by the countries of their addresses: add the .mmdb file of PowerDNS to \
                  the input files, or correct their `location`";
-            draft.guess(&steered.origin, what);
+            draft.guess(&steered.origin, message);
         }
-        places
+        table
     }
 }
 
@@ -243,7 +251,7 @@ fn set_all_down(picked: &Picked, steered: &mut Steered, draft: &mut Draft) {
         [only] => only.len() == 1 || picked.selector == Selector::Random(1),
         _ => false,
     };
-    let why = match check.options.get("backupSelector").map(String::as_str) {
+    let reason = match check.options.get("backupSelector").map(String::as_str) {
         Some("empty") => {
             steered.all_down = AllDown::Nodata;
             return;
@@ -257,7 +265,7 @@ fn set_all_down(picked: &Picked, steered: &mut Steered, draft: &mut Draft) {
             "backupSelector does not apply: while all addresses are down, clients get their first set"
         }
     };
-    draft.guess(&steered.origin, why);
+    draft.guess(&steered.origin, reason);
 }
 
 fn is_fixed(picked: &Picked) -> bool {
@@ -266,7 +274,7 @@ fn is_fixed(picked: &Picked) -> bool {
 }
 
 fn endpoint(rtype: &str, item: &Item) -> Result<Endpoint, String> {
-    let target = Endpoint::target_of(&item.data)?;
+    let target = Endpoint::parse_target(&item.data)?;
     let fits = match target {
         Target::Address(address) => rtype == if address.is_ipv4() { "A" } else { "AAAA" },
         Target::Alias(_) => rtype == "CNAME",
@@ -277,14 +285,14 @@ fn endpoint(rtype: &str, item: &Item) -> Result<Endpoint, String> {
     let probe = item
         .probe
         .as_ref()
-        .map(|at| at.parse().map_err(|_| format!("{at:?} is not a host name or address")));
+        .map(|host| host.parse().map_err(|_| format!("{host:?} is not a host name or address")));
     Ok(Endpoint { probe: probe.transpose()?, ..Endpoint::new("", target) })
 }
 
 /// Returns record content in zone file syntax. PowerDNS adds missing quotes around TXT content automatically.
 fn data(rtype: &str, content: &str) -> String {
     match ["TXT", "SPF"].contains(&rtype) && !content.starts_with('"') {
-        true => strings(&content.replace('\\', "\\\\").replace('"', "\\034")),
+        true => txt_strings(&content.replace('\\', "\\\\").replace('"', "\\034")),
         false => content.to_owned(),
     }
 }

@@ -16,9 +16,10 @@ use std::rc::Rc;
 /// `custom_mapping`.
 const PLACEHOLDERS: [&str; 7] = ["cn", "co", "cc", "re", "ci", "as", "mp"];
 /// Unsupported placeholders, which expand to the client's address, provider or coordinates, or to the current time.
-const OTHERS: [&str; 11] = ["af", "na", "ip", "lat", "lon", "loc", "hh", "yy", "dd", "wd", "mo"];
+const UNSUPPORTED_PLACEHOLDERS: [&str; 11] =
+    ["af", "na", "ip", "lat", "lon", "loc", "hh", "yy", "dd", "wd", "mo"];
 /// Stand-in for a placeholder value, such as a country, that no record name mentions.
-const OTHER: &str = "any--other";
+const OTHER_VALUE: &str = "any--other";
 
 /// The record names and mappings that all services of a zone share.
 pub(super) struct Formats<'f> {
@@ -61,9 +62,12 @@ impl<'f> Formats<'f> {
     }
 
     pub(super) fn has_placeholder(text: &str) -> bool {
-        text.split('%')
-            .skip(1)
-            .any(|rest| PLACEHOLDERS.iter().chain(&OTHERS).any(|of| rest.starts_with(of)))
+        text.split('%').skip(1).any(|rest| {
+            PLACEHOLDERS
+                .iter()
+                .chain(&UNSUPPORTED_PLACEHOLDERS)
+                .any(|placeholder| rest.starts_with(placeholder))
+        })
     }
 
     /// Returns the record names that could match `format`, which are the names that contain its rarest fixed word.
@@ -109,23 +113,29 @@ impl<'f> Service<'f> {
             let list: Vec<&str> = list.list().iter().filter_map(Node::as_text).collect();
             for format in &list {
                 let format = format.trim_end_matches('.').to_ascii_lowercase();
-                service.learn(&format, &formats.names_like(&format))?;
+                service.collect_clients(&format, &formats.names_like(&format))?;
                 for lookup in formats.lookups.iter().filter(|_| format.contains("%mp")) {
-                    service.learn(lookup, &formats.mapping.keys().copied().collect::<Vec<_>>())?;
+                    service.collect_clients(
+                        lookup,
+                        &formats.mapping.keys().copied().collect::<Vec<_>>(),
+                    )?;
                 }
             }
             service.networks.push((clients, list));
         }
-        let length =
-            |of: &Clients| if let Clients::Network(of) = of { Some(of.length()) } else { None };
+        let length = |group: &Clients| {
+            if let Clients::Network(prefix) = group { Some(prefix.length()) } else { None }
+        };
         service.networks.sort_by_key(|(clients, _)| std::cmp::Reverse(length(clients)));
-        service.clients.extend(Continent::ALL.map(|of| Clients::Place(Selector::Continent(of))));
+        service.clients.extend(
+            Continent::ALL.map(|continent| Clients::Location(Selector::Continent(continent))),
+        );
         Ok(service)
     }
 
     /// Records the client groups implied by each text in `texts` that matches `format`.
-    fn learn(&mut self, format: &str, texts: &[&str]) -> Result<(), String> {
-        let is_known = |rest: &&str| PLACEHOLDERS.iter().any(|of| rest.starts_with(of));
+    fn collect_clients(&mut self, format: &str, texts: &[&str]) -> Result<(), String> {
+        let is_known = |rest: &&str| PLACEHOLDERS.iter().any(|known| rest.starts_with(known));
         if let Some(rest) = format.split('%').skip(1).find(|rest| !is_known(rest)) {
             let placeholder: String =
                 rest.chars().take_while(char::is_ascii_alphanumeric).collect();
@@ -141,25 +151,28 @@ impl<'f> Service<'f> {
             {
                 self.long_codes.insert(country, (*code).to_owned());
             }
-            let part = values.get("re").and_then(|part| part.parse().ok());
-            if code.is_none() && part.is_some() {
-                self.guesses.insert("%re without a country: the region is assumed to be a US state");
+            let subdivision = values.get("re").and_then(|text| text.parse().ok());
+            if code.is_none() && subdivision.is_some() {
+                self.guesses
+                    .insert("%re without a country: the region is assumed to be a US state");
                 country = Country::named("US");
             }
             self.clients
                 .extend(values.get("as").and_then(|asn| asn.parse().ok()).map(Clients::Asn));
             self.clients.extend(
-                match (country, part, values.get("ci")) {
+                match (country, subdivision, values.get("ci")) {
                     (Some(country), _, Some(city)) => {
                         Some(Selector::City(country, (*city).to_owned()))
                     }
                     (None, _, Some(_)) => {
                         return Err("%ci needs the country in the same name".to_owned());
                     }
-                    (Some(country), Some(part), None) => Some(Selector::Subdivision(country, part)),
+                    (Some(country), Some(subdivision), None) => {
+                        Some(Selector::Subdivision(country, subdivision))
+                    }
                     (country, _, None) => country.map(Selector::Country),
                 }
-                .map(Clients::Place),
+                .map(Clients::Location),
             );
         }
         Ok(())
@@ -176,7 +189,7 @@ impl<'f> Service<'f> {
             self.networks.iter().find(|(clients, _)| client.is_among(clients.clone()))?;
         let mut last = None;
         for format in list {
-            last = self.filled(format, client, Some(formats)).replace(' ', "\\032").parse().ok();
+            last = self.expand(format, client, Some(formats)).replace(' ', "\\032").parse().ok();
             if last.as_ref().is_some_and(exists) {
                 break;
             }
@@ -185,33 +198,33 @@ impl<'f> Service<'f> {
     }
 
     /// Returns whether an expanded name would differ between clients of the same group.
-    pub(super) fn is_vague(name: &DnsName) -> bool {
-        name.to_string().contains(OTHER)
+    pub(super) fn varies_within_group(name: &DnsName) -> bool {
+        name.to_string().contains(OTHER_VALUE)
     }
 
-    fn filled(&self, format: &str, client: &Client, formats: Option<&Formats<'_>>) -> String {
+    fn expand(&self, format: &str, client: &Client, formats: Option<&Formats<'_>>) -> String {
         let place = &client.place;
         let mut parts = format.split('%');
         let mut text = parts.next().unwrap_or_default().to_owned();
         for (placeholder, fixed) in parts.filter_map(|part| part.split_at_checked(2)) {
             let long = place
                 .country
-                .and_then(|of| self.long_codes.get(&of))
+                .and_then(|country| self.long_codes.get(&country))
                 .filter(|_| placeholder == "co");
             let value = match placeholder {
-                "cn" => place.continent.map(|of| of.to_string()),
-                "co" | "cc" => long.cloned().or(place.country.map(|of| of.to_string())),
-                "re" => place.subdivision.map(|of| of.to_string()),
+                "cn" => place.continent.map(|continent| continent.to_string()),
+                "co" | "cc" => long.cloned().or(place.country.map(|country| country.to_string())),
+                "re" => place.subdivision.map(|subdivision| subdivision.to_string()),
                 "ci" => place.city.as_deref().map(str::to_owned),
-                "as" => place.asn.map(|of| of.to_string()),
+                "as" => place.asn.map(|asn| asn.to_string()),
                 _ => formats.map(|formats| {
                     let mapped = |lookup: &&str| {
-                        formats.mapping.get(self.filled(lookup, client, None).as_str())
+                        formats.mapping.get(self.expand(lookup, client, None).as_str())
                     };
                     formats.lookups.iter().find_map(mapped).map_or("unknown", |to| to).to_owned()
                 }),
             };
-            let missing = if place.continent.is_some() { OTHER } else { "unknown" };
+            let missing = if place.continent.is_some() { OTHER_VALUE } else { "unknown" };
             text += &value.map_or(missing.to_owned(), |value| value.to_lowercase());
             text += fixed;
         }

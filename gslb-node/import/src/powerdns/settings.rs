@@ -1,7 +1,7 @@
 //! Finds the files of a PowerDNS server: pdns.conf, the named.conf of its bind backend, and the files that those two
 //! refer to.
 
-use crate::daemon::{At, Sources, note_database};
+use crate::daemon::{Position, Sources, note_database};
 use crate::{Draft, Input, Origin};
 use gslb_model::{DnsName, Fault};
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ pub(super) struct Settings {
 }
 
 /// The last value of each pdns.conf setting, with its position.
-type Values = BTreeMap<String, (At, String)>;
+type Values = BTreeMap<String, (Position, String)>;
 
 impl Settings {
     /// Reads the settings from the input paths. For a directory, reads its pdns.conf, or all of its files if it has no
@@ -67,9 +67,10 @@ impl Settings {
     ) -> Result<(), Fault> {
         let mut values = Values::new();
         read_values(path, sources, &mut values)?;
-        if let Some((_, folder)) = values.get("include-dir").filter(|of| !of.1.is_empty()).cloned()
+        if let Some((_, directory)) =
+            values.get("include-dir").filter(|setting| !setting.1.is_empty()).cloned()
         {
-            let more = sources.locate(path, &format!("{}/*.conf", folder.trim_end_matches('/')));
+            let more = sources.locate(path, &format!("{}/*.conf", directory.trim_end_matches('/')));
             sources
                 .matching(&more)
                 .iter()
@@ -81,22 +82,25 @@ impl Settings {
         }
         for (key, (at, value)) in &values {
             let words = value.split([',', ' ', '\t']).filter(|word| !word.is_empty());
-            let is =
+            let is_setting =
                 |backend, end| key.starts_with(backend) && key.ends_with(end) && !value.is_empty();
             if key == "launch" {
                 for backend in
-                    words.filter(|of| !of.starts_with("bind") && !of.starts_with("geoip"))
+                    words.filter(|name| !name.starts_with("bind") && !name.starts_with("geoip"))
                 {
-                    let what = "its zones, unless you also specified their files: export each with `pdnsutil list-zone ZONE`";
-                    draft.left_out(&at.origin(format!("backend {backend}")), what);
+                    let message = "its zones, unless you also specified their files: export each with `pdnsutil list-zone ZONE`";
+                    draft.left_out(&at.origin(format!("backend {backend}")), message);
                 }
             } else if key == "lua-health-checks-interval" {
-                self.check_interval = value.parse().map_err(|_| at.fault("expected seconds"))?;
-            } else if is("bind", "-config") && !key.contains("master") && !key.contains("primary") {
+                self.check_interval = value.parse().map_err(|_| at.error("expected seconds"))?;
+            } else if is_setting("bind", "-config")
+                && !key.contains("master")
+                && !key.contains("primary")
+            {
                 self.named_conf(&sources.locate(path, value), Some(at), sources, draft)?;
-            } else if is("geoip", "-zones-file") {
+            } else if is_setting("geoip", "-zones-file") {
                 self.geoip_files.push(sources.locate(path, value));
-            } else if is("geoip", "-database-files") {
+            } else if is_setting("geoip", "-database-files") {
                 for file in words {
                     let file = file.trim_start_matches("mmdb:").split(';').next().unwrap_or(file);
                     self.databases.push(sources.locate(path, file));
@@ -110,19 +114,19 @@ impl Settings {
     fn named_conf(
         &mut self,
         path: &str,
-        from: Option<&At>,
+        from: Option<&Position>,
         sources: &Sources<'_>,
         draft: &mut Draft,
     ) -> Result<(), Fault> {
-        sources.within(path, from, |text| {
+        sources.with_file(path, from, |text| {
             let (mut zone, mut directory) = (None::<DnsName>, String::new());
             for pair in bind_words(text).windows(2) {
                 let &[(_, key), (line, value)] = pair else { continue };
-                let at = At { line, ..At::start_of(path) };
+                let at = Position { line, ..Position::start_of(path) };
                 let Some(value) = value.strip_prefix('"') else {
                     if let (Some(zone), "type", "slave" | "secondary") = (&zone, key, value) {
-                        let what = "its primaries: to keep transferring the zone, set `primaries` instead of `file`";
-                        draft.left_out(&at.origin(format!("zone {zone}")), what);
+                        let message = "its primaries: to keep transferring the zone, set `primaries` instead of `file`";
+                        draft.left_out(&at.origin(format!("zone {zone}")), message);
                     }
                     continue;
                 };
@@ -139,7 +143,7 @@ impl Settings {
                         draft.left_out(&at.origin(value), "the file is missing: copy it next to pdns.conf or named.conf");
                     }
                     ("directory", _) => directory = format!("{}/", value.trim_end_matches('/')),
-                    ("zone", _) => zone = Some(value.parse().map_err(|why| at.fault(format!("{value}: {why}")))?),
+                    ("zone", _) => zone = Some(value.parse().map_err(|reason| at.error(format!("{value}: {reason}")))?),
                     _ => {}
                 }
             }
@@ -160,8 +164,8 @@ fn origin_of(file: &str, input: &Input<'_>) -> DnsName {
 }
 
 fn read_values(path: &str, sources: &Sources<'_>, values: &mut Values) -> Result<(), Fault> {
-    sources.within(path, None, |text| {
-        let (mut at, mut whole) = (At::start_of(path), String::new());
+    sources.with_file(path, None, |text| {
+        let (mut at, mut whole) = (Position::start_of(path), String::new());
         for (line, number) in text.lines().zip(1..) {
             whole += line.split('#').next().unwrap_or_default().trim();
             if whole.ends_with('\\') {
@@ -173,7 +177,7 @@ fn read_values(path: &str, sources: &Sources<'_>, values: &mut Values) -> Result
             let (key, value) = line.split_once('=').unwrap_or((&line, "yes"));
             let (_, all) = values
                 .entry(key.trim_end_matches(['+', ' ']).to_owned())
-                .and_modify(|of| of.0 = at.clone())
+                .and_modify(|setting| setting.0 = at.clone())
                 .or_insert((at.clone(), String::new()));
             let before = if key.ends_with('+') { all.as_str() } else { "" };
             *all = format!("{before} {}", value.trim()).trim().to_owned();

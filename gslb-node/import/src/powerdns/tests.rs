@@ -62,9 +62,9 @@ fn scripts_become_rules_and_monitors() {
 }
 
 #[test]
-fn a_script_that_cannot_be_followed_is_left_out_with_the_cause() {
+fn unsupported_scripts_are_left_out_with_cause() {
     let doubling = |step: &str| format!(";a='192.0.2.1' {} return a", step.repeat(40));
-    for (text, why) in [
+    for (text, reason) in [
         (";for i=1,2 do end".to_owned(), "Lua token `for`"),
         ("createForward()".to_owned(), "createForward() has no equivalent"),
         ("bestwho:toString()".to_owned(), "the variable bestwho"),
@@ -79,18 +79,18 @@ fn a_script_that_cannot_be_followed_is_left_out_with_the_cause() {
         (doubling("a={a,a} "), "more than 65536 values"),
         (doubling("a={a} "), "32 levels"),
     ] {
-        script(&text).assert_left_out(&[why]);
+        script(&text).assert_left_out(&[reason]);
     }
 }
 
 #[test]
-fn the_closest_address_is_a_guess_without_the_data_of_powerdns() {
+fn pickclosest_without_geoip_database_is_noted() {
     script("pickclosest({'192.0.2.1', '198.51.100.1'})")
         .assert_guessed(&["add the .mmdb file", "no location"]);
 }
 
 #[test]
-fn services_go_by_the_names_of_records() {
+fn services_derive_rules_from_record_names() {
     let imported = import("powerdns", &[("geo.yml", GEOIP)]);
     assert_eq!(imported.answer("www.example.com", "DE", &[]), "192.0.2.1");
     assert_eq!(imported.answer("www.example.com", "FR", &["192.0.2.2"]), "192.0.2.3");
@@ -105,20 +105,20 @@ fn services_go_by_the_names_of_records() {
 }
 
 #[test]
-fn zones_in_a_database_have_to_be_exported() {
+fn database_zones_must_be_exported() {
     let files = [
         ("p/pdns.conf", "include-dir=/etc/powerdns/pdns.d"),
         ("p/pdns.d/a.conf", "launch+=gmysql"),
     ];
-    let told = try_import("powerdns", &["p"], &files).unwrap_err().to_string();
-    assert!(told.contains("pdnsutil list-zone"), "{told}");
+    let message = try_import("powerdns", &["p"], &files).unwrap_err().to_string();
+    assert!(message.contains("pdnsutil list-zone"), "{message}");
     let imported =
         try_import("powerdns", &["p", "z"], &[files[0], files[1], ("z/a", ZONE)]).unwrap();
     imported.assert_left_out(&["backend gmysql (p/pdns.d/a.conf:1)"]);
 }
 
 #[test]
-fn records_that_act_differently_are_reported() {
+fn behaviour_differences_are_reported() {
     let zone = r#"@ SOA ns1 host 1 2 3 4 5
 www LUA A "ifportup(80, {'192.0.2.1', '192.0.2.2'}, {backupSelector='all'})"
 www LUA A "pickrandom({'192.0.2.3', '192.0.2.4'})""#;
@@ -130,7 +130,7 @@ www LUA A "pickrandom({'192.0.2.3', '192.0.2.4'})""#;
 }
 
 #[test]
-fn defaults_of_powerdns_are_noted_only_where_they_matter() {
+fn powerdns_defaults_are_noted_only_when_relevant() {
     script("ifportup(80, {{'192.0.2.1'}, {'192.0.2.2'}})").assert_guessed(&["any one address"]);
     script(r#"ifurlup('http://a.test/u" "p', {'192.0.2.1'})"#).assert_guessed(&["PowerDNS 5.0"]);
     let plain = script(r#"ifport" "up(80, {'192.0.2.1'," "'192.0.2.2'})"#);

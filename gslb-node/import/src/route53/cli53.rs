@@ -14,7 +14,7 @@ use std::collections::HashMap;
 pub(super) fn read(text: &Text, draft: &mut Draft) -> Result<Vec<RecordSet>, Fault> {
     let apex = apex_of(text).or_else(|| draft.options.zones.first().cloned());
     let apex = apex.ok_or_else(|| {
-        text.fault(
+        text.error(
             Some(1),
             "this is neither JSON nor a zone file with $ORIGIN: specify the zone with --zone",
         )
@@ -34,7 +34,7 @@ pub(super) fn read(text: &Text, draft: &mut Draft) -> Result<Vec<RecordSet>, Fau
             let origin = Origin::new(&text.path, Some(number), owner);
             match routed(record, &pairs(routing), &apex, &origin) {
                 Ok(set) => add(&mut sets, set),
-                Err(why) => draft.left_out(&origin, why),
+                Err(reason) => draft.left_out(&origin, reason),
             }
         }
         plain.push('\n');
@@ -42,10 +42,13 @@ pub(super) fn read(text: &Text, draft: &mut Draft) -> Result<Vec<RecordSet>, Fau
     let read = zone_of(&apex, &plain, Some(&text.path), &mut draft.generate_budget)?;
     for Fault { line, path, message, .. } in read.warnings {
         let object = if path.is_empty() { apex.to_string() } else { path };
-        draft.left_out(&Origin::new(&text.path, line.map(|of| of as usize), object), message);
+        draft.left_out(
+            &Origin::new(&text.path, line.map(|number| number as usize), object),
+            message,
+        );
     }
     for line in read.aliases {
-        draft.alias(
+        draft.add_alias(
             &Origin::new(&text.path, None, &line.owner),
             &line.owner,
             line.ttl,
@@ -62,11 +65,11 @@ pub(super) fn read(text: &Text, draft: &mut Draft) -> Result<Vec<RecordSet>, Fau
 /// Adds a record set, merging it into the previous set if both have the same name, type and identifier. cli53 writes
 /// each value of a set on its own line.
 fn add(sets: &mut Vec<RecordSet>, set: RecordSet) {
-    let last = sets
-        .last_mut()
-        .filter(|of| (&of.name, &of.rtype, &of.id) == (&set.name, &set.rtype, &set.id));
+    let last = sets.last_mut().filter(|previous| {
+        (&previous.name, &previous.rtype, &previous.id) == (&set.name, &set.rtype, &set.id)
+    });
     match (last.map(|last| &mut last.data), &set.data) {
-        (Some(Data::Values(own)), Data::Values(more)) => own.extend_from_slice(more),
+        (Some(Data::Values(values)), Data::Values(more)) => values.extend_from_slice(more),
         _ => sets.push(set),
     }
 }
@@ -90,7 +93,7 @@ fn zone_of(
 ) -> Result<ReadZone, Fault> {
     let sources = &|_: &str| Err("includes are not supported in cli53 exports".to_owned());
     let read = read_all(apex, &ZoneText { bytes: text.as_bytes(), file, sources }, budget);
-    read.map_err(|faults| faults.0.into_iter().next().unwrap_or(Fault::new("", "not a zone file")))
+    read.map_err(|errors| errors.0.into_iter().next().unwrap_or(Fault::new("", "not a zone file")))
 }
 
 fn set_of(record: RecordRef<'_>, apex: &DnsName, origin: Origin) -> RecordSet {
@@ -114,9 +117,9 @@ fn routed(
     apex: &DnsName,
     origin: &Origin,
 ) -> Result<RecordSet, String> {
-    let one = |line: &str| {
+    let parse_line = |line: &str| {
         let zone = zone_of(apex, line, None, &mut GenerateBudget::default())
-            .map_err(|fault| fault.message)?
+            .map_err(|error| error.message)?
             .zone;
         let first = zone.records.iter().next().map(|record| set_of(record, apex, origin.clone()));
         first.ok_or_else(|| format!("it is outside {apex}"))
@@ -125,13 +128,13 @@ fn routed(
     let set = match words[..] {
         [owner, .., "AWS", "ALIAS", rtype, target, _zone, evaluates] => {
             // The owner and the target of an alias are relative to the zone, so parse them as a CNAME record.
-            let set = one(&format!("{owner} 60 CNAME {target}"))?;
+            let set = parse_line(&format!("{owner} 60 CNAME {target}"))?;
             let Data::Values(values) = &set.data else { return Ok(set) };
-            let target = values.concat().parse().map_err(|why| format!("{target}: {why}"))?;
+            let target = values.concat().parse().map_err(|reason| format!("{target}: {reason}"))?;
             let data = Data::Alias { target, evaluates_health: evaluates == "true" };
             RecordSet { rtype: rtype.to_owned(), ttl: None, data, ..set }
         }
-        _ => one(record)?,
+        _ => parse_line(record)?,
     };
     let value = |key: &str| pairs.get(&key.to_lowercase()).cloned();
     let needed = |key: &str| value(key).ok_or_else(|| format!("its comment lacks {key}"));

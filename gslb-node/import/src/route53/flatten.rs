@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The routing choices at one depth of the tree.
 #[derive(Default)]
 struct Level {
-    places: BTreeMap<Selector, Vec<String>>,
+    locations: BTreeMap<Selector, Vec<String>>,
     subnets: Vec<Rule<geo::Prefix>>,
     primaries: Vec<String>,
     secondaries: Vec<String>,
@@ -23,7 +23,7 @@ struct Level {
 
 /// The path from the root of the routing tree to a branch.
 #[derive(Clone)]
-struct Way {
+struct TreePath {
     depth: usize,
     label: String,
     /// Location given by a latency or geoproximity record on the path.
@@ -34,11 +34,11 @@ struct Way {
     weight: u64,
 }
 
-struct Flat<'a> {
+struct Flattener<'a> {
     draft: &'a mut Draft,
     steered: Steered,
     levels: Vec<Level>,
-    ways: BTreeMap<String, Way>,
+    paths: BTreeMap<String, TreePath>,
     weighted_choices: usize,
     is_by_distance: bool,
 }
@@ -46,25 +46,28 @@ struct Flat<'a> {
 pub(super) fn add(tree: &Tree, first: &RecordSet, draft: &mut Draft) {
     let steered =
         Steered { ttl: u32::MAX, ..Steered::new(first.name.clone(), first.origin.clone()) };
-    let mut flat = Flat {
+    let mut flattener = Flattener {
         draft,
         steered,
         levels: Vec::new(),
-        ways: BTreeMap::new(),
+        paths: BTreeMap::new(),
         weighted_choices: 0,
         is_by_distance: is_by_distance(tree),
     };
-    let start = Way { depth: 0, label: String::new(), site: None, share: None, weight: 0 };
-    if !flat.as_orders(tree, &start) && !flat.as_fallback(tree, &start) {
-        flat.walk(tree, &start);
+    let start = TreePath { depth: 0, label: String::new(), site: None, share: None, weight: 0 };
+    if !flattener.try_as_geo_orders(tree, &start) && !flattener.try_as_fallback(tree, &start) {
+        flattener.walk(tree, &start);
     }
-    flat.finish();
+    flattener.finish();
 }
 
 fn is_by_distance(tree: &Tree) -> bool {
     let Tree::Choice(branches) = tree else { return false };
-    let is_own = |of: &Routing| matches!(of, Routing::Latency(_) | Routing::Geoproximity { .. });
-    branches.iter().any(|of| of.routings.iter().any(is_own) || is_by_distance(&of.tree))
+    let uses_distance =
+        |routing: &Routing| matches!(routing, Routing::Latency(_) | Routing::Geoproximity { .. });
+    branches
+        .iter()
+        .any(|branch| branch.routings.iter().any(uses_distance) || is_by_distance(&branch.tree))
 }
 
 /// Returns the answers of a failover-only tree in order of preference, each with its set identifier. Returns `None` if
@@ -73,23 +76,27 @@ fn order_of<'t>(tree: &'t Tree, id: &'t str) -> Option<Vec<(&'t str, &'t Tree)>>
     let Tree::Choice(branches) = tree else { return Some(vec![(id, tree)]) };
     let mut all = Vec::new();
     for is_primary in [true, false] {
-        let branch =
-            branches.iter().find(|of| of.routings == [Routing::Failover { is_primary }])?;
+        let branch = branches
+            .iter()
+            .find(|candidate| candidate.routings == [Routing::Failover { is_primary }])?;
         all.extend(order_of(&branch.tree, if is_primary { id } else { &branch.id })?);
     }
     Some(all)
 }
 
-impl Flat<'_> {
+impl Flattener<'_> {
     /// Converts geolocation routing over failover routing into one order of shared regions per location. Returns
     /// `false` if the tree has another shape.
-    fn as_orders(&mut self, tree: &Tree, start: &Way) -> bool {
+    fn try_as_geo_orders(&mut self, tree: &Tree, start: &TreePath) -> bool {
         let Tree::Choice(branches) = tree else { return false };
-        let is_geo =
-            |of: &&Branch| of.routings.iter().all(|of| matches!(of, Routing::Geolocation(_)));
-        let orders = branches
-            .iter()
-            .map(|of| Some(of).filter(is_geo).and_then(|of| order_of(&of.tree, &of.id)));
+        let is_geo = |branch: &&Branch| {
+            branch.routings.iter().all(|routing| matches!(routing, Routing::Geolocation(_)))
+        };
+        let orders = branches.iter().map(|branch| {
+            Some(branch)
+                .filter(is_geo)
+                .and_then(|geo_branch| order_of(&geo_branch.tree, &geo_branch.id))
+        });
         let Some(orders) = orders.collect::<Option<Vec<_>>>() else { return false };
         self.note_choice(branches, start);
         // Visit the first choices first, so that each region is named after the clients that prefer it.
@@ -97,20 +104,21 @@ impl Flat<'_> {
         let mut regions: Vec<(Vec<&Endpoint>, Vec<String>)> = Vec::new();
         for (id, answer) in firsts.chain(orders.iter().flatten()) {
             if !regions.iter().any(|(known, _)| *known == answer.endpoints()) {
-                let region = self.walk(answer, &Way { label: (*id).to_owned(), ..start.clone() });
+                let region =
+                    self.walk(answer, &TreePath { label: (*id).to_owned(), ..start.clone() });
                 regions.push((answer.endpoints(), region));
             }
         }
         let mut rules = Vec::new();
         for (branch, order) in branches.iter().zip(&orders) {
-            let known = order
-                .iter()
-                .filter_map(|(_, of)| regions.iter().find(|(known, _)| *known == of.endpoints()));
+            let known = order.iter().filter_map(|(_, subtree)| {
+                regions.iter().find(|(known, _)| *known == subtree.endpoints())
+            });
             let regions: Vec<String> = known.flat_map(|(_, region)| region.clone()).collect();
             for routing in &branch.routings {
-                if let Routing::Geolocation(places) = routing {
+                if let Routing::Geolocation(selector) = routing {
                     rules.push(GeoRule {
-                        places: places.clone(),
+                        location: selector.clone(),
                         regions: regions.clone(),
                         is_order: true,
                     });
@@ -123,14 +131,15 @@ impl Flat<'_> {
 
     /// Converts a failover secondary without a health check into the fallback, because Route 53 returns it whenever the
     /// primary is down. Returns `false` if the tree has another shape.
-    fn as_fallback(&mut self, tree: &Tree, start: &Way) -> bool {
+    fn try_as_fallback(&mut self, tree: &Tree, start: &TreePath) -> bool {
         let Tree::Choice(branches) = tree else { return false };
         let role = |is_primary| {
-            branches.iter().find(|of| of.routings == [Routing::Failover { is_primary }])
+            branches.iter().find(|branch| branch.routings == [Routing::Failover { is_primary }])
         };
         let (Some(primary), Some(secondary)) = (role(true), role(false)) else { return false };
-        let types =
-            |of: &Branch| of.tree.endpoints().iter().map(|of| of.rtype()).collect::<BTreeSet<_>>();
+        let types = |branch: &Branch| {
+            branch.tree.endpoints().iter().map(|endpoint| endpoint.rtype()).collect::<BTreeSet<_>>()
+        };
         let Tree::Answer { endpoints, ttl } = &secondary.tree else { return false };
         if secondary.tree.is_checked()
             || !primary.tree.is_checked()
@@ -139,32 +148,33 @@ impl Flat<'_> {
             return false;
         }
         let region = aws_region(endpoints).unwrap_or(&secondary.id);
-        let placed =
-            endpoints.iter().map(|of| Endpoint { region: region.to_lowercase(), ..of.clone() });
-        self.steered.all_down = AllDown::Fallback(placed.collect());
+        let fallback = endpoints
+            .iter()
+            .map(|endpoint| Endpoint { region: region.to_lowercase(), ..endpoint.clone() });
+        self.steered.all_down = AllDown::Fallback(fallback.collect());
         self.steered.ttl = *ttl;
-        self.walk(&primary.tree, &Way { label: primary.id.clone(), ..start.clone() });
+        self.walk(&primary.tree, &TreePath { label: primary.id.clone(), ..start.clone() });
         true
     }
 
     /// Adds the regions and choices of a tree, and returns the names of its regions.
-    fn walk(&mut self, tree: &Tree, way: &Way) -> Vec<String> {
+    fn walk(&mut self, tree: &Tree, path: &TreePath) -> Vec<String> {
         let branches = match tree {
             Tree::Answer { endpoints, ttl } => {
                 self.steered.ttl = self.steered.ttl.min(*ttl);
-                return vec![self.region(endpoints, way)];
+                return vec![self.region(endpoints, path)];
             }
             Tree::Choice(branches) => branches,
         };
-        self.note_choice(branches, way);
+        self.note_choice(branches, path);
         let mut all = Vec::new();
         for branch in branches {
-            let regions = self.walk(&branch.tree, &way.along(branch, branches));
-            if self.levels.len() <= way.depth {
-                self.levels.resize_with(way.depth + 1, Level::default);
+            let regions = self.walk(&branch.tree, &path.extended(branch, branches));
+            if self.levels.len() <= path.depth {
+                self.levels.resize_with(path.depth + 1, Level::default);
             }
             self.levels
-                .get_mut(way.depth)
+                .get_mut(path.depth)
                 .into_iter()
                 .for_each(|level| level.add(branch, &regions));
             all.extend(regions);
@@ -172,12 +182,12 @@ impl Flat<'_> {
         all
     }
 
-    fn note_choice(&mut self, branches: &[Branch], way: &Way) {
-        let routings: Vec<&Routing> = branches.iter().flat_map(|of| &of.routings).collect();
-        let has_default = routings.iter().any(|of| of.preference() > 0);
+    fn note_choice(&mut self, branches: &[Branch], path: &TreePath) {
+        let routings: Vec<&Routing> = branches.iter().flat_map(|branch| &branch.routings).collect();
+        let has_default = routings.iter().any(|routing| routing.preference() > 0);
         let origin = &self.steered.origin;
         match routings.first() {
-            Some(Routing::Weighted(_)) => return self.note_weights(branches, way),
+            Some(Routing::Weighted(_)) => return self.note_weights(branches, path),
             Some(Routing::Geolocation(_) | Routing::Cidr(_)) if !has_default => {
                 self.draft.guess(
                     origin,
@@ -185,120 +195,127 @@ impl Flat<'_> {
                 );
             }
             Some(Routing::Latency(_)) => {
-                let why = "latency is estimated from distance until your load balancers report it (gslbctl latency report)";
-                self.draft.guess(origin, why);
+                let reason = "latency is estimated from distance until your load balancers report it (gslbctl latency report)";
+                self.draft.guess(origin, reason);
             }
             _ => {}
         }
-        if way.share.is_some() {
-            let why = "routing below weighted records is applied before the weights: when a region fails, its clients go to the other weighted records first";
-            self.draft.guess(origin, why);
+        if path.share.is_some() {
+            let reason = "routing below weighted records is applied before the weights: when a region fails, its clients go to the other weighted records first";
+            self.draft.guess(origin, reason);
         }
     }
 
     /// Adds a note if flattening the weights changes the behaviour. Weights are applied once, across all remaining
     /// regions, which makes a difference only when a region fails.
-    fn note_weights(&mut self, branches: &[Branch], way: &Way) {
+    fn note_weights(&mut self, branches: &[Branch], path: &TreePath) {
         self.weighted_choices += 1;
-        let zeros = branches.iter().filter(|of| of.routings == [Routing::Weighted(0)]).count();
-        let why = match way.share {
-            _ if !branches.iter().any(|of| of.tree.is_checked()) => return,
+        let zeros =
+            branches.iter().filter(|branch| branch.routings == [Routing::Weighted(0)]).count();
+        let reason = match path.share {
+            _ if !branches.iter().any(|branch| branch.tree.is_checked()) => return,
             Some(_) => {
                 "nested weights are multiplied: when a region fails, all others share its clients, not only those below the same alias"
             }
-            None if way.depth > 0 && (1..branches.len()).contains(&zeros) => {
+            None if path.depth > 0 && (1..branches.len()).contains(&zeros) => {
                 "a record of weight 0 below other routing answers only when all other regions of the name are \
                  down, not just its sibling records"
             }
             None => return,
         };
-        self.draft.guess(&self.steered.origin, why);
+        self.draft.guess(&self.steered.origin, reason);
     }
 
-    fn region(&mut self, endpoints: &[Endpoint], way: &Way) -> String {
-        let label = aws_region(endpoints).filter(|_| way.site.is_none()).unwrap_or(&way.label);
+    fn region(&mut self, endpoints: &[Endpoint], path: &TreePath) -> String {
+        let label = aws_region(endpoints).filter(|_| path.site.is_none()).unwrap_or(&path.label);
         let mut label = if label.is_empty() { "default".to_owned() } else { label.to_lowercase() };
-        let mut site = way.site;
+        let mut site = path.site;
         // The distance filter applies to all regions, but leaves regions at the same location tied. Regions without a
         // location therefore all get the same dummy location.
         if site.is_none() && self.is_by_distance {
             label.push_str("-anywhere");
             site = Some(Site { location: Point::from_degrees(-90.0, 0.0), bias: 0 });
-            let why = "records mixed with latency or geoproximity routing became regions ending in -anywhere, located at \
+            let reason = "records mixed with latency or geoproximity routing became regions ending in -anywhere, located at \
                  the South Pole so that distance does not affect the choice among them";
-            self.draft.guess(&self.steered.origin, why);
+            self.draft.guess(&self.steered.origin, reason);
         }
         let (mut region, mut number) = (label.clone(), 1);
         loop {
             if let Some(site) = site {
-                region = self.draft.region(&region, site);
+                region = self.draft.register_region(&region, site);
             }
-            if !self.ways.contains_key(&region) {
+            if !self.paths.contains_key(&region) {
                 break;
             }
             number += 1;
             region = format!("{label}-{number}");
         }
-        self.ways.insert(region.clone(), way.clone());
-        self.steered
-            .endpoints
-            .extend(endpoints.iter().map(|of| Endpoint { region: region.clone(), ..of.clone() }));
+        self.paths.insert(region.clone(), path.clone());
+        self.steered.endpoints.extend(
+            endpoints
+                .iter()
+                .map(|endpoint| Endpoint { region: region.clone(), ..endpoint.clone() }),
+        );
         region
     }
 
     fn finish(self) {
-        let Self { draft, mut steered, levels, ways, weighted_choices, .. } = self;
+        let Self { draft, mut steered, levels, paths, weighted_choices, .. } = self;
         drop_own_hosts(&mut steered, draft);
         for level in levels {
             level.write(&mut steered.filters);
         }
-        let weight = |way: &Way| match way.share {
-            Some(_) if weighted_choices == 1 => way.weight,
+        let weight = |path: &TreePath| match path.share {
+            Some(_) if weighted_choices == 1 => path.weight,
             Some(share) => (share * 1000.0).ceil() as u64,
             None if weighted_choices == 1 => 100,
             None => 1000,
         };
         if weighted_choices > 0 {
             steered.weights =
-                ways.iter().map(|(region, way)| (region.clone(), weight(way))).collect();
+                paths.iter().map(|(region, path)| (region.clone(), weight(path))).collect();
         }
-        draft.name(steered);
+        draft.add_name(steered);
     }
 }
 
-impl Way {
-    fn along(&self, branch: &Branch, all: &[Branch]) -> Self {
-        let mut way = Self { depth: self.depth + 1, ..self.clone() };
-        way.label = match (self.label.as_str(), branch.routings.first()) {
+impl TreePath {
+    fn extended(&self, branch: &Branch, all: &[Branch]) -> Self {
+        let mut path = Self { depth: self.depth + 1, ..self.clone() };
+        path.label = match (self.label.as_str(), branch.routings.first()) {
             ("", _) => branch.id.clone(),
-            (above, Some(Routing::Failover { is_primary: true })) => above.to_owned(),
-            (above, _) => format!("{above}-{}", branch.id),
+            (parent, Some(Routing::Failover { is_primary: true })) => parent.to_owned(),
+            (parent, _) => format!("{parent}-{}", branch.id),
         };
         match branch.routings.first() {
             Some(Routing::Weighted(weight)) => {
-                let weights =
-                    all.iter().flat_map(|of| &of.routings).map(|of| of.preference() as f64);
+                let weights = all
+                    .iter()
+                    .flat_map(|sibling| &sibling.routings)
+                    .map(|routing| routing.preference() as f64);
                 // If all weights are 0, Route 53 treats them as equal.
                 let sum: f64 = weights.sum();
                 let (weight, sum) = if sum > 0.0 { (*weight, sum) } else { (1, all.len() as f64) };
-                way.share = Some(self.share.unwrap_or(1.0) * weight as f64 / sum);
-                way.weight = weight;
+                path.share = Some(self.share.unwrap_or(1.0) * weight as f64 / sum);
+                path.weight = weight;
             }
             Some(Routing::Latency(region)) => {
-                way.site =
-                    Some(Site { location: cloud::find(region).map(|of| of.location), bias: 0 });
-                way.label.clone_from(region);
+                path.site = Some(Site {
+                    location: cloud::find(region).map(|known| known.location),
+                    bias: 0,
+                });
+                path.label.clone_from(region);
             }
             Some(Routing::Geoproximity { region, site }) => {
-                way.site = Some(*site);
-                way.label = region.clone().unwrap_or(way.label);
+                path.site = Some(*site);
+                path.label = region.clone().unwrap_or(path.label);
                 if site.bias != 0 {
-                    way.label = format!("{}-bias{}", way.label, site.bias);
+                    path.label = format!("{}-bias{}", path.label, site.bias);
                 }
             }
             _ => {}
         }
-        way
+        path
     }
 }
 
@@ -306,8 +323,8 @@ impl Level {
     fn add(&mut self, branch: &Branch, regions: &[String]) {
         for routing in &branch.routings {
             match routing {
-                Routing::Geolocation(places) => {
-                    self.places.entry(places.clone()).or_default().extend_from_slice(regions)
+                Routing::Geolocation(selector) => {
+                    self.locations.entry(selector.clone()).or_default().extend_from_slice(regions)
                 }
                 Routing::Failover { is_primary: true } => self.primaries.extend_from_slice(regions),
                 Routing::Failover { is_primary: false } => {
@@ -325,8 +342,9 @@ impl Level {
     }
 
     fn write(self, filters: &mut Vec<Filter>) {
-        let rule = |(places, regions)| GeoRule { places, regions, is_order: false };
-        if filters.iter().any(|of| matches!(of, Filter::Failover(_))) && !self.primaries.is_empty()
+        let rule = |(location, regions)| GeoRule { location, regions, is_order: false };
+        if filters.iter().any(|filter| matches!(filter, Filter::Failover(_)))
+            && !self.primaries.is_empty()
         {
             // A policy can have only one failover filter with tiers. A `geo` rule for all clients expresses the same
             // preference.
@@ -334,8 +352,8 @@ impl Level {
         } else if !self.primaries.is_empty() {
             filters.push(Filter::tiers([self.primaries, self.secondaries]));
         }
-        if !self.places.is_empty() {
-            filters.push(Filter::Geo(self.places.into_iter().map(rule).collect()));
+        if !self.locations.is_empty() {
+            filters.push(Filter::Geo(self.locations.into_iter().map(rule).collect()));
         }
         if !self.subnets.is_empty() {
             filters.push(Filter::Subnet(self.subnets));
@@ -347,12 +365,16 @@ impl Level {
 /// Removes the Host header from the health checks if the endpoints use different values. A pool has one monitor, and
 /// the Host header of one endpoint would make the other endpoints fail.
 fn drop_own_hosts(steered: &mut Steered, draft: &mut Draft) {
-    let hosts = steered.endpoints.iter().filter_map(|of| of.monitor.as_ref()?.fields.get("host"));
+    let hosts = steered
+        .endpoints
+        .iter()
+        .filter_map(|endpoint| endpoint.monitor.as_ref()?.fields.get("host"));
     if hosts.collect::<BTreeSet<_>>().len() > 1 {
-        let monitors = steered.endpoints.iter_mut().filter_map(|of| of.monitor.as_mut());
+        let monitors =
+            steered.endpoints.iter_mut().filter_map(|endpoint| endpoint.monitor.as_mut());
         monitors.for_each(|monitor| drop(monitor.fields.remove("host")));
-        let why = "its health checks each sent their own host name, and now send none: set `host` of the monitor to one that all endpoints serve";
-        draft.guess(&steered.origin, why);
+        let reason = "its health checks each sent their own host name, and now send none: set `host` of the monitor to one that all endpoints serve";
+        draft.guess(&steered.origin, reason);
     }
 }
 
@@ -360,6 +382,7 @@ fn drop_own_hosts(steered: &mut Steered, draft: &mut Draft) {
 /// services do.
 fn aws_region(endpoints: &[Endpoint]) -> Option<&'static str> {
     let Target::Alias(host) = &endpoints.first()?.target else { return None };
-    let mut known = cloud::all().iter().filter(|of| of.provider == "aws").map(|of| of.code);
+    let mut known =
+        cloud::all().iter().filter(|region| region.provider == "aws").map(|region| region.code);
     known.find(|code| host.labels().any(|label| label.ends_with(code.as_bytes())))
 }

@@ -26,10 +26,10 @@ pub(super) enum HealthCheck {
 
 impl HealthCheck {
     pub(super) fn read(config: Object<'_>) -> Self {
-        Self::of(config).unwrap_or_else(Self::Unusable)
+        Self::parse(config).unwrap_or_else(Self::Unusable)
     }
 
-    fn of(config: Object<'_>) -> Result<Self, String> {
+    fn parse(config: Object<'_>) -> Result<Self, String> {
         let is_inverted = config.flag("Inverted");
         if config.flag("Disabled") {
             return Err(match is_inverted {
@@ -89,7 +89,7 @@ pub(super) fn probe(
     origin: &Origin,
     draft: &mut Draft,
 ) -> Option<Probe> {
-    let why = match checks.get(id) {
+    let reason = match checks.get(id) {
         Some(HealthCheck::Endpoint(probe)) => return Some(probe.clone()),
         Some(HealthCheck::Calculated { children, need, .. })
             if need.is_some_and(|need| !(1..=children.len()).contains(&need)) =>
@@ -131,9 +131,9 @@ pub(super) fn probe(
                 .with_some("invert", is_inverted.then_some(true));
             return Some(Probe { monitor, host });
         }
-        Some(HealthCheck::Unusable(why)) => why,
+        Some(HealthCheck::Unusable(reason)) => reason,
         None => "it is not in the files: add the output of aws route53 list-health-checks",
     };
-    draft.left_out(origin, format!("a health check: {why}"));
+    draft.left_out(origin, format!("a health check: {reason}"));
     None
 }

@@ -16,8 +16,8 @@ pub(super) struct Object<'v>(pub(super) &'v Value);
 
 impl<'v> Object<'v> {
     pub(super) fn get(self, key: &str) -> Option<Self> {
-        let found = self.0.as_object()?.iter().find(|(own, _)| own.eq_ignore_ascii_case(key));
-        found.map(|(_, value)| Self(value)).filter(|of| !of.0.is_null())
+        let found = self.0.as_object()?.iter().find(|(name, _)| name.eq_ignore_ascii_case(key));
+        found.map(|(_, value)| Self(value)).filter(|field| !field.0.is_null())
     }
 
     fn as_text(self) -> Option<String> {
@@ -59,14 +59,14 @@ pub(super) fn documents(text: &Text) -> Result<Option<Vec<Value>>, Fault> {
             serde_json::Deserializer::from_str(&text.text).into_iter().collect();
         return all
             .map(Some)
-            .map_err(|error| text.fault(Some(error.line()), format!("not JSON: {error}")));
+            .map_err(|error| text.error(Some(error.line()), format!("not JSON: {error}")));
     }
     if start.starts_with("RESOURCERECORDSETS")
         || start.starts_with("HEALTHCHECKS")
         || start.contains("|  ListRe")
     {
         return Err(
-            text.fault(Some(1), "this is text or table output: run aws again with --output json")
+            text.error(Some(1), "this is text or table output: run aws again with --output json")
         );
     }
     let keys = ["ResourceRecordSets:", "HealthChecks:", "CidrBlocks:"];
@@ -78,8 +78,9 @@ pub(super) fn documents(text: &Text) -> Result<Option<Vec<Value>>, Fault> {
         return Ok(None);
     }
     let all = serde_saphyr::from_multiple(&text.text);
-    all.map(Some)
-        .map_err(|error| text.fault(None, format!("{error}; the output of aws --output json is also accepted")))
+    all.map(Some).map_err(|error| {
+        text.error(None, format!("{error}; the output of aws --output json is also accepted"))
+    })
 }
 
 pub(super) fn read(
@@ -101,7 +102,7 @@ pub(super) fn read(
         {
             let block = block
                 .parse()
-                .map_err(|_| text.fault(None, format!("{block:?} is not a CIDR block")))?;
+                .map_err(|_| text.error(None, format!("{block:?} is not a CIDR block")))?;
             let location = account.locations.entry(location).or_default();
             location.blocks.push(block);
             location.files.insert(text.path.clone());
@@ -114,7 +115,7 @@ pub(super) fn read(
             }
             match record_set(object, &origin) {
                 Ok(set) => sets.push(set),
-                Err(why) => draft.left_out(&origin, why),
+                Err(reason) => draft.left_out(&origin, reason),
             }
         } else {
             is_known |= ["ResourceRecordSets", "HealthChecks", "HostedZones"]
@@ -132,22 +133,22 @@ pub(super) fn read(
         is_known = true;
     }
     if !is_known {
-        let why = "no record sets or health checks: expected the output of aws route53 list-resource-record-sets";
-        return Err(text.fault(None, why));
+        let reason = "no record sets or health checks: expected the output of aws route53 list-resource-record-sets";
+        return Err(text.error(None, reason));
     }
     let sets = sets.get_mut(first..).unwrap_or_default();
     // Record sets are listed by name, so the sets of a zone apex, including its SOA record, are adjacent.
-    for of_name in sets.chunk_by_mut(|a, b| a.name == b.name) {
-        zone = of_name.iter().find(|set| set.rtype == "SOA").map(|set| set.name.clone()).or(zone);
-        of_name.iter_mut().for_each(|set| set.zone.clone_from(&zone));
+    for same_name in sets.chunk_by_mut(|a, b| a.name == b.name) {
+        zone = same_name.iter().find(|set| set.rtype == "SOA").map(|set| set.name.clone()).or(zone);
+        same_name.iter_mut().for_each(|set| set.zone.clone_from(&zone));
     }
     if documents
         .last()
         .map(Object)
         .is_some_and(|last| last.flag("IsTruncated") || last.text("NextToken").is_some())
     {
-        let why = "the pages after this one, unless another file contains them: export without --max-items or --no-paginate";
-        draft.left_out(&Origin::new(&text.path, None, "the rest of the list"), why);
+        let reason = "the pages after this one, unless another file contains them: export without --max-items or --no-paginate";
+        draft.left_out(&Origin::new(&text.path, None, "the rest of the list"), reason);
     }
     Ok(())
 }
@@ -155,7 +156,7 @@ pub(super) fn read(
 fn record_set(object: Object<'_>, origin: &Origin) -> Result<RecordSet, String> {
     let name = |text: Option<String>| {
         let text = text.unwrap_or_default();
-        decimal_escapes(&text).parse::<DnsName>().map_err(|why| format!("{text:?}: {why}"))
+        decimal_escapes(&text).parse::<DnsName>().map_err(|reason| format!("{text:?}: {reason}"))
     };
     let values = object.texts("ResourceRecords", "Value");
     let data = match object.get("AliasTarget") {
@@ -199,7 +200,7 @@ fn routing(object: Object<'_>) -> Result<Routing, String> {
     } else if let Some(location) = object.get("GeoProximityLocation") {
         geoproximity(location)
     } else if let Some(location) =
-        object.get("CidrRoutingConfig").and_then(|of| of.text("LocationName"))
+        object.get("CidrRoutingConfig").and_then(|config| config.text("LocationName"))
     {
         Ok(Routing::Cidr(location))
     } else if object.flag("MultiValueAnswer") {
@@ -232,8 +233,9 @@ fn decimal_escapes(text: &str) -> String {
     let (mut out, mut rest) = (String::with_capacity(text.len()), text);
     while let Some((before, after)) = rest.split_once('\\') {
         out.push_str(before);
-        let digits = after.get(..3).filter(|digits| digits.bytes().all(|of| of.is_ascii_digit()));
-        let taken = match digits.and_then(|digits| u8::from_str_radix(digits, 8).ok()) {
+        let digits =
+            after.get(..3).filter(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()));
+        let consumed = match digits.and_then(|digits| u8::from_str_radix(digits, 8).ok()) {
             Some(byte) => {
                 out.push_str(&format!("\\{byte:03}"));
                 3
@@ -244,7 +246,7 @@ fn decimal_escapes(text: &str) -> String {
                 escaped.map_or(0, char::len_utf8)
             }
         };
-        rest = after.get(taken..).unwrap_or_default();
+        rest = after.get(consumed..).unwrap_or_default();
     }
     out + rest
 }

@@ -11,7 +11,7 @@ mod json;
 mod record_set;
 mod tree;
 
-use crate::input::fault_in;
+use crate::input::error_in;
 use crate::{Draft, Input, Origin};
 use geo::Prefix;
 use gslb_model::{DnsName, Fault};
@@ -47,16 +47,16 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
             None => sets.extend(cli53::read(&text, draft)?),
         }
     }
-    input.options.zones.iter().for_each(|apex| draft.zone(apex));
+    input.options.zones.iter().for_each(|apex| draft.declare_zone(apex));
     let exported = exported_zones(&sets)?;
-    exported.iter().for_each(|apex| draft.zone(apex));
+    exported.iter().for_each(|apex| draft.declare_zone(apex));
     guess_zones(&sets, draft);
-    let (sets, of_parents): (Vec<_>, Vec<_>) =
-        sets.into_iter().partition(|set| !is_of_parent(set, &exported));
+    let (sets, parent_sets): (Vec<_>, Vec<_>) =
+        sets.into_iter().partition(|set| !is_shadowed_by_child(set, &exported));
     sets.into_iter().for_each(|set| account.add(set, draft));
-    of_parents.iter().for_each(|set| account.keep_in_parent(set, draft));
+    parent_sets.iter().for_each(|set| account.keep_in_parent(set, draft));
     for sets in account.sets.values() {
-        account.carry_over(sets, draft);
+        account.import_sets(sets, draft);
     }
     Ok(())
 }
@@ -72,36 +72,36 @@ fn exported_zones(sets: &[RecordSet]) -> Result<BTreeSet<DnsName>, Fault> {
     for set in sets.iter().filter(|set| set.rtype == "SOA") {
         let first = *zones.entry(set.name.clone()).or_insert(set);
         if primary(first) != primary(set) {
-            let [file, other] = [set, first].map(|of| of.origin.file.as_deref().unwrap_or("-"));
-            let why = format!(
+            let [file, other] = [set, first].map(|soa| soa.origin.file.as_deref().unwrap_or("-"));
+            let reason = format!(
                 "{other} has another hosted zone {}: import one of them; a private zone of the same name needs a cluster of its own",
                 set.name
             );
-            return Err(fault_in(file, None, why));
+            return Err(error_in(file, None, reason));
         }
     }
     Ok(zones.into_keys().collect())
 }
 
 /// Returns whether a record set was exported with a parent zone, but is at or below the apex of an exported child zone.
-fn is_of_parent(set: &RecordSet, exported: &BTreeSet<DnsName>) -> bool {
-    let mut above = std::iter::successors(Some(set.name.clone()), DnsName::parent);
-    let closest = above.find(|apex| exported.contains(apex));
+fn is_shadowed_by_child(set: &RecordSet, exported: &BTreeSet<DnsName>) -> bool {
+    let mut ancestors = std::iter::successors(Some(set.name.clone()), DnsName::parent);
+    let closest = ancestors.find(|apex| exported.contains(apex));
     set.zone
         .as_ref()
-        .is_some_and(|zone| set.name.is_in(zone) && closest.is_some_and(|of| of != *zone))
+        .is_some_and(|zone| set.name.is_in(zone) && closest.is_some_and(|found| found != *zone))
 }
 
 /// Declares zones for record sets that have none, as in a filtered export without an SOA record. The zone is assumed to
 /// be the last two labels of the name.
 fn guess_zones(sets: &[RecordSet], draft: &mut Draft) {
     for set in sets {
-        let above = std::iter::successors(Some(set.name.clone()), DnsName::parent);
-        let apex = above.take_while(|name| name.depth() >= 2).last();
+        let ancestors = std::iter::successors(Some(set.name.clone()), DnsName::parent);
+        let apex = ancestors.take_while(|name| name.depth() >= 2).last();
         if let Some(apex) = apex.filter(|_| draft.zone_of(&set.name).is_none()) {
-            draft.zone(&apex);
-            let why = "the files have no SOA record for it: export the whole zone, or specify it with --zone";
-            draft.guess(&Origin::of(format!("zone {apex}")), why);
+            draft.declare_zone(&apex);
+            let reason = "the files have no SOA record for it: export the whole zone, or specify it with --zone";
+            draft.guess(&Origin::without_file(format!("zone {apex}")), reason);
         }
     }
 }
@@ -109,7 +109,7 @@ fn guess_zones(sets: &[RecordSet], draft: &mut Draft) {
 impl Account {
     fn add(&mut self, set: RecordSet, draft: &mut Draft) {
         let others = self.sets.entry((set.name.clone(), set.rtype.clone())).or_default();
-        match others.iter().find(|of| of.id == set.id) {
+        match others.iter().find(|other| other.id == set.id) {
             None => others.push(set),
             Some(first) if first.data == set.data && first.routing == set.routing => {}
             Some(_) => draft
@@ -122,18 +122,15 @@ impl Account {
     fn keep_in_parent(&self, set: &RecordSet, draft: &mut Draft) {
         let is_cut = ["NS", "DS"].contains(&set.rtype.as_str());
         let below = self.sets.get(&(set.name.clone(), set.rtype.clone()));
-        if !is_cut && !below.is_some_and(|all| all.iter().any(|of| of.data == set.data)) {
-            draft.left_out(
-                &set.origin,
-                "a child zone hides it: move it there if it is needed",
-            );
+        if !is_cut && !below.is_some_and(|all| all.iter().any(|other| other.data == set.data)) {
+            draft.left_out(&set.origin, "a child zone hides it: move it there if it is needed");
         } else if let (Some(apex), Routing::Simple) = (&set.zone, &set.routing) {
             add_values(set, set, apex, draft);
         }
     }
 
     /// Imports the record sets of one name and type.
-    fn carry_over(&self, sets: &[RecordSet], draft: &mut Draft) {
+    fn import_sets(&self, sets: &[RecordSet], draft: &mut Draft) {
         let Some(first) = sets.first() else { return };
         if let Some(plain) = self.plain(first) {
             for set in sets.iter().skip(1) {
@@ -145,28 +142,29 @@ impl Account {
             return add_records(first, plain, draft);
         }
         if ["A", "AAAA", "CNAME"].contains(&first.rtype.as_str()) {
-            return match tree::Tree::of(self, sets, draft) {
+            return match tree::Tree::build(self, sets, draft) {
                 Ok(tree) => flatten::add(&tree, first, draft),
-                Err(why) => draft.left_out(&first.origin, why),
+                Err(reason) => draft.left_out(&first.origin, reason),
             };
         }
-        let usual = sets.iter().rev().max_by_key(|set| set.routing.preference()).unwrap_or(first);
-        let source = match &usual.data {
-            Data::Values(_) => Some(usual),
+        let preferred =
+            sets.iter().rev().max_by_key(|set| set.routing.preference()).unwrap_or(first);
+        let source = match &preferred.data {
+            Data::Values(_) => Some(preferred),
             Data::Alias { target, .. } => {
-                self.simple(target, &usual.rtype).and_then(|of| self.plain(of))
+                self.simple(target, &preferred.rtype).and_then(|target_set| self.plain(target_set))
             }
         };
         let Some(source) = source else {
             return draft
                 .left_out(&first.origin, "its alias target has no plain records in these files");
         };
-        add_records(usual, source, draft);
-        for set in sets.iter().filter(|set| set.id != usual.id) {
+        add_records(preferred, source, draft);
+        for set in sets.iter().filter(|set| set.id != preferred.id) {
             match set.routing {
                 Routing::Multivalue => add_records(set, set, draft),
                 _ => draft.left_out(&set.origin, format!(
-                    "the record set {:?}: only addresses and aliases are steered, so all clients get {:?}", set.id, usual.id
+                    "the record set {:?}: only addresses and aliases are steered, so all clients get {:?}", set.id, preferred.id
                 )),
             }
         }
@@ -185,8 +183,8 @@ impl Account {
         };
         let chain = std::iter::successors(Some(set), next).take(tree::DEPTH_MAX);
         chain
-            .take_while(|of| of.routing == Routing::Simple)
-            .find(|of| matches!(of.data, Data::Values(_)))
+            .take_while(|link| link.routing == Routing::Simple)
+            .find(|link| matches!(link.data, Data::Values(_)))
     }
 }
 
@@ -206,7 +204,7 @@ fn add_values(set: &RecordSet, source: &RecordSet, apex: &DnsName, draft: &mut D
     let Data::Values(values) = &source.data else { return };
     for value in values {
         let ttl = source.ttl.unwrap_or(record_set::ALIAS_TTL);
-        draft.record(&set.origin, apex, &set.name, ttl, &format!("{} {value}", set.rtype));
+        draft.add_record_text(&set.origin, apex, &set.name, ttl, &format!("{} {value}", set.rtype));
     }
 }
 

@@ -64,28 +64,28 @@ impl Routing {
 
     /// Builds geolocation routing. `code` returns the value of `ContinentCode`, `CountryCode` or `SubdivisionCode`.
     pub(super) fn geolocation(code: &dyn Fn(&str) -> Option<String>) -> Result<Self, String> {
-        let [continent, country, part] = ["ContinentCode", "CountryCode", "SubdivisionCode"]
-            .map(|key| code(key).map(|of| of.to_uppercase()));
-        let places = match (continent.as_deref(), country.as_deref(), part.as_deref()) {
+        let [continent, country, subdivision] = ["ContinentCode", "CountryCode", "SubdivisionCode"]
+            .map(|key| code(key).map(|value| value.to_uppercase()));
+        let selector = match (continent.as_deref(), country.as_deref(), subdivision.as_deref()) {
             (Some("*"), ..) | (_, Some("*"), _) => Some(Selector::Anywhere),
             (_, Some(country), None) => Country::named(country).map(Selector::Country),
-            (_, Some(country), Some(part)) => Country::named(country)
-                .zip(part.parse().ok())
-                .map(|(of, part)| Selector::Subdivision(of, part)),
+            (_, Some(country), Some(subdivision_code)) => Country::named(country)
+                .zip(subdivision_code.parse().ok())
+                .map(|(parsed_country, parsed_subdivision)| {
+                    Selector::Subdivision(parsed_country, parsed_subdivision)
+                }),
             (continent, None, _) => {
-                continent.and_then(|of| of.parse().ok()).map(Selector::Continent)
+                continent.and_then(|text| text.parse().ok()).map(Selector::Continent)
             }
         };
         let shown = || {
-            [continent.clone(), country.clone(), part.clone()]
+            [continent.clone(), country.clone(), subdivision.clone()]
                 .into_iter()
                 .flatten()
                 .collect::<Vec<_>>()
                 .join("-")
         };
-        places
-            .map(Self::Geolocation)
-            .ok_or_else(|| format!("unknown location {:?}", shown()))
+        selector.map(Self::Geolocation).ok_or_else(|| format!("unknown location {:?}", shown()))
     }
 
     /// Returns a score that is highest for the record set that most clients get.

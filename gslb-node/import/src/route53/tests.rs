@@ -51,8 +51,8 @@ fn sets() -> Vec<Value> {
 }
 
 #[test]
-fn each_routing_policy_gives_the_answers_that_route_53_documents() {
-    let done = imported(RECORDS);
+fn routing_policies_match_route_53_documentation() {
+    let result = imported(RECORDS);
     let blue = ["192.0.2.1", "192.0.2.2"];
     for (name, client, down, expected) in [
         ("www", "DE", &[][..], WWW),
@@ -77,19 +77,19 @@ fn each_routing_policy_gives_the_answers_that_route_53_documents() {
         ("office", "DE", &[], "192.0.2.8"),
     ] {
         assert_eq!(
-            done.answer(&format!("{name}.example.com"), client, down),
+            result.answer(&format!("{name}.example.com"), client, down),
             expected,
             "{name} {client} {down:?}"
         );
     }
-    assert_eq!(done.answer("example.com", "DE", &[]), WWW);
+    assert_eq!(result.answer("example.com", "DE", &[]), WWW);
     assert_eq!(
-        done.records("example.com")[2..],
+        result.records("example.com")[2..],
         ["300 MX 10 mail.example.com.", "300 TXT \"a@b\" \"c\""]
     );
-    assert_eq!(done.noted(NoteKind::LeftOut), "");
-    done.assert_guessed(&["lb.example.com. A (records): only AWS can determine the health"]);
-    done.assert_written(&[
+    assert_eq!(result.noted(NoteKind::LeftOut), "");
+    result.assert_guessed(&["lb.example.com. A (records): only AWS can determine the health"]);
+    result.assert_written(&[
         "probe = \"192.0.2.1\"",
         "path = \"/up\"",
         "verify = false",
@@ -99,7 +99,7 @@ fn each_routing_policy_gives_the_answers_that_route_53_documents() {
 }
 
 #[test]
-fn nested_weights_multiply_and_nested_failover_keeps_its_order() {
+fn nested_weights_and_nested_failover() {
     let alias = |name: &str, id: &str, target: &str, key: &str, value: Value| {
         json!({"Name": name, "Type": "A", "SetIdentifier": id, key: value,
             "AliasTarget": {"DNSName": target, "EvaluateTargetHealth": true}})
@@ -111,15 +111,15 @@ fn nested_weights_multiply_and_nested_failover_keeps_its_order() {
         alias("deep.example.com", "a", "eu.example.com", "Failover", json!("PRIMARY")),
         alias("deep.example.com", "b", "lb.example.net", "Failover", json!("secondary")),
     ]);
-    let done = imported(&Value::from(all).to_string());
-    let pool = &done.config.pools["mix.example.com"];
+    let result = imported(&Value::from(all).to_string());
+    let pool = &result.config.pools["mix.example.com"];
     assert_eq!(pool.weights.values().copied().collect::<Vec<_>>(), [375, 125, 500]);
-    assert_eq!(done.answer("deep.example.com", "DE", &[]), "192.0.2.1");
-    assert_eq!(done.answer("deep.example.com", "DE", &["192.0.2.1"]), "198.51.100.1");
+    assert_eq!(result.answer("deep.example.com", "DE", &[]), "192.0.2.1");
+    assert_eq!(result.answer("deep.example.com", "DE", &["192.0.2.1"]), "198.51.100.1");
 }
 
 #[test]
-fn other_shapes_of_the_export_give_the_same() {
+fn export_formats_give_same_result() {
     let clean = imported(RECORDS).config;
     let lines: Vec<String> = sets().iter().map(Value::to_string).collect();
     let batch: Vec<Value> = sets()
@@ -138,18 +138,18 @@ fn other_shapes_of_the_export_give_the_same() {
 }
 
 #[test]
-fn a_cli53_export_keeps_the_routing_in_its_comments() {
-    let done = imported(CLI53);
-    assert_eq!(done.answer("example.com", "DE", &[]), WWW);
-    assert_eq!(done.answer("www.example.com", "DE", &["198.51.100.1"]), "192.0.2.1 192.0.2.2");
-    assert_eq!(done.answer("go.example.com", "DE", &[]), "www.example.com");
-    assert_eq!(done.answer("go.example.com", "FR", &[]), "cdn.example.net");
-    assert_eq!(done.records("example.com")[2], "300 TXT \"a ; AWS b\"");
-    assert_eq!(done.noted(NoteKind::LeftOut), "");
+fn cli53_routing_comments_are_imported() {
+    let result = imported(CLI53);
+    assert_eq!(result.answer("example.com", "DE", &[]), WWW);
+    assert_eq!(result.answer("www.example.com", "DE", &["198.51.100.1"]), "192.0.2.1 192.0.2.2");
+    assert_eq!(result.answer("go.example.com", "DE", &[]), "www.example.com");
+    assert_eq!(result.answer("go.example.com", "FR", &[]), "cdn.example.net");
+    assert_eq!(result.records("example.com")[2], "300 TXT \"a ; AWS b\"");
+    assert_eq!(result.noted(NoteKind::LeftOut), "");
 }
 
 #[test]
-fn what_cannot_be_carried_over_is_named() {
+fn unsupported_records_are_reported() {
     let text = json!({"IsTruncated": true, "ResourceRecordSets": [
         {"Name": "a.example.com.", "Type": "A", "AliasTarget": {"DNSName": "a.example.com."}},
         {"Name": "b.example.com.", "Type": "A", "TrafficPolicyInstanceId": "1"},
@@ -158,8 +158,8 @@ fn what_cannot_be_carried_over_is_named() {
         {"Name": "d.example.com.", "Type": "A", "SetIdentifier": "x", "Weight": 1, "HealthCheckId": "alarm", "ResourceRecords": ["192.0.2.1"]},
         {"Name": "e.example.com.", "Type": "A", "SetIdentifier": "x", "Weight": 1, "HealthCheckId": "gone", "ResourceRecords": ["192.0.2.1"]},
     ]});
-    let done = imported(&text.to_string());
-    done.assert_left_out(&[
+    let result = imported(&text.to_string());
+    result.assert_left_out(&[
         "a.example.com. A (records): its aliases form a loop",
         "b.example.com. A (records): it is created by a traffic policy",
         "c.example.com. TXT (records): the record set \"x\"",
@@ -167,7 +167,7 @@ fn what_cannot_be_carried_over_is_named() {
         "e.example.com. A (records): a health check: it is not in the files",
         "the rest of the list (records): ",
     ]);
-    assert_eq!(done.records("c.example.com"), ["5 TXT \"y\""]);
+    assert_eq!(result.records("c.example.com"), ["5 TXT \"y\""]);
     let refused = |text| try_import("route53", &["r"], &[("r", text)]).unwrap_err().to_string();
     assert!(refused("{\n\"a\": [,").starts_with("r:2: not JSON"));
     assert!(refused("RESOURCERECORDSETS\texample.com.").contains("--output json"));
@@ -178,21 +178,21 @@ fn cli53(apex: &str, server: &str, records: &str) -> String {
 }
 
 #[test]
-fn a_zone_and_the_one_below_it_keep_their_own_records() {
+fn parent_and_child_zones_keep_own_records() {
     let above = "dev 60 NS old.example.org.\nsame.dev 60 A 192.0.2.1\nstale.dev 60 A 192.0.2.2\n\
                  moved.dev 60 A 192.0.2.3\nx.example.org. 60 A 192.0.2.9\n";
     let above = cli53("example.com", "a.example.org", above);
     let below =
         cli53("dev.example.com", "old.example.org", "same 60 A 192.0.2.1\nmoved 60 A 192.0.2.4\n");
-    let done = import("route53", &[("above", &above), ("below", &below)]);
+    let result = import("route53", &[("above", &above), ("below", &below)]);
     assert_eq!(
         ["same", "stale", "moved"]
-            .map(|of| done.records(&format!("{of}.dev.example.com")).concat()),
+            .map(|label| result.records(&format!("{label}.dev.example.com")).concat()),
         ["60 A 192.0.2.1", "", "60 A 192.0.2.4"]
     );
-    assert_has(&done.files[1].text, &["\ndev.example.com. 3600 IN NS ns1.example.net."]);
-    assert!(!done.files[1].text.contains("old.example.org"));
-    done.assert_left_out(&[
+    assert_has(&result.files[1].text, &["\ndev.example.com. 3600 IN NS ns1.example.net."]);
+    assert!(!result.files[1].text.contains("old.example.org"));
+    result.assert_left_out(&[
         "stale.dev.example.com. (above): a child zone",
         "x.example.org. (above:8): this name is outside",
     ]);
@@ -203,7 +203,7 @@ fn a_zone_and_the_one_below_it_keep_their_own_records() {
 }
 
 #[test]
-fn what_differs_only_when_something_fails_is_noted() {
+fn failure_behaviour_differences_are_noted() {
     let records = r#"
 w 60 A 192.0.2.1 ; AWS routing="WEIGHTED" weight=1 healthCheckId="fra" identifier="blue"
 w 60 A 192.0.2.2 ; AWS routing="WEIGHTED" weight=0 healthCheckId="iad" identifier="green"
@@ -215,16 +215,16 @@ calc 60 A 192.0.2.2 ; AWS routing="WEIGHTED" weight=1 healthCheckId="never" iden
 two 60 AWS ALIAS A lb.example.net. Z1 false ; AWS routing="WEIGHTED" weight=1 identifier="a"
 two 60 AWS ALIAS AAAA lb.example.net. Z1 false ; AWS routing="WEIGHTED" weight=2 identifier="a"
 "#;
-    let done = imported(&cli53("example.com", "a.example.org", records));
+    let result = imported(&cli53("example.com", "a.example.org", records));
     // Route 53 would return 192.0.2.2, so this is a known difference.
-    assert_eq!(done.answer("zero.example.com", "DE", &["192.0.2.1"]), "192.0.2.3");
-    done.assert_guessed(&[
+    assert_eq!(result.answer("zero.example.com", "DE", &["192.0.2.1"]), "192.0.2.3");
+    result.assert_guessed(&[
         "zero (records:7): a record of weight 0",
         "nest (records:9): nested weights",
         "two (records:13): A and AAAA",
     ]);
-    assert!(!done.noted(NoteKind::Guess).contains("w (records:5)"));
-    done.assert_left_out(&[
+    assert!(!result.noted(NoteKind::Guess).contains("w (records:5)"));
+    result.assert_left_out(&[
         "zero (records:7): the health check of an alias",
         "it has no direct check",
         "its threshold makes it",
@@ -232,7 +232,7 @@ two 60 AWS ALIAS AAAA lb.example.net. Z1 false ; AWS routing="WEIGHTED" weight=2
 }
 
 #[test]
-fn latency_below_geolocation_chooses_only_among_its_own_records() {
+fn latency_below_geolocation_stays_in_its_branch() {
     let records = r#"
 fast 60 A 192.0.2.1 ; AWS routing="LATENCY" region="eu-central-1" identifier="a"
 fast 60 A 192.0.2.2 ; AWS routing="LATENCY" region="ap-northeast-1" identifier="b"
@@ -241,14 +241,14 @@ even 60 A 192.0.2.4 ; AWS routing="WEIGHTED" weight=3 identifier="west"
 www 60 AWS ALIAS A even $self true ; AWS routing="GEOLOCATION" countryCode="BR" identifier="br"
 www 60 AWS ALIAS A fast $self true ; AWS routing="GEOLOCATION" countryCode="*" identifier="rest"
 "#;
-    let done = imported(&cli53("example.com", "a.example.org", records));
-    let answers = ["DE", "JP", "BR"].map(|client| done.answer("www.example.com", client, &[]));
+    let result = imported(&cli53("example.com", "a.example.org", records));
+    let answers = ["DE", "JP", "BR"].map(|client| result.answer("www.example.com", client, &[]));
     assert_eq!(answers, ["192.0.2.1", "192.0.2.2", "192.0.2.3 25%, 192.0.2.4 75%"]);
-    assert_eq!(done.noted(NoteKind::LeftOut), "");
+    assert_eq!(result.noted(NoteKind::LeftOut), "");
 }
 
 #[test]
-fn a_check_of_a_host_name_sends_that_name_or_says_why_not() {
+fn health_check_host_is_kept_or_noted() {
     let check = |id: &str| json!({"Id": id, "HealthCheckConfig": {"Type": "HTTPS", "FullyQualifiedDomainName": format!("{id}.example.net")}});
     let set = |name: &str, id: &str| json!({"Name": name, "Type": "A", "SetIdentifier": id, "Weight": 1, "HealthCheckId": id, "ResourceRecords": ["192.0.2.1"]});
     let all = json!([
@@ -258,14 +258,14 @@ fn a_check_of_a_host_name_sends_that_name_or_says_why_not() {
         set("two.example.com", "a"),
         set("two.example.com", "b")
     ]);
-    let done = imported(&all.to_string());
-    assert_eq!(done.files[0].text.matches("host = \"a.example.net\"").count(), 1);
-    assert_eq!(done.config.monitors.len(), 2);
-    done.assert_guessed(&["two.example.com A (records): its health checks each sent"]);
+    let result = imported(&all.to_string());
+    assert_eq!(result.files[0].text.matches("host = \"a.example.net\"").count(), 1);
+    assert_eq!(result.config.monitors.len(), 2);
+    result.assert_guessed(&["two.example.com A (records): its health checks each sent"]);
 }
 
 #[test]
-fn a_cidr_location_of_several_collections_is_a_guess() {
+fn cidr_location_in_several_collections_is_noted() {
     assert!(!imported(RECORDS).noted(NoteKind::Guess).contains("CIDR"));
     let other = RECORDS.replace("office.", "shop.").replace("Id\": \"c\"", "Id\": \"d\"");
     let blocks = json!({"CidrBlock": "192.0.2.0/24", "LocationName": "lan"}).to_string();

@@ -40,7 +40,7 @@ struct Builder<'a> {
 }
 
 impl Tree {
-    pub(super) fn of(
+    pub(super) fn build(
         account: &Account,
         sets: &[RecordSet],
         draft: &mut Draft,
@@ -52,7 +52,9 @@ impl Tree {
     pub(super) fn endpoints(&self) -> Vec<&Endpoint> {
         match self {
             Self::Answer { endpoints, .. } => endpoints.iter().collect(),
-            Self::Choice(branches) => branches.iter().flat_map(|of| of.tree.endpoints()).collect(),
+            Self::Choice(branches) => {
+                branches.iter().flat_map(|branch| branch.tree.endpoints()).collect()
+            }
         }
     }
 
@@ -67,7 +69,7 @@ impl Builder<'_> {
     fn choice(
         &mut self,
         sets: &[RecordSet],
-        above: Option<&Probe>,
+        parent_check: Option<&Probe>,
         depth: usize,
     ) -> Result<Tree, String> {
         self.sets_left =
@@ -76,14 +78,14 @@ impl Builder<'_> {
             )?;
         let mut branches: Vec<Branch> = Vec::new();
         for set in sets {
-            let tree = self.tree(set, above, depth)?;
+            let tree = self.tree(set, parent_check, depth)?;
             let blocks = match &set.routing {
                 Routing::Simple => return Ok(tree),
                 Routing::Cidr(location) => self.blocks(location),
                 _ => Vec::new(),
             };
             let is_by_client = matches!(set.routing, Routing::Geolocation(_) | Routing::Cidr(_));
-            match branches.iter_mut().find(|of| is_by_client && of.tree == tree) {
+            match branches.iter_mut().find(|branch| is_by_client && branch.tree == tree) {
                 Some(same) => {
                     same.routings.push(set.routing.clone());
                     same.blocks.extend(blocks);
@@ -99,7 +101,8 @@ impl Builder<'_> {
         if sets.iter().any(|set| set.routing != Routing::Multivalue) {
             return Ok(Tree::Choice(branches));
         }
-        let endpoints = branches.iter().flat_map(|of| of.tree.endpoints()).cloned().collect();
+        let endpoints =
+            branches.iter().flat_map(|branch| branch.tree.endpoints()).cloned().collect();
         Ok(Tree::Answer {
             endpoints,
             ttl: sets.iter().filter_map(|set| set.ttl).min().unwrap_or(ALIAS_TTL),
@@ -110,19 +113,20 @@ impl Builder<'_> {
         if location == "*" {
             return ["0.0.0.0/0", "::/0"].iter().filter_map(|all| all.parse().ok()).collect();
         }
-        let Some(known) = self.account.locations.get(location).filter(|of| !of.blocks.is_empty())
+        let Some(known) =
+            self.account.locations.get(location).filter(|entry| !entry.blocks.is_empty())
         else {
-            let why = format!(
+            let reason = format!(
                 "the CIDR location {location:?}: add the output of aws route53 list-cidr-blocks"
             );
-            self.draft.left_out(self.origin, why);
+            self.draft.left_out(self.origin, reason);
             return Vec::new();
         };
         if known.files.len() > 1 || known.collections.len() > 1 {
-            let why = format!(
+            let reason = format!(
                 "the CIDR location {location:?} is in several collections or files: their blocks are joined, so check its `subnet` rule"
             );
-            self.draft.guess(self.origin, why);
+            self.draft.guess(self.origin, reason);
         }
         known.blocks.clone()
     }
@@ -130,37 +134,42 @@ impl Builder<'_> {
     fn tree(
         &mut self,
         set: &RecordSet,
-        above: Option<&Probe>,
+        parent_check: Option<&Probe>,
         depth: usize,
     ) -> Result<Tree, String> {
-        let own = set
+        let own_check = set
             .check
             .as_ref()
             .and_then(|id| probe(&self.account.checks, id, self.origin, self.draft));
-        if own.as_ref().zip(above).is_some_and(|(own, above)| own != above) {
-            let why = "the health check of an alias: its target has its own checks, and only those are used";
-            self.draft.left_out(self.origin, why);
+        if own_check
+            .as_ref()
+            .zip(parent_check)
+            .is_some_and(|(own_probe, parent_probe)| own_probe != parent_probe)
+        {
+            let reason = "the health check of an alias: its target has its own checks, and only those are used";
+            self.draft.left_out(self.origin, reason);
         }
-        let mut check = own.or(above.cloned());
+        let mut check = own_check.or(parent_check.cloned());
         let is_routed = set.routing != Routing::Simple;
         let targets = match &set.data {
-            Data::Values(values) => {
-                values.iter().map(|value| Endpoint::target_of(value)).collect::<Result<_, _>>()?
-            }
+            Data::Values(values) => values
+                .iter()
+                .map(|value| Endpoint::parse_target(value))
+                .collect::<Result<_, _>>()?,
             Data::Alias { target, evaluates_health } => {
                 if let Some(sets) = self.account.sets.get(&(target.clone(), set.rtype.clone())) {
                     let tree = self.choice(sets, check.as_ref(), depth + 1)?;
                     if is_routed && !evaluates_health && check.is_none() && tree.is_checked() {
-                        let why = "an alias does not evaluate the health of its target: clients are now steered away \
+                        let reason = "an alias does not evaluate the health of its target: clients are now steered away \
                              from a target that is down";
-                        self.draft.guess(self.origin, why);
+                        self.draft.guess(self.origin, reason);
                     }
                     return Ok(tree);
                 }
                 if *evaluates_health && check.is_none() && (is_routed || depth > 0) {
-                    let why = "only AWS can determine the health of its alias targets: a TCP check of port 443 is used \
+                    let reason = "only AWS can determine the health of its alias targets: a TCP check of port 443 is used \
                          instead";
-                    self.draft.guess(self.origin, why);
+                    self.draft.guess(self.origin, reason);
                     check =
                         Some(Probe { monitor: Monitor::new("tcp").with("port", 443), host: None });
                 }
@@ -168,10 +177,13 @@ impl Builder<'_> {
             }
         };
         let endpoint = |target: Target| {
-            let is_elsewhere = |host: &_| ToString::to_string(host) != target.to_string();
-            let probe = check.as_ref().and_then(|of| of.host.clone()).filter(is_elsewhere);
+            let is_other_host = |host: &_| ToString::to_string(host) != target.to_string();
+            let probe = check
+                .as_ref()
+                .and_then(|health_check| health_check.host.clone())
+                .filter(is_other_host);
             Endpoint {
-                monitor: check.as_ref().map(|of| of.monitor.clone()),
+                monitor: check.as_ref().map(|health_check| health_check.monitor.clone()),
                 probe,
                 ..Endpoint::new("", target)
             }

@@ -61,14 +61,17 @@ const HEADINGS: [(Column, &str); 15] = [
 const ROWS_ABOVE_MAX: usize = 20;
 
 impl Column {
-    pub(super) fn words() -> String {
+    pub(super) fn names() -> String {
         HEADINGS.map(|(_, words)| words.split(' ').next().unwrap_or_default()).join(", ")
     }
 
-    fn of(heading: &str) -> Option<Self> {
+    fn from_heading(heading: &str) -> Option<Self> {
         let without_unit = heading.split('(').next().unwrap_or_default();
         let word = slug(without_unit).replace(['-', '_', '.'], "");
-        HEADINGS.iter().find(|(_, words)| words.split(' ').any(|of| of == word)).map(|of| of.0)
+        HEADINGS
+            .iter()
+            .find(|(_, words)| words.split(' ').any(|synonym| synonym == word))
+            .map(|entry| entry.0)
     }
 }
 
@@ -85,16 +88,17 @@ type Lines = Vec<(usize, StringRecord)>;
 impl Columns {
     pub(super) fn find(text: &Text) -> Result<(Self, Lines), Fault> {
         // Normalize full-width letters and digits, and combining accents.
-        let plain = ComposingNormalizerBorrowed::new_nfkc().normalize(&text.text);
+        let normalized = ComposingNormalizerBorrowed::new_nfkc().normalize(&text.text);
         for delimiter in *b",;\t|" {
             let mut reader = ReaderBuilder::new();
             reader.has_headers(false).flexible(true).trim(Trim::All).delimiter(delimiter);
             let mut line = LineCounter::default();
-            let records = reader.from_reader(plain.as_bytes()).into_records();
-            let mut records = records.flatten().map(|cells| (line.of(&plain, &cells), cells));
+            let records = reader.from_reader(normalized.as_bytes()).into_records();
+            let mut records =
+                records.flatten().map(|cells| (line.line_of(&normalized, &cells), cells));
             let mut first = records.by_ref().take(ROWS_ABOVE_MAX);
             let Some((columns, heading)) =
-                first.find_map(|(line, cells)| Some((Self::of(line, &cells)?, cells)))
+                first.find_map(|(line, cells)| Some((Self::from_header_row(line, &cells)?, cells)))
             else {
                 continue;
             };
@@ -107,23 +111,23 @@ impl Columns {
             // After an unclosed quote, the CSV reader treats the rest of the file as one cell.
             let is_open = |cells: &StringRecord| {
                 cells.iter().next_back().is_some_and(|last| last.contains('\n'))
-                    && !plain.trim_end().ends_with('"')
+                    && !normalized.trim_end().ends_with('"')
             };
             if let Some((line, _)) = lines.last().filter(|(_, cells)| is_open(cells)) {
-                return Err(text.fault(Some(*line), "a quotation mark in this row is never closed"));
+                return Err(text.error(Some(*line), "a quotation mark in this row is never closed"));
             }
             lines.retain(|(_, cells)| is_row(cells));
             return Ok((columns, lines));
         }
-        let why = "no heading found: the first row must name the columns, such as name,region,address,weight";
-        Err(text.fault(Some(1), why))
+        let reason = "no heading found: the first row must name the columns, such as name,region,address,weight";
+        Err(text.error(Some(1), reason))
     }
 
-    fn of(line: usize, cells: &StringRecord) -> Option<Self> {
+    fn from_header_row(line: usize, cells: &StringRecord) -> Option<Self> {
         let mut columns = Self { meanings: Vec::new(), unknown: Vec::new(), line };
         for heading in cells {
-            let is_free = |of: &Column| *of == Column::Comment || !columns.has(*of);
-            let meaning = Column::of(heading).filter(is_free);
+            let is_unused = |column: &Column| *column == Column::Comment || !columns.has(*column);
+            let meaning = Column::from_heading(heading).filter(is_unused);
             columns
                 .unknown
                 .extend((meaning.is_none() && !heading.is_empty()).then(|| heading.to_owned()));
@@ -146,7 +150,8 @@ impl Columns {
         let at = self.meanings.iter().position(|meaning| *meaning == Some(column));
         let cell = at.and_then(|at| cells.get(at)).unwrap_or_default();
         // Spreadsheets use `="..."` or a leading apostrophe to keep a cell from being treated as a number or a formula.
-        let cell = cell.strip_prefix("=\"").and_then(|of| of.strip_suffix('"')).unwrap_or(cell);
+        let cell =
+            cell.strip_prefix("=\"").and_then(|inner| inner.strip_suffix('"')).unwrap_or(cell);
         let cell = cell
             .trim_start_matches('\'')
             .trim_matches(|c: char| c.is_whitespace() || c == '\u{200b}');
@@ -163,7 +168,7 @@ struct LineCounter {
 }
 
 impl LineCounter {
-    fn of(&mut self, text: &str, cells: &StringRecord) -> usize {
+    fn line_of(&mut self, text: &str, cells: &StringRecord) -> usize {
         let start = cells.position().map_or(0, |at| at.byte() as usize).max(self.byte);
         let rest = text.as_bytes().get(start..).unwrap_or_default();
         let start = start + rest.iter().take_while(|byte| **byte == b'\n').count();

@@ -24,9 +24,9 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
         }
     }
     for mut rows in names.into_values() {
-        set_apart(&mut rows, draft);
+        assign_regions(&mut rows, draft);
         if let Some(steered) = steered(&rows, draft) {
-            draft.name(steered);
+            draft.add_name(steered);
         }
     }
     Ok(())
@@ -36,31 +36,32 @@ fn rows(text: &Text, draft: &mut Draft) -> Result<Vec<Row>, Fault> {
     let (columns, lines) = Columns::find(text)?;
     for heading in &columns.unknown {
         let origin = Origin::new(&text.path, Some(columns.line), format!("column {heading:?}"));
-        draft.left_out(&origin, format!("not one of {}", Column::words()));
+        draft.left_out(&origin, format!("not one of {}", Column::names()));
     }
-    let (mut rows, mut above) = (Vec::new(), [String::new(), String::new()]);
+    let (mut rows, mut previous) = (Vec::new(), [String::new(), String::new()]);
     for (line, cells) in lines {
         let cell = |column| columns.cell(&cells, column);
         // Spreadsheets save merged cells as empty cells, so an empty name or region repeats the previous value.
         if !cell(Column::Name).is_empty() {
-            above = [cell(Column::Name).to_owned(), String::new()];
+            previous = [cell(Column::Name).to_owned(), String::new()];
         }
         if !cell(Column::Region).is_empty() {
-            above[1] = cell(Column::Region).to_owned();
+            previous[1] = cell(Column::Region).to_owned();
         }
         let filled = |column| match column {
-            Column::Name => above[0].as_str(),
-            Column::Region => above[1].as_str(),
+            Column::Name => previous[0].as_str(),
+            Column::Region => previous[1].as_str(),
             _ => cell(column),
         };
-        let origin = Origin::new(&text.path, Some(line), &above[0]);
+        let origin = Origin::new(&text.path, Some(line), &previous[0]);
         if let Some(cell) = columns.surplus(&cells) {
-            let why = format!("{cell:?} is in no column: put quotes around cells that contain commas");
-            draft.left_out(&origin, why);
+            let reason =
+                format!("{cell:?} is in no column: put quotes around cells that contain commas");
+            draft.left_out(&origin, reason);
         }
         match Row::read(&origin, &filled, draft) {
             Ok(row) => rows.push(row),
-            Err(why) => draft.left_out(&origin, format!("this row: {why}")),
+            Err(reason) => draft.left_out(&origin, format!("this row: {reason}")),
         }
     }
     Ok(rows)
@@ -68,12 +69,12 @@ fn rows(text: &Text, draft: &mut Draft) -> Result<Vec<Row>, Fault> {
 
 /// Gives a row without a region its own region if the row has a weight, a priority or clients, because those settings
 /// choose between regions.
-fn set_apart(rows: &mut [Row], draft: &mut Draft) {
-    let is_chosen = rows.iter().any(|row| row.policy.is_some_and(|of| of != "all"));
+fn assign_regions(rows: &mut [Row], draft: &mut Draft) {
+    let is_chosen = rows.iter().any(|row| row.policy.is_some_and(|policy| policy != "all"));
     let mut number = 0;
     for row in rows.iter_mut().filter(|row| row.region == NO_REGION) {
-        let has_own = row.weight.or(row.priority).is_some() || !row.clients.is_empty();
-        number += usize::from(is_chosen || has_own);
+        let has_settings = row.weight.or(row.priority).is_some() || !row.clients.is_empty();
+        number += usize::from(is_chosen || has_settings);
         if number > 0 {
             row.region = format!("group-{number}");
             row.endpoints.iter_mut().for_each(|endpoint| endpoint.region.clone_from(&row.region));
@@ -81,9 +82,12 @@ fn set_apart(rows: &mut [Row], draft: &mut Draft) {
     }
     let mut priorities = BTreeMap::new();
     for row in rows.iter() {
-        if row.priority.is_some_and(|own| *priorities.entry(&row.region).or_insert(own) != own) {
-            let why = "rows of one region have different priorities, and are answered together: give each a region of its own";
-            draft.guess(&row.origin, why);
+        if row
+            .priority
+            .is_some_and(|priority| *priorities.entry(&row.region).or_insert(priority) != priority)
+        {
+            let reason = "rows of one region have different priorities, and are answered together: give each a region of its own";
+            draft.guess(&row.origin, reason);
         }
     }
 }
@@ -107,22 +111,24 @@ fn steered(rows: &[Row], draft: &mut Draft) -> Option<Steered> {
             steered.endpoints.push(endpoint);
         }
     }
-    weigh(rows, &mut steered, draft);
-    let mut places: BTreeMap<&Selector, Vec<String>> = BTreeMap::new();
+    set_region_weights(rows, &mut steered, draft);
+    let mut locations: BTreeMap<&Selector, Vec<String>> = BTreeMap::new();
     let mut tiers: BTreeMap<u64, Vec<String>> = BTreeMap::new();
     for row in rows {
-        row.clients.iter().for_each(|of| places.entry(of).or_default().push(row.region.clone()));
+        row.clients
+            .iter()
+            .for_each(|selector| locations.entry(selector).or_default().push(row.region.clone()));
         row.priority
             .into_iter()
-            .for_each(|of| tiers.entry(of).or_default().push(row.region.clone()));
+            .for_each(|priority| tiers.entry(priority).or_default().push(row.region.clone()));
     }
-    let rule = |(places, regions): (&Selector, _)| GeoRule {
-        places: places.clone(),
+    let rule = |(location, regions): (&Selector, _)| GeoRule {
+        location: location.clone(),
         regions,
         is_order: false,
     };
-    if !places.is_empty() {
-        steered.filters.push(Filter::Geo(places.into_iter().map(rule).collect()));
+    if !locations.is_empty() {
+        steered.filters.push(Filter::Geo(locations.into_iter().map(rule).collect()));
     }
     if !tiers.is_empty() {
         steered.filters.push(Filter::tiers(tiers.into_values()));
@@ -133,7 +139,7 @@ fn steered(rows: &[Row], draft: &mut Draft) -> Option<Steered> {
 
 /// Sets the region weights. If all rows of a region have the same weight, that is the weight of the region. If the
 /// weights differ, the region gets their sum.
-fn weigh(rows: &[Row], steered: &mut Steered, draft: &mut Draft) {
+fn set_region_weights(rows: &[Row], steered: &mut Steered, draft: &mut Draft) {
     let mut by_region: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
     rows.iter().for_each(|row| by_region.entry(&row.region).or_default().extend(row.weight));
     if by_region.values().all(Vec::is_empty) {
@@ -144,14 +150,14 @@ fn weigh(rows: &[Row], steered: &mut Steered, draft: &mut Draft) {
         let weight = match (distinct.len(), distinct.first()) {
             (1, Some(one)) => *one,
             (0, _) => {
-                let why =
+                let reason =
                     "a region without a weight has 0: it answers only when the others are down";
-                draft.guess(&steered.origin, why);
+                draft.guess(&steered.origin, reason);
                 0
             }
             _ => {
-                let why = "rows of one region have different weights: the region gets their sum";
-                draft.guess(&steered.origin, why);
+                let reason = "rows of one region have different weights: the region gets their sum";
+                draft.guess(&steered.origin, reason);
                 weights.iter().sum()
             }
         };

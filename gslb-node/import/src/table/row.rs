@@ -2,7 +2,7 @@
 
 use super::columns::Column;
 use crate::draft::{Endpoint, Monitor, Site};
-use crate::shorthand::{monitor_of, policy_of};
+use crate::shorthand::{parse_monitor, parse_policy};
 use crate::write::slug;
 use crate::{Draft, Origin};
 use geo::{Continent, Country, Point, Selector};
@@ -44,22 +44,23 @@ impl Row {
     ) -> Result<Self, String> {
         let given = |column| Some(cell(column)).filter(|text| !text.is_empty());
         let rtype = type_number(cell(Column::Type));
-        if rtype.is_some_and(|of| ![rtype::A, rtype::AAAA, rtype::CNAME].contains(&of)) {
+        if rtype.is_some_and(|number| ![rtype::A, rtype::AAAA, rtype::CNAME].contains(&number)) {
             return Err("only addresses and aliases are read: add it to the zone file".to_owned());
         }
-        let name = name_of(cell(Column::Name), cell(Column::Zone), draft)?;
+        let name = parse_name(cell(Column::Name), cell(Column::Zone), draft)?;
         let mut region = given(Column::Region).unwrap_or(NO_REGION).to_lowercase();
         if let (Some(lat), Some(lon)) = (given(Column::Latitude), given(Column::Longitude)) {
             let point =
                 number(lat).zip(number(lon)).and_then(|(lat, lon)| Point::from_degrees(lat, lon));
-            let point = point.ok_or_else(|| format!("{lat} and {lon} are not valid coordinates in degrees"))?;
-            region = draft.region(&region, Site { location: Some(point), bias: 0 });
+            let point = point
+                .ok_or_else(|| format!("{lat} and {lon} are not valid coordinates in degrees"))?;
+            region = draft.register_region(&region, Site { location: Some(point), bias: 0 });
         }
         let targets = [Column::Address, Column::Ipv6].map(cell).join(" ");
         let targets = targets.split(|c: char| c.is_whitespace() || ",;".contains(c));
         let endpoint = |text: &str| {
             let text = text.strip_suffix("/32").or(text.strip_suffix("/128")).unwrap_or(text);
-            Endpoint::target_of(text).map(|target| Endpoint::new(&region, target))
+            Endpoint::parse_target(text).map(|target| Endpoint::new(&region, target))
         };
         let endpoints: Vec<Endpoint> =
             targets.filter(|text| !text.is_empty()).map(endpoint).collect::<Result<_, _>>()?;
@@ -68,14 +69,14 @@ impl Row {
         }
         let clients = cell(Column::Clients).split([',', ';', '\n']).map(str::trim);
         let clients =
-            clients.filter(|text| !text.is_empty()).map(|text| places_of(text, origin, draft));
+            clients.filter(|text| !text.is_empty()).map(|text| parse_location(text, origin, draft));
         Ok(Self {
-            weight: given(Column::Weight).map(weight_of).transpose()?,
-            priority: given(Column::Priority).map(priority_of).transpose()?,
-            ttl: given(Column::Ttl).map(ttl_of).transpose()?,
-            policy: given(Column::Policy).map(policy_of).transpose()?,
+            weight: given(Column::Weight).map(parse_weight).transpose()?,
+            priority: given(Column::Priority).map(parse_priority).transpose()?,
+            ttl: given(Column::Ttl).map(parse_ttl).transpose()?,
+            policy: given(Column::Policy).map(parse_policy).transpose()?,
             clients: clients.collect::<Result<_, _>>()?,
-            monitor: monitor_of(cell(Column::Check), &name)?,
+            monitor: parse_monitor(cell(Column::Check), &name)?,
             origin: origin.clone(),
             name,
             region,
@@ -84,9 +85,10 @@ impl Row {
     }
 }
 
-fn name_of(text: &str, zone: &str, draft: &mut Draft) -> Result<DnsName, String> {
+fn parse_name(text: &str, zone: &str, draft: &mut Draft) -> Result<DnsName, String> {
     let text = text.split_once("://").map_or(text, |(_, rest)| rest).trim_end_matches('/');
-    let parsed = |text: &str| text.parse::<DnsName>().map_err(|why| format!("{text:?}: {why}"));
+    let parsed =
+        |text: &str| text.parse::<DnsName>().map_err(|reason| format!("{text:?}: {reason}"));
     if text.is_empty() {
         return Err("it has no name".to_owned());
     }
@@ -101,7 +103,7 @@ fn name_of(text: &str, zone: &str, draft: &mut Draft) -> Result<DnsName, String>
         ("", _) => return Ok(name),
         (zone, _) => parsed(zone)?,
     };
-    draft.zone(&zone);
+    draft.declare_zone(&zone);
     match text {
         "@" => Ok(zone),
         _ if name.is_in(&zone) => Ok(name),
@@ -111,16 +113,21 @@ fn name_of(text: &str, zone: &str, draft: &mut Draft) -> Result<DnsName, String>
 
 /// Parses a number with a decimal point or a decimal comma.
 fn number(text: &str) -> Option<f64> {
-    text.replace(',', ".").replace('\u{2212}', "-").parse().ok().filter(|of: &f64| of.is_finite())
+    text.replace(',', ".")
+        .replace('\u{2212}', "-")
+        .parse()
+        .ok()
+        .filter(|value: &f64| value.is_finite())
 }
 
-fn weight_of(text: &str) -> Result<u64, String> {
+fn parse_weight(text: &str) -> Result<u64, String> {
     // Reject 1,000 and 1.000, which mean one thousand in some countries and one in others.
-    let is_unclear = text
+    let is_ambiguous = text
         .split_once([',', '.'])
         .is_some_and(|(whole, rest)| whole != "0" && rest.len() == 3 && !rest.ends_with('%'));
-    match number(text.trim_end_matches('%').trim_end()).filter(|of| (0.0..=1e9).contains(of)) {
-        Some(_) if is_unclear => {
+    match number(text.trim_end_matches('%').trim_end()).filter(|value| (0.0..=1e9).contains(value))
+    {
+        Some(_) if is_ambiguous => {
             Err(format!("the weight {text} can be read in two ways: write it without a separator"))
         }
         Some(weight) => Ok(((weight * 100.0).round() as u64).max(u64::from(weight > 0.0))),
@@ -128,34 +135,37 @@ fn weight_of(text: &str) -> Result<u64, String> {
     }
 }
 
-fn priority_of(text: &str) -> Result<u64, String> {
+fn parse_priority(text: &str) -> Result<u64, String> {
     match slug(text).as_str() {
         "primary" | "active" | "main" => Ok(1),
         "secondary" | "passive" | "standby" | "backup" | "dr" => Ok(2),
         "tertiary" => Ok(3),
-        _ => (number(text).filter(|of| *of >= 0.0).map(|of| of as u64))
+        _ => (number(text).filter(|value| *value >= 0.0).map(|value| value as u64))
             .ok_or_else(|| format!("the priority {text:?} is not a number, primary or secondary")),
     }
 }
 
-fn ttl_of(text: &str) -> Result<u32, String> {
+fn parse_ttl(text: &str) -> Result<u32, String> {
     // A TTL is a whole number of seconds, so a separator before three digits is a thousands separator.
     let mut groups = text.split([',', '.', ' ', '\'']).skip(1);
-    let whole = groups.all(|of| of.len() == 3).then(|| text.replace([',', '.', ' ', '\''], ""));
-    let seconds =
-        number(whole.as_deref().unwrap_or(text)).filter(|of| *of >= 0.0).map(|of| of as u32);
+    let whole =
+        groups.all(|group| group.len() == 3).then(|| text.replace([',', '.', ' ', '\''], ""));
+    let seconds = number(whole.as_deref().unwrap_or(text))
+        .filter(|value| *value >= 0.0)
+        .map(|value| value as u32);
     let with_unit = || u32::try_from(parse_ms(text).ok()? / 1000).ok();
     seconds
         .or_else(with_unit)
         .ok_or_else(|| format!("the TTL {text:?} is not a duration such as 30 or 5m"))
 }
 
-fn places_of(text: &str, origin: &Origin, draft: &mut Draft) -> Result<Selector, String> {
+fn parse_location(text: &str, origin: &Origin, draft: &mut Draft) -> Result<Selector, String> {
     let word = slug(text);
     if text == "*" || ["default", "anywhere", "world", "rest"].contains(&word.as_str()) {
         return Ok(Selector::Anywhere);
     }
-    let by_name = CONTINENTS.iter().find(|(name, _)| *name == word).map(|(_, of)| *of);
+    let by_name =
+        CONTINENTS.iter().find(|(name, _)| *name == word).map(|(_, continent)| *continent);
     let by_code = word.strip_prefix("continent-").unwrap_or(&word).to_uppercase().parse().ok();
     if let Some(continent) = by_name.or(by_code) {
         if let Some(name) = Country::named(text).filter(|_| text.len() == 2).and_then(Country::name)
@@ -167,11 +177,11 @@ fn places_of(text: &str, origin: &Origin, draft: &mut Draft) -> Result<Selector,
         }
         return Ok(Selector::Continent(continent));
     }
-    let part = || {
-        let (country, part) = text.split_once('-')?;
-        Some(Selector::Subdivision(Country::named(country)?, part.to_uppercase().parse().ok()?))
+    let parse_subdivision = || {
+        let (country, code) = text.split_once('-')?;
+        Some(Selector::Subdivision(Country::named(country)?, code.to_uppercase().parse().ok()?))
     };
-    let found = Country::named(text).map(Selector::Country).or_else(part);
+    let found = Country::named(text).map(Selector::Country).or_else(parse_subdivision);
     found.ok_or_else(|| {
         format!("{text:?} is not a continent, a country or a subdivision such as US-CA")
     })

@@ -10,7 +10,7 @@ const CLIENT_WEIGHT_MAX: u16 = 250;
 
 /// Formats a filter as an inline TOML table for a pool with `regions`. Returns `None` if the filter refers to none of
 /// those regions.
-pub(super) fn written(filter: &Filter, regions: &BTreeSet<&str>) -> Option<String> {
+pub(super) fn format_filter(filter: &Filter, regions: &BTreeSet<&str>) -> Option<String> {
     let known = |named: &[String]| {
         let mut seen = HashSet::new();
         let known = named.iter().filter(|id| regions.contains(id.as_str()) && seen.insert(*id));
@@ -22,7 +22,7 @@ pub(super) fn written(filter: &Filter, regions: &BTreeSet<&str>) -> Option<Strin
                 let regions = known(&rule.regions)?;
                 let is_order = rule.is_order && regions.len() > 1 && filter.kind() == "geo";
                 let field = if is_order { "order" } else { "regions" };
-                Some(format!("{}, {field} = {}", places(&rule.places), list(regions)))
+                Some(format!("{}, {field} = {}", format_location(&rule.location), list(regions)))
             };
             ("rules", rules.iter().filter_map(row).collect())
         }
@@ -47,12 +47,13 @@ pub(super) fn written(filter: &Filter, regions: &BTreeSet<&str>) -> Option<Strin
                 tiers.iter().filter_map(|tier| Some((known(&tier.regions)?, tier))).collect();
             if tiers.iter().all(|(regions, tier)| regions.len() == 1 && tier.min_healthy.is_none())
             {
-                let order = known(&tiers.into_iter().flat_map(|of| of.0).collect::<Vec<_>>())?;
+                let order =
+                    known(&tiers.into_iter().flat_map(|entry| entry.0).collect::<Vec<_>>())?;
                 return Some(format!("{{ kind = \"failover\", order = {} }}", list(order)));
             }
             let row = |(regions, tier): (Vec<String>, &Tier)| match &tier.min_healthy {
-                Some(least) => {
-                    format!("regions = {}, min_healthy = {}", list(regions), quoted(least))
+                Some(min_healthy) => {
+                    format!("regions = {}, min_healthy = {}", list(regions), quoted(min_healthy))
                 }
                 None => format!("regions = {}", list(regions)),
             };
@@ -75,13 +76,13 @@ fn weights(rule: &Rule<String, (String, u64)>, regions: &BTreeSet<&str>) -> Opti
     Some(format!("clients = {}, weights = {{ {} }}", list(&rule.clients), pairs.join(", ")))
 }
 
-fn places(places: &Selector) -> String {
-    match places {
+fn format_location(selector: &Selector) -> String {
+    match selector {
         Selector::Anywhere => "anywhere = true".to_owned(),
         Selector::Continent(continent) => format!("continent = \"{continent}\""),
         Selector::Country(country) => format!("country = \"{country}\""),
-        Selector::Subdivision(country, part) => {
-            format!("country = \"{country}\", subdivision = \"{part}\"")
+        Selector::Subdivision(country, subdivision) => {
+            format!("country = \"{country}\", subdivision = \"{subdivision}\"")
         }
         Selector::City(country, city) => {
             format!("country = \"{country}\", city = {}", quoted(city))

@@ -51,48 +51,49 @@ impl Draft {
     /// endpoints.
     pub fn finish(mut self, heading: &str) -> Result<Imported, Faults> {
         self.resolve_aliases();
-        self.place_names();
+        self.assign_zones();
         self.complete_zones();
-        regions::settle(&mut self);
-        monitors::settle(&mut self);
+        regions::assign_ids(&mut self);
+        monitors::unify(&mut self);
         self.fit_limits();
-        let mut faults = Faults::default();
+        let mut errors = Faults::default();
         for _ in 0..ROUNDS_MAX {
             let zones = self.zone_files(heading);
-            let traffic = TrafficText::of(&self, heading, &zones);
+            let traffic = TrafficText::new(&self, heading, &zones);
             let by_path: HashMap<&str, &str> =
                 zones.values().map(|file| (file.path.as_str(), file.text.as_str())).collect();
             let source = |path: &str| {
                 let text = by_path.get(path).ok_or("it was not imported")?;
                 Ok(text.as_bytes().to_vec())
             };
-            faults = match document::read_new(&traffic.text, Some(TRAFFIC_FILE), &source) {
-                Ok(read) if read.doubts.is_empty() => {
+            errors = match document::read_new(&traffic.text, Some(TRAFFIC_FILE), &source) {
+                Ok(read) if read.strict_errors.is_empty() => {
                     let first = OutputFile { path: TRAFFIC_FILE.to_owned(), text: traffic.text };
                     let files = [first].into_iter().chain(zones.into_values()).collect();
                     return Ok(Imported { files, notes: self.notes, config: read.config });
                 }
-                Ok(read) => Faults(read.doubts),
-                Err(faults) => faults,
+                Ok(read) => Faults(read.strict_errors),
+                Err(diagnostics) => diagnostics,
             };
-            if !refused::take_out(&mut self, &traffic.users, &faults.0) {
+            if !refused::remove_rejected(&mut self, &traffic.users, &errors.0) {
                 break;
             }
         }
         // Clear the error positions, because they refer to files that are never written.
-        faults.0.iter_mut().for_each(|fault| (fault.file, fault.line) = (None, None));
-        Err(faults)
+        errors.0.iter_mut().for_each(|error| (error.file, error.line) = (None, None));
+        Err(errors)
     }
 
     fn fit_limits(&mut self) {
-        let most = u32::from(ANSWERS_MAX);
+        let answer_limit = u32::from(ANSWERS_MAX);
         let mut guesses = Vec::new();
         for steered in self.names.values_mut() {
             let ttl = steered.ttl.clamp(TTL_MIN, TTL_MAX);
             if ttl != steered.ttl {
-                let why =
-                    format!("its TTL is now {ttl}: the TTL of a steered name must be {TTL_MIN} to {TTL_MAX} seconds");
-                guesses.push((steered.origin.clone(), why));
+                let reason = format!(
+                    "its TTL is now {ttl}: the TTL of a steered name must be {TTL_MIN} to {TTL_MAX} seconds"
+                );
+                guesses.push((steered.origin.clone(), reason));
             }
             let is_one_answer = steered.filters.contains(&Filter::All);
             let mut sizes: HashMap<_, u32> = HashMap::new();
@@ -100,16 +101,17 @@ impl Draft {
                 let region = (!is_one_answer).then_some(&endpoint.region);
                 *sizes.entry((region, endpoint.rtype())).or_default() += 1;
             }
-            let asked = steered.max_answers.unwrap_or(u32::MAX);
-            if sizes.values().any(|size| asked.min(*size) > most) {
-                let why = format!("each answer is limited to {most} of its addresses");
-                guesses.push((steered.origin.clone(), why));
+            let requested = steered.max_answers.unwrap_or(u32::MAX);
+            if sizes.values().any(|size| requested.min(*size) > answer_limit) {
+                let reason = format!("each answer is limited to {answer_limit} of its addresses");
+                guesses.push((steered.origin.clone(), reason));
             }
             let is_sticky = steered.filters.contains(&Filter::Sticky);
-            steered.max_answers = Some(asked.max(1)).filter(|asked| *asked < most && !is_sticky);
+            steered.max_answers =
+                Some(requested.max(1)).filter(|count| *count < answer_limit && !is_sticky);
             steered.ttl = ttl;
         }
-        guesses.into_iter().for_each(|(origin, why)| self.guess(&origin, why));
+        guesses.into_iter().for_each(|(origin, reason)| self.guess(&origin, reason));
     }
 
     fn zone_files(&self, heading: &str) -> BTreeMap<DnsName, OutputFile> {

@@ -12,7 +12,7 @@ use std::fmt::Write as _;
 type Checked = (Option<Monitor>, Vec<String>);
 
 /// Gives all endpoints of each pool the same monitor.
-pub(super) fn settle(draft: &mut Draft) {
+pub(super) fn unify(draft: &mut Draft) {
     let mut checked: HashMap<Monitor, Checked> = HashMap::new();
     let mut names = std::mem::take(&mut draft.names);
     for steered in names.values_mut() {
@@ -22,10 +22,10 @@ pub(super) fn settle(draft: &mut Draft) {
         };
         for pool in [steered.endpoints.as_mut_slice(), fallback] {
             let Some((monitor, guess)) = common(pool) else { continue };
-            let (monitor, faults) = checked.entry(monitor).or_insert_with_key(accepted);
+            let (monitor, reasons) = checked.entry(monitor).or_insert_with_key(accepted);
             pool.iter_mut().for_each(|endpoint| endpoint.monitor.clone_from(monitor));
-            guess.into_iter().for_each(|why| draft.guess(&steered.origin, why));
-            faults.iter().for_each(|why| draft.left_out(&steered.origin, why));
+            guess.into_iter().for_each(|reason| draft.guess(&steered.origin, reason));
+            reasons.iter().for_each(|reason| draft.left_out(&steered.origin, reason));
         }
     }
     draft.names = names;
@@ -41,26 +41,28 @@ fn common(endpoints: &mut [Endpoint]) -> Option<(Monitor, Option<&'static str>)>
     let mut guess = None;
     for endpoint in endpoints {
         let Some(own) = &endpoint.monitor else {
-            guess =
-                guess.or(Some("some endpoints had no health check: they now get the check of the other endpoints"));
+            guess = guess.or(Some(
+                "some endpoints had no health check: they now get the check of the other endpoints",
+            ));
             continue;
         };
-        let rest = |of: &Monitor| {
-            let mut rest = Monitor { name: None, ..of.clone() };
+        let split_port = |monitor: &Monitor| {
+            let mut rest = Monitor { name: None, ..monitor.clone() };
             (rest.fields.remove("port"), rest)
         };
-        let ((port, rest), (chosen_port, chosen_rest)) = (rest(own), rest(&chosen));
+        let ((port, rest), (chosen_port, chosen_rest)) = (split_port(own), split_port(&chosen));
         if rest != chosen_rest {
             guess = Some("its endpoints had different health checks: all get the most common one");
-        } else if port != chosen_port && endpoint.probe.as_ref().is_none_or(|of| of.port.is_none())
+        } else if port != chosen_port
+            && endpoint.probe.as_ref().is_none_or(|probe| probe.port.is_none())
         {
-            let usual = if own.kind == "http" { 80 } else { 443 };
+            let default_port = if own.kind == "http" { 80 } else { 443 };
             let address = match (endpoint.probe.take(), endpoint.target.clone()) {
                 (Some(probe), _) => probe.address,
                 (None, Target::Address(address)) => ProbeHost::Address(address),
                 (None, Target::Alias(name)) => ProbeHost::Name(name),
             };
-            let port = port.and_then(|port| port.parse().ok()).unwrap_or(usual);
+            let port = port.and_then(|port| port.parse().ok()).unwrap_or(default_port);
             endpoint.probe = Some(ProbeAddress { address, port: Some(port) });
         }
     }
@@ -71,28 +73,28 @@ fn accepted(monitor: &Monitor) -> Checked {
     let mut monitor = monitor.clone();
     let mut notes = Vec::new();
     if monitor.is_calculated() {
-        let (parts, faults): (Vec<_>, Vec<_>) = monitor.of.iter().map(accepted).unzip();
-        monitor.of = parts.into_iter().flatten().collect();
-        notes = faults.concat();
+        let (parts, reasons): (Vec<_>, Vec<_>) = monitor.children.iter().map(accepted).unzip();
+        monitor.children = parts.into_iter().flatten().collect();
+        notes = reasons.concat();
     }
     loop {
-        let parts: Vec<String> = (0..monitor.of.len()).map(|n| format!("part-{n}")).collect();
+        let parts: Vec<String> = (0..monitor.children.len()).map(|n| format!("part-{n}")).collect();
         let mut text = format!("[[monitors]]\nid = \"whole\"\n{}", body(&monitor, &parts));
         for id in &parts {
             let _ = writeln!(text, "[[monitors]]\nid = \"{id}\"\nkind = \"icmp\"");
         }
         let read = document::read(&text, None, &|_| Err("files are not imported".to_owned()));
-        let Some(fault) = read.err().and_then(|faults| faults.0.into_iter().next()) else {
+        let Some(error) = read.err().and_then(|errors| errors.0.into_iter().next()) else {
             return (Some(monitor), notes);
         };
-        let field = fault.path.split(['.', '[']).nth(2).unwrap_or_default();
+        let field = error.path.split(['.', '[']).nth(2).unwrap_or_default();
         match monitor.fields.remove(field) {
             Some(value) => {
-                notes.push(format!("{field} = {value} of its health check: {}", fault.message))
+                notes.push(format!("{field} = {value} of its health check: {}", error.message))
             }
             None => {
                 notes
-                    .push(format!("its health check, so endpoints count as up: {}", fault.message));
+                    .push(format!("its health check, so endpoints count as up: {}", error.message));
                 return (None, notes);
             }
         }

@@ -4,19 +4,19 @@ use super::traffic::Users;
 use crate::draft::AllDown;
 use crate::{Draft, Origin};
 use gslb_model::record::rtype;
-use gslb_model::zone::{type_number, type_word};
+use gslb_model::zone::{type_mnemonic, type_number};
 use gslb_model::{DnsName, Fault};
 use std::collections::HashSet;
 
 /// Removes the parts of the draft that caused `errors`. Returns whether anything was removed.
-pub(super) fn take_out(draft: &mut Draft, users: &Users, faults: &[Fault]) -> bool {
+pub(super) fn remove_rejected(draft: &mut Draft, users: &Users, errors: &[Fault]) -> bool {
     // Change each name only once per round, because one change may fix all of its errors.
     let mut changed = HashSet::new();
     let mut has_changed_zone = false;
-    for fault in faults {
-        let Some((object, field)) = fault.path.split_once(']') else { continue };
+    for error in errors {
+        let Some((object, field)) = error.path.split_once(']') else { continue };
         if let Some(apex) = object.strip_prefix("zones[") {
-            has_changed_zone |= take_records(draft, apex, field, &fault.message).is_some();
+            has_changed_zone |= remove_records(draft, apex, field, &error.message).is_some();
             continue;
         }
         let path = match object.strip_prefix("names[").map(str::parse::<DnsName>) {
@@ -25,16 +25,16 @@ pub(super) fn take_out(draft: &mut Draft, users: &Users, faults: &[Fault]) -> bo
         };
         for name in users.get(&path).into_iter().flatten() {
             if changed.insert(name) {
-                take_from_name(draft, name, field, &fault.message);
+                remove_from_name(draft, name, field, &error.message);
             }
         }
     }
     has_changed_zone || !changed.is_empty()
 }
 
-fn take_from_name(draft: &mut Draft, name: &DnsName, field: &str, why: &str) {
+fn remove_from_name(draft: &mut Draft, name: &DnsName, field: &str, reason: &str) {
     let Some(mut steered) = draft.names.remove(name) else { return };
-    let what = if field.starts_with(".fallback") && !steered.fallback().is_empty() {
+    let removed = if field.starts_with(".fallback") && !steered.fallback().is_empty() {
         steered.all_down = AllDown::All;
         "its fallback"
     } else if field.starts_with(".records") && !steered.records.is_empty() {
@@ -43,25 +43,28 @@ fn take_from_name(draft: &mut Draft, name: &DnsName, field: &str, why: &str) {
     } else if field.starts_with(".min_healthy") && steered.min_healthy.take().is_some() {
         "its minimum number of healthy endpoints"
     } else {
-        return draft.left_out(&steered.origin, format!("the whole name: {why}"));
+        return draft.left_out(&steered.origin, format!("the whole name: {reason}"));
     };
-    draft.left_out(&steered.origin, format!("{what}: {why}"));
+    draft.left_out(&steered.origin, format!("{removed}: {reason}"));
     draft.names.insert(name.clone(), steered);
 }
 
 /// Removes the records that an error refers to. `field` is `.OWNER`, optionally followed by a record type.
-fn take_records(draft: &mut Draft, apex: &str, field: &str, why: &str) -> Option<()> {
+fn remove_records(draft: &mut Draft, apex: &str, field: &str, reason: &str) -> Option<()> {
     let apex: DnsName = apex.parse().ok()?;
     let mut words = field.strip_prefix('.')?.split(' ');
     let owner: DnsName = words.next()?.parse().ok()?;
-    let here: Vec<u16> = draft.zones.get(&apex)?.get(&owner)?.iter().map(|of| of.rtype).collect();
-    let likely = [rtype::CNAME, rtype::SOA, rtype::NS].into_iter().find(|of| here.contains(of));
-    let rtype = words.next().and_then(type_number).or(likely).or(here.first().copied())?;
+    let present_types: Vec<u16> =
+        draft.zones.get(&apex)?.get(&owner)?.iter().map(|record| record.rtype).collect();
+    let likely = [rtype::CNAME, rtype::SOA, rtype::NS]
+        .into_iter()
+        .find(|candidate| present_types.contains(candidate));
+    let rtype = words.next().and_then(type_number).or(likely).or(present_types.first().copied())?;
     // A zone needs its apex SOA and NS records, so the operator must specify other name servers instead.
     if owner == apex && [rtype::SOA, rtype::NS].contains(&rtype) {
         return None;
     }
     draft.take_from(&apex, &owner, rtype).pop()?;
-    draft.left_out(&Origin::of(format!("{owner} {}", type_word(rtype))), why);
+    draft.left_out(&Origin::without_file(format!("{owner} {}", type_mnemonic(rtype))), reason);
     Some(())
 }

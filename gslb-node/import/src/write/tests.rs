@@ -5,7 +5,7 @@ use geo::Selector;
 fn steered(name: &str, endpoints: &[(&str, &str)]) -> Steered {
     let endpoint = |(region, target): &(&str, &str)| Endpoint {
         monitor: Some(Monitor::new("tcp").with("port", 443)),
-        ..Endpoint::new(*region, Endpoint::target_of(target).unwrap())
+        ..Endpoint::new(*region, Endpoint::parse_target(target).unwrap())
     };
     let endpoints = endpoints.iter().map(endpoint).collect();
     Steered { endpoints, ..Steered::new(name.parse().unwrap(), Origin::new("old", Some(7), name)) }
@@ -13,8 +13,8 @@ fn steered(name: &str, endpoints: &[(&str, &str)]) -> Steered {
 
 fn written(names: impl IntoIterator<Item = Steered>) -> Imported {
     let mut draft = Draft::default();
-    names.into_iter().for_each(|name| draft.name(name));
-    draft.finish("Test.").unwrap_or_else(|faults| panic!("{faults}"))
+    names.into_iter().for_each(|name| draft.add_name(name));
+    draft.finish("Test.").unwrap_or_else(|errors| panic!("{errors}"))
 }
 
 fn order(regions: &[&str]) -> Filter {
@@ -22,16 +22,16 @@ fn order(regions: &[&str]) -> Filter {
 }
 
 #[test]
-fn names_that_are_answered_alike_share_a_pool_in_a_guessed_zone() {
+fn equal_names_share_pool_in_guessed_zone() {
     let two = [("Frankfurt", "192.0.2.1"), ("US East", "192.0.2.2")];
     let name = |name| Steered { filters: vec![order(&["US East", "gone"])], ..steered(name, &two) };
-    let done = written([name("www.example.com"), name("a.b.example.com")]);
-    assert_eq!((done.config.pools.len(), done.config.zones.len()), (1, 1));
-    assert_eq!(done.answer("a.b.example.com", "DE", &[]), "192.0.2.2");
-    assert_eq!(done.answer("www.example.com", "DE", &["192.0.2.2"]), "192.0.2.1");
-    done.assert_guessed(&["zone example.com.: the source does not name"]);
-    done.assert_written(&["# Frankfurt, DE"]);
-    assert_eq!(done.records("example.com")[0], "3600 NS ns1.invalid.");
+    let imported = written([name("www.example.com"), name("a.b.example.com")]);
+    assert_eq!((imported.config.pools.len(), imported.config.zones.len()), (1, 1));
+    assert_eq!(imported.answer("a.b.example.com", "DE", &[]), "192.0.2.2");
+    assert_eq!(imported.answer("www.example.com", "DE", &["192.0.2.2"]), "192.0.2.1");
+    imported.assert_guessed(&["zone example.com.: the source does not name"]);
+    imported.assert_written(&["# Frankfurt, DE"]);
+    assert_eq!(imported.records("example.com")[0], "3600 NS ns1.invalid.");
 }
 
 #[test]
@@ -40,34 +40,34 @@ fn each_address_family_keeps_its_own_steering() {
     let mut v6 = steered("www.example.com", &[("a", "2001:db8::1"), ("b", "2001:db8::2")]);
     v4.weights = [("a".to_owned(), 30_000), ("b".to_owned(), 10_000)].into();
     v6.filters = vec![order(&["b", "a"])];
-    let done = written([v4, v6]);
-    assert_eq!(done.answer("www.example.com", "DE", &[]), "192.0.2.1 75%, 192.0.2.2 25%");
-    assert_eq!(done.answer_v6("www.example.com", "DE", &[]), "2001:db8::2");
+    let imported = written([v4, v6]);
+    assert_eq!(imported.answer("www.example.com", "DE", &[]), "192.0.2.1 75%, 192.0.2.2 25%");
+    assert_eq!(imported.answer_v6("www.example.com", "DE", &[]), "2001:db8::2");
 }
 
 #[test]
-fn more_sites_than_regions_give_the_same_answers() {
-    let done = written((0..300).map(|n| {
+fn sites_beyond_region_limit_keep_their_answers() {
+    let imported = written((0..300).map(|n| {
         let (one, two) = (format!("one-{n}"), format!("two-{n}"));
         let name =
             steered(&format!("n{n}.example.com"), &[(&one, "192.0.2.1"), (&two, "192.0.2.2")]);
         Steered { filters: vec![order(&[&two, &one])], ..name }
     }));
-    assert_eq!((done.config.regions.len(), done.config.names.len()), (250, 300));
+    assert_eq!((imported.config.regions.len(), imported.config.names.len()), (250, 300));
     for name in ["n0.example.com", "n299.example.com", "n99.example.com"] {
-        assert_eq!(done.answer(name, "DE", &[]), "192.0.2.2");
+        assert_eq!(imported.answer(name, "DE", &[]), "192.0.2.2");
     }
 }
 
 #[test]
-fn what_apply_would_refuse_is_taken_out_and_reported() {
+fn rejected_parts_are_removed_and_reported() {
     let one = [("a", "192.0.2.1")];
     let mut sorry = steered("sorry.example.com", &one);
-    let other_family = Endpoint::new("b", Endpoint::target_of("2001:db8::1").unwrap());
+    let other_family = Endpoint::new("b", Endpoint::parse_target("2001:db8::1").unwrap());
     sorry.all_down = AllDown::Fallback(vec![other_family]);
     let mut nowhere = steered("nowhere.example.com", &one);
     let rule = GeoRule {
-        places: Selector::Country("ZZ".parse().unwrap()),
+        location: Selector::Country("ZZ".parse().unwrap()),
         regions: vec!["a".to_owned()],
         is_order: false,
     };
@@ -75,33 +75,33 @@ fn what_apply_would_refuse_is_taken_out_and_reported() {
     let mut slow = steered("slow.example.com", &one);
     slow.endpoints[0].monitor = Some(Monitor::new("http").with("fall", 99).with("path", "/up"));
     slow.filters = vec![Filter::Proximity];
-    let done = written([sorry, nowhere, slow]);
-    done.assert_left_out(&[
+    let imported = written([sorry, nowhere, slow]);
+    imported.assert_left_out(&[
         "sorry.example.com (old:7): its fallback: ",
         "nowhere.example.com (old:7): the whole name: ZZ ",
         "slow.example.com (old:7): fall = 99 of its health check: ",
         "slow.example.com (old:7): steering by proximity: the location of a is not known",
     ]);
-    assert_eq!(done.config.names.len(), 2);
-    done.assert_written(&["path = \"/up\""]);
+    assert_eq!(imported.config.names.len(), 2);
+    imported.assert_written(&["path = \"/up\""]);
 }
 
 #[test]
-fn endpoints_that_are_checked_at_other_ports_keep_them() {
+fn endpoints_keep_their_probe_ports() {
     let mut name = steered("www.example.com", &[("a", "192.0.2.1"), ("b", "192.0.2.2")]);
     name.endpoints[1].monitor = Some(Monitor::new("tcp").with("port", 8443));
-    let done = written([name]);
-    done.assert_written(&["probe = \"192.0.2.2:8443\""]);
-    assert!(!done.noted(NoteKind::Guess).contains("health check"));
+    let imported = written([name]);
+    imported.assert_written(&["probe = \"192.0.2.2:8443\""]);
+    assert!(!imported.noted(NoteKind::Guess).contains("health check"));
 }
 
 #[test]
-fn text_of_the_source_stays_text() {
+fn source_text_cannot_inject_toml() {
     let evil = "x\"\n[[places]]\rprefix = \"10.0.0.0/8\"\u{7f}";
     let mut name = steered("www.example.com", &[(evil, "192.0.2.1")]);
     name.origin.object = evil.to_owned();
     name.endpoints[0].monitor = Some(Monitor::new("http").with("body", evil).named(evil));
-    let done = written([name]);
-    assert!(done.config.places.is_empty() && done.noted(NoteKind::LeftOut).is_empty());
-    assert_eq!(done.answer("www.example.com", "DE", &[]), "192.0.2.1");
+    let imported = written([name]);
+    assert!(imported.config.places.is_empty() && imported.noted(NoteKind::LeftOut).is_empty());
+    assert_eq!(imported.answer("www.example.com", "DE", &[]), "192.0.2.1");
 }

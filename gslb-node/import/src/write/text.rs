@@ -64,7 +64,8 @@ pub(super) struct Ids {
 impl Ids {
     /// Returns a unique identifier derived from `name`. `unnamed` is used instead if `name` has no usable character.
     pub(super) fn new_id(&mut self, name: &str, unnamed: &str) -> String {
-        let mut stem = Some(slug(name)).filter(|of| !of.is_empty()).unwrap_or(unnamed.to_owned());
+        let mut stem =
+            Some(slug(name)).filter(|slugged| !slugged.is_empty()).unwrap_or(unnamed.to_owned());
         // Leave room for a suffix as long as `-1000000`.
         stem.truncate(ID_LEN_MAX - 8);
         let (mut id, number) = (stem.clone(), self.numbers.entry(stem.clone()).or_insert(1));
@@ -77,11 +78,11 @@ impl Ids {
 }
 
 /// Scales a weight so that the `largest` weight is at most `max`. A positive weight stays positive.
-pub(super) fn scaled(weight: u64, largest: u64, most: u16) -> u64 {
-    let most = u64::from(most);
-    if largest <= most || weight == 0 {
+pub(super) fn scaled(weight: u64, largest: u64, max: u16) -> u64 {
+    let max = u64::from(max);
+    if largest <= max || weight == 0 {
         return weight;
     }
     let (weight, largest) = (u128::from(weight), u128::from(largest));
-    u64::try_from((weight * u128::from(most) + largest / 2) / largest).unwrap_or(most).max(1)
+    u64::try_from((weight * u128::from(max) + largest / 2) / largest).unwrap_or(max).max(1)
 }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write as _;
 
 /// The comment written above each section of the traffic file, in section order.
-const ABOUT: [&str; 5] = [
+const SECTION_COMMENTS: [&str; 5] = [
     "Regions are the unit of drains, weights and drills: gslbctl drain REGION --for 1h. `location` is for \
      proximity and latency.",
     "Monitors define how the nodes check endpoints. An endpoint is down after `fall` failures (3), up after `rise` \
@@ -68,7 +68,7 @@ struct Writer {
 }
 
 impl TrafficText {
-    pub(super) fn of(draft: &Draft, heading: &str, zones: &BTreeMap<DnsName, OutputFile>) -> Self {
+    pub(super) fn new(draft: &Draft, heading: &str, zones: &BTreeMap<DnsName, OutputFile>) -> Self {
         let mut writer = Writer::default();
         draft.sites.keys().for_each(|id| drop(writer.targets.new_id(id, "")));
         let mut notes: HashMap<&Origin, Vec<&Note>> =
@@ -77,12 +77,12 @@ impl TrafficText {
         comment(heading, &mut text);
         for note in &draft.notes {
             match notes.get_mut(&note.origin) {
-                Some(of_name) => of_name.push(note),
+                Some(name_notes) => name_notes.push(note),
                 None => comment(&note.to_string(), &mut text),
             }
         }
         for (apex, file) in zones {
-            let (name, file) = (plain(apex), quoted(&file.path));
+            let (name, file) = (without_final_dot(apex), quoted(&file.path));
             let _ = write!(text, "\n[[zones]]\nname = {}\nfile = {file}\n", quoted(&name));
         }
         text.push('\n');
@@ -98,7 +98,9 @@ impl TrafficText {
         }
         let Writer { monitors, pools, policies, users, .. } = writer;
         let sections = [regions(draft), monitors.text, pools.text, policies.text, names];
-        for (about, section) in ABOUT.iter().zip(sections).filter(|(_, of)| !of.is_empty()) {
+        for (about, section) in
+            SECTION_COMMENTS.iter().zip(sections).filter(|(_, content)| !content.is_empty())
+        {
             comment(about, &mut text);
             text.push('\n');
             text.push_str(&section);
@@ -108,7 +110,7 @@ impl TrafficText {
     }
 }
 
-fn plain(name: &DnsName) -> String {
+fn without_final_dot(name: &DnsName) -> String {
     let text = name.to_string();
     text.strip_suffix('.').filter(|text| !text.is_empty()).unwrap_or(&text).to_owned()
 }
@@ -135,14 +137,14 @@ fn regions(draft: &Draft) -> String {
 
 impl Writer {
     fn name(&mut self, steered: &Steered, out: &mut String) {
-        let name = plain(&steered.name);
+        let name = without_final_dot(&steered.name);
         let pool_name = steered.pool_name.clone().unwrap_or(name.replace('*', "any"));
         let pool = self.pool(&pool_name, &steered.endpoints, &pool_settings(steered));
         let _ = writeln!(out, "[[names]]\nname = {}\npool = \"{pool}\"", quoted(&name));
         let mut uses = vec![format!("pools[{pool}]"), format!("names[{}]", steered.name)];
         let mut settings = String::new();
-        if let Some(most) = steered.max_answers {
-            let _ = writeln!(settings, "max_answers = {most}");
+        if let Some(max_answers) = steered.max_answers {
+            let _ = writeln!(settings, "max_answers = {max_answers}");
         }
         let _ = match &steered.all_down {
             AllDown::All => Ok(()),
@@ -165,11 +167,11 @@ impl Writer {
             uses.push(format!("policies[{policy}]"));
         }
         let _ = writeln!(out, "ttl = {}", steered.ttl);
-        if let Some(least) = steered.ttl_min {
-            let _ = writeln!(out, "ttl_min = {}", least.min(steered.ttl).max(TTL_MIN));
+        if let Some(ttl_min) = steered.ttl_min {
+            let _ = writeln!(out, "ttl_min = {}", ttl_min.min(steered.ttl).max(TTL_MIN));
         }
-        for (word, by_region) in &steered.records {
-            let _ = writeln!(out, "[names.records.{}]", quoted(word));
+        for (type_name, by_region) in &steered.records {
+            let _ = writeln!(out, "[names.records.{}]", quoted(type_name));
             for (region, data) in by_region.iter().filter(|(region, _)| !region.is_empty()) {
                 let _ = writeln!(out, "{} = {}", key(region), list(data));
             }
@@ -181,14 +183,15 @@ impl Writer {
 
     fn policy(&mut self, steered: &Steered, settings: &str) -> Option<String> {
         let regions = steered.regions();
-        let written = |filter| Some((Filter::kind(filter), filters::written(filter, &regions)?));
+        let written =
+            |filter| Some((Filter::kind(filter), filters::format_filter(filter, &regions)?));
         let (kinds, mut filters): (Vec<_>, Vec<_>) =
             steered.filters.iter().filter_map(written).unzip();
         // Add an explicit `weighted` filter. Otherwise `apply` warns that the regions of a rule may have been meant as
         // an order.
-        let has_ties = |of: &Filter| matches!(of, Filter::Geo(rules) if rules.iter().any(|of| of.regions.len() > 1 && !of.is_order));
+        let has_ties = |filter: &Filter| matches!(filter, Filter::Geo(rules) if rules.iter().any(|rule| rule.regions.len() > 1 && !rule.is_order));
         if steered.filters.last().is_some_and(has_ties) {
-            filters.extend(filters::written(&Filter::Weighted, &regions));
+            filters.extend(filters::format_filter(&Filter::Weighted, &regions));
         }
         let body = match filters.as_slice() {
             [] if settings.is_empty() => return None,
@@ -196,13 +199,15 @@ impl Writer {
             [one] if !one.contains('\n') => format!("filters = [{one}]\n{settings}"),
             all => format!("filters = [\n    {},\n]\n{settings}", all.join(",\n    ")),
         };
-        let usual = || if kinds.is_empty() { "weighted".to_owned() } else { kinds.join("-") };
-        let name = steered.policy_name.clone().unwrap_or_else(usual);
+        let default_name =
+            || if kinds.is_empty() { "weighted".to_owned() } else { kinds.join("-") };
+        let name = steered.policy_name.clone().unwrap_or_else(default_name);
         Some(self.policies.add("policies", &name, &body))
     }
 
     fn monitor(&mut self, monitor: &Monitor) -> String {
-        let mut parts: Vec<String> = monitor.of.iter().map(|part| self.monitor(part)).collect();
+        let mut parts: Vec<String> =
+            monitor.children.iter().map(|part| self.monitor(part)).collect();
         parts.sort();
         parts.dedup();
         let name = monitor.name.as_deref().unwrap_or(monitor.kind);
@@ -217,7 +222,7 @@ impl Writer {
         head.push_str(settings);
         let largest = endpoints.iter().filter_map(|endpoint| endpoint.weight).max().unwrap_or(0);
         let mut seen = BTreeSet::new();
-        let rows = endpoints.iter().map(|of| (of, endpoint_fields(of, largest)));
+        let rows = endpoints.iter().map(|endpoint| (endpoint, endpoint_fields(endpoint, largest)));
         let rows: Vec<_> = rows.filter(|(_, fields)| seen.insert(fields.clone())).collect();
         let content = seen.into_iter().fold(head.clone(), |all, row| all + "\n" + &row);
         let (id, is_new) = self.pools.id_of(&content, name);
@@ -225,8 +230,8 @@ impl Writer {
             let out = &mut self.pools.text;
             let _ = writeln!(out, "[[pools]]\nid = \"{id}\"\n{head}endpoints = [");
             for (endpoint, fields) in rows {
-                let own = self.targets.new_id(&format!("{id}-{}", endpoint.region), "");
-                let _ = writeln!(out, "    {{ id = \"{own}\", {fields} }},");
+                let endpoint_id = self.targets.new_id(&format!("{id}-{}", endpoint.region), "");
+                let _ = writeln!(out, "    {{ id = \"{endpoint_id}\", {fields} }},");
             }
             out.push_str("]\n\n");
         }
@@ -244,8 +249,8 @@ fn pool_settings(steered: &Steered) -> String {
         let pairs: Vec<String> = steered.regions().into_iter().map(pair).collect();
         let _ = writeln!(text, "weights = {{ {} }}", pairs.join(", "));
     }
-    if let Some(least) = &steered.min_healthy {
-        let _ = writeln!(text, "min_healthy = {}", quoted(least));
+    if let Some(min_healthy) = &steered.min_healthy {
+        let _ = writeln!(text, "min_healthy = {}", quoted(min_healthy));
     }
     if steered.partial_weight {
         text.push_str("partial_weight = true\n");
@@ -264,7 +269,7 @@ fn endpoint_fields(endpoint: &Endpoint, largest: u64) -> String {
     let mut text = format!("region = \"{}\", ", endpoint.region);
     let _ = match &endpoint.target {
         Target::Address(address) => write!(text, "address = \"{address}\""),
-        Target::Alias(name) => write!(text, "alias = {}", quoted(&plain(name))),
+        Target::Alias(name) => write!(text, "alias = {}", quoted(&without_final_dot(name))),
     };
     if let Some(weight) = endpoint.weight {
         let _ = write!(text, ", weight = {}", scaled(weight, largest, WEIGHT_MAX));
@@ -276,6 +281,8 @@ fn endpoint_fields(endpoint: &Endpoint, largest: u64) -> String {
 }
 
 fn are_plain_addresses(endpoints: &[Endpoint]) -> bool {
-    let is_plain = |of: &Endpoint| matches!(of.target, Target::Address(_)) && of.monitor.is_none();
+    let is_plain = |endpoint: &Endpoint| {
+        matches!(endpoint.target, Target::Address(_)) && endpoint.monitor.is_none()
+    };
     endpoints.len() <= usize::from(ANSWERS_MAX) && endpoints.iter().all(is_plain)
 }

@@ -21,19 +21,19 @@ use std::ptr::NonNull;
 pub(crate) const WIDTH: usize = 32;
 
 /// Buffer size for one datagram, in bytes. It is larger than any query needs and than any UDP answer may be.
-pub(crate) const ROOM: usize = 2048;
+pub(crate) const BUFFER_SIZE: usize = 2048;
 
 /// Buffer size for the control messages of one datagram: one in_pktinfo or in6_pktinfo.
-const CONTROL: usize = 64;
+const CONTROL_SIZE: usize = 64;
 
 /// Placeholder for a source that is not an IP address.
-const NOWHERE: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+const UNKNOWN_SOURCE: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
 /// A control message with the local address on which a datagram arrived, ready to be sent with the answer.
 #[derive(Clone, Copy)]
 #[repr(C, align(8))]
 pub(crate) struct Control {
-    bytes: [u8; CONTROL],
+    bytes: [u8; CONTROL_SIZE],
     length: usize,
 }
 
@@ -53,7 +53,7 @@ impl Control {
 /// all buffers would compete for a few sets.
 #[repr(C, align(64))]
 struct Buffer {
-    bytes: [u8; ROOM],
+    bytes: [u8; BUFFER_SIZE],
     gap: [u8; 64],
 }
 
@@ -75,14 +75,14 @@ pub(crate) struct Batch {
     /// Whether the kernel reports the local address of each datagram, which is then used as the source of the answer.
     wildcard: bool,
     received: usize,
-    kept: usize,
+    queued: usize,
     /// Whether any header was moved or points to a proxy address, so that the pointers must be reset.
     moved: bool,
 }
 
 pub(crate) struct Datagram<'a> {
     /// Buffer that contains the datagram and receives its answer.
-    pub(crate) buffer: &'a mut [u8; ROOM],
+    pub(crate) buffer: &'a mut [u8; BUFFER_SIZE],
     pub(crate) length: usize,
     pub(crate) source: SocketAddr,
 }
@@ -96,13 +96,13 @@ impl Batch {
         // SAFETY: all fields are integers, byte arrays or pointers, for which zero is a valid value.
         let storage: Box<Storage> = unsafe { Box::<Storage>::new_zeroed().assume_init() };
         let storage = NonNull::from(Box::leak(storage));
-        let mut batch = Self { storage, wildcard, received: WIDTH, kept: 0, moved: true };
+        let mut batch = Self { storage, wildcard, received: WIDTH, queued: 0, moved: true };
         batch.reset();
         batch
     }
 
     /// Points every header at its own I/O vector, source address and control buffer.
-    fn point(&mut self) {
+    fn link_headers(&mut self) {
         let raw = self.storage.as_ptr();
         for n in 0..WIDTH {
             // SAFETY: n is below the length of each array. The pointers are derived from the raw pointer to the whole
@@ -154,7 +154,7 @@ impl Batch {
         }
         if self.wildcard {
             for n in 0..self.received {
-                self.free_interface(n);
+                self.clear_interface(n);
             }
         }
         Ok(self.received)
@@ -170,8 +170,9 @@ impl Batch {
                 let length = (&raw const (*raw).headers[n].msg_len).read();
                 (length, &(*raw).buffers[n].bytes, &(*raw).sources[n])
             };
-            let source = read_address(source).map_or(NOWHERE, |source| source.ip().to_canonical());
-            Incoming { bytes: &bytes[..(length as usize).min(ROOM)], source }
+            let source =
+                read_address(source).map_or(UNKNOWN_SOURCE, |source| source.ip().to_canonical());
+            Incoming { bytes: &bytes[..(length as usize).min(BUFFER_SIZE)], source }
         })
     }
 
@@ -189,7 +190,7 @@ impl Batch {
             let length = (&raw const (*raw).headers[n].msg_len).read();
             Some(Datagram {
                 buffer: &mut (*raw).buffers[n].bytes,
-                length: (length as usize).min(ROOM),
+                length: (length as usize).min(BUFFER_SIZE),
                 source: read_address(&(*raw).sources[n])?,
             })
         }
@@ -243,22 +244,22 @@ impl Batch {
     /// Datagrams must be queued in ascending order.
     #[inline]
     pub(crate) fn keep(&mut self, n: usize, length: usize) {
-        if n >= self.received || self.kept > n {
+        if n >= self.received || self.queued > n {
             return;
         }
         // SAFETY: both indexes are below WIDTH. The I/O vector of datagram n is no longer than its buffer, and its
         // header is still at index n, because only lower indexes were overwritten.
         unsafe {
             let raw = self.storage.as_ptr();
-            (*raw).vectors[n].iov_len = length.min(ROOM);
-            if self.kept < n {
+            (*raw).vectors[n].iov_len = length.min(BUFFER_SIZE);
+            if self.queued < n {
                 // An earlier datagram gets no answer, so move this header down to keep the queued headers contiguous.
                 let header = (&raw const (*raw).headers[n]).read();
-                (&raw mut (*raw).headers[self.kept]).write(header);
+                (&raw mut (*raw).headers[self.queued]).write(header);
                 self.moved = true;
             }
         }
-        self.kept += 1;
+        self.queued += 1;
     }
 
     /// Returns the answer queued for datagram `n`, or an empty slice if there is no answer. The answer is available
@@ -271,18 +272,18 @@ impl Batch {
             ((*raw).vectors[n].iov_len, &(*raw).buffers[n].bytes)
         };
         // The I/O vector spans the whole buffer until an answer is queued, and no answer fills the whole buffer.
-        if length < ROOM { &bytes[..length] } else { &[] }
+        if length < BUFFER_SIZE { &bytes[..length] } else { &[] }
     }
 
     /// Sends the queued answers. Returns the number of datagrams that the kernel did not accept.
     pub(crate) fn send(&mut self, socket: BorrowedFd<'_>) -> usize {
         let (mut done, mut unsent, mut waited) = (0, 0, false);
-        while done < self.kept {
+        while done < self.queued {
             // SAFETY: the headers in done..queued were prepared by `keep`.
             let count = unsafe {
                 let first =
                     (&raw mut (*self.storage.as_ptr()).headers).cast::<libc::mmsghdr>().add(done);
-                let left = (self.kept - done) as u32;
+                let left = (self.queued - done) as u32;
                 libc::sendmmsg(socket.as_raw_fd(), first, left, libc::MSG_DONTWAIT as _)
             };
             if let Ok(count @ 1..) = usize::try_from(count) {
@@ -300,32 +301,32 @@ impl Batch {
             done += 1;
             unsent += 1;
         }
-        self.kept = 0;
+        self.queued = 0;
         unsent
     }
 
     /// Restores the headers that the last batch used, so that the kernel can fill them again.
     fn reset(&mut self) {
         if std::mem::take(&mut self.moved) {
-            self.point();
+            self.link_headers();
             self.received = WIDTH;
         }
         for n in 0..self.received {
             // SAFETY: n is below WIDTH, and each length matches the buffer that its pointer refers to.
             unsafe {
                 let raw = self.storage.as_ptr();
-                (*raw).vectors[n].iov_len = ROOM;
+                (*raw).vectors[n].iov_len = BUFFER_SIZE;
                 let header = &raw mut (*raw).headers[n].msg_hdr;
                 (*header).msg_namelen = size_of::<libc::sockaddr_storage>() as u32;
-                (*header).msg_controllen = if self.wildcard { CONTROL as _ } else { 0 };
+                (*header).msg_controllen = if self.wildcard { CONTROL_SIZE as _ } else { 0 };
             }
         }
-        (self.received, self.kept) = (0, 0);
+        (self.received, self.queued) = (0, 0);
     }
 
     /// Prepares the control message of datagram `n` for sending. The local address is kept as the source, but the
     /// interface index is cleared, or else the answer would bypass the routing table.
-    fn free_interface(&mut self, n: usize) {
+    fn clear_interface(&mut self, n: usize) {
         // SAFETY: n is below WIDTH; the kernel wrote well-formed control messages of msg_controllen
         // bytes, and CMSG_FIRSTHDR returns one of them or null.
         unsafe {
@@ -380,7 +381,7 @@ pub(crate) fn send_one(
         header.msg_iovlen = 1;
         if control.length > 0 {
             header.msg_control = control.bytes.as_mut_ptr().cast();
-            header.msg_controllen = control.length.min(CONTROL) as _;
+            header.msg_controllen = control.length.min(CONTROL_SIZE) as _;
         }
         libc::sendmsg(socket.as_raw_fd(), &raw const header, libc::MSG_DONTWAIT)
     };

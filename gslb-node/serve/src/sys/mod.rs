@@ -5,8 +5,8 @@ mod batch;
 mod options;
 mod process;
 
-pub(crate) use batch::{Batch, Control, ROOM, WIDTH, send_one, wait_readable};
+pub(crate) use batch::{BUFFER_SIZE, Batch, Control, WIDTH, send_one, wait_readable};
 pub use options::set_option;
-pub(crate) use options::{ask_local_address, drops, steer_by_cpu, tune};
-pub use process::{give_back_memory, keep_no_large_blocks};
-pub(crate) use process::{go_first, pin_to_cpu};
+pub(crate) use options::{drops, enable_packet_info, steer_by_cpu, tune};
+pub use process::{limit_malloc_thresholds, release_free_memory};
+pub(crate) use process::{pin_to_cpu, raise_priority};

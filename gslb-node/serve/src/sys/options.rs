@@ -26,7 +26,7 @@ pub(crate) fn tune(socket: BorrowedFd<'_>, v6: bool) {
 }
 
 /// Makes the kernel report the local address of each datagram. Sockets bound to a wildcard address need this.
-pub(crate) fn ask_local_address(socket: BorrowedFd<'_>, v6: bool) -> io::Result<()> {
+pub(crate) fn enable_packet_info(socket: BorrowedFd<'_>, v6: bool) -> io::Result<()> {
     if v6 {
         set_option(socket, libc::IPPROTO_IPV6, libc::IPV6_RECVPKTINFO, &1)
     } else {

@@ -28,7 +28,7 @@ pub(crate) fn pin_to_cpu(n: usize) {
 }
 
 /// Raises the priority of the calling thread above the other threads of the process, if permitted (CAP_SYS_NICE).
-pub(crate) fn go_first() {
+pub(crate) fn raise_priority() {
     set_nice(-10);
 }
 
@@ -40,7 +40,7 @@ fn set_nice(nice: i32) {
 /// Makes glibc return large blocks to the system as soon as they are freed. By default, glibc raises its threshold to
 /// the largest block ever freed, up to 32 MiB, and retains smaller blocks. That wastes tens of MiB after a large zone.
 /// Call this function once, before the node starts any threads.
-pub fn keep_no_large_blocks() {
+pub fn limit_malloc_thresholds() {
     #[cfg(target_env = "gnu")]
     // SAFETY: the calls take integers and change two settings of the allocator.
     unsafe {
@@ -55,7 +55,7 @@ const LARGE_BLOCK: libc::c_int = 256 << 10;
 
 /// Returns freed memory to the system. glibc would otherwise retain it for reuse, and compiling a large zone
 /// temporarily takes several times the zone's size.
-pub fn give_back_memory() {
+pub fn release_free_memory() {
     #[cfg(target_env = "gnu")]
     // SAFETY: the call takes an integer and only touches memory that is free.
     unsafe {

@@ -2,7 +2,7 @@
 
 use super::{Exchange, Tap, Writer, is_query};
 use crate::protocol::Protocol;
-use crate::sys::{Batch, ROOM, WIDTH};
+use crate::sys::{BUFFER_SIZE, Batch, WIDTH};
 use gslb_clock as clock;
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -28,7 +28,7 @@ impl BatchTaps {
         (!taps.is_empty()).then(|| Self {
             writers: taps.iter().map(|tap| tap.writer()).collect(),
             sampled: Vec::with_capacity(taps.len() * WIDTH),
-            queries: Vec::with_capacity(taps.len() * WIDTH * ROOM),
+            queries: Vec::with_capacity(taps.len() * WIDTH * BUFFER_SIZE),
         })
     }
 
@@ -56,7 +56,7 @@ impl BatchTaps {
 
     /// Writes the sampled queries with their answers to the taps. Must be called after the answers were sent.
     #[inline(never)]
-    pub(crate) fn hand_over(&mut self, batch: &Batch) {
+    pub(crate) fn write_samples(&mut self, batch: &Batch) {
         if self.sampled.is_empty() {
             return;
         }

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 
 /// Length of the header of an encoded exchange: time, address, port, transport, and the lengths of the query and the
 /// answer.
-const HEAD: usize = 8 + 16 + 2 + 1 + 2 + 2;
+const HEADER_LENGTH: usize = 8 + 16 + 2 + 1 + 2 + 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exchange<'m> {
@@ -43,15 +43,16 @@ impl<'m> Exchange<'m> {
     }
 
     /// Encodes the header that precedes the query and the answer.
-    pub(super) fn head(&self) -> [u8; HEAD] {
+    pub(super) fn head(&self) -> [u8; HEADER_LENGTH] {
         let address = match self.client.ip() {
             IpAddr::V4(v4) => v4.to_ipv6_mapped(),
             IpAddr::V6(v6) => v6,
         };
         // The casts are lossless, because a DNS message has at most 65,535 bytes.
-        let [query, answer] = [self.query, self.answer].map(|of| (of.len() as u16).to_ne_bytes());
+        let [query, answer] =
+            [self.query, self.answer].map(|message| (message.len() as u16).to_ne_bytes());
         let (time, port) = (self.time_ms.to_ne_bytes(), self.client.port().to_ne_bytes());
-        let mut head = [0; HEAD];
+        let mut head = [0; HEADER_LENGTH];
         let mut rest = head.as_mut_slice();
         for part in [&time[..], &address.octets(), &port, &[self.transport as u8], &query, &answer]
         {

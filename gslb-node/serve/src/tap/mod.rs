@@ -26,7 +26,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 /// Size of the ring buffer between one thread and one log, in bytes. It holds about 7,000 ordinary queries with their
 /// answers.
-const RING: usize = 1 << 20;
+const RING_BYTES: usize = 1 << 20;
 
 /// The consumer side of a tap, from which one query log reads the samples of all threads.
 #[derive(Debug)]
@@ -71,11 +71,11 @@ impl Tap {
     }
 
     fn writer(&self) -> Writer {
-        let ((ring, bytes), dropped) = (RingBuffer::new(RING), Arc::<Dropped>::default());
+        let ((ring, bytes), dropped) = (RingBuffer::new(RING_BYTES), Arc::<Dropped>::default());
         self.rings().push(Ring { bytes, dropped: Arc::clone(&dropped) });
         let random = RandomState::new().hash_one(0);
-        let mut writer = Writer { ring, dropped, sample: self.sample, passing: 0, random };
-        writer.draw();
+        let mut writer = Writer { ring, dropped, sample: self.sample, to_skip: 0, random };
+        writer.schedule_next_sample();
         writer
     }
 
@@ -90,7 +90,7 @@ struct Writer {
     dropped: Arc<Dropped>,
     sample: u32,
     /// Number of queries to skip before the next sample.
-    passing: u64,
+    to_skip: u64,
     random: u64,
 }
 
@@ -98,35 +98,35 @@ impl Writer {
     /// Counts a query and returns whether it should be sampled.
     #[inline]
     fn is_due(&mut self) -> bool {
-        let is_due = self.passing == 0;
+        let is_due = self.to_skip == 0;
         if is_due {
-            self.draw()
+            self.schedule_next_sample()
         } else {
-            self.passing -= 1
+            self.to_skip -= 1
         }
         is_due
     }
 
     /// Picks a random distance to the next sample. A fixed distance would be biased by clients that alternate queries,
     /// such as A and AAAA.
-    fn draw(&mut self) {
+    fn schedule_next_sample(&mut self) {
         self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        self.passing = ((self.random >> 32) * (2 * u64::from(self.sample) - 1)) >> 32;
+        self.to_skip = ((self.random >> 32) * (2 * u64::from(self.sample) - 1)) >> 32;
     }
 
     fn write(&mut self, exchange: &Exchange<'_>) {
         let head = exchange.head();
         let parts = [&head, exchange.query, exchange.answer];
-        let Ok(mut room) = self.ring.write_chunk(parts.iter().map(|part| part.len()).sum()) else {
+        let Ok(mut chunk) = self.ring.write_chunk(parts.iter().map(|part| part.len()).sum()) else {
             return self.dropped.0.add();
         };
         // The chunk may wrap around, so write up to the end of the ring and continue at its start.
-        let (mut first, mut second) = room.as_mut_slices();
+        let (mut first, mut second) = chunk.as_mut_slices();
         for part in parts {
             let written = first.write(part).unwrap_or_default();
             let _ = second.write(part.get(written..).unwrap_or_default());
         }
-        room.commit_all();
+        chunk.commit_all();
     }
 }
 
@@ -143,7 +143,7 @@ impl Taps {
         self.0.borrow().is_empty()
     }
 
-    pub(crate) fn note(
+    pub(crate) fn record(
         &self,
         client: SocketAddr,
         transport: Protocol,
@@ -177,7 +177,7 @@ mod tests {
     use proptest::prelude::*;
     use std::net::IpAddr;
 
-    fn asked(query: &[u8]) -> Exchange<'_> {
+    fn exchange_for(query: &[u8]) -> Exchange<'_> {
         let client = SocketAddr::from(([192, 0, 2, 1], 4_000));
         Exchange { time_ms: 7, client, transport: Protocol::Udp, query, answer: &[] }
     }
@@ -189,19 +189,19 @@ mod tests {
     }
 
     #[test]
-    fn what_finds_no_room_is_dropped_whole_and_counted_and_the_ring_wraps() {
+    fn full_ring_drops_whole_exchanges_and_wraps() {
         let (tap, query) = (Tap::new(1), [[0; 12].as_slice(), &[9; 9_999]].concat());
         let mut writer = tap.writer();
         for round in 1..=3 {
-            (0..150).for_each(|_| writer.write(&asked(&query)));
+            (0..150).for_each(|_| writer.write(&exchange_for(&query)));
             let bytes = taken(&tap);
-            assert!(Exchange::all(&bytes).all(|exchange| exchange == asked(&query)));
+            assert!(Exchange::all(&bytes).all(|exchange| exchange == exchange_for(&query)));
             assert_eq!((Exchange::all(&bytes).count(), tap.dropped()), (104, 46 * round));
         }
     }
 
     #[test]
-    fn a_sample_has_its_share_of_each_of_two_clients_that_ask_in_turns() {
+    fn sampling_is_fair_to_alternating_queries() {
         let tap = Tap::new(10);
         let taps = Taps::new(std::slice::from_ref(&tap));
         taps.0.borrow_mut()[0].random = 1;
@@ -210,11 +210,11 @@ mod tests {
             .iter()
             .cycle()
             .take(100_000)
-            .for_each(|query| taps.note(asked(query).client, Protocol::Udp, query, &[]));
+            .for_each(|query| taps.record(exchange_for(query).client, Protocol::Udp, query, &[]));
         let bytes = taken(&tap);
         for query in queries {
-            let noted = Exchange::all(&bytes).filter(|exchange| exchange.query == query).count();
-            assert!((4_700..5_300).contains(&noted), "{noted}");
+            let sampled = Exchange::all(&bytes).filter(|exchange| exchange.query == query).count();
+            assert!((4_700..5_300).contains(&sampled), "{sampled}");
         }
     }
 

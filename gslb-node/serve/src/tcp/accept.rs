@@ -5,7 +5,7 @@ use std::io;
 use std::time::Duration;
 
 /// Delay before the next `accept` when the process is out of file descriptors or memory.
-const REST: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 pub(super) async fn next<T>(
     accept: impl AsyncFn() -> io::Result<T>,
@@ -22,7 +22,7 @@ pub(super) async fn next<T>(
                 if !std::mem::replace(&mut is_logged, true) {
                     tracing::warn!(%error, "cannot accept DNS connections; retrying");
                 }
-                tokio::time::sleep(REST).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         }
     }
@@ -35,7 +35,7 @@ mod tests {
     use tokio::time::Instant;
 
     /// Accepts a connection after twenty errors with `code`. Returns the elapsed time and the number of counted errors.
-    async fn behind(code: i32) -> (Duration, u64) {
+    async fn accept_after_errors(code: i32) -> (Duration, u64) {
         let (start, calls, counters) = (Instant::now(), Cell::new(0), StreamCounters::default());
         let accept = async || match calls.replace(calls.get() + 1) {
             ..20 => Err(io::Error::from_raw_os_error(code)),
@@ -46,14 +46,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_connection_that_was_aborted_neither_ends_nor_delays_the_listener() {
-        assert_eq!(behind(libc::ECONNABORTED).await, (Duration::ZERO, 0));
+    async fn aborted_connection_causes_no_delay() {
+        assert_eq!(accept_after_errors(libc::ECONNABORTED).await, (Duration::ZERO, 0));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn without_descriptors_or_memory_the_listener_rests_between_attempts() {
+    async fn resource_errors_delay_the_retry() {
         for code in [libc::EMFILE, libc::ENFILE, libc::ENOMEM, libc::ENOBUFS] {
-            assert_eq!(behind(code).await, (20 * REST, 20), "{code}");
+            assert_eq!(accept_after_errors(code).await, (20 * RETRY_DELAY, 20), "{code}");
         }
     }
 }

@@ -9,8 +9,8 @@ use std::pin::Pin;
 use tokio::sync::mpsc;
 
 /// Maximum number and total size of pending requests. At either limit, the server stops reading from the client.
-const WAITING: usize = 64;
-const WAITING_BYTES: usize = 64 << 10;
+const PENDING_MAX: usize = 64;
+const PENDING_BYTES_MAX: usize = 64 << 10;
 
 pub(super) struct Backlog<'h> {
     handler: &'h Handler,
@@ -34,8 +34,8 @@ impl<'h> Backlog<'h> {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.waiting.len() >= WAITING
-            || self.waiting.iter().map(Vec::len).sum::<usize>() >= WAITING_BYTES
+        self.waiting.len() >= PENDING_MAX
+            || self.waiting.iter().map(Vec::len).sum::<usize>() >= PENDING_BYTES_MAX
     }
 
     pub(super) fn add(&mut self, request: Vec<u8>) {

@@ -7,13 +7,13 @@ use super::limits::Admission;
 use super::opening::{Client, Stream};
 use super::{Streams, options};
 use crate::slow;
-use gslb_data_path::answer::Verdict;
+use gslb_data_path::answer::Disposition;
 use std::io;
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, timeout, timeout_at};
 
 /// Answers are buffered up to this many bytes. The server then stops reading until the client has accepted them.
-const WRITE: usize = 16 << 10;
+const WRITE_BUFFER_BYTES: usize = 16 << 10;
 
 struct Connection<'s> {
     streams: &'s Streams,
@@ -26,7 +26,7 @@ struct Connection<'s> {
     answer: Vec<u8>,
     unsent: Vec<u8>,
     /// Time at which the last answer was sent. A partial query does not keep a connection open (RFC 7766 6.2.3).
-    used: Instant,
+    last_sent: Instant,
 }
 
 /// Answers queries until the client closes the connection or the idle timeout expires.
@@ -45,7 +45,7 @@ pub(super) async fn serve(
         backlog: Backlog::new(&streams.shared.handler, client),
         answer: Vec::new(),
         unsent: Vec::new(),
-        used: Instant::now(),
+        last_sent: Instant::now(),
     };
     connection.run().await?;
     // Over TLS, the shutdown sends close_notify, which shows that the stream was not truncated.
@@ -62,7 +62,7 @@ impl Connection<'_> {
                 if !self.answer_next().await? {
                     return self.send().await;
                 }
-                if self.unsent.len() >= WRITE {
+                if self.unsent.len() >= WRITE_BUFFER_BYTES {
                     self.send().await?;
                 }
             }
@@ -78,7 +78,8 @@ impl Connection<'_> {
                 }
             } else if !is_sending {
                 return Ok(());
-            } else if let Ok(more) = timeout_at(self.used + shared.limits.idle_timeout, fill).await
+            } else if let Ok(more) =
+                timeout_at(self.last_sent + shared.limits.idle_timeout, fill).await
             {
                 is_sending = more?;
             } else {
@@ -95,22 +96,22 @@ impl Connection<'_> {
         let answer = &mut self.answer;
         answer.clear();
         match self.streams.answer(query, &self.client, answer) {
-            Verdict::Send(_) => {}
-            Verdict::Drop => return Ok(false),
-            Verdict::Slow if slow::takes_long(query) => {
-                shared.taps.note(address, protocol, query, &[]);
+            Disposition::Send(_) => {}
+            Disposition::Drop => return Ok(false),
+            Disposition::Slow if slow::is_long_running(query) => {
+                shared.taps.record(address, protocol, query, &[]);
                 self.backlog.add(query.to_vec());
                 self.admission.touch();
                 return Ok(true);
             }
-            Verdict::Slow => {
+            Disposition::Slow => {
                 let answered = slow::answer(&shared.handler, query.to_vec(), address, protocol);
                 let Some(answered) = answered.await else { return Ok(false) };
                 *answer = answered;
             }
         }
         options::add(answer, query, protocol, shared.limits.idle_timeout);
-        shared.taps.note(address, protocol, query, answer);
+        shared.taps.record(address, protocol, query, answer);
         frames::put(&mut self.unsent, answer)?;
         Ok(true)
     }
@@ -128,8 +129,8 @@ impl Connection<'_> {
         });
         written.await.inspect_err(|_| shared.counters.timed_out.add())??;
         self.unsent.clear();
-        self.unsent.shrink_to(WRITE);
-        self.used = Instant::now();
+        self.unsent.shrink_to(WRITE_BUFFER_BYTES);
+        self.last_sent = Instant::now();
         Ok(())
     }
 }

@@ -5,25 +5,25 @@ use std::ops::Range;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 /// Maximum number of bytes per read.
-const READ: usize = 4096;
+const READ_BYTES: usize = 4096;
 
 /// Buffer of received data that is not answered yet. It grows only with the data that arrives, never by the length that
 /// the client announces.
 #[derive(Default)]
 pub(super) struct Frames {
     bytes: Vec<u8>,
-    taken: usize,
+    consumed: usize,
 }
 
 impl Frames {
     /// Reads the available data. Returns `false` at the end of the stream. This method is cancel safe.
     pub(super) async fn fill(&mut self, stream: &mut (impl AsyncRead + Unpin)) -> io::Result<bool> {
-        self.bytes.drain(..std::mem::take(&mut self.taken));
+        self.bytes.drain(..std::mem::take(&mut self.consumed));
         if self.bytes.is_empty() {
-            self.bytes.shrink_to(READ);
+            self.bytes.shrink_to(READ_BYTES);
         }
-        self.bytes.reserve(READ);
-        Ok(stream.take(READ as u64).read_buf(&mut self.bytes).await? > 0)
+        self.bytes.reserve(READ_BYTES);
+        Ok(stream.take(READ_BYTES as u64).read_buf(&mut self.bytes).await? > 0)
     }
 
     pub(super) fn has_message(&self) -> bool {
@@ -33,13 +33,13 @@ impl Frames {
     /// Removes and returns the next message, or returns `None` if that message is still incomplete.
     pub(super) fn take(&mut self) -> Option<&[u8]> {
         let message = self.first()?;
-        self.taken = message.end;
+        self.consumed = message.end;
         self.bytes.get(message)
     }
 
     fn first(&self) -> Option<Range<usize>> {
-        let (length, rest) = self.bytes.get(self.taken..)?.split_first_chunk()?;
-        let (start, length) = (self.taken + 2, usize::from(u16::from_be_bytes(*length)));
+        let (length, rest) = self.bytes.get(self.consumed..)?.split_first_chunk()?;
+        let (start, length) = (self.consumed + 2, usize::from(u16::from_be_bytes(*length)));
         (length <= rest.len()).then_some(start..start + length)
     }
 }
@@ -67,12 +67,12 @@ mod tests {
     }
 
     #[test]
-    fn memory_follows_the_bytes_that_came_and_not_the_length_that_was_stated() {
+    fn buffer_ignores_announced_length() {
         let mut frames = Frames::default();
         assert!(feed(&mut frames, &[0xff, 0xff, 1, 2, 3]).is_empty());
-        assert!(frames.bytes.capacity() <= 2 * READ, "{}", frames.bytes.capacity());
+        assert!(frames.bytes.capacity() <= 2 * READ_BYTES, "{}", frames.bytes.capacity());
         assert_eq!(feed(&mut frames, &vec![7; 65_532])[0].len(), 65_535);
-        assert!(frames.bytes.capacity() <= READ, "the buffer shrinks again");
+        assert!(frames.bytes.capacity() <= READ_BYTES, "the buffer shrinks again");
     }
 
     proptest! {
@@ -89,7 +89,7 @@ mod tests {
         ) {
             let (mut stream, mut frames) = (Vec::new(), Frames::default());
             messages.iter().for_each(|message| put(&mut stream, message).unwrap());
-            let read: Vec<_> = stream.chunks(segment).flat_map(|of| feed(&mut frames, of)).collect();
+            let read: Vec<_> = stream.chunks(segment).flat_map(|chunk| feed(&mut frames, chunk)).collect();
             prop_assert_eq!(read, messages);
         }
     }

@@ -32,13 +32,13 @@ pub struct StreamCounters {
 #[derive(Clone)]
 pub(super) struct Gate {
     limits: TcpLimits,
-    open: Rc<RefCell<Open>>,
+    open: Rc<RefCell<OpenConnections>>,
     counters: Arc<StreamCounters>,
 }
 
 /// The open connections, ordered by last use. The key is a counter that increases with each use.
 #[derive(Default)]
-struct Open {
+struct OpenConnections {
     uses: u64,
     all: BTreeMap<u64, Connection>,
     by_source: HashMap<Option<IpAddr>, BTreeSet<u64>>,
@@ -51,7 +51,7 @@ struct Connection {
 
 /// The slot of one admitted connection. Dropping the slot frees it.
 pub(super) struct Admission {
-    open: Rc<RefCell<Open>>,
+    open: Rc<RefCell<OpenConnections>>,
     used: u64,
     end: Rc<Notify>,
 }
@@ -71,16 +71,18 @@ impl Gate {
         }
         let source = address.map(network_of);
         let mut open = self.open.borrow_mut();
-        let of_source = open.by_source.get(&source).filter(|_| source.is_some());
-        let oldest = if of_source.is_some_and(|of| of.len() >= self.limits.connections_per_source) {
-            of_source.and_then(|of| of.first()).copied()
+        let source_connections = open.by_source.get(&source).filter(|_| source.is_some());
+        let oldest = if source_connections
+            .is_some_and(|uses| uses.len() >= self.limits.connections_per_source)
+        {
+            source_connections.and_then(|uses| uses.first()).copied()
         } else if open.all.len() >= self.limits.connections {
             open.all.keys().next().copied()
         } else {
             None
         };
-        if let Some(ended) = oldest.and_then(|used| open.remove(used)) {
-            ended.end.notify_one();
+        if let Some(evicted) = oldest.and_then(|used| open.remove(used)) {
+            evicted.end.notify_one();
             self.counters.displaced.add();
         }
         let end = Rc::new(Notify::new());
@@ -90,7 +92,7 @@ impl Gate {
     }
 }
 
-impl Open {
+impl OpenConnections {
     fn add(&mut self, connection: Connection) -> u64 {
         self.uses += 1;
         self.by_source.entry(connection.source).or_default().insert(self.uses);
@@ -100,9 +102,9 @@ impl Open {
 
     fn remove(&mut self, used: u64) -> Option<Connection> {
         let connection = self.all.remove(&used)?;
-        if let Some(of_source) = self.by_source.get_mut(&connection.source) {
-            of_source.remove(&used);
-            if of_source.is_empty() {
+        if let Some(source_connections) = self.by_source.get_mut(&connection.source) {
+            source_connections.remove(&used);
+            if source_connections.is_empty() {
                 self.by_source.remove(&connection.source);
             }
         }
@@ -121,7 +123,7 @@ impl Admission {
     }
 
     /// Waits until this connection is evicted to make room for another connection.
-    pub(super) fn ended(&self) -> impl Future<Output = ()> + use<> {
+    pub(super) fn evicted(&self) -> impl Future<Output = ()> + use<> {
         let end = Rc::clone(&self.end);
         async move { end.notified().await }
     }
@@ -144,26 +146,26 @@ mod tests {
     }
 
     #[test]
-    fn at_a_limit_the_connection_that_was_idle_longest_makes_room() {
+    fn longest_idle_connection_is_evicted_at_limit() {
         let gate = gate(3, 2);
         let at = |text: &str| gate.admit(text.parse().ok()).unwrap();
-        let has_ended = |of: &Admission| of.ended().now_or_never().is_some();
+        let is_evicted = |admission: &Admission| admission.evicted().now_or_never().is_some();
         let mut first = at("192.0.2.1");
         let second = at("192.0.2.200");
         first.touch();
         let third = at("192.0.2.3");
         assert!(
-            has_ended(&second),
+            is_evicted(&second),
             "a third connection from one /24 evicts the least recently used one"
         );
-        assert!(!has_ended(&first) && !has_ended(&third));
+        assert!(!is_evicted(&first) && !is_evicted(&third));
         drop(second);
         let fourth = at("2001:db8::1");
         let fifth = at("198.51.100.1");
-        assert!(has_ended(&first), "a fourth connection exceeds the total limit");
+        assert!(is_evicted(&first), "a fourth connection exceeds the total limit");
         first.touch();
         drop(first);
-        assert!(!has_ended(&third) && !has_ended(&fourth) && !has_ended(&fifth));
+        assert!(!is_evicted(&third) && !is_evicted(&fourth) && !is_evicted(&fifth));
         let Gate { counters, open, .. } = &gate;
         assert_eq!((counters.accepted.get(), counters.displaced.get()), (5, 2));
         drop((third, fourth, fifth));
@@ -171,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn without_room_for_any_connection_all_are_refused() {
+    fn zero_limit_refuses_all_connections() {
         let gate = gate(0, 2);
         assert!(gate.admit("192.0.2.1".parse().ok()).is_none());
         assert_eq!(gate.counters.refused.get(), 1);

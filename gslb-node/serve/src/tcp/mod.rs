@@ -23,7 +23,7 @@ use super::handler::Handler;
 use super::proxy::Proxies;
 use super::tap::Taps;
 use crate::publication::Publication;
-use gslb_data_path::answer::{Verdict, Worker, answer};
+use gslb_data_path::answer::{Disposition, Worker, answer};
 use limits::Gate;
 use opening::Client;
 use std::cell::RefCell;
@@ -85,11 +85,11 @@ impl Streams {
         let Shared { gate, proxies, counters, .. } = &self.shared;
         loop {
             let (stream, peer) = accept::next(async || listener.accept().await, counters).await;
-            let source = (!proxies.has(peer.ip())).then(|| peer.ip());
+            let source = (!proxies.contains(peer.ip())).then(|| peer.ip());
             let Some(admission) = gate.admit(source) else { continue };
             let streams = Rc::clone(&self);
             tokio::task::spawn_local(async move {
-                let ended = admission.ended();
+                let ended = admission.evicted();
                 let served = async {
                     let (stream, client) = streams.open(stream, peer).await?;
                     connection::serve(&streams, stream, client, admission).await
@@ -104,20 +104,20 @@ impl Streams {
     }
 
     /// Runs the engine on a query, and appends the answer to `reply` if there is one.
-    fn answer(&self, query: &[u8], client: &Client, reply: &mut Vec<u8>) -> Verdict {
+    fn answer(&self, query: &[u8], client: &Client, reply: &mut Vec<u8>) -> Disposition {
         let mut engine = self.engine.borrow_mut();
         let Engine { worker, buffer } = &mut *engine;
         if client.is_anycast {
             worker.counters().anycast.add();
         }
-        let Some(room) = buffer.get_mut(..query.len()) else { return Verdict::Drop };
-        room.copy_from_slice(query);
+        let Some(query_buffer) = buffer.get_mut(..query.len()) else { return Disposition::Drop };
+        query_buffer.copy_from_slice(query);
         let publication = &self.shared.publication;
         let meta = publication.meta(client.address.ip(), true);
         let published = publication.current();
-        publication.hand_cookies_to(worker);
+        publication.sync_cookie_secrets(worker);
         let verdict = answer(worker, &published, buffer, query.len(), &meta);
-        if let Verdict::Send(length) = verdict {
+        if let Disposition::Send(length) = verdict {
             reply.extend(buffer.get(..length).unwrap_or_default());
         }
         verdict

@@ -36,11 +36,16 @@ impl Streams {
         stream: TcpStream,
         peer: SocketAddr,
     ) -> io::Result<(Stream, Client)> {
-        let opened = timeout(self.shared.limits.handshake_timeout, self.greet(stream, peer)).await;
+        let opened =
+            timeout(self.shared.limits.handshake_timeout, self.handshake(stream, peer)).await;
         opened.inspect_err(|_| self.shared.counters.timed_out.add())?
     }
 
-    async fn greet(&self, mut stream: TcpStream, peer: SocketAddr) -> io::Result<(Stream, Client)> {
+    async fn handshake(
+        &self,
+        mut stream: TcpStream,
+        peer: SocketAddr,
+    ) -> io::Result<(Stream, Client)> {
         stream.set_nodelay(true)?;
         let anycast = &self.shared.anycast;
         let mut client = Client {
@@ -49,7 +54,7 @@ impl Streams {
             transfer_protocol: Protocol::Tcp,
             is_anycast: !anycast.is_empty() && anycast.contains(&stream.local_addr()?.ip()),
         };
-        let is_proxy = self.shared.proxies.has(peer.ip());
+        let is_proxy = self.shared.proxies.contains(peer.ip());
         // A proxy that passes TLS through sends its header before the handshake. A proxy that opens its own TLS
         // connection may send the header inside the TLS stream.
         let mut first = [0];
@@ -57,23 +62,26 @@ impl Streams {
             // The proxy closed the connection without sending data, so this was only a port check.
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        let is_inside = is_proxy && self.handshakes.is_some() && first == [HANDSHAKE];
-        if is_proxy && !is_inside {
-            client.address = self.client_behind(&mut stream).await?.unwrap_or(peer);
+        let is_header_inside_tls = is_proxy && self.handshakes.is_some() && first == [HANDSHAKE];
+        if is_proxy && !is_header_inside_tls {
+            client.address = self.read_proxied_client(&mut stream).await?.unwrap_or(peer);
         }
         let Some(handshakes) = &self.handshakes else { return Ok((Box::new(stream), client)) };
         let accepted = handshakes.accept(stream).await;
         let mut stream = accepted.inspect_err(|_| self.shared.counters.handshake_failed.add())?;
         client.protocol = Protocol::Tls;
-        if is_inside {
-            client.address = self.client_behind(&mut stream).await?.unwrap_or(peer);
+        if is_header_inside_tls {
+            client.address = self.read_proxied_client(&mut stream).await?.unwrap_or(peer);
         } else if super::tls::is_fit_for_transfers(stream.get_ref().1) {
             client.transfer_protocol = Protocol::Tls;
         }
         Ok((Box::new(stream), client))
     }
 
-    async fn client_behind(&self, stream: &mut impl Duplex) -> io::Result<Option<SocketAddr>> {
+    async fn read_proxied_client(
+        &self,
+        stream: &mut impl Duplex,
+    ) -> io::Result<Option<SocketAddr>> {
         let header = ProxyHeader::receive(stream).await;
         let count = |_: &io::Error| self.engine.borrow().worker.counters().bad_proxy_header.add();
         Ok(header.inspect_err(count)?.client)

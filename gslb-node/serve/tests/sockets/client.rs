@@ -4,7 +4,7 @@ use crate::ask::{Ask, Reply, ask};
 use crate::world;
 use gslb_data_path::answer::Identity;
 use gslb_data_path::wire::code::rtype;
-use gslb_serve::{Answering, Operations, Publication, Running, ServeConfig, SignAnswer, Tls};
+use gslb_serve::{Operations, Publication, ResponseFuture, Running, ServeConfig, SignAnswer, Tls};
 use gslb_slowdown::scaled;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -16,11 +16,11 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, mpsc};
 
-pub(crate) const PATIENCE: Duration = Duration::from_secs(40);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Number of messages in each mock transfer. This is many times the capacity of any queue between the node and the
 /// socket.
-pub(crate) const MESSAGES: usize = 500;
+pub(crate) const TRANSFER_MESSAGES: usize = 500;
 
 pub(crate) type TlsStream = StreamOwned<ClientConnection, TcpStream>;
 
@@ -30,12 +30,12 @@ pub(crate) fn start(change: impl FnOnce(&mut ServeConfig)) -> (Running, Arc<Publ
     let mut config = ServeConfig::new(vec!["127.0.0.1:0".parse().unwrap()]);
     config.identity = Identity::new(Some("loopback"), None);
     (config.tcp.idle_timeout, config.tcp.handshake_timeout) =
-        (10 * scaled(PATIENCE), 10 * scaled(PATIENCE));
+        (10 * scaled(TIMEOUT), 10 * scaled(TIMEOUT));
     change(&mut config);
     (Running::start(config, Arc::clone(&publication)).unwrap(), publication)
 }
 
-pub(crate) fn text() -> Ask {
+pub(crate) fn txt_query() -> Ask {
     ask("static.example.org", rtype::TXT)
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn udp(to: SocketAddr, query: &Ask) -> Reply {
 pub(crate) fn udp_socket(local: &str, to: SocketAddr) -> UdpSocket {
     let socket = UdpSocket::bind(local).unwrap();
     socket.connect(to).unwrap();
-    socket.set_read_timeout(Some(scaled(PATIENCE))).unwrap();
+    socket.set_read_timeout(Some(scaled(TIMEOUT))).unwrap();
     socket
 }
 
@@ -65,7 +65,7 @@ pub(crate) fn receive_udp(socket: &UdpSocket, query: &Ask) -> Reply {
 
 pub(crate) fn connect(to: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect(to).unwrap();
-    stream.set_read_timeout(Some(scaled(PATIENCE))).unwrap();
+    stream.set_read_timeout(Some(scaled(TIMEOUT))).unwrap();
     stream.set_nodelay(true).unwrap();
     stream
 }
@@ -94,15 +94,15 @@ pub(crate) fn exchange(stream: &mut (impl Read + Write), query: &Ask) -> Reply {
 }
 
 /// Waits until the server closes the stream. Returns `false` if the server sends data or the read times out.
-pub(crate) fn ended(stream: &mut impl Read) -> bool {
+pub(crate) fn is_closed(stream: &mut impl Read) -> bool {
     stream.read(&mut [0]).map_or_else(|error| error.kind() != ErrorKind::WouldBlock, |n| n == 0)
 }
 
 #[track_caller]
-pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
+pub(crate) fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
     let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < scaled(PATIENCE), "waited for {what}");
+    while !condition() {
+        assert!(start.elapsed() < scaled(TIMEOUT), "waited for {description}");
         std::thread::park_timeout(Duration::from_millis(10));
     }
 }
@@ -113,21 +113,21 @@ fn provider() -> Arc<CryptoProvider> {
 
 /// Generates a self-signed certificate for `ns.example.org`.
 pub(crate) fn certificate() -> (CertifiedKey, CertificateDer<'static>) {
-    let made = rcgen::generate_simple_self_signed(["ns.example.org".to_owned()]).unwrap();
-    let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
-    let own = made.cert.der().clone();
-    (CertifiedKey::from_der(vec![own.clone()], key, &provider()).unwrap(), own)
+    let generated = rcgen::generate_simple_self_signed(["ns.example.org".to_owned()]).unwrap();
+    let key = PrivateKeyDer::try_from(generated.signing_key.serialize_der()).unwrap();
+    let der = generated.cert.der().clone();
+    (CertifiedKey::from_der(vec![der.clone()], key, &provider()).unwrap(), der)
 }
 
 /// A data path that also serves DNS over TLS.
-pub(crate) struct Secured {
+pub(crate) struct TlsServer {
     pub running: Running,
     pub tls: Tls,
     /// The certificate that test clients trust.
     pub trusted: CertificateDer<'static>,
 }
 
-impl Secured {
+impl TlsServer {
     pub(crate) fn start(change: impl FnOnce(&mut ServeConfig)) -> Self {
         let (key, trusted) = certificate();
         let tls = Tls::new(vec!["127.0.0.1:0".parse().unwrap()], key, provider()).unwrap();
@@ -143,10 +143,10 @@ impl Secured {
     }
 
     pub(crate) fn connect(&self) -> TlsStream {
-        self.shake_hands(connect(self.address()), &rustls::version::TLS13, &["dot"]).unwrap()
+        self.handshake(connect(self.address()), &rustls::version::TLS13, &["dot"]).unwrap()
     }
 
-    pub(crate) fn shake_hands(
+    pub(crate) fn handshake(
         &self,
         mut stream: TcpStream,
         version: &'static SupportedProtocolVersion,
@@ -170,31 +170,31 @@ impl Secured {
 /// A mock node that answers an update only when the test permits it, and transfers [`TRANSFER_MESSAGES`] messages
 /// without records.
 #[derive(Debug)]
-pub(crate) struct Node {
+pub(crate) struct MockNode {
     /// Each permit lets one update complete.
-    pub agreed: Arc<Semaphore>,
+    pub commits: Arc<Semaphore>,
     /// Source addresses of the update and transfer requests.
     pub sources: Mutex<Vec<SocketAddr>>,
 }
 
-impl Node {
+impl MockNode {
     pub(crate) fn new() -> Arc<Self> {
-        Arc::new(Self { agreed: Arc::new(Semaphore::new(0)), sources: Mutex::default() })
+        Arc::new(Self { commits: Arc::new(Semaphore::new(0)), sources: Mutex::default() })
     }
 }
 
-impl Operations for Node {
-    fn update(&self, mut message: Vec<u8>, source: SocketAddr) -> Answering {
+impl Operations for MockNode {
+    fn update(&self, mut message: Vec<u8>, source: SocketAddr) -> ResponseFuture {
         self.sources.lock().unwrap().push(source);
-        let agreed = Arc::clone(&self.agreed);
+        let commits = Arc::clone(&self.commits);
         Box::pin(async move {
-            agreed.acquire().await.unwrap().forget();
+            commits.acquire().await.unwrap().forget();
             message[2] |= 0x80;
             Some(message)
         })
     }
 
-    fn notify(&self, message: Vec<u8>, source: SocketAddr) -> Answering {
+    fn notify(&self, message: Vec<u8>, source: SocketAddr) -> ResponseFuture {
         self.update(message, source)
     }
 
@@ -212,7 +212,7 @@ impl Operations for Node {
         message[2] |= 0x80;
         let (sender, messages) = mpsc::channel(4);
         std::thread::spawn(move || {
-            (0..MESSAGES).try_for_each(|_| sender.blocking_send(message.clone()))
+            (0..TRANSFER_MESSAGES).try_for_each(|_| sender.blocking_send(message.clone()))
         });
         messages
     }

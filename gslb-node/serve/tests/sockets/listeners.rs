@@ -1,7 +1,9 @@
 //! Tests that one client cannot lock other clients out of TCP or TLS.
 
 use crate::ask::ask;
-use crate::client::{Secured, connect, ended, exchange, framed, start, text, until};
+use crate::client::{
+    TlsServer, connect, exchange, framed, is_closed, start, txt_query, wait_until,
+};
 use gslb_data_path::wire::code::rtype;
 use gslb_serve::Running;
 use std::io::Write;
@@ -9,54 +11,61 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 #[test]
-fn a_source_has_so_many_connections_and_what_is_no_query_ends_one() {
+fn source_limit_evicts_and_garbage_closes_connection() {
     let (running, _) = start(|config| config.tcp.connections_per_source = 2);
     let to = running.addresses()[0];
     let [mut idle, mut good] = [(); 2].map(|()| {
         let mut stream = connect(to);
-        exchange(&mut stream, &text());
+        exchange(&mut stream, &txt_query());
         stream
     });
     let mut third = connect(to);
-    assert!(ended(&mut idle), "a third connection evicts the longest-idle connection");
+    assert!(is_closed(&mut idle), "a third connection evicts the longest-idle connection");
     assert_eq!(running.stream_counters().displaced.get(), 1);
     third.write_all(&[0, 3, 1, 2, 3]).unwrap();
-    assert!(ended(&mut third));
-    assert_eq!(exchange(&mut good, &text()).answers().len(), 1);
+    assert!(is_closed(&mut third));
+    assert_eq!(exchange(&mut good, &txt_query()).answers().len(), 1);
 }
 
 #[test]
-fn unfinished_handshakes_stall_nobody_and_count_towards_the_limit_of_all_connections() {
-    let server = Secured::start(|config| config.tcp.connections = 20);
+fn stalled_handshakes_are_evicted_at_total_limit() {
+    let server = TlsServer::start(|config| config.tcp.connections = 20);
     let mut stalled: Vec<TcpStream> = (0..20).map(|_| connect(server.address())).collect();
     // Send only the start of a TLS handshake record.
     stalled.iter_mut().for_each(|stream| stream.write_all(&[22, 3, 1, 2, 0, 1]).unwrap());
     let mut secured = server.connect();
-    assert_eq!(exchange(&mut secured, &text()).answers().len(), 1);
+    assert_eq!(exchange(&mut secured, &txt_query()).answers().len(), 1);
     let mut plain = connect(server.running.addresses()[0]);
-    assert_eq!(exchange(&mut plain, &text()).answers().len(), 1);
-    assert!(stalled[..2].iter_mut().all(ended));
+    assert_eq!(exchange(&mut plain, &txt_query()).answers().len(), 1);
+    assert!(stalled[..2].iter_mut().all(is_closed));
     assert_eq!(server.running.stream_counters().displaced.get(), 2);
 }
 
 #[test]
-fn a_handshake_has_a_time_limit_of_its_own() {
-    let server = Secured::start(|config| config.tcp.handshake_timeout = Duration::from_millis(100));
+fn handshake_has_separate_timeout() {
+    let server =
+        TlsServer::start(|config| config.tcp.handshake_timeout = Duration::from_millis(100));
     let mut plain = connect(server.running.addresses()[0]);
-    assert!(ended(&mut connect(server.address())));
-    until("the timeout to be counted", || server.running.stream_counters().timed_out.get() == 1);
-    assert_eq!(exchange(&mut plain, &text()).answers().len(), 1, "the idle timeout is longer than the handshake timeout");
+    assert!(is_closed(&mut connect(server.address())));
+    wait_until("the timeout to be counted", || {
+        server.running.stream_counters().timed_out.get() == 1
+    });
+    assert_eq!(
+        exchange(&mut plain, &txt_query()).answers().len(),
+        1,
+        "the idle timeout is longer than the handshake timeout"
+    );
 }
 
 #[test]
-fn connections_that_are_reset_at_once_leave_the_listeners_open() {
-    let server = Secured::start(|_| {});
+fn listeners_survive_connection_resets() {
+    let server = TlsServer::start(|_| {});
     let plain = server.running.addresses()[0];
     for to in [plain, server.address()].repeat(50) {
         socket2::Socket::from(connect(to)).set_linger(Some(Duration::ZERO)).unwrap();
     }
-    assert_eq!(exchange(&mut connect(plain), &text()).answers().len(), 1);
-    assert_eq!(exchange(&mut server.connect(), &text()).answers().len(), 1);
+    assert_eq!(exchange(&mut connect(plain), &txt_query()).answers().len(), 1);
+    assert_eq!(exchange(&mut server.connect(), &txt_query()).answers().len(), 1);
 }
 
 /// Number of queries whose answers the client never reads. Each answer has about 1.5 kB.
@@ -73,22 +82,22 @@ fn never_reading(running: &Running) -> TcpStream {
 }
 
 fn answered(running: &Running) -> u64 {
-    running.counters().iter().flat_map(|of| of.by_code()).map(|(_, count)| count).sum()
+    running.counters().iter().flat_map(|worker| worker.by_code()).map(|(_, count)| count).sum()
 }
 
 #[test]
-fn a_client_that_does_not_read_holds_up_nobody() {
+fn non_reading_client_does_not_block_others() {
     let (running, _) = start(|_| {});
     let _unread = never_reading(&running);
-    until("its first answers", || answered(&running) > 40);
+    wait_until("its first answers", || answered(&running) > 40);
     let mut other = connect(running.addresses()[0]);
-    (0..100).for_each(|_| assert_eq!(exchange(&mut other, &text()).answers().len(), 1));
+    (0..100).for_each(|_| assert_eq!(exchange(&mut other, &txt_query()).answers().len(), 1));
 }
 
 #[test]
-fn a_client_that_does_not_read_gets_few_answers_made_and_loses_its_connection() {
+fn non_reading_client_is_throttled_and_closed() {
     let (running, _) = start(|config| config.tcp.idle_timeout = Duration::from_millis(500));
     let _unread = never_reading(&running);
-    until("the connection to be closed", || running.stream_counters().timed_out.get() == 1);
+    wait_until("the connection to be closed", || running.stream_counters().timed_out.get() == 1);
     assert!(answered(&running) < 2_000, "{} of {UNREAD}", answered(&running));
 }

@@ -9,7 +9,7 @@ use hickory_proto::op::ResponseCode::{self, FormErr, NoError, NotImp, Refused};
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 
-fn odd_queries() -> Vec<(&'static str, Ask, ResponseCode)> {
+fn unusual_queries() -> Vec<(&'static str, Ask, ResponseCode)> {
     let plain = || ask("static.example.org", rtype::A);
     let two_opts = plain().opt(1232, 0, 0).tail(&[0, 0, 41, 4, 0xd0, 0, 0, 0, 0, 0, 0]).byte(11, 2);
     let question: Vec<u8> = plain().bytes()[12..].to_vec();
@@ -28,7 +28,7 @@ fn odd_queries() -> Vec<(&'static str, Ask, ResponseCode)> {
 }
 
 #[test]
-fn udp_answers_from_the_published_set_and_follows_a_change() {
+fn udp_answers_follow_published_set() {
     let (running, publication) = start(|_| {});
     let to = running.addresses()[0];
     let reply = udp(to, &ask("www.example.org", rtype::A).opt(1232, 0, 0));
@@ -36,21 +36,21 @@ fn udp_answers_from_the_published_set_and_follows_a_change() {
     publication.publish(Arc::new(world::changed()));
     let reply = udp(to, &ask("www.example.org", rtype::A).opt(1232, 0, 0));
     assert_eq!(reply.answers(), ["www.example.org. 30 A 10.0.2.1"]);
-    let answered: u64 = running.counters().iter().map(|c| c.of_region(0) + c.of_region(2)).sum();
+    let answered: u64 = running.counters().iter().map(|c| c.steered_to(0) + c.steered_to(2)).sum();
     assert_eq!(answered, 2);
     running.stop();
 }
 
 #[test]
-fn odd_queries_are_answered_over_both_transports() {
+fn unusual_queries_are_answered_over_udp_and_tcp() {
     let (running, _publication) = start(|_| {});
     let to = running.addresses()[0];
-    for (what, query, code) in odd_queries() {
+    for (label, query, code) in unusual_queries() {
         let reply = udp(to, &query);
-        assert_eq!(reply.code(), code, "{what} over UDP");
+        assert_eq!(reply.code(), code, "{label} over UDP");
         let mut stream = connect(to);
         send(&mut stream, std::slice::from_ref(&query));
-        assert_eq!(receive(&mut stream, &query).code(), code, "{what} over TCP");
+        assert_eq!(receive(&mut stream, &query).code(), code, "{label} over TCP");
     }
     let status = ask("static.example.org", rtype::A).byte(2, 2 << 3).opt(1232, 0, 0x80);
     let edns = udp(to, &status).message.edns.expect("OPT in an error, too");
@@ -58,7 +58,7 @@ fn odd_queries_are_answered_over_both_transports() {
 }
 
 #[test]
-fn an_odd_but_sound_query_is_answered_by_the_engine_through_hickory() {
+fn valid_unusual_query_is_answered_on_slow_path() {
     let (running, _publication) = start(|_| {});
     let query = ask("www.example.org", rtype::A).subnet("198.51.100.0/24").tail(&EXTRA).byte(11, 2);
     let reply = udp(running.addresses()[0], &query);
@@ -70,10 +70,10 @@ fn an_odd_but_sound_query_is_answered_by_the_engine_through_hickory() {
 const EXTRA: [u8; 15] = [0, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 1, 2, 3, 4];
 
 #[test]
-fn an_odd_query_gets_no_more_bytes_than_it_asked_for() {
+fn slow_path_respects_payload_size() {
     let (running, _publication) = start(|_| {});
     let to = running.addresses()[0];
-    let mut cut = 0;
+    let mut truncated_count = 0;
     for name in ["many.example.org", "some.example.org", "a.sub.example.org", "www.example.org"] {
         for size in (0..=1400).step_by(7) {
             let query = ask(name, rtype::A).opt(size, 0, 0).tail(&EXTRA).byte(11, 2);
@@ -81,15 +81,15 @@ fn an_odd_query_gets_no_more_bytes_than_it_asked_for() {
             let limit = usize::from(size.clamp(512, 1232));
             assert!(reply.bytes.len() <= limit, "{name}: {} of {limit}", reply.bytes.len());
             assert!(reply.message.edns.is_some());
-            cut += usize::from(reply.truncated());
+            truncated_count += usize::from(reply.truncated());
             assert!(!reply.truncated() || reply.answers().is_empty());
         }
     }
-    assert!(cut > 0);
+    assert!(truncated_count > 0);
 }
 
 #[test]
-fn a_signed_query_is_told_that_its_key_is_not_known() {
+fn unknown_tsig_key_gets_badkey() {
     let (running, _publication) = start(|_| {});
     let key = b"\x03key\0\0\xfa\0\xff\0\0\0\0";
     let algorithm = b"\x0bhmac-sha256\0";
@@ -120,7 +120,7 @@ fn a_signed_query_is_told_that_its_key_is_not_known() {
 }
 
 #[test]
-fn several_workers_and_addresses_answer_from_the_address_that_was_asked() {
+fn answers_come_from_the_queried_address() {
     let (running, _publication) = start(|config| {
         config.workers = 2;
         config.addresses = ["0.0.0.0:0", "127.0.0.1:0"].map(|a| a.parse().unwrap()).to_vec();
@@ -136,7 +136,7 @@ fn several_workers_and_addresses_answer_from_the_address_that_was_asked() {
 }
 
 #[test]
-fn what_comes_to_anycast_addresses_is_counted_apart() {
+fn anycast_queries_are_counted_separately() {
     for (listen, shared, own) in [
         ("0.0.0.0:0", "127.0.0.53", "127.0.0.1"),
         ("127.0.0.53:0", "127.0.0.53", "127.0.0.53"),
@@ -156,13 +156,13 @@ fn what_comes_to_anycast_addresses_is_counted_apart() {
         let mut stream = connect(at(shared));
         send(&mut stream, std::slice::from_ref(&query));
         assert_eq!(receive(&mut stream, &query).answers().len(), 3);
-        let counted: u64 = running.counters().iter().map(|of| of.anycast.get()).sum();
+        let counted: u64 = running.counters().iter().map(|worker| worker.anycast.get()).sum();
         assert_eq!(counted, if own == shared { 8 } else { 4 }, "{listen}");
     }
 }
 
 #[test]
-fn workers_that_are_tied_to_cpus_and_steered_by_them_answer_everybody() {
+fn pinned_workers_with_cpu_steering_answer_all_queries() {
     let (running, _publication) = start(|config| {
         config.workers = 2;
         (config.pin_workers, config.steer_by_cpu) = (true, true);
@@ -175,7 +175,7 @@ fn workers_that_are_tied_to_cpus_and_steered_by_them_answer_everybody() {
 }
 
 #[test]
-fn what_cannot_be_bound_is_said_in_one_sentence() {
+fn bind_errors_are_specific() {
     let (running, publication) = start(|_| {});
     let taken = running.addresses()[0];
     let try_start = |address: SocketAddr| {
@@ -183,13 +183,16 @@ fn what_cannot_be_bound_is_said_in_one_sentence() {
         Running::start(config, Arc::clone(&publication)).unwrap_err()
     };
     let error = try_start(taken);
-    assert!(matches!(error, ServeError::Taken(address, "TCP") if address == taken), "{error}");
+    assert!(
+        matches!(error, ServeError::AddressInUse(address, "TCP") if address == taken),
+        "{error}"
+    );
     assert!(error.to_string().contains("used by another program"), "{error}");
     let alone = UdpSocket::bind("127.0.0.1:0").unwrap();
     let error = try_start(alone.local_addr().unwrap());
-    assert!(matches!(error, ServeError::Taken(_, "UDP")), "{error}");
+    assert!(matches!(error, ServeError::AddressInUse(_, "UDP")), "{error}");
     let error = try_start("192.0.2.1:5300".parse().unwrap());
-    assert!(matches!(error, ServeError::NotHere(_)), "{error}");
+    assert!(matches!(error, ServeError::AddressNotAvailable(_)), "{error}");
     running.stop();
     drop(
         Running::start(ServeConfig::new(vec![taken]), publication).expect("the port is free again"),

@@ -2,7 +2,8 @@
 
 use crate::ask::{Ask, ask};
 use crate::client::{
-    Node, Secured, connect, ended, exchange, receive_udp, send, start, text, udp_socket, update,
+    MockNode, TlsServer, connect, exchange, is_closed, receive_udp, send, start, txt_query,
+    udp_socket, update,
 };
 use gslb_data_path::wire::code::rtype;
 use gslb_data_path::wire::cookie::CookieSecrets;
@@ -13,8 +14,8 @@ use std::net::{IpAddr, SocketAddr, TcpStream};
 
 /// A client that `www` steers to a different region than loopback clients.
 const WEST: &str = "198.51.100.7:4000";
-const OF_WEST: [&str; 1] = ["www.example.org. 30 A 10.0.1.1"];
-const OF_OTHERS: [&str; 1] = ["www.example.org. 30 A 10.0.0.1"];
+const WEST_ANSWER: [&str; 1] = ["www.example.org. 30 A 10.0.1.1"];
+const DEFAULT_ANSWER: [&str; 1] = ["www.example.org. 30 A 10.0.0.1"];
 
 const SIGNATURE: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
 /// The bytes after the signature in a LOCAL header, which a proxy sends for its own requests.
@@ -51,11 +52,11 @@ fn www() -> Ask {
 }
 
 fn bad_headers(running: &Running) -> u64 {
-    running.counters().iter().map(|of| of.bad_proxy_header.get()).sum()
+    running.counters().iter().map(|worker| worker.bad_proxy_header.get()).sum()
 }
 
 #[test]
-fn datagrams_are_steered_by_the_client_and_answered_to_the_proxy() {
+fn udp_steers_by_client_and_replies_to_proxy() {
     let (running, _) = start(behind_proxy);
     let to = running.addresses()[0];
     let (proxy, direct) = (udp_socket("127.0.0.1:0", to), udp_socket("127.0.0.2:0", to));
@@ -69,17 +70,17 @@ fn datagrams_are_steered_by_the_client_and_answered_to_the_proxy() {
             proxy.send(&[SIGNATURE, LOCAL, &www().bytes()].concat()).unwrap();
         }
         for _ in 0..10 {
-            for expected in [OF_WEST, OF_OTHERS, OF_OTHERS] {
+            for expected in [WEST_ANSWER, DEFAULT_ANSWER, DEFAULT_ANSWER] {
                 assert_eq!(receive_udp(&proxy, &www()).answers(), expected);
             }
-            assert_eq!(receive_udp(&direct, &www()).answers(), OF_OTHERS);
+            assert_eq!(receive_udp(&direct, &www()).answers(), DEFAULT_ANSWER);
         }
     }
     assert_eq!(bad_headers(&running), 100);
 }
 
 #[test]
-fn a_header_of_a_source_that_is_not_listed_is_not_believed() {
+fn header_from_untrusted_source_is_rejected() {
     for listed in [&[][..], &["127.0.0.9/32".parse().unwrap()]] {
         let (running, _) = start(|config| config.proxies = Proxies::new(listed));
         let socket = udp_socket("127.0.0.1:0", running.addresses()[0]);
@@ -91,31 +92,31 @@ fn a_header_of_a_source_that_is_not_listed_is_not_believed() {
 }
 
 #[test]
-fn connections_are_steered_by_the_client_and_have_no_limit_by_source() {
-    let server = Secured::start(|config| {
+fn proxied_connections_steer_by_client_without_source_limit() {
+    let server = TlsServer::start(|config| {
         behind_proxy(config);
         config.tcp.connections_per_source = 1;
     });
     let plain = server.running.addresses()[0];
     let mut over_tcp = connect_for(WEST, plain);
     let passed_through = connect_for(WEST, server.address());
-    let mut outside = server.shake_hands(passed_through, &rustls::version::TLS13, &[]).unwrap();
+    let mut outside = server.handshake(passed_through, &rustls::version::TLS13, &[]).unwrap();
     let mut inside = server.connect();
     inside.write_all(&header(WEST)).unwrap();
-    assert_eq!(exchange(&mut inside, &www()).answers(), OF_WEST);
-    assert_eq!(exchange(&mut outside, &www()).answers(), OF_WEST);
-    assert_eq!(exchange(&mut over_tcp, &www()).answers(), OF_WEST);
+    assert_eq!(exchange(&mut inside, &www()).answers(), WEST_ANSWER);
+    assert_eq!(exchange(&mut outside, &www()).answers(), WEST_ANSWER);
+    assert_eq!(exchange(&mut over_tcp, &www()).answers(), WEST_ANSWER);
     let (mut without, mut secured_without) = (connect(plain), server.connect());
     send(&mut without, &[www()]);
     send(&mut secured_without, &[www()]);
-    assert!(ended(&mut without) && ended(&mut secured_without));
+    assert!(is_closed(&mut without) && is_closed(&mut secured_without));
     assert_eq!(bad_headers(&server.running), 2);
 }
 
 #[test]
 fn updates_and_transfers_come_from_the_client() {
-    let node = Node::new();
-    node.agreed.add_permits(2);
+    let node = MockNode::new();
+    node.commits.add_permits(2);
     let (running, _) = start(|config| {
         behind_proxy(config);
         config.operations = Some(node.clone());
@@ -130,35 +131,35 @@ fn updates_and_transfers_come_from_the_client() {
 }
 
 #[test]
-fn a_cookie_is_good_for_the_client_that_got_it_and_no_other_of_the_proxy() {
+fn cookie_is_bound_to_proxied_client() {
     let (running, publication) = start(behind_proxy);
     publication
         .set_cookie_secrets(CookieSecrets::around(gslb_clock::unix_ms() / 1_000, |_| [7; 16]));
     let proxy = udp_socket("127.0.0.1:0", running.addresses()[0]);
-    let given = |client, sent: &[u8]| {
-        let query = text().option(10, sent);
+    let cookie_for = |client, sent: &[u8]| {
+        let query = txt_query().option(10, sent);
         proxy.send(&from(client, &query)).unwrap();
         receive_udp(&proxy, &query).option(10).unwrap()
     };
-    let cookie = given(WEST, b"12345678");
-    assert_eq!(given(WEST, &cookie), cookie);
-    assert_ne!(given("198.51.100.8:4000", &cookie), cookie);
+    let cookie = cookie_for(WEST, b"12345678");
+    assert_eq!(cookie_for(WEST, &cookie), cookie);
+    assert_ne!(cookie_for("198.51.100.8:4000", &cookie), cookie);
 }
 
 #[test]
-fn the_rate_limit_counts_each_client_and_not_the_proxy() {
+fn rate_limit_applies_per_proxied_client() {
     let (running, _) = start(|config| {
         behind_proxy(config);
-        config.rate_limit = RateLimit { answers: 2, is_on: true };
+        config.rate_limit = RateLimit { answers: 2, is_enforced: true };
     });
     let proxy = udp_socket("127.0.0.1:0", running.addresses()[0]);
     for network in 0..100 {
-        proxy.send(&from(&format!("10.0.{network}.1:4000"), &text())).unwrap();
-        assert!(!receive_udp(&proxy, &text()).truncated());
+        proxy.send(&from(&format!("10.0.{network}.1:4000"), &txt_query())).unwrap();
+        assert!(!receive_udp(&proxy, &txt_query()).truncated());
     }
-    crate::client::until("a network to be rate-limited", || {
-        (0..20).for_each(|_| drop(proxy.send(&from(WEST, &text()))));
-        !running.cut_networks().is_empty()
+    crate::client::wait_until("a network to be rate-limited", || {
+        (0..20).for_each(|_| drop(proxy.send(&from(WEST, &txt_query()))));
+        !running.limited_networks().is_empty()
     });
-    assert_eq!(running.cut_networks()[0].network, IpAddr::from([198, 51, 100, 0]));
+    assert_eq!(running.limited_networks()[0].network, IpAddr::from([198, 51, 100, 0]));
 }

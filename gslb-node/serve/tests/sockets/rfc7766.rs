@@ -2,8 +2,8 @@
 
 use crate::ask::ask;
 use crate::client::{
-    MESSAGES, Node, connect, ended, exchange, framed, receive, send, start, text, udp, until,
-    update,
+    MockNode, TRANSFER_MESSAGES, connect, exchange, framed, is_closed, receive, send, start,
+    txt_query, udp, update, wait_until,
 };
 use gslb_data_path::wire::code::rtype;
 use hickory_proto::op::ResponseCode;
@@ -12,7 +12,7 @@ use std::net::Shutdown;
 use std::time::Duration;
 
 #[test]
-fn section_5_what_is_too_large_for_udp_is_whole_over_tcp() {
+fn section_5_large_answer_is_complete_over_tcp() {
     let (running, _) = start(|_| {});
     let (to, many) = (running.addresses()[0], ask("many.example.org", rtype::A));
     assert!(udp(to, &many).truncated());
@@ -21,10 +21,10 @@ fn section_5_what_is_too_large_for_udp_is_whole_over_tcp() {
 }
 
 #[test]
-fn section_6_2_1_1_many_queries_in_one_segment_are_all_answered() {
+fn section_6_2_1_1_pipelined_queries_are_answered() {
     let (running, _) = start(|_| {});
     let mut stream = connect(running.addresses()[0]);
-    let kinds = [text(), ask("many.example.org", rtype::A), ask("example.org", rtype::TKEY)];
+    let kinds = [txt_query(), ask("many.example.org", rtype::A), ask("example.org", rtype::TKEY)];
     let queries: Vec<_> =
         (0..=255).map(|id| kinds[usize::from(id) % 3].clone().byte(1, id)).collect();
     send(&mut stream, &queries);
@@ -34,25 +34,25 @@ fn section_6_2_1_1_many_queries_in_one_segment_are_all_answered() {
 }
 
 #[test]
-fn section_6_2_1_1_a_slow_update_holds_up_no_query_and_updates_keep_their_order() {
-    let node = Node::new();
+fn section_6_2_1_1_queries_overtake_ordered_updates() {
+    let node = MockNode::new();
     let (running, _) = start(|config| config.operations = Some(node.clone()));
     let mut stream = connect(running.addresses()[0]);
     let (first, second) = (update().byte(1, 1), update().byte(1, 2));
-    send(&mut stream, &[first.clone(), second.clone(), text()]);
-    assert_eq!(receive(&mut stream, &text()).answers().len(), 1);
-    until("the first update to begin", || !node.sources.lock().unwrap().is_empty());
-    assert_eq!(exchange(&mut stream, &text()).answers().len(), 1);
+    send(&mut stream, &[first.clone(), second.clone(), txt_query()]);
+    assert_eq!(receive(&mut stream, &txt_query()).answers().len(), 1);
+    wait_until("the first update to begin", || !node.sources.lock().unwrap().is_empty());
+    assert_eq!(exchange(&mut stream, &txt_query()).answers().len(), 1);
     assert_eq!(node.sources.lock().unwrap().len(), 1, "the second waits for the first");
-    node.agreed.add_permits(2);
+    node.commits.add_permits(2);
     for query in [first, second] {
         assert_eq!(receive(&mut stream, &query).code(), ResponseCode::NoError);
     }
 }
 
 #[test]
-fn section_6_2_1_1_more_requests_than_may_wait_are_read_later_and_none_is_lost() {
-    let node = Node::new();
+fn section_6_2_1_1_full_backlog_loses_no_request() {
+    let node = MockNode::new();
     let (running, _) = start(|config| config.operations = Some(node.clone()));
     let mut stream = connect(running.addresses()[0]);
     let updates: Vec<_> = (0..200).map(|id| update().byte(1, id)).collect();
@@ -61,21 +61,21 @@ fn section_6_2_1_1_more_requests_than_may_wait_are_read_later_and_none_is_lost()
     send(&mut stream, std::slice::from_ref(&transfer));
     // A client that has closed its sending side still gets its answers.
     stream.shutdown(Shutdown::Write).unwrap();
-    node.agreed.add_permits(updates.len());
-    for query in updates.iter().chain(std::iter::repeat_n(&transfer, MESSAGES)) {
+    node.commits.add_permits(updates.len());
+    for query in updates.iter().chain(std::iter::repeat_n(&transfer, TRANSFER_MESSAGES)) {
         assert_eq!(receive(&mut stream, query).code(), ResponseCode::NoError);
     }
-    assert!(ended(&mut stream));
+    assert!(is_closed(&mut stream));
 }
 
 #[test]
-fn section_6_2_3_an_idle_connection_is_closed_and_parts_of_a_query_do_not_keep_it_open() {
+fn section_6_2_3_partial_query_does_not_reset_idle_timeout() {
     let (running, _) = start(|config| config.tcp.idle_timeout = Duration::from_millis(200));
     let timed_out = || running.stream_counters().timed_out.get();
-    assert!(ended(&mut connect(running.addresses()[0])));
+    assert!(is_closed(&mut connect(running.addresses()[0])));
     assert_eq!(timed_out(), 1);
     let mut slow = connect(running.addresses()[0]);
-    until("the connection to be closed", || slow.write_all(&[0xff]).is_err());
+    wait_until("the connection to be closed", || slow.write_all(&[0xff]).is_err());
     assert_eq!(timed_out(), 2);
 }
 
@@ -83,6 +83,6 @@ fn section_6_2_3_an_idle_connection_is_closed_and_parts_of_a_query_do_not_keep_i
 fn section_8_a_query_may_come_byte_by_byte() {
     let (running, _) = start(|_| {});
     let mut stream = connect(running.addresses()[0]);
-    framed(&[text()]).into_iter().for_each(|byte| stream.write_all(&[byte]).unwrap());
-    assert_eq!(receive(&mut stream, &text()).answers(), ["static.example.org. 3600 TXT text"]);
+    framed(&[txt_query()]).into_iter().for_each(|byte| stream.write_all(&[byte]).unwrap());
+    assert_eq!(receive(&mut stream, &txt_query()).answers(), ["static.example.org. 3600 TXT text"]);
 }

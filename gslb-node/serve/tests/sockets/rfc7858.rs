@@ -1,32 +1,36 @@
 //! Tests DNS over TLS (RFC 7858).
 
 use crate::ask::ask;
-use crate::client::{Secured, certificate, connect, ended, exchange, receive, send, text, until};
+use crate::client::{
+    TlsServer, certificate, connect, exchange, is_closed, receive, send, txt_query, wait_until,
+};
 use gslb_data_path::wire::code::rtype;
 use rustls::version::{TLS12, TLS13};
 use std::io::Read;
 
 #[test]
-fn section_3_1_clear_text_gets_no_answer_at_the_port_of_tls() {
-    let server = Secured::start(|_| {});
+fn section_3_1_cleartext_on_tls_port_gets_no_answer() {
+    let server = TlsServer::start(|_| {});
     let mut stream = connect(server.address());
-    send(&mut stream, &[text()]);
-    let mut said = Vec::new();
-    let _ = stream.read_to_end(&mut said);
+    send(&mut stream, &[txt_query()]);
+    let mut received = Vec::new();
+    let _ = stream.read_to_end(&mut received);
     // The server may send at most a TLS alert, which has 7 bytes.
-    assert!(said.len() <= 7, "{said:?}");
-    until("the failed handshake to be counted", || server.running.stream_counters().handshake_failed.get() == 1);
+    assert!(received.len() <= 7, "{received:?}");
+    wait_until("the failed handshake to be counted", || {
+        server.running.stream_counters().handshake_failed.get() == 1
+    });
 }
 
 #[test]
-fn section_3_2_both_versions_are_spoken_with_or_without_alpn_but_no_other_protocol() {
-    let server = Secured::start(|_| {});
+fn section_3_2_tls_versions_and_alpn() {
+    let server = TlsServer::start(|_| {});
     for version in [&TLS12, &TLS13] {
-        let open = |protocols| server.shake_hands(connect(server.address()), version, protocols);
+        let open = |protocols| server.handshake(connect(server.address()), version, protocols);
         for (offered, chosen) in [(&["h2", "dot"][..], Some(&b"dot"[..])), (&[], None)] {
             let mut stream = open(offered).unwrap();
             assert_eq!(stream.conn.alpn_protocol(), chosen);
-            assert_eq!(exchange(&mut stream, &text()).answers().len(), 1);
+            assert_eq!(exchange(&mut stream, &txt_query()).answers().len(), 1);
         }
         let refused = open(&["h2"]).unwrap_err().to_string();
         assert!(refused.contains("NoApplicationProtocol"), "{refused}");
@@ -34,8 +38,8 @@ fn section_3_2_both_versions_are_spoken_with_or_without_alpn_but_no_other_protoc
 }
 
 #[test]
-fn section_3_3_pipelined_queries_get_whole_answers_and_are_counted_as_tls() {
-    let server = Secured::start(|_| {});
+fn section_3_3_pipelined_queries_are_answered_and_counted() {
+    let server = TlsServer::start(|_| {});
     let mut stream = server.connect();
     let queries: Vec<_> =
         (0..100).map(|id| ask("many.example.org", rtype::A).byte(1, id)).collect();
@@ -44,29 +48,29 @@ fn section_3_3_pipelined_queries_get_whole_answers_and_are_counted_as_tls() {
         assert_eq!(receive(&mut stream, query).message.answers.len(), 90);
     }
     let running = &server.running;
-    let place = running.transports().iter().position(|name| *name == "tls").unwrap();
-    assert_eq!(running.counters()[place].by_type().next(), Some(("A", 100)));
+    let index = running.transports().iter().position(|name| *name == "tls").unwrap();
+    assert_eq!(running.counters()[index].by_type().next(), Some(("A", 100)));
 }
 
 #[test]
-fn section_3_4_a_connection_is_used_again_and_closed_cleanly() {
-    let server = Secured::start(|_| {});
+fn section_3_4_connection_is_reused_and_closed_cleanly() {
+    let server = TlsServer::start(|_| {});
     let mut stream = server.connect();
-    (0..3).for_each(|_| assert_eq!(exchange(&mut stream, &text()).answers().len(), 1));
+    (0..3).for_each(|_| assert_eq!(exchange(&mut stream, &txt_query()).answers().len(), 1));
     stream.conn.send_close_notify();
     assert_eq!(stream.read(&mut [0]).unwrap(), 0, "the node also sends close_notify");
-    assert!(ended(&mut stream.sock));
+    assert!(is_closed(&mut stream.sock));
 }
 
 #[test]
-fn a_new_certificate_is_shown_to_new_connections_and_open_ones_stay() {
-    let mut server = Secured::start(|_| {});
+fn new_certificate_applies_only_to_new_connections() {
+    let mut server = TlsServer::start(|_| {});
     let mut open = server.connect();
     let (key, new) = certificate();
     server.tls.replace_certificate(key);
-    assert!(server.shake_hands(connect(server.address()), &TLS13, &[]).is_err());
+    assert!(server.handshake(connect(server.address()), &TLS13, &[]).is_err());
     server.trusted = new;
     for stream in [&mut server.connect(), &mut open] {
-        assert_eq!(exchange(stream, &text()).answers().len(), 1);
+        assert_eq!(exchange(stream, &txt_query()).answers().len(), 1);
     }
 }

@@ -1,7 +1,7 @@
 //! Tests the padding of encrypted answers (RFC 8467) with the EDNS option of RFC 7830.
 
 use crate::ask::{Reply, ask};
-use crate::client::{Secured, connect, exchange, text, udp};
+use crate::client::{TlsServer, connect, exchange, txt_query, udp};
 use gslb_data_path::wire::code::rtype;
 use hickory_proto::rr::rdata::opt::EdnsCode;
 
@@ -12,8 +12,8 @@ fn is_padded(reply: &Reply) -> bool {
 }
 
 #[test]
-fn section_4_1_answers_to_padded_queries_take_a_multiple_of_468_bytes() {
-    let server = Secured::start(|_| {});
+fn section_4_1_answers_are_padded_to_468_byte_blocks() {
+    let server = TlsServer::start(|_| {});
     let mut stream = server.connect();
     for (name, records, bytes) in [
         ("static.example.org", 3, 468),
@@ -27,12 +27,12 @@ fn section_4_1_answers_to_padded_queries_take_a_multiple_of_468_bytes() {
 }
 
 #[test]
-fn nothing_is_padded_unasked_unencrypted_or_beyond_the_size_that_the_client_states() {
-    let server = Secured::start(|_| {});
+fn padding_requires_request_encryption_and_space() {
+    let server = TlsServer::start(|_| {});
     let (plain, mut stream) = (server.running.addresses()[0], server.connect());
-    let padded = text().option(PADDING, &[0; 40]);
+    let padded = txt_query().option(PADDING, &[0; 40]);
     assert!(is_padded(&exchange(&mut stream, &padded)));
-    assert!(!is_padded(&exchange(&mut stream, &text().opt(1232, 0, 0))));
+    assert!(!is_padded(&exchange(&mut stream, &txt_query().opt(1232, 0, 0))));
     assert!(!is_padded(&exchange(&mut connect(plain), &padded)));
     assert!(!is_padded(&udp(plain, &padded)));
     let many = |size| ask("many.example.org", rtype::A).opt(size, 0, 0).option(PADDING, &[]);

@@ -2,7 +2,8 @@
 
 use crate::ask::ask;
 use crate::client::{
-    Node, Secured, connect, exchange, receive_udp, start, text, udp, udp_socket, until, update,
+    MockNode, TlsServer, connect, exchange, receive_udp, start, txt_query, udp, udp_socket, update,
+    wait_until,
 };
 use gslb_data_path::wire::code::rtype;
 use gslb_serve::{Exchange, Protocol, RateLimit, Tap};
@@ -10,7 +11,7 @@ use gslb_serve::{Exchange, Protocol, RateLimit, Tap};
 /// Waits until a tap has delivered `count` exchanges, and returns their bytes.
 fn taken(tap: &Tap, count: usize) -> Vec<u8> {
     let mut bytes = Vec::new();
-    until("the queries", || {
+    wait_until("the queries", || {
         tap.take(&mut bytes);
         Exchange::all(&bytes).count() >= count
     });
@@ -18,10 +19,10 @@ fn taken(tap: &Tap, count: usize) -> Vec<u8> {
 }
 
 #[test]
-fn every_tap_gets_each_query_of_each_transport_once_with_its_answer() {
-    let (taps, node) = ([Tap::new(1), Tap::new(1)], Node::new());
-    node.agreed.add_permits(2);
-    let server = Secured::start(|config| {
+fn every_tap_gets_each_query_once() {
+    let (taps, node) = ([Tap::new(1), Tap::new(1)], MockNode::new());
+    node.commits.add_permits(2);
+    let server = TlsServer::start(|config| {
         config.taps = taps.to_vec();
         config.operations = Some(node);
     });
@@ -32,7 +33,7 @@ fn every_tap_gets_each_query_of_each_transport_once_with_its_answer() {
     udp(to, &update());
     exchange(&mut plain, &update());
     let mut expected = Vec::new();
-    for query in [text().subnet("192.0.2.0/24"), ask("example.org", rtype::TKEY)] {
+    for query in [txt_query().subnet("192.0.2.0/24"), ask("example.org", rtype::TKEY)] {
         socket.send(&query.bytes()).unwrap();
         for (transport, client, reply) in [
             (Protocol::Udp, socket.local_addr(), receive_udp(&socket, &query)),
@@ -44,8 +45,9 @@ fn every_tap_gets_each_query_of_each_transport_once_with_its_answer() {
     }
     for tap in taps {
         let bytes = taken(&tap, expected.len());
-        let parts =
-            |of: Exchange<'_>| (of.transport, of.client, of.query.to_vec(), of.answer.to_vec());
+        let parts = |entry: Exchange<'_>| {
+            (entry.transport, entry.client, entry.query.to_vec(), entry.answer.to_vec())
+        };
         let found: Vec<_> = Exchange::all(&bytes).map(parts).collect();
         assert_eq!(found.len(), expected.len());
         assert!(expected.iter().all(|one| found.contains(one)), "{found:?}");
@@ -53,30 +55,32 @@ fn every_tap_gets_each_query_of_each_transport_once_with_its_answer() {
 }
 
 #[test]
-fn a_query_above_the_rate_limit_is_noted_without_an_answer() {
+fn rate_limited_query_is_logged_without_answer() {
     let tap = Tap::new(1);
     let (running, _) = start(|config| {
         config.taps = vec![tap.clone()];
-        config.rate_limit = RateLimit { answers: 1, is_on: true };
+        config.rate_limit = RateLimit { answers: 1, is_enforced: true };
     });
     let socket = udp_socket("127.0.0.1:0", running.addresses()[0]);
     let mut bytes = Vec::new();
-    until("an answer to be dropped", || {
-        (0..20).for_each(|id| drop(socket.send(&text().byte(1, id).bytes())));
+    wait_until("an answer to be dropped", || {
+        (0..20).for_each(|id| drop(socket.send(&txt_query().byte(1, id).bytes())));
         bytes = taken(&tap, 20);
-        Exchange::all(&bytes).any(|of| of.answer.is_empty())
+        Exchange::all(&bytes).any(|entry| entry.answer.is_empty())
     });
-    let mut answered = Exchange::all(&bytes).filter(|of| !of.answer.is_empty());
-    assert!(answered.all(|of| of.answer[..2] == of.query[..2] && of.answer[2] & 0x80 != 0));
+    let mut answered = Exchange::all(&bytes).filter(|entry| !entry.answer.is_empty());
+    assert!(
+        answered.all(|entry| entry.answer[..2] == entry.query[..2] && entry.answer[2] & 0x80 != 0)
+    );
 }
 
 #[test]
-fn a_log_that_takes_nothing_costs_no_answer_and_no_other_log_a_query() {
+fn stalled_log_affects_neither_answers_nor_other_logs() {
     const QUERIES: usize = 1_500;
     let (stuck, good) = (Tap::new(1), Tap::new(1));
     let (running, _) = start(|config| config.taps = vec![stuck.clone(), good.clone()]);
     let socket = udp_socket("127.0.0.1:0", running.addresses()[0]);
-    let large = (0..5).fold(text(), |query, _| query.option(200, &[0; 250]));
+    let large = (0..5).fold(txt_query(), |query, _| query.option(200, &[0; 250]));
     let mut bytes = Vec::new();
     for _ in 0..QUERIES {
         socket.send(&large.bytes()).unwrap();
@@ -86,6 +90,6 @@ fn a_log_that_takes_nothing_costs_no_answer_and_no_other_log_a_query() {
     running.stop();
     good.take(&mut bytes);
     assert_eq!((Exchange::all(&bytes).count(), good.dropped()), (QUERIES, 0));
-    let kept = Exchange::all(&taken(&stuck, 1)).count();
-    assert!(kept < QUERIES && kept + stuck.dropped() as usize == QUERIES, "{kept}");
+    let buffered = Exchange::all(&taken(&stuck, 1)).count();
+    assert!(buffered < QUERIES && buffered + stuck.dropped() as usize == QUERIES, "{buffered}");
 }

@@ -24,24 +24,24 @@ pub(super) const SHUTDOWN: Code = Code(6, 2);
 pub(super) struct Code(pub(super) u8, pub(super) u8);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct End {
+pub(super) struct SessionEnd {
     /// The NOTIFICATION to send to the router. `None` if the router ended the session or the connection is lost.
     pub(super) notification: Option<Vec<u8>>,
-    pub(super) why: String,
+    pub(super) reason: String,
 }
 
-impl End {
-    pub(super) fn told(code: Code, data: &[u8], why: impl Into<String>) -> Self {
-        Self { notification: Some(notification(code, data)), why: why.into() }
+impl SessionEnd {
+    pub(super) fn with_notification(code: Code, data: &[u8], reason: impl Into<String>) -> Self {
+        Self { notification: Some(notification(code, data)), reason: reason.into() }
     }
 
-    pub(super) fn silent(why: impl Into<String>) -> Self {
-        Self { notification: None, why: why.into() }
+    pub(super) fn silent(reason: impl Into<String>) -> Self {
+        Self { notification: None, reason: reason.into() }
     }
 }
 
 /// Describes a router's NOTIFICATION for operators, with a remedy if one is known.
-pub(super) fn in_words(body: &[u8]) -> String {
+pub(super) fn describe_notification(body: &[u8]) -> String {
     // A Hard Reset carries the actual error after its own code and subcode (RFC 8538 3.1).
     let body = body.strip_prefix(&[6, 9]).filter(|reason| reason.len() >= 2).unwrap_or(body);
     let [code, subcode, data @ ..] = body else { return "it ended the session".to_owned() };
@@ -52,7 +52,7 @@ pub(super) fn in_words(body: &[u8]) -> String {
         }
         _ => String::new(),
     };
-    let what = match (*code, *subcode) {
+    let description = match (*code, *subcode) {
         (2, 1) => "it does not speak version 4 of BGP",
         (2, 2) => "it expects another AS number of this node: compare `as` with its configuration",
         (2, 3) => "it refuses the router id: another neighbour has the same one",
@@ -72,25 +72,25 @@ pub(super) fn in_words(body: &[u8]) -> String {
         (8, _) => "this node read nothing from it within the hold time",
         // Include the code and subcode of all other errors, so that operators can look them up.
         (code, subcode) => {
-            let what = match code {
+            let description = match code {
                 1 => "it cannot read a message of this node",
                 2 => "it refuses to open the session",
                 3 => "it refuses a route as malformed",
                 5 => "it did not expect a message of this node",
                 _ => "it ended the session",
             };
-            return format!("{what} (NOTIFICATION {code}/{subcode})");
+            return format!("{description} (NOTIFICATION {code}/{subcode})");
         }
     };
-    format!("{what}{text}")
+    format!("{description}{text}")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::in_words;
+    use super::describe_notification;
 
     #[test]
-    fn the_notifications_of_routers_are_explained() {
+    fn router_notifications_are_described() {
         for (body, wanted) in [
             (&b"\x02\x02"[..], "it expects another AS number of this node: compare `as`"),
             (b"\x06\x02\x0apower work", "the session was shut down there: power work"),
@@ -102,9 +102,9 @@ mod tests {
             (b"\x63\x01", "it ended the session (NOTIFICATION 99/1)"),
             (b"", "it ended the session"),
         ] {
-            let told = in_words(body);
-            assert!(told.starts_with(wanted), "{told}");
-            assert!(!told.ends_with(": "), "{told}");
+            let description = describe_notification(body);
+            assert!(description.starts_with(wanted), "{description}");
+            assert!(!description.ends_with(": "), "{description}");
         }
     }
 }

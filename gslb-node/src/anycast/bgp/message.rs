@@ -6,7 +6,7 @@ use geo::Prefix;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// Length of the message header (marker, length and type), in bytes.
-pub(super) const HEADER: usize = 19;
+pub(super) const HEADER_LEN: usize = 19;
 /// Placeholder for an AS number that does not fit into two octets (RFC 6793 9).
 const AS_TRANS: u16 = 23_456;
 /// The well-known community that makes routers prefer any other route (RFC 8326 5).
@@ -21,8 +21,8 @@ pub(super) const ROUTE_REFRESH: u8 = 5;
 /// Capability codes: multiprotocol extensions (RFC 4760 8), route refresh (RFC 2918 2) and four-octet AS numbers (RFC
 /// 6793 3).
 pub(super) const MULTIPROTOCOL: u8 = 1;
-const REFRESHES: u8 = 2;
-pub(super) const WIDE_AS: u8 = 65;
+const ROUTE_REFRESH_CAPABILITY: u8 = 2;
+pub(super) const FOUR_OCTET_AS: u8 = 65;
 /// The address family identifiers (AFI) of IPv4 and IPv6, and the SAFI of unicast.
 pub(super) const IPV4: u16 = 1;
 pub(super) const IPV6: u16 = 2;
@@ -32,11 +32,11 @@ pub(super) const UNICAST: u8 = 1;
 pub(super) struct Attributes {
     pub(super) asn: u32,
     /// Number of times that the node's AS number appears in AS_PATH. 0 for a router in the same AS (iBGP).
-    pub(super) length: usize,
+    pub(super) path_length: usize,
     /// Whether the router supports four-octet AS numbers.
-    pub(super) is_wide: bool,
+    pub(super) four_octet_as: bool,
     /// The LOCAL_PREF attribute. `None` for a router in another AS (eBGP).
-    pub(super) preference: Option<u32>,
+    pub(super) local_pref: Option<u32>,
     pub(super) med: Option<u32>,
     pub(super) communities: Vec<Community>,
     pub(super) next_hop_v4: Ipv4Addr,
@@ -45,14 +45,14 @@ pub(super) struct Attributes {
 
 pub(super) fn message(kind: u8, body: &[u8]) -> Vec<u8> {
     let mut bytes = vec![0xff; 16];
-    bytes.extend(((HEADER + body.len()) as u16).to_be_bytes());
+    bytes.extend(((HEADER_LEN + body.len()) as u16).to_be_bytes());
     bytes.push(kind);
     bytes.extend(body);
     bytes
 }
 
 /// Prefixes `value` with its length as one octet.
-pub(super) fn counted(value: &[u8]) -> Vec<u8> {
+pub(super) fn length_prefixed(value: &[u8]) -> Vec<u8> {
     [&[value.len() as u8], value].concat()
 }
 
@@ -64,21 +64,21 @@ pub(super) fn open(asn: u32, hold_s: u16, id: Ipv4Addr, families: &[Family]) -> 
         let [high, low] = number.to_be_bytes();
         capabilities.extend([MULTIPROTOCOL, 4, high, low, 0, UNICAST]);
     }
-    capabilities.extend([REFRESHES, 0, WIDE_AS, 4]);
+    capabilities.extend([ROUTE_REFRESH_CAPABILITY, 0, FOUR_OCTET_AS, 4]);
     capabilities.extend(asn.to_be_bytes());
-    let parameters = [vec![2], counted(&capabilities)].concat();
+    let parameters = [vec![2], length_prefixed(&capabilities)].concat();
     let body = [
         vec![4],
-        short(asn).to_vec(),
+        two_octet_asn(asn).to_vec(),
         hold_s.to_be_bytes().to_vec(),
         id.octets().to_vec(),
-        counted(&parameters),
+        length_prefixed(&parameters),
     ];
     message(OPEN, &body.concat())
 }
 
 /// Encodes an AS number in two octets, using AS_TRANS if it does not fit (RFC 6793 4.2.2).
-fn short(asn: u32) -> [u8; 2] {
+fn two_octet_asn(asn: u32) -> [u8; 2] {
     u16::try_from(asn).unwrap_or(AS_TRANS).to_be_bytes()
 }
 
@@ -114,25 +114,25 @@ fn update(withdrawn: &[u8], attributes: &[u8], routes: &[u8]) -> Vec<u8> {
 }
 
 /// Encodes an UPDATE message that announces a prefix (RFC 4271 5; IPv6: RFC 4760 3).
-pub(super) fn announce(prefix: Prefix, with: &Attributes) -> Vec<u8> {
-    let path = |own: &[u8]| match with.length {
+pub(super) fn announce(prefix: Prefix, attrs: &Attributes) -> Vec<u8> {
+    let path = |own: &[u8]| match attrs.path_length {
         0 => Vec::new(),
         length => [vec![2, length as u8], own.repeat(length)].concat(),
     };
-    let wide = path(&with.asn.to_be_bytes());
-    let path = if with.is_wide { wide.clone() } else { path(&short(with.asn)) };
+    let wide = path(&attrs.asn.to_be_bytes());
+    let path = if attrs.four_octet_as { wide.clone() } else { path(&two_octet_asn(attrs.asn)) };
     let mut attributes = [attribute(0x40, 1, &[0]), attribute(0x40, 2, &path)].concat();
     if prefix.address().is_ipv4() {
-        attributes.extend(attribute(0x40, 3, &with.next_hop_v4.octets()));
+        attributes.extend(attribute(0x40, 3, &attrs.next_hop_v4.octets()));
     }
-    if let Some(med) = with.med {
+    if let Some(med) = attrs.med {
         attributes.extend(attribute(0x80, 4, &med.to_be_bytes()));
     }
-    if let Some(preference) = with.preference {
+    if let Some(preference) = attrs.local_pref {
         attributes.extend(attribute(0x40, 5, &preference.to_be_bytes()));
     }
     let (mut plain, mut large) = (Vec::new(), Vec::new());
-    for community in &with.communities {
+    for community in &attrs.communities {
         match community {
             Community::Plain(number) => plain.extend(number.to_be_bytes()),
             Community::Large(parts) => {
@@ -146,14 +146,14 @@ pub(super) fn announce(prefix: Prefix, with: &Attributes) -> Vec<u8> {
         }
     }
     // A two-octet router forwards AS4_PATH to peers that support four-octet AS numbers (RFC 6793 4.2.2).
-    if !with.is_wide && with.length > 0 && with.asn > u32::from(u16::MAX) {
+    if !attrs.four_octet_as && attrs.path_length > 0 && attrs.asn > u32::from(u16::MAX) {
         attributes.extend(attribute(0xc0, 17, &wide));
     }
     let route = prefix_bytes(prefix);
     if prefix.address().is_ipv4() {
         return update(&[], &attributes, &route);
     }
-    let next_hop = counted(&with.next_hop_v6.octets());
+    let next_hop = length_prefixed(&attrs.next_hop_v6.octets());
     let reach = [vec![0, 2, 1], next_hop, vec![0], route].concat();
     // MP_REACH_NLRI comes first, so that a router can identify the route even if a later attribute is malformed (RFC
     // 7606 5.1).
@@ -177,11 +177,11 @@ mod tests {
     /// Returns the message body, without the header, in hex.
     fn body(message: &[u8]) -> String {
         assert_eq!(u16::from_be_bytes([message[16], message[17]]) as usize, message.len());
-        hex(&message[HEADER..])
+        hex(&message[HEADER_LEN..])
     }
 
     #[test]
-    fn routes_of_both_families_are_written_as_the_rfcs_say() {
+    fn encodes_ipv4_and_ipv6_updates() {
         let v4 = announce("192.0.2.0/24".parse().unwrap(), &attributes());
         let origin_and_path = "50010001005002000602010000fdf2";
         let hop_med_community = "500300040a6300029004000400000064d0080004ffff0000";
@@ -196,15 +196,16 @@ mod tests {
         // Within an AS, the AS path is empty and LOCAL_PREF is required (RFC 4271 5.1.5).
         let inside = announce(
             "192.0.2.0/24".parse().unwrap(),
-            &Attributes { length: 0, preference: Some(100), ..attributes() },
+            &Attributes { path_length: 0, local_pref: Some(100), ..attributes() },
         );
         assert!(body(&inside).contains("50020000") && body(&inside).contains("5005000400000064"));
     }
 
     #[test]
-    fn routers_of_two_octets_get_the_whole_path_beside_the_short_one() {
+    fn two_octet_routers_get_as4_path() {
         let with = |asn, length, is_wide| {
-            let with = Attributes { asn, length, is_wide, ..attributes() };
+            let with =
+                Attributes { asn, path_length: length, four_octet_as: is_wide, ..attributes() };
             body(&announce("192.0.2.0/24".parse().unwrap(), &with))
         };
         // AS_PATH: 23456 twice; AS4_PATH: 4200000000 twice.

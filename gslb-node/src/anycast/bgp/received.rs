@@ -1,18 +1,19 @@
 //! Parses and validates the BGP messages that a router sends (RFC 4271 6).
 
 use super::end::{
-    BAD_HOLD_TIME, BAD_IDENTIFIER, BAD_LENGTH, BAD_TYPE, BAD_VERSION, End, INVALID_NETWORK,
-    MALFORMED_ATTRIBUTES, MALFORMED_OPEN, NOT_SYNCHRONIZED, UNKNOWN_PARAMETER, in_words,
+    BAD_HOLD_TIME, BAD_IDENTIFIER, BAD_LENGTH, BAD_TYPE, BAD_VERSION, INVALID_NETWORK,
+    MALFORMED_ATTRIBUTES, MALFORMED_OPEN, NOT_SYNCHRONIZED, SessionEnd, UNKNOWN_PARAMETER,
+    describe_notification,
 };
 use super::message::{
-    HEADER, IPV4, IPV6, KEEPALIVE, MULTIPROTOCOL, NOTIFICATION, OPEN, ROUTE_REFRESH, UNICAST,
-    UPDATE, WIDE_AS,
+    FOUR_OCTET_AS, HEADER_LEN, IPV4, IPV6, KEEPALIVE, MULTIPROTOCOL, NOTIFICATION, OPEN,
+    ROUTE_REFRESH, UNICAST, UPDATE,
 };
 use crate::config::Family;
 use std::net::Ipv4Addr;
 
 /// Maximum message length, in bytes (RFC 4271 4.1).
-const LONGEST: usize = 4_096;
+const MAX_MESSAGE_LEN: usize = 4_096;
 /// Types of optional parameters in an OPEN message: capabilities, and the marker for the extended format with two-octet
 /// lengths (RFC 9072 2).
 const CAPABILITIES: u8 = 2;
@@ -23,7 +24,7 @@ pub(super) struct PeerOpen {
     pub(super) asn: u32,
     pub(super) id: Ipv4Addr,
     pub(super) hold_s: u16,
-    pub(super) is_wide: bool,
+    pub(super) four_octet_as: bool,
     /// The address families that the router accepts. A router that lists no families accepts only IPv4.
     pub(super) families: Vec<Family>,
 }
@@ -51,38 +52,38 @@ impl Received {
 }
 
 /// Removes the first complete message from the receive buffer and parses it. Returns `None` if more bytes are needed.
-pub(super) fn take(received: &mut Vec<u8>) -> Result<Option<Received>, End> {
+pub(super) fn take_message(received: &mut Vec<u8>) -> Result<Option<Received>, SessionEnd> {
     // Check the marker first, because the banner of another protocol may be shorter than a BGP header.
     if received.iter().take(16).any(|byte| *byte != 0xff) {
-        return Err(End::told(NOT_SYNCHRONIZED, &[], "it does not speak BGP"));
+        return Err(SessionEnd::with_notification(NOT_SYNCHRONIZED, &[], "it does not speak BGP"));
     }
-    let Some((head, _)) = received.split_first_chunk::<HEADER>() else { return Ok(None) };
+    let Some((head, _)) = received.split_first_chunk::<HEADER_LEN>() else { return Ok(None) };
     let [.., high, low, kind] = *head;
     let length = usize::from(u16::from_be_bytes([high, low]));
     let allowed = match kind {
-        OPEN => 29..=LONGEST,
-        UPDATE | ROUTE_REFRESH => 23..=LONGEST,
-        NOTIFICATION => 21..=LONGEST,
-        KEEPALIVE => HEADER..=HEADER,
+        OPEN => 29..=MAX_MESSAGE_LEN,
+        UPDATE | ROUTE_REFRESH => 23..=MAX_MESSAGE_LEN,
+        NOTIFICATION => 21..=MAX_MESSAGE_LEN,
+        KEEPALIVE => HEADER_LEN..=HEADER_LEN,
         _ => {
-            let why = format!("it sent a message of the unknown type {kind}");
-            return Err(End::told(BAD_TYPE, &[kind], why));
+            let reason = format!("it sent a message of the unknown type {kind}");
+            return Err(SessionEnd::with_notification(BAD_TYPE, &[kind], reason));
         }
     };
     if !allowed.contains(&length) {
-        let why = format!("it sent a message of type {kind} with the wrong length of {length}");
-        return Err(End::told(BAD_LENGTH, &[high, low], why));
+        let reason = format!("it sent a message of type {kind} with the wrong length of {length}");
+        return Err(SessionEnd::with_notification(BAD_LENGTH, &[high, low], reason));
     }
     if received.len() < length {
         return Ok(None);
     }
     let message: Vec<u8> = received.drain(..length).collect();
-    let body = message.get(HEADER..).unwrap_or_default();
+    let body = message.get(HEADER_LEN..).unwrap_or_default();
     match kind {
         OPEN => read_open(body).map(Received::Open),
         UPDATE => check_update(body).map(|()| Received::Update),
         ROUTE_REFRESH => Ok(Received::Refresh(read_family(body))),
-        NOTIFICATION => Err(End::silent(in_words(body))),
+        NOTIFICATION => Err(SessionEnd::silent(describe_notification(body))),
         _ => Ok(Received::Keepalive),
     }
     .map(Some)
@@ -98,29 +99,30 @@ fn read_family(bytes: &[u8]) -> Option<Family> {
     }
 }
 
-fn read_open(body: &[u8]) -> Result<PeerOpen, End> {
-    let malformed = || End::told(MALFORMED_OPEN, &[], "its OPEN message is malformed");
+fn read_open(body: &[u8]) -> Result<PeerOpen, SessionEnd> {
+    let malformed =
+        || SessionEnd::with_notification(MALFORMED_OPEN, &[], "its OPEN message is malformed");
     let [version, as_high, as_low, hold_high, hold_low, a, b, c, d, length, rest @ ..] = body
     else {
         return Err(malformed());
     };
     if *version != 4 {
-        let why = format!("it speaks version {version} of BGP, not 4");
-        return Err(End::told(BAD_VERSION, &[0, 4], why));
+        let reason = format!("it speaks version {version} of BGP, not 4");
+        return Err(SessionEnd::with_notification(BAD_VERSION, &[0, 4], reason));
     }
     let mut open = PeerOpen {
         asn: u32::from(u16::from_be_bytes([*as_high, *as_low])),
         id: Ipv4Addr::new(*a, *b, *c, *d),
         hold_s: u16::from_be_bytes([*hold_high, *hold_low]),
-        is_wide: false,
+        four_octet_as: false,
         families: vec![Family::Ipv4],
     };
     if matches!(open.hold_s, 1 | 2) {
-        let why = format!("its hold time of {} s is too short: at least 3 s", open.hold_s);
-        return Err(End::told(BAD_HOLD_TIME, &[], why));
+        let reason = format!("its hold time of {} s is too short: at least 3 s", open.hold_s);
+        return Err(SessionEnd::with_notification(BAD_HOLD_TIME, &[], reason));
     }
     if open.id.is_unspecified() {
-        return Err(End::told(BAD_IDENTIFIER, &[], "it has no router id"));
+        return Err(SessionEnd::with_notification(BAD_IDENTIFIER, &[], "it has no router id"));
     }
     let (length, octets, parameters) = match (*length, rest) {
         (1.., [EXTENDED, high, low, rest @ ..]) => (u16::from_be_bytes([*high, *low]), 2, rest),
@@ -129,40 +131,42 @@ fn read_open(body: &[u8]) -> Result<PeerOpen, End> {
     if parameters.len() != usize::from(length) {
         return Err(malformed());
     }
-    read_capabilities(&mut open, values(parameters, octets).ok_or_else(malformed)?)?;
+    read_capabilities(&mut open, parse_tlvs(parameters, octets).ok_or_else(malformed)?)?;
     Ok(open)
 }
 
-fn read_capabilities(open: &mut PeerOpen, parameters: Vec<(u8, &[u8])>) -> Result<(), End> {
-    let malformed = || End::told(MALFORMED_OPEN, &[], "a capability in its OPEN is malformed");
-    let mut named = None;
+fn read_capabilities(open: &mut PeerOpen, parameters: Vec<(u8, &[u8])>) -> Result<(), SessionEnd> {
+    let malformed = || {
+        SessionEnd::with_notification(MALFORMED_OPEN, &[], "a capability in its OPEN is malformed")
+    };
+    let mut families = None;
     for (kind, capabilities) in parameters {
         if kind != CAPABILITIES {
-            let why = format!("its OPEN message has a parameter of the unknown type {kind}");
-            return Err(End::told(UNKNOWN_PARAMETER, &[], why));
+            let reason = format!("its OPEN message has a parameter of the unknown type {kind}");
+            return Err(SessionEnd::with_notification(UNKNOWN_PARAMETER, &[], reason));
         }
-        for (code, value) in values(capabilities, 1).ok_or_else(malformed)? {
+        for (code, value) in parse_tlvs(capabilities, 1).ok_or_else(malformed)? {
             match (code, value) {
                 (MULTIPROTOCOL, [_, _, _, _]) => {
-                    named.get_or_insert_with(Vec::new).extend(read_family(value));
+                    families.get_or_insert_with(Vec::new).extend(read_family(value));
                 }
-                (WIDE_AS, [a, b, c, d]) => {
-                    (open.asn, open.is_wide) = (u32::from_be_bytes([*a, *b, *c, *d]), true);
+                (FOUR_OCTET_AS, [a, b, c, d]) => {
+                    (open.asn, open.four_octet_as) = (u32::from_be_bytes([*a, *b, *c, *d]), true);
                 }
-                (MULTIPROTOCOL | WIDE_AS, _) => return Err(malformed()),
+                (MULTIPROTOCOL | FOUR_OCTET_AS, _) => return Err(malformed()),
                 _ => {}
             }
         }
     }
-    if let Some(named) = named {
-        open.families = named;
+    if let Some(families) = families {
+        open.families = families;
     }
     Ok(())
 }
 
 /// Parses type-length-value items with a one-octet type and a length field of `octets` octets. Returns `None` if the
 /// last item is truncated.
-fn values(mut bytes: &[u8], octets: usize) -> Option<Vec<(u8, &[u8])>> {
+fn parse_tlvs(mut bytes: &[u8], octets: usize) -> Option<Vec<(u8, &[u8])>> {
     let mut found = Vec::new();
     while let Some((kind, rest)) = bytes.split_first() {
         let (length, rest) = rest.split_at_checked(octets)?;
@@ -176,20 +180,25 @@ fn values(mut bytes: &[u8], octets: usize) -> Option<Vec<(u8, &[u8])>> {
 
 /// Checks the framing of an UPDATE message. Attributes are not validated: a malformed attribute only affects its routes
 /// (RFC 7606 2), and the node ignores all received routes.
-fn check_update(body: &[u8]) -> Result<(), End> {
-    let parts = part(body).and_then(|(withdrawn, rest)| Some([withdrawn, part(rest)?.1]));
+fn check_update(body: &[u8]) -> Result<(), SessionEnd> {
+    let parts =
+        split_field(body).and_then(|(withdrawn, rest)| Some([withdrawn, split_field(rest)?.1]));
     let Some(parts) = parts else {
-        let why = "the lengths in its UPDATE message do not fit";
-        return Err(End::told(MALFORMED_ATTRIBUTES, &[], why));
+        let reason = "the lengths in its UPDATE message do not fit";
+        return Err(SessionEnd::with_notification(MALFORMED_ATTRIBUTES, &[], reason));
     };
     if parts.into_iter().all(are_prefixes) {
         return Ok(());
     }
-    Err(End::told(INVALID_NETWORK, &[], "its UPDATE message has a malformed prefix"))
+    Err(SessionEnd::with_notification(
+        INVALID_NETWORK,
+        &[],
+        "its UPDATE message has a malformed prefix",
+    ))
 }
 
 /// Splits off a field with a two-octet length prefix. Returns the field and the remaining bytes.
-fn part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+fn split_field(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = bytes.split_first_chunk()?;
     rest.split_at_checked(u16::from_be_bytes(*length).into())
 }
@@ -211,7 +220,7 @@ impl crate::Fuzzing {
     /// # Errors
     /// The session ends. The error holds the NOTIFICATION for the peer, if one is sent.
     pub fn bgp_message(buffer: &mut Vec<u8>) -> Result<Option<String>, Option<Vec<u8>>> {
-        let message = take(buffer).map_err(|end| end.notification)?;
+        let message = take_message(buffer).map_err(|end| end.notification)?;
         Ok(message.map(|message| format!("{message:?}")))
     }
 }
@@ -239,12 +248,12 @@ mod tests {
     }
 
     /// Parses a stream in chunks of `piece` bytes. Returns the messages, and the error that ended the session, if any.
-    fn read(stream: &[u8], piece: usize) -> (Vec<Received>, Option<End>) {
+    fn read(stream: &[u8], piece: usize) -> (Vec<Received>, Option<SessionEnd>) {
         let (mut received, mut found) = (Vec::new(), Vec::new());
         for bytes in stream.chunks(piece) {
             received.extend(bytes);
             loop {
-                match take(&mut received) {
+                match take_message(&mut received) {
                     Ok(Some(message)) => found.push(message),
                     Ok(None) => break,
                     Err(end) => return (found, Some(end)),
@@ -255,12 +264,12 @@ mod tests {
     }
 
     #[test]
-    fn an_open_message_is_read_as_it_was_written() {
+    fn open_message_round_trips() {
         let wide = PeerOpen {
             asn: 4_200_000_000,
             id: ID,
             hold_s: 9,
-            is_wide: true,
+            four_octet_as: true,
             families: Family::ALL.into(),
         };
         let six = PeerOpen { asn: 65_010, hold_s: 0, families: vec![Family::Ipv6], ..wide.clone() };
@@ -277,7 +286,8 @@ mod tests {
         // An OPEN without capabilities means two-octet AS numbers and IPv4 only. The last two cases use the extended
         // parameter format.
         let plain = [&[4, 0xfd, 0xe8, 0, 9][..], &ID.octets()].concat();
-        let old = PeerOpen { asn: 65_000, is_wide: false, families: vec![Family::Ipv4], ..wide };
+        let old =
+            PeerOpen { asn: 65_000, four_octet_as: false, families: vec![Family::Ipv4], ..wide };
         for parameters in [&[0][..], &[255, 255, 0, 0], &[255, 255, 0, 5, 2, 0, 2, 2, 0]] {
             let (found, _) = read(&message(OPEN, &[&plain, parameters].concat()), 7);
             assert_eq!(found, [Received::Open(old.clone())]);
@@ -285,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn each_malformed_message_has_its_notification() {
+    fn malformed_messages_get_matching_notifications() {
         let open = |version, hold, id: u8, parameters: &[u8]| {
             message(OPEN, &[&[version, 0xfd, 0xe8, 0, hold, id, 0, 0, 0], parameters].concat())
         };
@@ -311,11 +321,16 @@ mod tests {
         ] {
             let (found, end) = read(&bytes, bytes.len());
             let end = end.unwrap_or_else(|| panic!("{bytes:?} was parsed as {found:?}"));
-            assert_eq!(end.notification, Some(notification(code, data)), "{bytes:?}: {}", end.why);
+            assert_eq!(
+                end.notification,
+                Some(notification(code, data)),
+                "{bytes:?}: {}",
+                end.reason
+            );
         }
         // A received NOTIFICATION ends the session without a reply.
         let (_, end) = read(&notification(Code(2, 2), &[]), 4);
-        assert!(end.is_some_and(|end| end.notification.is_none() && end.why.contains("`as`")));
+        assert!(end.is_some_and(|end| end.notification.is_none() && end.reason.contains("`as`")));
     }
 
     proptest! {
@@ -328,7 +343,7 @@ mod tests {
         /// Any input parses the same way however it is split into chunks, and every error has a header, OPEN or UPDATE
         /// error code.
         #[test]
-        fn spoilt_messages_are_read_or_refused(
+        fn corrupted_messages_are_parsed_or_rejected(
             order in prop::collection::vec(any::<prop::sample::Index>(), 1..5),
             spoilt in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..4),
             random in prop::collection::vec(any::<u8>(), 0..60),
@@ -348,7 +363,7 @@ mod tests {
                 prop_assert!(found.len() >= order.len());
             }
             if let Some(notification) = end.and_then(|end| end.notification) {
-                prop_assert!((1..=3).contains(&notification[HEADER]), "{:?}", notification);
+                prop_assert!((1..=3).contains(&notification[HEADER_LEN]), "{:?}", notification);
             }
         }
     }

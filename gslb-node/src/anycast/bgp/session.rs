@@ -1,12 +1,12 @@
 //! The BGP session with one router.
 
 use super::end::{
-    BAD_IDENTIFIER, BAD_PEER_AS, Code, End, HOLD_TIMER_EXPIRED, SHUTDOWN,
+    BAD_IDENTIFIER, BAD_PEER_AS, Code, HOLD_TIMER_EXPIRED, SHUTDOWN, SessionEnd,
     UNEXPECTED_IN_ESTABLISHED, UNEXPECTED_IN_OPEN_CONFIRM, UNEXPECTED_IN_OPEN_SENT,
 };
 use super::message::{self, Attributes, GRACEFUL_SHUTDOWN};
 use super::options;
-use super::received::{PeerOpen, Received, take};
+use super::received::{PeerOpen, Received, take_message};
 use crate::anycast::levels::Levels;
 use crate::config::{AnycastConfig, Family, RouterConfig};
 use geo::Prefix;
@@ -22,20 +22,20 @@ use tokio::sync::watch;
 use tokio::time::{Instant, interval_at, sleep, sleep_until, timeout};
 
 /// Timeout for connecting to a router, and again for the exchange of OPEN messages.
-const OPENING: Duration = Duration::from_secs(5);
-const RETRY: Duration = Duration::from_secs(2);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Maximum time to wait for a router to read the final NOTIFICATION and close the connection.
-const ENDING: Duration = Duration::from_millis(200);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(200);
 /// Number of extra AS numbers that a draining site prepends to its AS path.
 const DRAINED_PREPEND: usize = 3;
 
 /// The error message for a refused connection.
-const NOBODY: &str = "nothing listens there: does it speak BGP?";
+const NOT_LISTENING: &str = "nothing listens there: does it speak BGP?";
 /// The hint that is shown when a router closes or resets the connection.
-const NEIGHBOUR: &str = "is this node a neighbour in its configuration?";
+const NEIGHBOUR_HINT: &str = "is this node a neighbour in its configuration?";
 
 /// The conventional default of LOCAL_PREF, which applies to routers in the same AS.
-const PREFERENCE: u32 = 100;
+const DEFAULT_LOCAL_PREF: u32 = 100;
 
 /// How a prefix is announced to all routers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,22 +76,22 @@ impl Session {
 
     pub(in crate::anycast) async fn run(mut self) {
         while !self.levels.borrow().are_closed() {
-            let Err(why) = self.speak().await else { return };
+            let Err(reason) = self.connect_and_run().await else { return };
             let (router, state) = (self.router.address.ip(), self.state.borrow().clone());
             // After rejecting a session, a router may just close further connections. Keep its earlier error, which is
             // more informative.
             let known = state.problem.filter(|_| !state.is_up);
-            let refusal = known.clone().filter(|known| known != NOBODY);
-            let why = refusal.filter(|_| why.ends_with(NEIGHBOUR)).unwrap_or(why);
-            if known.as_ref() != Some(&why) {
-                tracing::warn!(%router, why, "no BGP session");
+            let refusal = known.clone().filter(|known| known != NOT_LISTENING);
+            let reason = refusal.filter(|_| reason.ends_with(NEIGHBOUR_HINT)).unwrap_or(reason);
+            if known.as_ref() != Some(&reason) {
+                tracing::warn!(%router, reason, "no BGP session");
             }
-            self.tell(false, Some(why));
-            sleep(RETRY).await;
+            self.set_state(false, Some(reason));
+            sleep(RETRY_DELAY).await;
         }
     }
 
-    fn tell(&self, is_up: bool, problem: Option<String>) {
+    fn set_state(&self, is_up: bool, problem: Option<String>) {
         self.state.send_if_modified(|state| {
             let is_new = state.is_up != is_up || state.problem != problem;
             if state.is_up != is_up {
@@ -103,43 +103,50 @@ impl Session {
     }
 
     /// Connects and runs one session. Returns `Ok` when the node stops, and the reason if the session fails.
-    async fn speak(&mut self) -> Result<(), String> {
-        let stream = timeout(OPENING, self.connect()).await;
-        let stream = stream.map_err(|_| self.unheard())?;
-        let mut line =
-            Line { stream: stream.map_err(|error| in_words(&error))?, received: Vec::new() };
-        let ended = self.converse(&mut line).await;
-        if let Err(End { notification: Some(notification), .. }) = &ended {
-            line.end(notification).await;
+    async fn connect_and_run(&mut self) -> Result<(), String> {
+        let stream = timeout(OPEN_TIMEOUT, self.connect()).await;
+        let stream = stream.map_err(|_| self.connect_timeout_message())?;
+        let mut connection = Connection {
+            stream: stream.map_err(|error| describe_io_error(&error))?,
+            received: Vec::new(),
+        };
+        let ended = self.run_connected(&mut connection).await;
+        if let Err(SessionEnd { notification: Some(notification), .. }) = &ended {
+            connection.end(notification).await;
         }
-        ended.map_err(|end| end.why)
+        ended.map_err(|end| end.reason)
     }
 
     /// Returns the error message for a connection timeout, with the likely causes.
-    fn unheard(&self) -> String {
-        let why = match (&self.router.password, self.router.ttl_security_hops) {
+    fn connect_timeout_message(&self) -> String {
+        let reason = match (&self.router.password, self.router.ttl_security_hops) {
             (Some(_), Some(_)) => "does it have the same password? And TTL security, too?",
             (None, Some(_)) => "does it have TTL security, too?",
             (Some(_), None) => "does it have the same password?",
             (None, None) => "does it expect a password?",
         };
-        format!("it does not accept connections: {why}")
+        format!("it does not accept connections: {reason}")
     }
 
-    async fn converse(&mut self, line: &mut Line) -> Result<(), End> {
-        let local = line.stream.local_addr().map_err(|error| End::silent(error.to_string()))?.ip();
-        let peer = timeout(OPENING, self.open(line, local)).await;
+    async fn run_connected(&mut self, connection: &mut Connection) -> Result<(), SessionEnd> {
+        let local = connection
+            .stream
+            .local_addr()
+            .map_err(|error| SessionEnd::silent(error.to_string()))?
+            .ip();
+        let peer = timeout(OPEN_TIMEOUT, self.open(connection, local)).await;
         let unanswered = "it does not answer the OPEN message";
-        let peer = peer.map_err(|_| End::told(HOLD_TIMER_EXPIRED, &[], unanswered))??;
+        let peer =
+            peer.map_err(|_| SessionEnd::with_notification(HOLD_TIMER_EXPIRED, &[], unanswered))??;
         let attributes = self.attributes(&peer, local);
         tracing::info!(router = %self.router.address.ip(), asn = peer.asn, "BGP session is up");
-        let is_refused = |prefix: &&Prefix| !peer.families.contains(&Family::of(prefix));
+        let is_refused = |prefix: &&Prefix| !peer.families.contains(&Family::from_prefix(prefix));
         let refused = self.config.prefixes_for(&self.router).find(is_refused);
         let problem = refused.map(|prefix| {
             format!("it takes no routes such as {prefix} in this session: compare `families`")
         });
-        self.tell(true, problem.or_else(|| self.config.too_long_for(&self.router)));
-        self.keep(line, &peer, &attributes).await
+        self.set_state(true, problem.or_else(|| self.config.too_long_for(&self.router)));
+        self.run_established(connection, &peer, &attributes).await
     }
 
     async fn connect(&self) -> io::Result<TcpStream> {
@@ -150,72 +157,77 @@ impl Session {
         }
         options::send_full_ttl(socket.as_fd(), to)?;
         if let Some(hops) = self.router.ttl_security_hops {
-            options::take_within(socket.as_fd(), to, hops)?;
+            options::limit_hops(socket.as_fd(), to, hops)?;
         }
         if let Some(password) = &self.router.password {
-            options::sign(socket.as_fd(), to, password)?;
+            options::enable_md5(socket.as_fd(), to, password)?;
         }
         socket.set_nodelay(true)?;
         socket.connect(to).await
     }
 
-    async fn open(&self, line: &mut Line, local: IpAddr) -> Result<PeerOpen, End> {
+    async fn open(
+        &self,
+        connection: &mut Connection,
+        local: IpAddr,
+    ) -> Result<PeerOpen, SessionEnd> {
         let (own, id) = (self.config.asn, self.router_id(local));
-        line.send(message::open(own, self.router.hold_s, id, &self.router.families)).await?;
-        let peer = match line.next().await? {
+        connection.send(message::open(own, self.router.hold_s, id, &self.router.families)).await?;
+        let peer = match connection.next().await? {
             Received::Open(peer) => peer,
             other => return Err(unexpected(&other, UNEXPECTED_IN_OPEN_SENT)),
         };
         if peer.asn != self.router.asn {
             let (asn, wanted) = (peer.asn, self.router.asn);
-            let why = format!("its AS number is {asn}, not {wanted}: correct `as` of this router");
-            return Err(End::told(BAD_PEER_AS, &[], why));
+            let reason =
+                format!("its AS number is {asn}, not {wanted}: correct `as` of this router");
+            return Err(SessionEnd::with_notification(BAD_PEER_AS, &[], reason));
         }
         // A router in another AS may have the same router ID (RFC 6286 2.2).
         if peer.asn == own && peer.id == id {
-            let why = format!("it has the node's own router id {id}: set another `router_id`");
-            return Err(End::told(BAD_IDENTIFIER, &[], why));
+            let reason = format!("it has the node's own router id {id}: set another `router_id`");
+            return Err(SessionEnd::with_notification(BAD_IDENTIFIER, &[], reason));
         }
-        line.send(message::keepalive()).await?;
-        match line.next().await? {
+        connection.send(message::keepalive()).await?;
+        match connection.next().await? {
             Received::Keepalive => Ok(peer),
             other => Err(unexpected(&other, UNEXPECTED_IN_OPEN_CONFIRM)),
         }
     }
 
     /// Runs the established session: sends an UPDATE for every route change, and periodic KEEPALIVE messages.
-    async fn keep(
+    async fn run_established(
         &mut self,
-        line: &mut Line,
+        connection: &mut Connection,
         peer: &PeerOpen,
-        with: &Attributes,
-    ) -> Result<(), End> {
+        attributes: &Attributes,
+    ) -> Result<(), SessionEnd> {
         let hold = Duration::from_secs(u64::from(self.router.hold_s.min(peer.hold_s)));
         let has_hold = !hold.is_zero();
-        let beat = if has_hold { hold / 3 } else { OPENING };
-        let mut beats = interval_at(Instant::now() + beat, beat);
-        let mut heard = Instant::now();
-        let mut told = vec![Level::Withdrawn; self.config.prefixes.len()];
+        let keepalive_interval = if has_hold { hold / 3 } else { OPEN_TIMEOUT };
+        let mut keepalives = interval_at(Instant::now() + keepalive_interval, keepalive_interval);
+        let mut last_received = Instant::now();
+        let mut sent = vec![Level::Withdrawn; self.config.prefixes.len()];
         loop {
             let levels = self.levels.borrow_and_update().clone();
             if levels.are_closed() {
-                let why = message::counted(b"the node stops");
-                line.end(&message::notification(SHUTDOWN, &why)).await;
+                let reason = message::length_prefixed(b"the node stops");
+                connection.end(&message::notification(SHUTDOWN, &reason)).await;
                 return Ok(());
             }
-            let updates = self.updates(&levels, &mut told, peer, with);
+            let updates = self.updates(&levels, &mut sent, peer, attributes);
             if !updates.is_empty() {
-                line.send(updates).await?;
+                connection.send(updates).await?;
             }
             tokio::select! {
-                next = line.next() => {
-                    heard = Instant::now();
+                next = connection.next() => {
+                    last_received = Instant::now();
                     match next? {
                         // The router's import filters may have changed, so resend all routes of the family.
                         Received::Refresh(Some(family)) => {
-                            let prefixes = self.config.prefixes.iter().zip(&mut told);
-                            let refreshed = prefixes.filter(|(of, _)| Family::of(of) == family);
-                            refreshed.for_each(|(_, told)| *told = Level::Withdrawn);
+                            let prefixes = self.config.prefixes.iter().zip(&mut sent);
+                            let refreshed = prefixes.filter(|(prefix, _)| Family::from_prefix(prefix) == family);
+                            refreshed.for_each(|(_, sent)| *sent = Level::Withdrawn);
                         }
                         Received::Refresh(None) | Received::Keepalive | Received::Update => {}
                         open @ Received::Open(_) => {
@@ -223,10 +235,10 @@ impl Session {
                         }
                     }
                 }
-                _ = beats.tick(), if has_hold => line.send(message::keepalive()).await?,
-                () = sleep_until(heard + hold), if has_hold => {
-                    let why = format!("it has been silent for {} s", hold.as_secs());
-                    return Err(End::told(HOLD_TIMER_EXPIRED, &[], why));
+                _ = keepalives.tick(), if has_hold => connection.send(message::keepalive()).await?,
+                () = sleep_until(last_received + hold), if has_hold => {
+                    let reason = format!("it has been silent for {} s", hold.as_secs());
+                    return Err(SessionEnd::with_notification(HOLD_TIMER_EXPIRED, &[], reason));
                 }
                 changed = self.levels.changed() => if changed.is_err() { return Ok(()) },
             }
@@ -238,22 +250,22 @@ impl Session {
     fn updates(
         &self,
         levels: &Levels,
-        told: &mut [Level],
+        sent: &mut [Level],
         peer: &PeerOpen,
-        with: &Attributes,
+        attributes: &Attributes,
     ) -> Vec<u8> {
         let mut updates = Vec::new();
-        for (prefix, told) in self.config.prefixes.iter().zip(told) {
-            let (level, family) = (levels.of(prefix), Family::of(prefix));
-            let is_taken =
+        for (prefix, sent) in self.config.prefixes.iter().zip(sent) {
+            let (level, family) = (levels.for_prefix(prefix), Family::from_prefix(prefix));
+            let is_negotiated =
                 self.router.families.contains(&family) && peer.families.contains(&family);
-            if level == *told || !is_taken {
+            if level == *sent || !is_negotiated {
                 continue;
             }
-            *told = level;
+            *sent = level;
             updates.extend(match level {
-                Level::Announced => message::announce(*prefix, with),
-                Level::Draining => message::announce(*prefix, &worse(with)),
+                Level::Announced => message::announce(*prefix, attributes),
+                Level::Draining => message::announce(*prefix, &draining_attributes(attributes)),
                 Level::Withdrawn | Level::Closed => message::withdraw(*prefix),
             });
         }
@@ -275,12 +287,12 @@ impl Session {
             IpAddr::V4(v4) => (Some(v4), None),
             IpAddr::V6(v6) => (None, Some(v6)),
         };
-        let is_inside = peer.asn == self.config.asn;
+        let is_ibgp = peer.asn == self.config.asn;
         Attributes {
             asn: self.config.asn,
-            length: if is_inside { 0 } else { 1 + usize::from(router.prepend) },
-            is_wide: peer.is_wide,
-            preference: is_inside.then(|| router.local_pref.unwrap_or(PREFERENCE)),
+            path_length: if is_ibgp { 0 } else { 1 + usize::from(router.prepend) },
+            four_octet_as: peer.four_octet_as,
+            local_pref: is_ibgp.then(|| router.local_pref.unwrap_or(DEFAULT_LOCAL_PREF)),
             med: router.med,
             communities: router.communities.clone(),
             next_hop_v4: router.next_hop_v4.or(v4).unwrap_or(Ipv4Addr::UNSPECIFIED),
@@ -290,41 +302,50 @@ impl Session {
 }
 
 /// Returns the attributes for a draining route, which routers prefer less than the route of any other site.
-fn worse(with: &Attributes) -> Attributes {
-    let mut with = with.clone();
-    with.communities.push(GRACEFUL_SHUTDOWN);
+fn draining_attributes(attributes: &Attributes) -> Attributes {
+    let mut draining = attributes.clone();
+    draining.communities.push(GRACEFUL_SHUTDOWN);
     // Routers in the same AS get an empty path, so only LOCAL_PREF is lowered for them.
-    with.length += if with.length > 0 { DRAINED_PREPEND } else { 0 };
-    with.preference = with.preference.map(|_| 0);
-    with
+    draining.path_length += if draining.path_length > 0 { DRAINED_PREPEND } else { 0 };
+    draining.local_pref = draining.local_pref.map(|_| 0);
+    draining
 }
 
 /// Builds the error for a message that is not allowed in the session's current state (RFC 6608 3).
-fn unexpected(message: &Received, code: Code) -> End {
+fn unexpected(message: &Received, code: Code) -> SessionEnd {
     let kind = message.kind();
-    End::told(code, &[kind], format!("it sent a message of type {kind} at the wrong time"))
+    SessionEnd::with_notification(
+        code,
+        &[kind],
+        format!("it sent a message of type {kind} at the wrong time"),
+    )
 }
 
 /// A TCP connection to a router, with a buffer for received bytes that are not parsed yet.
-struct Line {
+struct Connection {
     stream: TcpStream,
     received: Vec<u8>,
 }
 
-impl Line {
-    async fn send(&mut self, bytes: Vec<u8>) -> Result<(), End> {
-        self.stream.write_all(&bytes).await.map_err(|error| End::silent(in_words(&error)))
+impl Connection {
+    async fn send(&mut self, bytes: Vec<u8>) -> Result<(), SessionEnd> {
+        self.stream
+            .write_all(&bytes)
+            .await
+            .map_err(|error| SessionEnd::silent(describe_io_error(&error)))
     }
 
     /// Reads the next message. This method is cancel safe.
-    async fn next(&mut self) -> Result<Received, End> {
+    async fn next(&mut self) -> Result<Received, SessionEnd> {
         loop {
-            if let Some(message) = take(&mut self.received)? {
+            if let Some(message) = take_message(&mut self.received)? {
                 return Ok(message);
             }
             let read = self.stream.read_buf(&mut self.received).await;
-            if read.map_err(|error| End::silent(in_words(&error)))? == 0 {
-                return Err(End::silent(format!("it closed the connection: {NEIGHBOUR}")));
+            if read.map_err(|error| SessionEnd::silent(describe_io_error(&error)))? == 0 {
+                return Err(SessionEnd::silent(format!(
+                    "it closed the connection: {NEIGHBOUR_HINT}"
+                )));
             }
         }
     }
@@ -337,18 +358,18 @@ impl Line {
             self.stream.shutdown().await?;
             tokio::io::copy(&mut self.stream, &mut tokio::io::sink()).await
         };
-        let _ = timeout(ENDING, ended).await;
+        let _ = timeout(CLOSE_TIMEOUT, ended).await;
     }
 }
 
-fn in_words(error: &io::Error) -> String {
+fn describe_io_error(error: &io::Error) -> String {
     match error.kind() {
-        io::ErrorKind::ConnectionRefused => NOBODY.to_owned(),
+        io::ErrorKind::ConnectionRefused => NOT_LISTENING.to_owned(),
         io::ErrorKind::AddrNotAvailable => {
             "`local_address` is not an address of this machine".to_owned()
         }
         io::ErrorKind::ConnectionReset => {
-            format!("it reset the connection: {NEIGHBOUR}")
+            format!("it reset the connection: {NEIGHBOUR_HINT}")
         }
         io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable => {
             "it does not reply: check the address and the link".to_owned()

@@ -5,8 +5,8 @@ use super::end::{
     UNEXPECTED_IN_OPEN_CONFIRM, UNEXPECTED_IN_OPEN_SENT,
 };
 use super::message::{
-    Attributes, GRACEFUL_SHUTDOWN, HEADER, KEEPALIVE, NOTIFICATION, OPEN, ROUTE_REFRESH, UPDATE,
-    keepalive, message, notification, open,
+    Attributes, GRACEFUL_SHUTDOWN, HEADER_LEN, KEEPALIVE, NOTIFICATION, OPEN, ROUTE_REFRESH,
+    UPDATE, keepalive, message, notification, open,
 };
 use super::{Level, Session, SessionState, options};
 use crate::anycast::levels::Levels;
@@ -24,16 +24,16 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// A generous timeout that only expires if a test fails.
-const LONG: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 const ID: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 254);
 
 /// Returns sample path attributes for announcements.
 pub(super) fn attributes() -> Attributes {
     Attributes {
         asn: 65_010,
-        length: 1,
-        is_wide: true,
-        preference: None,
+        path_length: 1,
+        four_octet_as: true,
+        local_pref: None,
         med: Some(100),
         communities: vec![GRACEFUL_SHUTDOWN],
         next_hop_v4: Ipv4Addr::new(10, 99, 0, 2),
@@ -55,7 +55,7 @@ impl Router {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let at = listener.local_addr().unwrap();
         // The mock router enforces TTL security for one hop, and itself sends with TTL 255.
-        options::take_within(listener.as_fd(), at, 1).unwrap();
+        options::limit_hops(listener.as_fd(), at, 1).unwrap();
         options::send_full_ttl(listener.as_fd(), at).unwrap();
         let text = format!(
             "[anycast]\naddresses = [\"192.0.2.53\", \"2001:db8:53::53\"]\nas = 65010\n\
@@ -72,17 +72,18 @@ impl Router {
 
     async fn accept(&self) -> Neighbour {
         let stream =
-            timeout(scaled(LONG), self.listener.accept()).await.expect("the node connects");
+            timeout(scaled(TIMEOUT), self.listener.accept()).await.expect("the node connects");
         Neighbour(stream.unwrap().0)
     }
 
     /// Waits until the session's problem, as shown by `anycast status`, contains `wanted`.
-    async fn says(&mut self, wanted: &str) {
-        let said = |state: &SessionState| {
+    async fn wait_for_problem(&mut self, wanted: &str) {
+        let has_problem = |state: &SessionState| {
             state.problem.as_ref().is_some_and(|problem| problem.contains(wanted))
         };
-        let is_said = matches!(timeout(scaled(LONG), self.state.wait_for(said)).await, Ok(Ok(_)));
-        assert!(is_said, "{wanted}: {:?}", self.state.borrow());
+        let is_reported =
+            matches!(timeout(scaled(TIMEOUT), self.state.wait_for(has_problem)).await, Ok(Ok(_)));
+        assert!(is_reported, "{wanted}: {:?}", self.state.borrow());
     }
 }
 
@@ -94,10 +95,10 @@ impl Neighbour {
     }
 
     async fn next(&mut self) -> (u8, Vec<u8>) {
-        let mut head = [0; HEADER];
-        timeout(scaled(LONG), self.0.read_exact(&mut head)).await.expect("a message").unwrap();
+        let mut head = [0; HEADER_LEN];
+        timeout(scaled(TIMEOUT), self.0.read_exact(&mut head)).await.expect("a message").unwrap();
         let length = usize::from(u16::from_be_bytes([head[16], head[17]]));
-        let mut body = vec![0; length - HEADER];
+        let mut body = vec![0; length - HEADER_LEN];
         self.0.read_exact(&mut body).await.unwrap();
         (head[18], body)
     }
@@ -122,7 +123,7 @@ impl Neighbour {
 }
 
 #[tokio::test]
-async fn routes_are_sent_again_when_the_router_asks() {
+async fn route_refresh_resends_routes() {
     let router = Router::new("as = 65000\nttl_security_hops = 1").await;
     let mut node = router.accept().await;
     let routes = node.open(65_000).await;
@@ -136,17 +137,17 @@ async fn routes_are_sent_again_when_the_router_asks() {
 }
 
 #[tokio::test]
-async fn what_comes_from_farther_away_is_dropped() {
+async fn ttl_security_drops_distant_packets() {
     let router = Router::new("as = 65000").await;
     let at: SocketAddr = router.listener.local_addr().unwrap();
     router.accept().await;
     // This connection uses the system's default TTL, so it appears to come from many hops away.
-    let heard = timeout(Duration::from_millis(300), TcpStream::connect(at)).await;
-    assert!(heard.is_err(), "{heard:?}");
+    let connected = timeout(Duration::from_millis(300), TcpStream::connect(at)).await;
+    assert!(connected.is_err(), "{connected:?}");
 }
 
 #[tokio::test]
-async fn a_router_of_the_same_as_gets_the_preference_and_no_path() {
+async fn ibgp_router_gets_local_pref_and_empty_path() {
     let router = Router::new("as = 65010\nlocal_pref = 50\nfamilies = [\"ipv4\"]").await;
     let mut node = router.accept().await;
     let (_, opened) = node.next().await;
@@ -163,7 +164,7 @@ async fn a_router_of_the_same_as_gets_the_preference_and_no_path() {
 }
 
 #[tokio::test]
-async fn a_message_that_ends_the_session_is_answered_with_the_reason() {
+async fn protocol_errors_send_notification() {
     let own: Ipv4Addr = Ipv4Addr::LOCALHOST;
     let from = |asn, id| open(asn, 90, id, &Family::ALL);
     let up = [from(65_010, ID), keepalive()].concat();
@@ -196,7 +197,7 @@ async fn a_message_that_ends_the_session_is_answered_with_the_reason() {
             };
             assert_eq!(message(kind, &body), notification(code, data), "{wanted}");
             drop(node);
-            router.says(wanted).await;
+            router.wait_for_problem(wanted).await;
         });
     }
     while let Some(done) = running.join_next().await {
@@ -205,19 +206,19 @@ async fn a_message_that_ends_the_session_is_answered_with_the_reason() {
 }
 
 #[tokio::test]
-async fn the_notification_of_the_router_is_what_status_says() {
+async fn status_shows_router_notification() {
     let mut router = Router::new("as = 65000").await;
     let mut node = router.accept().await;
     assert_eq!(node.next().await.0, OPEN);
     node.send(&notification(Code(2, 2), &[])).await;
     drop(node);
-    router.says("it expects another AS number of this node").await;
+    router.wait_for_problem("it expects another AS number of this node").await;
     // The reported error stays the same if the router only closes the next connection.
     drop(router.accept().await);
     let mut node = router.accept().await;
-    router.says("it expects another AS number of this node").await;
+    router.wait_for_problem("it expects another AS number of this node").await;
     node.open(65_000).await;
     node.send(&message(NOTIFICATION, b"\x06\x02\x0apower work")).await;
     drop(node);
-    router.says("the session was shut down there: power work").await;
+    router.wait_for_problem("the session was shut down there: power work").await;
 }

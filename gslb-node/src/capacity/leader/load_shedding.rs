@@ -3,8 +3,8 @@
 use super::load_limits::LoadLimiter;
 use crate::capacity::Capacity;
 use crate::capacity::loads::{Demand, Scenario, overload};
-use crate::capacity::projection::without;
-use gslb_data_path::demand::{Cells, Kept, capacities, spread};
+use crate::capacity::projection::with_region_out;
+use gslb_data_path::demand::{Cells, KeptShares, capacities, spread};
 use gslb_state::drill::{AbortDrill, Drill, Phase};
 use gslb_state::{Command, SetLoadShedding, State};
 use std::sync::Arc;
@@ -13,53 +13,53 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 
 /// Interval between checks while the state does not change.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Minimum interval between changes of load shedding that are not urgent.
-const CALM: Duration = Duration::from_secs(60);
+const CHANGE_INTERVAL_MIN: Duration = Duration::from_secs(60);
 /// Largest difference in a region's share that does not cause a change, in per mille.
-const SLACK: u16 = 20;
+const SHARE_TOLERANCE: u16 = 20;
 /// Ratio of demand to capacity above which a region sheds load immediately.
-const URGENT: f64 = 1.02;
+const URGENT_LOAD_RATIO: f64 = 1.02;
 
 pub(crate) async fn watch(capacity: &Capacity) {
     let mut states = capacity.context.cluster.watch();
-    let mut last: Option<Instant> = None;
-    let mut limiter = LoadLimiter::begin(&states.borrow());
+    let mut last_change: Option<Instant> = None;
+    let mut limiter = LoadLimiter::from_state(&states.borrow());
     loop {
         let state = Arc::clone(&states.borrow_and_update());
-        let by_limits = limiter.look(capacity, &state).await.clone();
+        let by_limits = limiter.update(capacity, &state).await.clone();
         let is_idle = capacities(&state).is_empty() && state.load_shedding.is_empty();
         if !(is_idle && by_limits.is_empty()) {
             let demand = capacity.demand().await;
-            let overloads = give_up_drills(capacity, &demand.cells, &state).await;
-            let limited = Limited { by_limits, exceeded: limiter.why.clone() };
-            if !overloads && shed_load(capacity, demand, limited, state, last).await {
-                last = Some(Instant::now());
-                limiter.why = None;
+            let aborted_drill = abort_overloading_drills(capacity, &demand.cells, &state).await;
+            let limited = Limited { by_limits, exceeded: limiter.exceeded_limits.clone() };
+            if !aborted_drill && shed_load(capacity, demand, limited, state, last_change).await {
+                last_change = Some(Instant::now());
+                limiter.exceeded_limits = None;
             }
         }
-        if timeout(LOOK, states.changed()).await.is_ok_and(|changed| changed.is_err()) {
+        if timeout(POLL_INTERVAL, states.changed()).await.is_ok_and(|changed| changed.is_err()) {
             return;
         }
     }
 }
 
 /// Aborts the drills that push a region over its capacity. Returns whether there was such a drill.
-async fn give_up_drills(capacity: &Capacity, cells: &Cells, state: &State) -> bool {
-    let takes = |drill: &&Drill| {
+async fn abort_overloading_drills(capacity: &Capacity, cells: &Cells, state: &State) -> bool {
+    let is_abortable = |drill: &&Drill| {
         !drill.overrules && matches!(drill.phase(), Phase::RampingDown | Phase::Holding)
     };
     let mut found = false;
-    for drill in state.drills.running.values().filter(takes) {
-        let mut before = state.once_started();
+    for drill in state.drills.running.values().filter(is_abortable) {
+        let mut before = state.without_slow_starts();
         Arc::make_mut(&mut before.drills).running.remove(&drill.id);
-        let out = without(&before, drill.id, &drill.region, drill.pool.as_ref());
+        let with_drill = with_region_out(&before, drill.id, &drill.region, drill.pool.as_ref());
         let scenario = |state| Scenario { demand: cells, state };
-        let Some(why) = overload(scenario(&before), scenario(&out)) else { continue };
+        let Some(reason) = overload(scenario(&before), scenario(&with_drill)) else { continue };
         let taken = u32::try_from(drill.taken.len()).unwrap_or(u32::MAX);
         capacity
             .context
-            .propose_as_leader(Command::AbortDrill(AbortDrill { id: drill.id, taken, why }))
+            .propose_as_leader(Command::AbortDrill(AbortDrill { id: drill.id, taken, reason }))
             .await;
         found = true;
     }
@@ -69,7 +69,7 @@ async fn give_up_drills(capacity: &Capacity, cells: &Cells, state: &State) -> bo
 /// The decision of the [`LoadLimiter`].
 struct Limited {
     /// The share of its traffic that each limited region keeps.
-    by_limits: Kept,
+    by_limits: KeptShares,
     /// The limits that are exceeded, for the audit trail.
     exceeded: Option<String>,
 }
@@ -81,24 +81,25 @@ async fn shed_load(
     demand: Demand,
     Limited { by_limits, exceeded }: Limited,
     state: Arc<State>,
-    last: Option<Instant>,
+    last_change: Option<Instant>,
 ) -> bool {
-    let (of, is_by_limits) = (Arc::clone(&state), !by_limits.is_empty());
-    let Demand { cells, is_whole, .. } = demand;
+    let (snapshot, is_by_limits) = (Arc::clone(&state), !by_limits.is_empty());
+    let Demand { cells, is_complete: is_whole, .. } = demand;
     let work = move || {
-        let (kept, loads) = (spread(&cells.largest(), &of), cells.loads(&of));
-        let kept = if is_whole { kept } else { at_most(kept, &by_capacity(&of)) };
-        let kept = at_most(kept, &by_limits);
-        let is_over =
-            |(region, most): (_, f64)| loads.get(&region).is_some_and(|load| *load > most * URGENT);
-        (kept, capacities(&of).into_iter().any(is_over))
+        let (kept, loads) = (spread(&cells.largest(), &snapshot), cells.loads(&snapshot));
+        let kept = if is_whole { kept } else { cap_shares(kept, &by_capacity(&snapshot)) };
+        let kept = cap_shares(kept, &by_limits);
+        let is_over = |(region, limit): (_, f64)| {
+            loads.get(&region).is_some_and(|load| *load > limit * URGENT_LOAD_RATIO)
+        };
+        (kept, capacities(&snapshot).into_iter().any(is_over))
     };
     let Ok((kept, is_urgent)) = spawn_blocking(work).await else { return false };
-    let is_calm = last.is_none_or(|at| at.elapsed() > CALM);
-    if !differs(&kept, &state.load_shedding) || !(is_urgent || is_calm) {
+    let is_due = last_change.is_none_or(|at| at.elapsed() > CHANGE_INTERVAL_MIN);
+    if !differs(&kept, &state.load_shedding) || !(is_urgent || is_due) {
         return false;
     }
-    let why = if kept.is_empty() {
+    let reason = if kept.is_empty() {
         "load is within capacity and limits again".to_owned()
     } else {
         exceeded.unwrap_or_else(|| match is_by_limits {
@@ -107,30 +108,30 @@ async fn shed_load(
         })
     };
     tracing::warn!(?kept, "load shedding changed: regions keep only part of their traffic");
-    let command = Command::SetLoadShedding(SetLoadShedding { kept, why });
+    let command = Command::SetLoadShedding(SetLoadShedding { kept, reason });
     capacity.context.propose_as_leader(command).await
 }
 
 /// Returns the current shares of the regions that shed load and have a declared capacity.
-fn by_capacity(state: &State) -> Kept {
+fn by_capacity(state: &State) -> KeptShares {
     let declared = capacities(state);
     let kept = state.load_shedding.iter().filter(|(region, _)| declared.contains_key(*region));
     kept.map(|(region, kept)| (region.clone(), *kept)).collect()
 }
 
 /// Caps each region's share at its value in `caps`. Used when the demand is incomplete, and to apply load limits.
-fn at_most(mut kept: Kept, before: &Kept) -> Kept {
-    for (region, before) in before {
-        kept.entry(region.clone()).and_modify(|now| *now = (*now).min(*before)).or_insert(*before);
+fn cap_shares(mut kept: KeptShares, caps: &KeptShares) -> KeptShares {
+    for (region, cap) in caps {
+        kept.entry(region.clone()).and_modify(|now| *now = (*now).min(*cap)).or_insert(*cap);
     }
     kept
 }
 
 /// Returns whether any region's share differs by more than `SHARE_TOLERANCE`, or load shedding starts or ends.
-fn differs(one: &Kept, other: &Kept) -> bool {
-    let whole = 1_000;
-    let of = |kept: &Kept, region| kept.get(region).copied().unwrap_or(whole);
-    let differs = |region| of(one, region).abs_diff(of(other, region)) > SLACK;
+fn differs(one: &KeptShares, other: &KeptShares) -> bool {
+    let full_share = 1_000;
+    let share = |kept: &KeptShares, region| kept.get(region).copied().unwrap_or(full_share);
+    let differs = |region| share(one, region).abs_diff(share(other, region)) > SHARE_TOLERANCE;
     one.is_empty() != other.is_empty() || one.keys().chain(other.keys()).any(differs)
 }
 
@@ -138,20 +139,20 @@ fn differs(one: &Kept, other: &Kept) -> bool {
 mod tests {
     use super::*;
 
-    fn kept(parts: &[(&str, u16)]) -> Kept {
+    fn kept(parts: &[(&str, u16)]) -> KeptShares {
         parts.iter().map(|(region, kept)| (region.parse().unwrap(), *kept)).collect()
     }
 
     #[test]
-    fn while_a_node_is_missing_no_region_gets_anything_back() {
+    fn shares_do_not_grow_while_demand_is_incomplete() {
         let before = kept(&[("a", 500), ("b", 300)]);
-        assert_eq!(at_most(kept(&[]), &before), before);
+        assert_eq!(cap_shares(kept(&[]), &before), before);
         let now = kept(&[("a", 400), ("b", 900), ("c", 700)]);
-        assert_eq!(at_most(now, &before), kept(&[("a", 400), ("b", 300), ("c", 700)]));
+        assert_eq!(cap_shares(now, &before), kept(&[("a", 400), ("b", 300), ("c", 700)]));
     }
 
     #[test]
-    fn small_differences_are_no_reason_for_a_change_but_the_end_is() {
+    fn small_differences_ignored_unless_shedding_starts_or_ends() {
         for (one, other, expected) in [
             (kept(&[]), kept(&[]), false),
             (kept(&[("a", 500)]), kept(&[("a", 520)]), false),

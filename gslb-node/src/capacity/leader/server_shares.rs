@@ -10,18 +10,18 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::sleep;
 
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Smallest change that is committed, in percentage points. Single servers come and go all the time.
-const STEP: u8 = 10;
+const CHANGE_MIN_PERCENT: u8 = 10;
 
-pub(crate) async fn follow(capacity: &Capacity) {
+pub(crate) async fn reconcile(capacity: &Capacity) {
     loop {
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
         let state = capacity.context.cluster.state();
-        if state.server_shares.is_empty() && !is_told(&state) {
+        if state.server_shares.is_empty() && !uses_server_shares(&state) {
             continue;
         }
-        let shares = changed(&state.server_shares, &capacity.probes_of_all().await);
+        let shares = changed_shares(&state.server_shares, &capacity.cluster_probes().await);
         if !shares.is_empty() {
             capacity
                 .context
@@ -32,7 +32,7 @@ pub(crate) async fn follow(capacity: &Capacity) {
 }
 
 /// Returns whether a pool with `partial_weight` has a monitor that can report the percentage of servers that are up.
-fn is_told(state: &State) -> bool {
+fn uses_server_shares(state: &State) -> bool {
     let config = &state.config;
     let monitors = config.pools.values().filter(|pool| pool.partial_weight);
     let monitors = monitors.filter_map(|pool| config.monitors.get(pool.monitor.as_ref()?));
@@ -43,26 +43,26 @@ fn is_told(state: &State) -> bool {
 
 /// Returns the shares to commit, using the median of the nodes' measurements. A share of `None` means that all servers
 /// are up.
-fn changed(
-    agreed: &BTreeMap<EndpointId, u8>,
+fn changed_shares(
+    committed: &BTreeMap<EndpointId, u8>,
     probes: &[ProbeResult],
 ) -> BTreeMap<EndpointId, Option<u8>> {
-    let mut heard: BTreeMap<EndpointId, Vec<u8>> = BTreeMap::new();
+    let mut measured: BTreeMap<EndpointId, Vec<u8>> = BTreeMap::new();
     for probe in probes {
         if let Some(share) = probe.servers_up {
-            heard.entry(probe.endpoint.clone()).or_default().push(share);
+            measured.entry(probe.endpoint.clone()).or_default().push(share);
         }
     }
-    let mut changed: BTreeMap<EndpointId, Option<u8>> = agreed
+    let mut changed: BTreeMap<EndpointId, Option<u8>> = committed
         .keys()
-        .filter(|endpoint| !heard.contains_key(*endpoint))
+        .filter(|endpoint| !measured.contains_key(*endpoint))
         .map(|endpoint| (endpoint.clone(), None))
         .collect();
-    for (endpoint, mut shares) in heard {
+    for (endpoint, mut shares) in measured {
         shares.sort_unstable();
         let share = shares.get(shares.len() / 2).copied().unwrap_or(100);
-        let before = agreed.get(&endpoint).copied().unwrap_or(100);
-        if before.abs_diff(share) >= STEP || (share == 100 && before < 100) {
+        let before = committed.get(&endpoint).copied().unwrap_or(100);
+        if before.abs_diff(share) >= CHANGE_MIN_PERCENT || (share == 100 && before < 100) {
             changed.insert(endpoint, (share < 100).then_some(share));
         }
     }
@@ -74,8 +74,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_change_in_steps_and_by_what_most_nodes_hear() {
-        let agreed = BTreeMap::from([("a".parse().unwrap(), 50), ("gone".parse().unwrap(), 30)]);
+    fn shares_follow_median_and_ignore_small_changes() {
+        let committed = BTreeMap::from([("a".parse().unwrap(), 50), ("gone".parse().unwrap(), 30)]);
         let line = |endpoint: &str, share| ProbeResult {
             endpoint: endpoint.parse().unwrap(),
             monitor: "lb".parse().unwrap(),
@@ -83,14 +83,17 @@ mod tests {
             servers_up: Some(share),
             load: None,
         };
-        let told = |probes: &[ProbeResult]| -> Vec<(String, Option<u8>)> {
-            changed(&agreed, probes).into_iter().map(|(id, of)| (id.to_string(), of)).collect()
+        let changes = |probes: &[ProbeResult]| -> Vec<(String, Option<u8>)> {
+            changed_shares(&committed, probes)
+                .into_iter()
+                .map(|(id, share)| (id.to_string(), share))
+                .collect()
         };
         let gone = ("gone".to_owned(), None);
-        assert_eq!(told(&[line("a", 45), line("b", 95)]), std::slice::from_ref(&gone));
+        assert_eq!(changes(&[line("a", 45), line("b", 95)]), std::slice::from_ref(&gone));
         let lines = [line("a", 33), line("a", 33), line("a", 100), line("b", 60)];
         let expected = [("a".to_owned(), Some(33)), ("b".to_owned(), Some(60)), gone.clone()];
-        assert_eq!(told(&lines), expected);
-        assert_eq!(told(&[line("a", 100)]), [("a".to_owned(), None), gone]);
+        assert_eq!(changes(&lines), expected);
+        assert_eq!(changes(&[line("a", 100)]), [("a".to_owned(), None), gone]);
     }
 }

@@ -13,7 +13,7 @@ use gslb_state::command::RemoveNode;
 use gslb_state::{Audit, AuditEntry, Command, OverrideTarget, Proposal, Removal, Revision, State};
 
 /// Number of recent audit records that are searched for an earlier removal.
-const SEARCHED: usize = 100 * AUDIT_MAX;
+const SEARCH_LIMIT: usize = 100 * AUDIT_MAX;
 
 /// Change description in the reply to a repeated removal. An `apply` that changes nothing uses the same text.
 pub(crate) const NO_CHANGES: &str = "no changes";
@@ -29,22 +29,26 @@ pub(crate) struct AlreadyRemoved {
 /// error.
 pub(crate) async fn already_removed(
     changes: &Changes,
-    ask: &ChangeRequest,
+    request: &ChangeRequest,
     refusal: ApiError,
 ) -> Result<AlreadyRemoved> {
-    let is = |code: ErrorCode| refusal.body.code == code;
+    let has_code = |code: ErrorCode| refusal.body.code == code;
     // With `expect`, clearing an override that has already ended is refused as a conflict.
-    let is_clear = matches!(ask, ChangeRequest::Clear(_));
-    if !(is(ErrorCode::NotFound) || is_clear && is(ErrorCode::Conflict)) {
+    let is_clear = matches!(request, ChangeRequest::Clear(_));
+    if !(has_code(ErrorCode::NotFound) || is_clear && has_code(ErrorCode::Conflict)) {
         return Err(refusal);
     }
     // Read linearizably, because a lagging node may not have seen that the name is in use again.
     let Ok((state, _)) = changes.context.read(Consistency::Linearizable).await else {
         return Err(refusal);
     };
-    let found = match (ask, proposal(changes, ask)) {
-        (ChangeRequest::RemoveNode(remove), Err(_)) => node(changes, &state, &remove.node).await,
-        (_, Ok(proposal)) => other(changes, &state, &proposal).await.map(|note| (proposal, note)),
+    let found = match (request, proposal(changes, request)) {
+        (ChangeRequest::RemoveNode(remove), Err(_)) => {
+            find_node_removal(changes, &state, &remove.node).await
+        }
+        (_, Ok(proposal)) => {
+            already_removed_note(changes, &state, &proposal).await.map(|note| (proposal, note))
+        }
         (_, Err(_)) => None,
     };
     let (proposal, note) = found.ok_or(refusal)?;
@@ -54,39 +58,53 @@ pub(crate) async fn already_removed(
 
 /// Finds the earlier removal of a node in the audit trail, by name or ID. Returns the proposal, which needs the ID, and
 /// a note.
-async fn node(changes: &Changes, state: &State, typed: &str) -> Option<(Proposal, String)> {
-    let number = |entry: &AuditEntry| match entry.removal()? {
-        Removal::Node { id, name } if name == typed || id.to_string() == typed => Some(id),
+async fn find_node_removal(
+    changes: &Changes,
+    state: &State,
+    name_or_id: &str,
+) -> Option<(Proposal, String)> {
+    let removed_id = |entry: &AuditEntry| match entry.removal()? {
+        Removal::Node { id, name } if name == name_or_id || id.to_string() == name_or_id => {
+            Some(id)
+        }
         _ => None,
     };
-    let entry = newest(&changes.audit.trail, &state.audit, |entry| number(entry).is_some()).await?;
-    Some((Command::RemoveNode(RemoveNode { id: number(&entry)? }).into(), by_whom(&entry)))
+    let entry =
+        find_newest(&changes.audit.trail, &state.audit, |entry| removed_id(entry).is_some())
+            .await?;
+    Some((Command::RemoveNode(RemoveNode { id: removed_id(&entry)? }).into(), removal_note(&entry)))
 }
 
 /// Returns a note on why a removal has nothing left to do. Returns `None` if the command is not a removal, or if its
 /// object is unknown.
-async fn other(changes: &Changes, state: &State, proposal: &Proposal) -> Option<String> {
+async fn already_removed_note(
+    changes: &Changes,
+    state: &State,
+    proposal: &Proposal,
+) -> Option<String> {
     let expired = match &proposal.command {
-        Command::RemoveToken(of) => Some(Removal::ExpiredToken(&of.name)),
-        Command::RemoveInvite(of) => Some(Removal::ExpiredInvite(&of.name)),
-        Command::SetTsigKey(of) if of.key.is_none() => None,
-        Command::SetSecondary(of) if of.secondary.is_none() => None,
-        Command::SetRule(of) if of.rule.is_none() => None,
-        Command::SetSchedule(of) if of.plan.is_none() => None,
+        Command::RemoveToken(remove) => Some(Removal::ExpiredToken(&remove.name)),
+        Command::RemoveInvite(remove) => Some(Removal::ExpiredInvite(&remove.name)),
+        Command::SetTsigKey(set) if set.key.is_none() => None,
+        Command::SetSecondary(set) if set.secondary.is_none() => None,
+        Command::SetRule(set) if set.rule.is_none() => None,
+        Command::SetSchedule(set) if set.plan.is_none() => None,
         // Only a removal of records has a condition, namely that the records exist.
-        Command::UpdateRecords(of) if !of.conditions.is_empty() => None,
-        _ => return nothing_to_end(state, proposal),
+        Command::UpdateRecords(update) if !update.conditions.is_empty() => None,
+        _ => return already_ended_note(state, proposal),
     };
     let summary = proposal.summary();
-    let ended_it = |entry: &AuditEntry| {
+    let is_removal = |entry: &AuditEntry| {
         entry.describes(&summary) || (expired.is_some() && entry.removal() == expired)
     };
-    newest(&changes.audit.trail, &state.audit, ended_it).await.map(|entry| by_whom(&entry))
+    find_newest(&changes.audit.trail, &state.audit, is_removal)
+        .await
+        .map(|entry| removal_note(&entry))
 }
 
 /// Returns a note if a command would end an override, probe pause, drill or zone signing that is not active. No audit
 /// record is needed: it is enough that the target exists.
-fn nothing_to_end(state: &State, proposal: &Proposal) -> Option<String> {
+fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
     let unsigned = |zone| {
         let is_unsigned = state.config.zones.contains_key(zone) && !state.dnssec.contains_key(zone);
         is_unsigned.then(|| format!("{zone} is not signed"))
@@ -97,10 +115,10 @@ fn nothing_to_end(state: &State, proposal: &Proposal) -> Option<String> {
             let hint = state.hint_for_clear(target);
             // Keep the refusal if `gslbctl clear` needs it: the CLI then clears the weight, or reports the setting that
             // keeps traffic away.
-            let means_more =
+            let keeps_refusal =
                 proposal.expect.is_none() && (has_weight(state, target) || hint.is_some());
             let is_clear = target.exists(&state.config) && !state.overrides.contains_key(target);
-            (is_clear && !means_more)
+            (is_clear && !keeps_refusal)
                 .then(|| format!("there is no override on {target}{}", hint.unwrap_or_default()))
         }
         Command::PauseProbes(pause) if pause.for_ms.is_none() => {
@@ -117,29 +135,30 @@ fn nothing_to_end(state: &State, proposal: &Proposal) -> Option<String> {
 }
 
 fn has_weight(state: &State, target: &OverrideTarget) -> bool {
-    let weighed = match target.clone() {
+    let key = match target.clone() {
         OverrideTarget::Region(region) => (None, region),
         OverrideTarget::Pool(pool, region) => (Some(pool), region),
         OverrideTarget::Endpoint(_) => return false,
     };
-    state.weights.get(&weighed).is_some()
+    state.weights.get(&key).is_some()
 }
 
 /// Returns the newest audit record that matches `predicate`.
-async fn newest(
+async fn find_newest(
     trail: &Trail,
     audit: &Audit,
-    fits: impl Fn(&AuditEntry) -> bool,
+    predicate: impl Fn(&AuditEntry) -> bool,
 ) -> Option<AuditEntry> {
-    let held = &audit.entries;
-    let found = held.iter().rfind(|entry| fits(entry)).map(|entry| AuditEntry::clone(entry));
-    if found.is_some() || held.len() < AUDIT_MAX {
+    let in_state = &audit.entries;
+    let found =
+        in_state.iter().rfind(|entry| predicate(entry)).map(|entry| AuditEntry::clone(entry));
+    if found.is_some() || in_state.len() < AUDIT_MAX {
         return found;
     }
-    trail.newest(0, SEARCHED).await.ok()?.into_iter().rfind(fits)
+    trail.newest(0, SEARCH_LIMIT).await.ok()?.into_iter().rfind(predicate)
 }
 
-fn by_whom(entry: &AuditEntry) -> String {
+fn removal_note(entry: &AuditEntry) -> String {
     let AuditEntry { change, actor, .. } = entry;
     format!("it is gone already (revision {}, by {actor}: {change})", entry.revision())
 }
@@ -151,13 +170,13 @@ mod tests {
     use tokio::sync::watch;
 
     #[tokio::test]
-    async fn a_record_that_the_state_no_longer_holds_is_found_in_the_files() {
+    async fn old_audit_record_is_found_in_files() {
         let entry =
             |change: &str| AuditEntry { change: change.to_owned(), ..AuditEntry::default() };
         let mut audit = Audit::default();
         audit.add(entry("token remove ci"));
-        let folder = tempfile::tempdir().unwrap();
-        let trail = Trail::open(folder.path()).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let trail = Trail::open(dir.path()).unwrap();
         let state = State { audit: Arc::new(audit.clone()), ..State::default() };
         let (_sender, states) = watch::channel(Arc::new(state));
         tokio::spawn(trail.clone().follow(states));
@@ -165,7 +184,13 @@ mod tests {
         {
         }
         (0..AUDIT_MAX).for_each(|_| audit.add(entry("autopilot on")));
-        assert!(newest(&trail, &audit, |of| of.change == "token remove ci").await.is_some());
-        assert!(newest(&trail, &audit, |of| of.change == "token remove c").await.is_none());
+        assert!(
+            find_newest(&trail, &audit, |record| record.change == "token remove ci")
+                .await
+                .is_some()
+        );
+        assert!(
+            find_newest(&trail, &audit, |record| record.change == "token remove c").await.is_none()
+        );
     }
 }

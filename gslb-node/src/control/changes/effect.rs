@@ -5,8 +5,8 @@
 
 use super::Changes;
 use super::staying::staying_after;
-use crate::capacity::loads::PATIENCE;
-use crate::capacity::projection::after;
+use crate::capacity::loads::DEMAND_TIMEOUT;
+use crate::capacity::projection::state_after;
 use crate::control::status::clients::clients_now;
 use gslb_api::{Effect, RegionLoad, RegionShare, StayingNames};
 use gslb_data_path::demand::{Cells, ClientAnswers, Shift};
@@ -18,13 +18,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Maximum number of regions that a summary lists by name.
-const NAMED: usize = 3;
+const LISTED_REGIONS_MAX: usize = 3;
 
 /// Override duration from which the end time is shown with its date, in ms.
-const DAY_MS: u64 = 12 * 3_600_000;
+const SHOW_DATE_FROM_MS: u64 = 12 * 3_600_000;
 
 /// Share of the answers below which traffic counts as zero.
-const NONE: f64 = 0.000_5;
+const NEGLIGIBLE_SHARE: f64 = 0.000_5;
 
 /// The summary of a committed change.
 #[derive(Default)]
@@ -44,7 +44,7 @@ impl Changes {
         proposal: Proposal,
         revision: Revision,
     ) -> Summary {
-        let region = region_of(&before, &proposal.command);
+        let region = affected_region(&before, &proposal.command);
         if region.is_none() && !matches!(proposal.command, Command::AcceptBrake(_)) {
             return Summary::default();
         }
@@ -55,16 +55,18 @@ impl Changes {
         let Some(before) = self.prior_state(before, &proposal, revision).await else {
             return Summary { is_incomplete: true, ..Summary::default() };
         };
-        let (now, command) = (before.once_started(), proposal.command.clone());
+        let (now, command) = (before.without_slow_starts(), proposal.command.clone());
         let find_stays = {
             let (now, region) = (now.clone(), region.clone());
             move || {
-                let after = after(&now, &proposal).ok()?;
+                let after = state_after(&now, &proposal).ok()?;
                 Some((staying_after(&now, &after, region.as_ref()), after))
             }
         };
-        let (measured, found) =
-            tokio::join!(self.capacity.asked_lately(PATIENCE), self.summaries.compute(find_stays));
+        let (measured, found) = tokio::join!(
+            self.capacity.recent_demand(DEMAND_TIMEOUT),
+            self.summaries.compute(find_stays)
+        );
         let Some(Some((stays, after))) = found else {
             return Summary { is_incomplete: found.is_none(), ..Summary::default() };
         };
@@ -72,18 +74,19 @@ impl Changes {
         if matches!(command, Command::StartDrill(_)) {
             return Summary { stays, ..Summary::default() };
         }
-        let has_some = stays.iter().any(StayingNames::are_answered);
+        let keeps_clients = stays.iter().any(StayingNames::are_answered);
         let uniform = Arc::clone(&self.capacity.uniform_demand);
         let work = move || {
             let assumed = measured.is_none();
-            let asked = measured.unwrap_or_else(|| uniform.of(&now));
-            let shift = asked.shift(&now, &after);
-            let (failing, more) = failing_after([&now, &after], &asked);
-            let Some(region) = region else { return of_brake(&shift, assumed, failing) };
-            let mut effect = effect(&now, &after, &region, &command, &shift, assumed, has_some);
+            let cells = measured.unwrap_or_else(|| uniform.cells(&now));
+            let shift = cells.shift(&now, &after);
+            let (failing, failing_note) = failing_after([&now, &after], &cells);
+            let Some(region) = region else { return brake_effect(&shift, assumed, failing) };
+            let mut effect =
+                effect(&now, &after, &region, &command, &shift, assumed, keeps_clients);
             effect.failing = failing;
-            if let Some(more) = more {
-                effect.summary.push_str(&format!("; then {more}"));
+            if let Some(note) = failing_note {
+                effect.summary.push_str(&format!("; then {note}"));
             }
             effect
         };
@@ -92,8 +95,8 @@ impl Changes {
     }
 }
 
-pub(crate) fn region_of(state: &State, command: &Command) -> Option<RegionId> {
-    let of_target = |target: &OverrideTarget| match target {
+pub(crate) fn affected_region(state: &State, command: &Command) -> Option<RegionId> {
+    let target_region = |target: &OverrideTarget| match target {
         OverrideTarget::Region(region) | OverrideTarget::Pool(_, region) => Some(region.clone()),
         OverrideTarget::Endpoint(id) => state.config.endpoint(id).map(|(_, e)| e.region.clone()),
     };
@@ -101,8 +104,8 @@ pub(crate) fn region_of(state: &State, command: &Command) -> Option<RegionId> {
         Command::SetWeight(set) => Some(set.region.clone()),
         Command::Resume(resume) => Some(resume.region.clone()),
         Command::StartDrill(start) => Some(start.region.clone()),
-        Command::SetOverride(set) => of_target(&set.target),
-        Command::ClearOverride(clear) => of_target(&clear.target),
+        Command::SetOverride(set) => target_region(&set.target),
+        Command::ClearOverride(clear) => target_region(&clear.target),
         _ => None,
     }
 }
@@ -116,41 +119,42 @@ fn effect(
     command: &Command,
     shift: &Shift,
     assumed: bool,
-    has_some: bool,
+    keeps_clients: bool,
 ) -> Effect {
-    let all = shift.queries.max(f64::MIN_POSITIVE);
-    let share = |load: &RegionLoad| RegionShare { before: load.now / all, after: load.after / all };
+    let total = shift.queries.max(f64::MIN_POSITIVE);
+    let share =
+        |load: &RegionLoad| RegionShare { before: load.now / total, after: load.after / total };
     let shares: BTreeMap<RegionId, RegionShare> =
         shift.regions.iter().map(|(id, load)| (id.clone(), share(load))).collect();
-    let moved = shift.moved / all;
-    let mut summary = if moved < NONE {
-        format!("no traffic moves: {}", why_nothing(before, after, region, command, &shares))
+    let moved = shift.moved / total;
+    let mut summary = if moved < NEGLIGIBLE_SHARE {
+        format!("no traffic moves: {}", no_effect_reason(before, after, region, command, &shares))
     } else {
         let own = shares.get(region).copied().unwrap_or_default();
-        let until = until(after, command).unwrap_or_default();
-        let others = of_others(region, own, &shares, moved);
+        let until = describe_expiry(after, command).unwrap_or_default();
+        let others = describe_other_regions(region, own, &shares, moved);
         // The names that stay on the region may have had no recent queries, so a share of zero does not prove that it
         // gets no clients.
-        let of_region = match own.after < NONE && has_some {
+        let region_text = match own.after < NEGLIGIBLE_SHARE && keeps_clients {
             true => format!("{region} keeps only clients that no other region can take"),
-            false => of_region(region, own),
+            false => describe_region(region, own),
         };
-        format!("{of_region}{until}; {others}")
+        format!("{region_text}{until}; {others}")
     };
-    if assumed && moved >= NONE {
+    if assumed && moved >= NEGLIGIBLE_SHARE {
         summary.push_str(" (no queries yet: assumes equal traffic from every country)");
     }
     Effect { summary, moved, failing: 0.0, assumed, shares }
 }
 
 /// Builds the effect of releasing the mass-failure brake, which applies the frozen health results of a pool.
-fn of_brake(shift: &Shift, assumed: bool, failing: f64) -> Effect {
+fn brake_effect(shift: &Shift, assumed: bool, failing: f64) -> Effect {
     let moved = shift.moved / shift.queries.max(f64::MIN_POSITIVE);
-    let mut summary = match moved < NONE {
+    let mut summary = match moved < NEGLIGIBLE_SHARE {
         true => "no traffic moves".to_owned(),
         false => format!("{} of all traffic moves", percent(moved)),
     };
-    if failing >= NONE {
+    if failing >= NEGLIGIBLE_SHARE {
         summary += &format!("; {} of clients still have no healthy endpoint", percent(failing));
     }
     Effect { summary, moved, failing, assumed, shares: BTreeMap::new() }
@@ -158,79 +162,96 @@ fn of_brake(shift: &Shift, assumed: bool, failing: f64) -> Effect {
 
 /// Returns the share of clients that get no healthy endpoint after a change. If the change raises that share, also
 /// returns a description of their answers.
-pub(crate) fn failing_after(states: [&State; 2], asked: &Cells) -> (f64, Option<String>) {
+pub(crate) fn failing_after(states: [&State; 2], cells: &Cells) -> (f64, Option<String>) {
     let clients = states.map(|state| {
-        let found = ClientAnswers::new(asked, state, &Checks::agreed(state), &BTreeSet::new());
+        let found = ClientAnswers::new(cells, state, &Checks::from_state(state), &BTreeSet::new());
         clients_now(&found.unwrap_or_default().shares, true)
     });
-    let [before, after] =
-        clients.each_ref().map(|of| (of.failing + of.fallback + of.unanswered) / 100.0);
-    (after, (after > before + NONE).then(|| clients[1].besides_healthy()))
+    let [before, after] = clients
+        .each_ref()
+        .map(|shares| (shares.failing + shares.fallback + shares.unanswered) / 100.0);
+    (after, (after > before + NEGLIGIBLE_SHARE).then(|| clients[1].describe_unhealthy()))
 }
 
-fn until(state: &State, command: &Command) -> Option<String> {
+fn describe_expiry(state: &State, command: &Command) -> Option<String> {
     let Command::SetOverride(set) = command else { return None };
     let Some(for_ms) = set.for_ms else { return Some(" until cleared".to_owned()) };
     let ends_ms = i64::try_from(state.time_ms.saturating_add(for_ms)).ok()?;
     let ends = Timestamp::from_millisecond(ends_ms).ok()?;
-    let day = if for_ms < DAY_MS { "" } else { "%b %-d, " };
+    let day = if for_ms < SHOW_DATE_FROM_MS { "" } else { "%b %-d, " };
     Some(format!(" until {}", ends.strftime(&format!("{day}%H:%M UTC"))))
 }
 
-fn of_region(region: &RegionId, RegionShare { before, after }: RegionShare) -> String {
-    let (was, is) = (percent(before), percent(after));
-    match (before < NONE, after < NONE) {
+fn describe_region(region: &RegionId, RegionShare { before, after }: RegionShare) -> String {
+    let (old_share, new_share) = (percent(before), percent(after));
+    match (before < NEGLIGIBLE_SHARE, after < NEGLIGIBLE_SHARE) {
         (true, true) => format!("{region} gets no traffic, as before"),
         (false, true) => format!("{region} gets no traffic"),
-        (true, false) => format!("{region} gets {is} of all traffic"),
-        _ if (after - before).abs() < NONE => format!("{region} keeps its {is} of all traffic"),
+        (true, false) => format!("{region} gets {new_share} of all traffic"),
+        _ if (after - before).abs() < NEGLIGIBLE_SHARE => {
+            format!("{region} keeps its {new_share} of all traffic")
+        }
         _ if after < before => format!("{region} keeps {} of its traffic", percent(after / before)),
-        _ => format!("{region} gets {is} of all traffic instead of {was}"),
+        _ => format!("{region} gets {new_share} of all traffic instead of {old_share}"),
     }
 }
 
 /// Describes how much traffic moves, and which other regions gain or lose the most.
-fn of_others(
+fn describe_other_regions(
     region: &RegionId,
     own: RegionShare,
     shares: &BTreeMap<RegionId, RegionShare>,
     moved: f64,
 ) -> String {
-    let gives = own.after < own.before;
-    let gain = |of: &RegionShare| if gives { of.after - of.before } else { of.before - of.after };
+    let is_losing = own.after < own.before;
+    let gain = |share: &RegionShare| {
+        if is_losing { share.after - share.before } else { share.before - share.after }
+    };
     let mut others: Vec<(&RegionId, f64)> = shares
         .iter()
         .filter(|(id, _)| *id != region)
-        .map(|(id, of)| (id, gain(of)))
-        .filter(|(_, gain)| *gain >= NONE)
+        .map(|(id, share)| (id, gain(share)))
+        .filter(|(_, gain)| *gain >= NEGLIGIBLE_SHARE)
         .collect();
     others.sort_by(|a, b| b.1.total_cmp(&a.1));
-    let way = if gives { "to" } else { "from" };
-    let whom = match others.as_slice() {
+    let direction = if is_losing { "to" } else { "from" };
+    let counterparts = match others.as_slice() {
         [] => String::new(),
-        [(only, _)] => format!(", all {way} {only}"),
-        [(most, part), ..] if *part * 2.0 > moved => format!(", most {way} {most}"),
+        [(only, _)] => format!(", all {direction} {only}"),
+        [(most, part), ..] if *part * 2.0 > moved => format!(", most {direction} {most}"),
         several => {
-            let named = several.iter().take(NAMED).map(|(id, _)| id.as_str()).collect::<Vec<_>>();
-            format!(", {way} {}", named.join(", "))
+            let named = several
+                .iter()
+                .take(LISTED_REGIONS_MAX)
+                .map(|(id, _)| id.as_str())
+                .collect::<Vec<_>>();
+            format!(", {direction} {}", named.join(", "))
         }
     };
-    let left = if own.after < NONE && own.before >= NONE { left(shares) } else { String::new() };
-    format!("{} of all traffic moves{whom}{left}", percent(moved))
+    let remaining = if own.after < NEGLIGIBLE_SHARE && own.before >= NEGLIGIBLE_SHARE {
+        describe_remaining(shares)
+    } else {
+        String::new()
+    };
+    format!("{} of all traffic moves{counterparts}{remaining}", percent(moved))
 }
 
-fn left(shares: &BTreeMap<RegionId, RegionShare>) -> String {
-    let mut left: Vec<_> = shares.iter().filter(|(_, of)| of.after >= NONE).collect();
-    left.sort_by(|a, b| b.1.after.total_cmp(&a.1.after));
-    let named = left.iter().take(NAMED).map(|(id, of)| format!("{id} {}", percent(of.after)));
+fn describe_remaining(shares: &BTreeMap<RegionId, RegionShare>) -> String {
+    let mut remaining: Vec<_> =
+        shares.iter().filter(|(_, share)| share.after >= NEGLIGIBLE_SHARE).collect();
+    remaining.sort_by(|a, b| b.1.after.total_cmp(&a.1.after));
+    let named = remaining
+        .iter()
+        .take(LISTED_REGIONS_MAX)
+        .map(|(id, share)| format!("{id} {}", percent(share.after)));
     let mut named = named.collect::<Vec<_>>().join(", ");
-    if left.len() > NAMED {
-        named.push_str(&format!(" and {} more", left.len() - NAMED));
+    if remaining.len() > LISTED_REGIONS_MAX {
+        named.push_str(&format!(" and {} more", remaining.len() - LISTED_REGIONS_MAX));
     }
     if named.is_empty() { "; no region remains".to_owned() } else { format!("; now {named}") }
 }
 
-fn why_nothing(
+fn no_effect_reason(
     before: &State,
     after: &State,
     region: &RegionId,
@@ -258,24 +279,26 @@ fn why_nothing(
         }
     }
     if !pools().any(|pool| is_up(before, pool) || is_up(after, pool)) {
-        return why_out(before, region);
+        return outage_reason(before, region);
     }
     match shares.get(region) {
-        Some(own) if own.after > 1.0 - NONE => {
+        Some(own) if own.after > 1.0 - NEGLIGIBLE_SHARE => {
             format!("{region} is the only region that is up for its clients")
         }
-        Some(own) if own.after >= NONE => format!("{region} keeps its {}", percent(own.after)),
+        Some(own) if own.after >= NEGLIGIBLE_SHARE => {
+            format!("{region} keeps its {}", percent(own.after))
+        }
         _ => format!("every client prefers other regions to {region}"),
     }
 }
 
 /// Describes why a region is out of service in all of its pools, both before and after a change.
-fn why_out(state: &State, region: &RegionId) -> String {
-    let said = state.overrides.get(&OverrideTarget::Region(region.clone()));
-    match said.filter(|of| of.kind != OverrideKind::ForceUp) {
-        Some(of) => {
-            let out = if of.kind == OverrideKind::Drain { "drained" } else { "forced down" };
-            format!("{region} was {out} already, by {} ({})", of.owner, of.reason)
+fn outage_reason(state: &State, region: &RegionId) -> String {
+    let region_override = state.overrides.get(&OverrideTarget::Region(region.clone()));
+    match region_override.filter(|set| set.kind != OverrideKind::ForceUp) {
+        Some(set) => {
+            let action = if set.kind == OverrideKind::Drain { "drained" } else { "forced down" };
+            format!("{region} was {action} already, by {} ({})", set.owner, set.reason)
         }
         None if state.drills.running.values().any(|drill| drill.region == *region) => {
             format!("{region} is out already, for a drill")
@@ -291,7 +314,7 @@ fn percent(part: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::capacity::uniform::Alike;
+    use crate::capacity::uniform::UniformDemand;
     use crate::control::tests::test_node::{declared, set_weight};
     use gslb_state::Generation;
     use gslb_state::command::{ClearOverride, PutConfig, SetOverride};
@@ -328,13 +351,13 @@ policy = "order"
 "#;
 
     fn state() -> State {
-        of(DOCUMENT)
+        state_from(DOCUMENT)
     }
 
-    fn of(text: &str) -> State {
+    fn state_from(text: &str) -> State {
         let config = declared(text).config;
         let state = State { generation: Generation::NEWEST, ..State::default() };
-        state.tried(Command::PutConfig(PutConfig::new(config))).unwrap()
+        state.dry_run(Command::PutConfig(PutConfig::new(config))).unwrap()
     }
 
     fn drain(target: OverrideTarget) -> Command {
@@ -342,44 +365,44 @@ policy = "order"
         Command::SetOverride(SetOverride { target, kind, reason, for_ms })
     }
 
-    fn told(before: &State, command: &Command) -> String {
-        let after = before.tried(command).unwrap();
-        let region = region_of(before, command).unwrap();
-        let shift = Alike::default().of(before).shift(before, &after);
+    fn summary_of(before: &State, command: &Command) -> String {
+        let after = before.dry_run(command).unwrap();
+        let region = affected_region(before, command).unwrap();
+        let shift = UniformDemand::default().cells(before).shift(before, &after);
         effect(before, &after, &region, command, &shift, false, false).summary
     }
 
     #[test]
-    fn a_region_that_keeps_clients_is_not_said_to_get_no_traffic() {
+    fn summary_mentions_clients_that_stay() {
         let text = format!(
             "{DOCUMENT}[[pools]]\nid = \"old\"\nendpoints = [{{ id = \"o1\", region = \"fra\", address = \"192.0.2.9\" }}]\n\
              [[names]]\nname = \"old.shop.example\"\npool = \"old\"\n"
         );
-        let asked = Alike::default().of(&state());
-        let state = of(&text);
+        let cells = UniformDemand::default().cells(&state());
+        let state = state_from(&text);
         let command = drain(OverrideTarget::Region("fra".parse().unwrap()));
-        let after = after(&state, &command.clone().into()).unwrap();
+        let after = state_after(&state, &command.clone().into()).unwrap();
         let region = "fra".parse().unwrap();
         let stays = staying_after(&state, &after, Some(&region));
         assert_eq!(
-            StayingNames::in_words(&stays),
+            StayingNames::describe(&stays),
             ["clients of pool old (old.shop.example) stay on fra: no other region can take them"]
         );
         // The demand contains only the other name, www.shop.example.
-        let shift = asked.shift(&state, &after);
-        let told = effect(&state, &after, &region, &command, &shift, false, true).summary;
+        let shift = cells.shift(&state, &after);
+        let summary = effect(&state, &after, &region, &command, &shift, false, true).summary;
         let expected = "fra keeps only clients that no other region can take until 00:01 UTC; 100 % of all traffic moves, \
                         all to iad; now iad 100 %";
-        assert_eq!(told, expected);
+        assert_eq!(summary, expected);
     }
 
     #[test]
-    fn a_change_tells_what_moves_and_one_that_moves_nothing_tells_why() {
+    fn summary_describes_moved_traffic_or_reason() {
         let state = state();
         let region = |id: &str| OverrideTarget::Region(id.parse().unwrap());
-        let turned = state.tried(set_weight("fra", 20)).unwrap();
-        let out = state.tried(drain(region("fra"))).unwrap();
-        let back =
+        let reduced = state.dry_run(set_weight("fra", 20)).unwrap();
+        let drained = state.dry_run(drain(region("fra"))).unwrap();
+        let clear =
             Command::ClearOverride(ClearOverride { target: region("fra"), reason: String::new() });
         for (before, command, expected) in [
             (
@@ -388,12 +411,12 @@ policy = "order"
                 "fra keeps 20 % of its traffic; 80 % of all traffic moves, all to iad",
             ),
             (
-                &turned,
+                &reduced,
                 set_weight("iad", 50),
                 "iad keeps 50 % of its traffic; 40 % of all traffic moves, all to sin",
             ),
             (
-                &turned,
+                &reduced,
                 set_weight("fra", 50),
                 "fra gets 50 % of all traffic instead of 20 %; 30 % of all traffic moves, all from iad",
             ),
@@ -402,14 +425,18 @@ policy = "order"
                 drain(region("fra")),
                 "fra gets no traffic until 00:01 UTC; 100 % of all traffic moves, all to iad; now iad 100 %",
             ),
-            (&out, back, "fra gets 100 % of all traffic; 100 % of all traffic moves, all from iad"),
+            (
+                &drained,
+                clear,
+                "fra gets 100 % of all traffic; 100 % of all traffic moves, all from iad",
+            ),
             (&state, set_weight("fra", 100), "no traffic moves: the weight of fra is already 100"),
             (
                 &state,
                 set_weight("sin", 20),
                 "no traffic moves: every client prefers other regions to sin",
             ),
-            (&out, set_weight("fra", 20), "no traffic moves: fra was drained already, by  (x)"),
+            (&drained, set_weight("fra", 20), "no traffic moves: fra was drained already, by  (x)"),
             (&state, set_weight("spare", 20), "no traffic moves: no pool has endpoints in spare"),
             (
                 &state,
@@ -417,12 +444,12 @@ policy = "order"
                 "no traffic moves: fra is the only region that is up for its clients",
             ),
         ] {
-            assert_eq!(told(before, &command), expected, "{}", command.summary());
+            assert_eq!(summary_of(before, &command), expected, "{}", command.summary());
         }
     }
 
     #[test]
-    fn percents_are_told_as_people_write_them() {
+    fn percent_formatting() {
         for (part, text) in
             [(0.2, "20 %"), (0.0333, "3.3 %"), (0.05, "5 %"), (0.16667, "17 %"), (1.0, "100 %")]
         {

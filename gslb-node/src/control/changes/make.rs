@@ -19,60 +19,64 @@ use crate::dnssec::key_generation::KeyGenerator;
 use crate::geoip::routes::repaired_rollout;
 use crate::trial::admission::Purpose;
 use axum::Json;
-use gslb_api::{Applied, Asked, ChangeRequest, Consistency, StayingNames};
-use gslb_state::{Command, Proposal, Revision, State as Agreed};
+use gslb_api::{Applied, ChangeRequest, Consistency, RequestContext, StayingNames};
+use gslb_state::{Command, Proposal, Revision, State};
 use std::sync::Arc;
 
 /// `POST /v1/changes`: makes a single change of any kind. The body is the same as for `/v1/plan`.
 pub(crate) async fn make(
     changes: Arc<Changes>,
     operator: Operator,
-    Body(ask): Body<ChangeRequest>,
+    Body(request): Body<ChangeRequest>,
 ) -> Result<Json<Applied>> {
-    change(&changes, operator, &ask).await
+    change(&changes, operator, &request).await
 }
 
 /// Commits a change, and replies with its effect on the answers.
 pub(crate) async fn change(
     changes: &Changes,
     operator: Operator,
-    ask: &ChangeRequest,
+    request: &ChangeRequest,
 ) -> Result<Json<Applied>> {
-    if let Some(repaired) = repaired_rollout(&changes.geoip, &operator, ask) {
+    if let Some(repaired) = repaired_rollout(&changes.geoip, &operator, request) {
         return Ok(Json(repaired));
     }
-    let who = operator.who.clone();
-    let removed = match agreed_change(changes, operator, ask).await {
-        Err(refusal) => already_removed(changes, ask, refusal).await?,
+    let principal = operator.principal.clone();
+    let removed = match commit_change(changes, operator, request).await {
+        Err(refusal) => already_removed(changes, request, refusal).await?,
         done => return done,
     };
-    changes.context.cluster.state().may(&who.name, &who.grant, &removed.proposal)?;
+    changes.context.cluster.state().authorize(
+        &principal.name,
+        &principal.grant,
+        &removed.proposal,
+    )?;
     let unchanged = Applied::new(removed.revision, NO_CHANGES.to_owned());
     Ok(Json(Applied { notes: removed.notes, ..unchanged }))
 }
 
-async fn agreed_change(
+async fn commit_change(
     changes: &Changes,
     operator: Operator,
-    ask: &ChangeRequest,
+    request: &ChangeRequest,
 ) -> Result<Json<Applied>> {
-    if matches!(ask, ChangeRequest::SignZone(_))
+    if matches!(request, ChangeRequest::SignZone(_))
         && !changes.context.cluster.state().dnssec.is_empty()
     {
         // A stale state must not decide whether a key is discarded.
         changes.context.read(Consistency::Linearizable).await?;
     }
     let before = changes.context.cluster.state();
-    let Steps { prerequisite, proposal } = steps(changes, ask)?;
+    let Steps { prerequisite, proposal } = steps(changes, request)?;
     if let Some(command) = prerequisite {
-        before.tried(&command)?.tried(&proposal)?;
-        propose(changes, command, operator.for_another()).await?;
+        before.dry_run(&command)?.dry_run(&proposal)?;
+        propose(changes, command, operator.for_additional_change()).await?;
     }
     let (revision, id) = propose(changes, proposal.clone(), operator).await?;
     let (change, mut notes) = (proposal.summary(), notes(&before, &proposal.command));
     let Summary { effect, stays, is_incomplete } =
         changes.summary(before, proposal, revision).await;
-    notes.extend(StayingNames::in_words(&stays));
+    notes.extend(StayingNames::describe(&stays));
     notes.extend(is_incomplete.then(|| OMITTED.to_owned()));
     Ok(Json(Applied { id, effect, notes, stays, ..Applied::new(revision, change) }))
 }
@@ -84,21 +88,22 @@ pub(crate) struct Steps {
     pub(crate) proposal: Proposal,
 }
 
-pub(crate) fn steps(changes: &Changes, ask: &ChangeRequest) -> Result<Steps> {
+pub(crate) fn steps(changes: &Changes, request: &ChangeRequest) -> Result<Steps> {
     let (state, parents) = (changes.context.cluster.state(), changes.dnssec.parents());
-    let context = Asked { state: &state, parents: &parents, keys: &KeyGenerator(&changes.context) };
-    let mut proposal = ask.proposal(&context)?;
-    if ask.overrides_budget() == Some(true) {
+    let context =
+        RequestContext { state: &state, parents: &parents, keys: &KeyGenerator(&changes.context) };
+    let mut proposal = request.proposal(&context)?;
+    if request.overrides_budget() == Some(true) {
         proposal = proposal.overriding_budget()?;
     }
     Ok(Steps { prerequisite: context.prerequisite(&proposal.command), proposal })
 }
 
-pub(crate) fn proposal(changes: &Changes, ask: &ChangeRequest) -> Result<Proposal> {
-    Ok(steps(changes, ask)?.proposal)
+pub(crate) fn proposal(changes: &Changes, request: &ChangeRequest) -> Result<Proposal> {
+    Ok(steps(changes, request)?.proposal)
 }
 
-pub(crate) fn notes(state: &Agreed, command: &Command) -> Vec<String> {
+pub(crate) fn notes(state: &State, command: &Command) -> Vec<String> {
     let notes = [weight_notes, override_notes, shared_notes, disable_notes, grant_notes];
     notes.into_iter().flat_map(|notes| notes(state, command)).collect()
 }
@@ -110,11 +115,11 @@ pub(crate) fn notes(state: &Agreed, command: &Command) -> Vec<String> {
 pub(crate) async fn propose(
     changes: &Changes,
     proposal: impl Into<Proposal>,
-    Operator { who, origin }: Operator,
+    Operator { principal, origin }: Operator,
 ) -> Result<(Revision, Option<u64>)> {
     let proposal = proposal.into();
-    changes.context.cluster.state().may(&who.name, &who.grant, &proposal)?;
+    changes.context.cluster.state().authorize(&principal.name, &principal.grant, &proposal)?;
     changes.capacity.refuse_overload(&proposal).await?;
     changes.admission.try_command(&proposal, Purpose::Commit).await?;
-    changes.context.agree(proposal, origin).await
+    changes.context.commit(proposal, origin).await
 }

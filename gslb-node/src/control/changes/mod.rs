@@ -20,12 +20,12 @@ mod weights_and_overrides;
 
 use crate::audit::AuditTrail;
 use crate::capacity::Capacity;
-use crate::context::{Context, Who};
+use crate::context::{Context, Principal};
 use crate::dnssec::Dnssec;
 use crate::features::Features;
 use crate::geoip::Geoip;
 use crate::trial::admission::Admission;
-use gslb_model::document::parts::Sums;
+use gslb_model::document::parts::PartChecksums;
 use std::sync::{Arc, Mutex};
 use tokio::sync::OwnedMutexGuard;
 
@@ -39,10 +39,10 @@ pub(crate) struct Changes {
     pub(super) geoip: Arc<Geoip>,
     pub(super) summaries: summaries::Summaries,
     /// Lock that lets only one memory-intensive request run at a time.
-    large: Arc<tokio::sync::Mutex<()>>,
+    large_request_lock: Arc<tokio::sync::Mutex<()>>,
     /// Cached checksums of the configuration's parts. Callers compare them to find the parts of a large configuration
     /// that differ.
-    pub(super) sums: Mutex<Sums>,
+    pub(super) sums: Mutex<PartChecksums>,
 }
 
 /// Guards that let a caller process whole configurations until they are dropped.
@@ -58,7 +58,7 @@ impl Changes {
             dnssec: Arc::clone(&features.dnssec),
             geoip: Arc::clone(&features.geoip),
             summaries: summaries::Summaries::default(),
-            large: Arc::default(),
+            large_request_lock: Arc::default(),
             sums: Mutex::default(),
         }
     }
@@ -66,8 +66,8 @@ impl Changes {
     /// Waits for a caller's turn to process a whole configuration. These requests run one at a time to limit memory
     /// use. Each caller has at most one request in the shared queue, so that hundreds of requests from one caller
     /// cannot starve the others.
-    pub(crate) async fn turn(&self, who: &Who) -> Turn {
-        let own = self.context.queues.turn(who.key()).await;
-        (own, Arc::clone(&self.large).lock_owned().await)
+    pub(crate) async fn turn(&self, principal: &Principal) -> Turn {
+        let own = self.context.queues.turn(principal.key()).await;
+        (own, Arc::clone(&self.large_request_lock).lock_owned().await)
     }
 }

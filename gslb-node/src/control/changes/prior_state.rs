@@ -34,7 +34,7 @@ impl Changes {
         let committed = timeout(CATCH_UP_TIMEOUT, applied).await.ok()??;
         let proposal = proposal.clone();
         let verify = move || {
-            let expected = prior.tried(&proposal).ok()?;
+            let expected = prior.dry_run(&proposal).ok()?;
             steer_alike(&expected, &committed).then_some(prior)
         };
         self.summaries.compute(verify).await?
@@ -75,18 +75,18 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn a_summary_is_omitted_if_the_node_had_missed_a_change_of_steering() {
+    async fn summary_omitted_after_missed_steering_change() {
         let node = TestNode::start().await;
-        node.done("PUT", "/v1/config", TRAFFIC).await;
+        node.request_ok("PUT", "/v1/config", TRAFFIC).await;
         let stale = node.cluster.state();
         let pool = stale.config.pools.keys().next().unwrap().to_string();
         let (missed, own) = (set_weight(Some(&pool), 20), set_weight(None, 50));
-        node.control.features.context.agree(missed.clone(), Origin::new("ann")).await.unwrap();
+        node.control.features.context.commit(missed.clone(), Origin::new("ann")).await.unwrap();
         let current = node.cluster.state();
         // This log entry adds a revision in between, but changes no answer.
-        node.control.features.context.agree(missed, Origin::new("bob")).await.unwrap();
+        node.control.features.context.commit(missed, Origin::new("bob")).await.unwrap();
         let (revision, _) =
-            node.control.features.context.agree(own.clone(), Origin::new("ann")).await.unwrap();
+            node.control.features.context.commit(own.clone(), Origin::new("ann")).await.unwrap();
 
         let summary = node.control.changes.summary(stale, own.clone(), revision).await;
         assert!(summary.effect.is_none() && summary.is_incomplete);

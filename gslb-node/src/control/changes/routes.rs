@@ -3,7 +3,7 @@
 
 use super::Changes;
 use super::make::change;
-use crate::context::extract::read;
+use crate::context::extract::parse_json_value;
 use crate::context::{ApiError, Body, Operator, Params, Result};
 use crate::control::Control;
 use axum::extract::{FromRequest, Path, Request};
@@ -19,9 +19,9 @@ pub(crate) fn routes() -> Router<Control> {
     common.fold(Router::new(), |router, route| {
         let make = move |changes: Arc<Changes>,
                          operator: Operator,
-                         Path(named): Path<BTreeMap<String, String>>,
+                         Path(path_params): Path<BTreeMap<String, String>>,
                          request: Request| async move {
-            change(&changes, operator, &asked(route, named, request).await?).await
+            change(&changes, operator, &parse_change(route, path_params, request).await?).await
         };
         let method = match route.method {
             "DELETE" => MethodFilter::DELETE,
@@ -33,9 +33,9 @@ pub(crate) fn routes() -> Router<Control> {
 }
 
 /// Builds a change request from the path parameters and the JSON body, or the query string for DELETE.
-async fn asked(
+async fn parse_change(
     route: &Route,
-    named: BTreeMap<String, String>,
+    path_params: BTreeMap<String, String>,
     mut request: Request,
 ) -> Result<ChangeRequest> {
     let mut fields: Map<String, Value> = if route.method == "DELETE" {
@@ -44,8 +44,8 @@ async fn asked(
     } else {
         Body::from_request(request, &()).await?.0
     };
-    fields.extend(named.into_iter().map(|(name, value)| (name, value.into())));
+    fields.extend(path_params.into_iter().map(|(name, value)| (name, value.into())));
     let change = Map::from_iter([(route.json_name(), fields.into())]);
-    read(change.into())
+    parse_json_value(change.into())
         .map_err(|error| ApiError::bad_request(format!("cannot read the request: {error}")))
 }

@@ -3,40 +3,41 @@
 use crate::context::{Context, Params, Result};
 use axum::Json;
 use gslb_api::{ReadParams, RuleLine, RulesReply};
-use gslb_model::moment::dated;
-use gslb_state::State as Agreed;
+use gslb_model::moment::format_timestamps;
+use gslb_state::State;
 use gslb_state::safety::Rule;
 use std::sync::Arc;
 
 /// `GET /v1/rules`: lists the safety rules.
 pub(crate) async fn list(
     context: Arc<Context>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<RulesReply>> {
-    let (state, read) = context.read(ask.consistency).await?;
-    let rules = state.rules.iter().map(|(name, of)| RuleLine {
+    let (state, read) = context.read(params.consistency).await?;
+    let rules = state.rules.iter().map(|(name, entry)| RuleLine {
         text: String::new(),
         name: name.clone(),
-        rule: of.rule.to_string(),
-        owner: of.owner.clone(),
-        reason: of.reason.clone(),
-        changed: of.changed,
+        rule: entry.rule.to_string(),
+        owner: entry.owner.clone(),
+        reason: entry.reason.clone(),
+        changed: entry.changed,
     });
     Ok(Json(RulesReply { revision: state.revision(), read, rules: rules.collect() }))
 }
 
 /// Returns a warning for each active change freeze, during which changes are refused.
-pub(crate) fn freeze_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
-    let holds = |rule: &Rule| matches!(rule, Rule::Freeze(freeze) if freeze.holds(now_ms));
-    let held = state.rules.iter().filter(|(_, of)| holds(&of.rule));
-    let told = held.map(|(name, of)| {
-        dated(&format!(
+pub(crate) fn freeze_warnings(state: &State, now_ms: u64) -> Vec<String> {
+    let is_active =
+        |rule: &Rule| matches!(rule, Rule::Freeze(freeze) if freeze.is_active_at(now_ms));
+    let active = state.rules.iter().filter(|(_, entry)| is_active(&entry.rule));
+    let warnings = active.map(|(name, entry)| {
+        format_timestamps(&format!(
             "change freeze: {}, rule {name} (by {}: {}). Health checks still take effect; admins can \
              use --override-safety",
-            of.rule, of.owner, of.reason
+            entry.rule, entry.owner, entry.reason
         ))
     });
-    told.collect()
+    warnings.collect()
 }
 
 #[cfg(test)]
@@ -46,7 +47,7 @@ mod tests {
     use std::sync::Arc;
 
     #[test]
-    fn a_freeze_is_told_while_it_holds() {
+    fn freeze_warning_only_while_active() {
         let rule = |rule: &str| SafetyRule {
             rule: rule.parse().unwrap(),
             owner: "ann".to_owned(),
@@ -55,11 +56,14 @@ mod tests {
         };
         let rules = [("end", rule("freeze 5000/9000")), ("two", rule("at-least 2 of fra,iad,sin"))];
         let rules = rules.into_iter().map(|(name, rule)| (name.to_owned(), rule)).collect();
-        let state = Agreed { rules: Arc::new(rules), ..Agreed::default() };
+        let state = State { rules: Arc::new(rules), ..State::default() };
         assert!(
             freeze_warnings(&state, 4_999).is_empty() && freeze_warnings(&state, 9_000).is_empty()
         );
-        let told = freeze_warnings(&state, 5_000);
-        assert!(told.len() == 1 && told[0].contains("rule end (by ann: year's end)"), "{told:?}");
+        let warnings = freeze_warnings(&state, 5_000);
+        assert!(
+            warnings.len() == 1 && warnings[0].contains("rule end (by ann: year's end)"),
+            "{warnings:?}"
+        );
     }
 }

@@ -26,7 +26,7 @@ pub(crate) fn shared_notes(state: &State, command: &Command) -> Vec<String> {
              its route at {region}, in the router or load balancer that announces it"
         )
     };
-    shared(&state.config, region, pool).into_iter().map(note).collect()
+    shared_addresses(&state.config, region, pool).into_iter().map(note).collect()
 }
 
 fn is_lower(state: &State, set: &SetWeight) -> bool {
@@ -34,7 +34,7 @@ fn is_lower(state: &State, set: &SetWeight) -> bool {
     set.weight < declared && set.weight.is_some()
 }
 
-fn shared<'c>(
+fn shared_addresses<'c>(
     config: &'c Config,
     region: &RegionId,
     pool: Option<&PoolId>,
@@ -43,7 +43,8 @@ fn shared<'c>(
         Target::Address(ip) => Some(*ip),
         _ => None,
     };
-    let own = config.endpoints().filter(|(of, _)| pool.is_none_or(|pool| *pool == of.id));
+    let own =
+        config.endpoints().filter(|(candidate, _)| pool.is_none_or(|pool| *pool == candidate.id));
     let own = own.filter(|(_, endpoint)| endpoint.region == *region);
     let own: BTreeSet<IpAddr> = own.filter_map(|(_, endpoint)| address(&endpoint.target)).collect();
     let mut shared = BTreeMap::<IpAddr, BTreeSet<&RegionId>>::new();
@@ -61,16 +62,16 @@ mod tests {
     use crate::control::tests::test_node::{declared, set_weight};
 
     #[test]
-    fn an_address_of_several_regions_is_named_when_one_of_them_is_relieved() {
+    fn shared_address_noted_when_weight_is_lowered() {
         let text = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n[[pools]]\nid = \"web\"\nendpoints = [\
                     { id = \"a\", region = \"fra\", address = \"192.0.2.1\" },\
                     { id = \"b\", region = \"iad\", address = \"192.0.2.1\" },\
                     { id = \"c\", region = \"iad\", address = \"192.0.2.2\" }]\n";
         let state = declared(text);
-        let told = shared_notes(&state, &set_weight("iad", 0));
+        let notes = shared_notes(&state, &set_weight("iad", 0));
         assert!(
-            told.len() == 1 && told[0].starts_with("192.0.2.1 also belongs to fra:"),
-            "{told:?}"
+            notes.len() == 1 && notes[0].starts_with("192.0.2.1 also belongs to fra:"),
+            "{notes:?}"
         );
         assert_eq!(shared_notes(&state, &set_weight("fra", 0)).len(), 1);
     }

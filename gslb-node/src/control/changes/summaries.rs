@@ -54,7 +54,7 @@ mod tests {
     use std::sync::mpsc;
 
     #[tokio::test]
-    async fn a_summary_that_hangs_or_panics_is_omitted() {
+    async fn late_or_panicking_summary_is_omitted() {
         let summaries = Summaries::default();
         let (_release, released) = mpsc::channel::<()>();
         assert_eq!(summaries.compute(move || released.recv()).await, None);
@@ -63,21 +63,21 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn changes_succeed_while_no_summary_can_be_computed() {
+    async fn changes_succeed_without_summaries() {
         let node = TestNode::start().await;
-        node.done("PUT", "/v1/config", TRAFFIC).await;
+        node.request_ok("PUT", "/v1/config", TRAFFIC).await;
         node.control.changes.summaries.0.close();
         let weight = json!({ "weight": { "region": "fra", "weight": 50 } });
-        let reply = node.done("POST", "/v1/changes", &weight.to_string()).await;
+        let reply = node.request_ok("POST", "/v1/changes", &weight.to_string()).await;
         assert!(reply["effect"].is_null() && reply["notes"] == json!([OMITTED]), "{reply}");
         assert_eq!(node.cluster.state().region_weight(&"fra".parse().unwrap()), 50);
 
-        let reply = node.done("PUT", "/v1/config", &TRAFFIC.replace("2.21", "2.22")).await;
+        let reply = node.request_ok("PUT", "/v1/config", &TRAFFIC.replace("2.21", "2.22")).await;
         assert_eq!(reply["changes"].as_array().unwrap().len(), 1, "{reply}");
         assert!(reply["notes"].as_array().unwrap().contains(&json!(OMITTED)), "{reply}");
 
         let drill = json!({ "region": "fra", "for": "1h", "reason": "x" });
-        let reply = node.done("POST", "/v1/drills", &drill.to_string()).await;
+        let reply = node.request_ok("POST", "/v1/drills", &drill.to_string()).await;
         assert_eq!((&reply["id"], &reply["projected"]), (&json!(1), &json!({})));
     }
 }

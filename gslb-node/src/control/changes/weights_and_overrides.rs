@@ -1,15 +1,15 @@
 //! Notes for the caller that sets a weight or an override.
 
 use crate::context::now_ms;
-use crate::context::words::span_words;
+use crate::context::words::format_span;
 use gslb_model::{Endpoint, Pool};
 use gslb_state::command::SetWeight;
-use gslb_state::{Command, OverrideKind, OverrideTarget, State as Agreed};
+use gslb_state::{Command, OverrideKind, OverrideTarget, State};
 
 /// Returns notes for a caller that sets a weight: the runtime weight that it replaces, and any limits on its effect.
-pub(crate) fn weight_notes(state: &Agreed, command: &Command) -> Vec<String> {
+pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<String> {
     let Command::SetWeight(set) = command else { return Vec::new() };
-    let mut notes: Vec<String> = standing_weight(state, set).into_iter().collect();
+    let mut notes: Vec<String> = ended_weight_note(state, set).into_iter().collect();
     if set.pool.is_none() {
         let pools = state.weights.pools.iter().filter(|((_, region), _)| *region == set.region);
         notes.extend(pools.map(|((pool, region), own)| {
@@ -28,50 +28,53 @@ pub(crate) fn weight_notes(state: &Agreed, command: &Command) -> Vec<String> {
 }
 
 /// Describes the runtime weight that a change ends, with its author, age and reason.
-fn standing_weight(state: &Agreed, set: &SetWeight) -> Option<String> {
-    let was = set.standing(state)?;
-    let since = span_words(now_ms(state).saturating_sub(was.at_ms) / 1_000);
-    let record = state.audit.entries.iter().rev().find(|of| of.index == was.changed.index);
-    let why = record.map(|of| of.reason.as_str()).filter(|reason| !reason.is_empty());
-    let why = why.map_or_else(String::new, |reason| format!(": {reason}"));
-    let (weight, actor) = (was.weight, &was.actor);
-    Some(format!("this ends the runtime weight {weight} set by {actor} {since} ago{why}"))
+fn ended_weight_note(state: &State, set: &SetWeight) -> Option<String> {
+    let previous = set.current(state)?;
+    let since = format_span(now_ms(state).saturating_sub(previous.at_ms) / 1_000);
+    let record =
+        state.audit.entries.iter().rev().find(|entry| entry.index == previous.changed.index);
+    let reason_text = record.map(|entry| entry.reason.as_str()).filter(|reason| !reason.is_empty());
+    let reason_suffix = reason_text.map_or_else(String::new, |reason| format!(": {reason}"));
+    let (weight, actor) = (previous.weight, &previous.actor);
+    Some(format!("this ends the runtime weight {weight} set by {actor} {since} ago{reason_suffix}"))
 }
 
 /// Returns notes for a caller that sets or clears an override: the override that it ends, and any limits on its effect.
-pub(crate) fn override_notes(state: &Agreed, command: &Command) -> Vec<String> {
-    let (target, ends, set) = match command {
+pub(crate) fn override_notes(state: &State, command: &Command) -> Vec<String> {
+    let (target, verb, set) = match command {
         Command::SetOverride(set) => (&set.target, "replaces", Some(set)),
         Command::ClearOverride(clear) => (&clear.target, "ends", None),
         _ => return Vec::new(),
     };
     let now_ms = now_ms(state);
-    let standing = state.overrides.get(target).map(|of| {
-        let (kind, owner, reason) = (of.kind, &of.owner, &of.reason);
-        let left = of.expires_ms.map(|at| span_words(at.saturating_sub(now_ms).div_ceil(1_000)));
-        let left = left.map_or_else(|| "no end".to_owned(), |left| format!("{left} left"));
-        format!("this {ends} the {kind} by {owner} ({left}): {reason}")
+    let previous = state.overrides.get(target).map(|existing| {
+        let (kind, owner, reason) = (existing.kind, &existing.owner, &existing.reason);
+        let remaining =
+            existing.expires_ms.map(|at| format_span(at.saturating_sub(now_ms).div_ceil(1_000)));
+        let remaining =
+            remaining.map_or_else(|| "no end".to_owned(), |span| format!("{span} left"));
+        format!("this {verb} the {kind} by {owner} ({remaining}): {reason}")
     });
-    let mut notes: Vec<String> = standing.into_iter().collect();
+    let mut notes: Vec<String> = previous.into_iter().collect();
     match set {
         Some(set) if set.kind == OverrideKind::ForceUp => {
             notes.extend(wider_override(state, target));
-            let led = "clients are sent there although the health checks fail";
-            notes.extend(still_down(state, target, led));
+            let consequence = "clients are sent there although the health checks fail";
+            notes.extend(still_down(state, target, consequence));
             notes.extend(awaiting_failback(state, target));
         }
         Some(_) => {}
         None => {
-            let out = "they stay out because their health checks fail";
-            notes.extend(still_down(state, target, out));
+            let consequence = "they stay out because their health checks fail";
+            notes.extend(still_down(state, target, consequence));
             notes.extend(narrower_overrides(state, target));
-            notes.extend(weights_by_hand(state, target));
+            notes.extend(remaining_weight_notes(state, target));
         }
     }
     notes
 }
 
-fn awaiting_failback(state: &Agreed, target: &OverrideTarget) -> Option<String> {
+fn awaiting_failback(state: &State, target: &OverrideTarget) -> Option<String> {
     let (OverrideTarget::Region(region) | OverrideTarget::Pool(_, region)) = target else {
         return None;
     };
@@ -82,62 +85,65 @@ fn awaiting_failback(state: &Agreed, target: &OverrideTarget) -> Option<String> 
     })
 }
 
-fn narrower_overrides(state: &Agreed, target: &OverrideTarget) -> Vec<String> {
+fn narrower_overrides(state: &State, target: &OverrideTarget) -> Vec<String> {
     let OverrideTarget::Region(region) = target else { return Vec::new() };
-    let stands = |of: &OverrideTarget| match of {
+    let is_in_region = |candidate: &OverrideTarget| match candidate {
         OverrideTarget::Region(_) => false,
-        OverrideTarget::Pool(_, of) => of == region,
+        OverrideTarget::Pool(_, pool_region) => pool_region == region,
         OverrideTarget::Endpoint(id) => {
             state.config.endpoint(id).is_some_and(|(_, endpoint)| endpoint.region == *region)
         }
     };
-    let left = state.overrides.iter().filter(|(target, _)| stands(target));
-    let told = left.map(|(target, of)| {
-        format!("the {} on {target} remains (by {}: {})", of.kind, of.owner, of.reason)
+    let remaining = state.overrides.iter().filter(|(target, _)| is_in_region(target));
+    let notes = remaining.map(|(target, set)| {
+        format!("the {} on {target} remains (by {}: {})", set.kind, set.owner, set.reason)
     });
-    told.collect()
+    notes.collect()
 }
 
 /// Returns a note for each runtime weight that remains on a region after its override ends.
-fn weights_by_hand(state: &Agreed, target: &OverrideTarget) -> Vec<String> {
-    let (region, only) = match target {
+fn remaining_weight_notes(state: &State, target: &OverrideTarget) -> Vec<String> {
+    let (region, only_pool) = match target {
         OverrideTarget::Region(region) => (region, None),
         OverrideTarget::Pool(pool, region) => (region, Some(pool)),
         OverrideTarget::Endpoint(_) => return Vec::new(),
     };
-    let own = state.weights.regions.get(region).filter(|_| only.is_none());
+    let own = state.weights.regions.get(region).filter(|_| only_pool.is_none());
     let own = own.map(|weight| (target.clone(), String::new(), weight));
     let pools = state.weights.pools.iter();
-    let pools = pools.filter(|((pool, of), _)| of == region && only.is_none_or(|one| one == pool));
+    let pools = pools.filter(|((pool, pool_region), _)| {
+        pool_region == region && only_pool.is_none_or(|selected| selected == pool)
+    });
     let pools = pools.map(|((pool, _), weight)| {
         (OverrideTarget::Pool(pool.clone(), region.clone()), format!(" --pool {pool}"), weight)
     });
-    let told = own.into_iter().chain(pools).map(|(target, pool, weight)| {
+    let notes = own.into_iter().chain(pools).map(|(target, pool, weight)| {
         format!(
             "{target} still has the weight {} set by {}: gslbctl set-weight {region} --clear{pool} ends it",
             weight.weight, weight.actor
         )
     });
-    told.collect()
+    notes.collect()
 }
 
 /// Returns a note if endpoints of an override's target fail their health checks. `consequence` describes the effect on
 /// the answers.
-fn still_down(state: &Agreed, target: &OverrideTarget, but: &str) -> Option<String> {
-    let is_meant = |pool: &Pool, endpoint: &Endpoint| match target {
+fn still_down(state: &State, target: &OverrideTarget, consequence: &str) -> Option<String> {
+    let is_targeted = |pool: &Pool, endpoint: &Endpoint| match target {
         OverrideTarget::Region(region) => endpoint.region == *region,
-        OverrideTarget::Pool(of, region) => pool.id == *of && endpoint.region == *region,
+        OverrideTarget::Pool(pool_id, region) => pool.id == *pool_id && endpoint.region == *region,
         OverrideTarget::Endpoint(id) => endpoint.id == *id,
     };
-    let meant: Vec<&Endpoint> =
-        state.config.endpoints().filter(|(pool, e)| is_meant(pool, e)).map(|(_, e)| e).collect();
-    let down = meant.iter().filter(|endpoint| !state.health.is_up(&endpoint.id)).count();
-    (down > 0).then(|| format!("{down} of its {} endpoints are down: {but}", meant.len()))
+    let targeted: Vec<&Endpoint> =
+        state.config.endpoints().filter(|(pool, e)| is_targeted(pool, e)).map(|(_, e)| e).collect();
+    let down = targeted.iter().filter(|endpoint| !state.health.is_up(&endpoint.id)).count();
+    (down > 0)
+        .then(|| format!("{down} of its {} endpoints are down: {consequence}", targeted.len()))
 }
 
 /// Returns a note if a forced-up target stays out of service because a wider override, on its region or pool, takes
 /// precedence.
-fn wider_override(state: &Agreed, target: &OverrideTarget) -> Option<String> {
+fn wider_override(state: &State, target: &OverrideTarget) -> Option<String> {
     let wider: Vec<OverrideTarget> = match target {
         OverrideTarget::Region(_) => Vec::new(),
         OverrideTarget::Pool(_, region) => vec![OverrideTarget::Region(region.clone())],
@@ -150,8 +156,9 @@ fn wider_override(state: &Agreed, target: &OverrideTarget) -> Option<String> {
             ]
         }
     };
-    let mut said = wider.iter().filter_map(|target| Some((target, state.overrides.get(target)?)));
-    let (target, of) = said.find(|(_, of)| of.kind != OverrideKind::ForceUp)?;
-    let (kind, owner, reason) = (of.kind, &of.owner, &of.reason);
+    let mut overrides =
+        wider.iter().filter_map(|target| Some((target, state.overrides.get(target)?)));
+    let (target, set) = overrides.find(|(_, candidate)| candidate.kind != OverrideKind::ForceUp)?;
+    let (kind, owner, reason) = (set.kind, &set.owner, &set.reason);
     Some(format!("it stays out: the {kind} on {target} takes precedence (by {owner}: {reason})"))
 }

@@ -1,6 +1,6 @@
 //! API handlers that list users and tokens, and identify the caller.
 
-use crate::context::{Context, Params, Result, Who};
+use crate::context::{Context, Params, Principal, Result};
 use axum::{Extension, Json};
 use gslb_api::{GrantShape, ReadParams, TokenLine, TokensReply, UserLine, UsersReply, WhoReply};
 use gslb_model::document::input::closest;
@@ -9,17 +9,22 @@ use gslb_state::{Command, State, Token, User};
 use std::sync::Arc;
 
 /// `GET /v1/whoami`: returns the caller's identity and permissions.
-pub(crate) async fn whoami(Extension(who): Extension<Who>) -> Json<WhoReply> {
-    let proof = who.caller.to_string();
-    Json(WhoReply { name: who.name, proof, from: who.caller.from, grant: (&who.grant).into() })
+pub(crate) async fn whoami(Extension(principal): Extension<Principal>) -> Json<WhoReply> {
+    let proof = principal.caller.to_string();
+    Json(WhoReply {
+        name: principal.name,
+        proof,
+        from: principal.caller.from,
+        grant: (&principal.grant).into(),
+    })
 }
 
 /// `GET /v1/users`: lists the users and their roles.
 pub(crate) async fn users(
     context: Arc<Context>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<UsersReply>> {
-    let (state, read) = context.read(ask.consistency).await?;
+    let (state, read) = context.read(params.consistency).await?;
     let line = |(name, user): (&String, &User)| {
         let User { changed, by, at_ms, .. } = user.clone();
         let grant = user.grant.as_ref().map(GrantShape::from);
@@ -32,9 +37,9 @@ pub(crate) async fn users(
 /// `GET /v1/tokens`: lists the bearer tokens, without their hashes.
 pub(crate) async fn tokens(
     context: Arc<Context>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<TokensReply>> {
-    let (state, read) = context.read(ask.consistency).await?;
+    let (state, read) = context.read(params.consistency).await?;
     let line = |(name, token): (&String, &Token)| {
         let Token { grant, by, at_ms, expires_ms, .. } = token.clone();
         TokenLine { name: name.clone(), grant: (&grant).into(), by, at_ms, expires_ms }
@@ -52,17 +57,22 @@ pub(crate) fn grant_notes(state: &State, command: &Command) -> Vec<String> {
         return Vec::new();
     };
     let (config, mut notes) = (&state.config, Vec::new());
-    let mut miss = |what: &str, name: &str, known: &mut dyn Iterator<Item = String>| {
+    let mut note_unknown = |kind: &str, name: &str, known: &mut dyn Iterator<Item = String>| {
         let known: Vec<String> = known.collect();
-        let meant = closest(name, known.iter().map(String::as_str));
-        let meant = meant.map_or_else(String::new, |meant| format!("; did you mean {meant}?"));
-        notes.push(format!("there is no {what} {name}{meant}"));
+        let suggestion = closest(name, known.iter().map(String::as_str));
+        let suggestion = suggestion
+            .map_or_else(String::new, |suggestion| format!("; did you mean {suggestion}?"));
+        notes.push(format!("there is no {kind} {name}{suggestion}"));
     };
     for region in grant.regions.iter().filter(|id| !config.regions.contains_key(*id)) {
-        miss("region", region.as_str(), &mut config.regions.keys().map(ToString::to_string));
+        note_unknown(
+            "region",
+            region.as_str(),
+            &mut config.regions.keys().map(ToString::to_string),
+        );
     }
     for zone in grant.zones.iter().filter(|apex| !config.zones.contains_key(*apex)) {
-        miss("zone", &zone.to_string(), &mut config.zones.keys().map(ToString::to_string));
+        note_unknown("zone", &zone.to_string(), &mut config.zones.keys().map(ToString::to_string));
     }
     notes
 }

@@ -1,14 +1,14 @@
 //! API handlers for invites, and the `/join` route for a new node that has only an invite token.
 
-use super::nodes::unnumbered;
-use crate::certificates::issuing::{issuing_key, joiner, sign_granted};
-use crate::context::caller::nobody;
+use super::nodes::missing_node_id;
+use crate::certificates::issuing::{issuing_key, joining_origin, sign_granted};
+use crate::context::caller::unauthorized;
 use crate::context::{ApiError, Body, Context, Operator, Params, Result};
 use crate::control::changes::Changes;
 use crate::control::changes::make::{change, propose};
-use crate::control::http::authenticate::Line;
+use crate::control::http::authenticate::ConnectionInfo;
 use crate::control::http::token::find_invite;
-use crate::dnssec::key_generation::{may_follow, seal_for_both};
+use crate::dnssec::key_generation::{is_allowed_next_key, seal_for_both};
 use crate::tsig;
 use crate::tsig::keys::KeyRotation;
 use axum::{Extension, Json};
@@ -26,9 +26,9 @@ use std::time::SystemTime;
 /// `GET /v1/invites`: lists the invites that have not been used yet.
 pub(crate) async fn list(
     context: Arc<Context>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<InvitesReply>> {
-    let (state, read) = context.read(ask.consistency).await?;
+    let (state, read) = context.read(params.consistency).await?;
     let line = |(name, invite): (&String, &Invite)| InviteLine {
         name: name.clone(),
         raft: invite.record.raft.clone(),
@@ -50,14 +50,14 @@ pub(crate) async fn list(
 pub(crate) async fn put(
     changes: Arc<Changes>,
     operator: Operator,
-    Body(ask): Body<InviteRequest>,
+    Body(request): Body<InviteRequest>,
 ) -> Result<Json<Invited>> {
-    let for_ms = duration("for", &ask.lasts)?;
+    let for_ms = duration("for", &request.lasts)?;
     // An invite is useless without the issuing key. The new node may contact any member, so this node must be able to
     // decrypt the key.
     issuing_key(&changes.context, &changes.context.cluster.state()).map(drop)?;
     let Json(Applied { revision, .. }) =
-        change(&changes, operator, &ChangeRequest::Invite(ask)).await?;
+        change(&changes, operator, &ChangeRequest::Invite(request)).await?;
     let state = changes.context.cluster.state();
     let identity = &changes.context.identity;
     Ok(Json(Invited {
@@ -71,7 +71,11 @@ pub(crate) async fn put(
 
 /// Returns commands that encrypt the DNSSEC and TSIG keys under both the current and the next cluster key. They are
 /// needed only if the new issuing key is encrypted under the next cluster key.
-fn secrets_for_both(context: &Context, issuer: &[u8], ask: &IssuerRequest) -> Result<Vec<Command>> {
+fn reseal_commands(
+    context: &Context,
+    issuer: &[u8],
+    request: &IssuerRequest,
+) -> Result<Vec<Command>> {
     let state = context.cluster.state();
     if state.dnssec.is_empty() && state.tsig_keys.is_empty() {
         return Ok(Vec::new());
@@ -83,42 +87,42 @@ fn secrets_for_both(context: &Context, issuer: &[u8], ask: &IssuerRequest) -> Re
         return Ok(Vec::new());
     }
     if state.generation < Generation::THIRTEENTH {
-        let what = "zones are signed, and not all nodes can open their keys with two cluster keys yet: upgrade them first";
-        return Err(ApiError::refused(RefusalCode::UpgradeUnfinished, what));
+        let message = "zones are signed, and not all nodes can open their keys with two cluster keys yet: upgrade them first";
+        return Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message));
     }
-    let next = next_cluster_key(&cluster, ask).ok_or_else(|| {
+    let next = next_cluster_key(&cluster, request).ok_or_else(|| {
         ApiError::conflict(
             "the cluster has encrypted keys, and this node has another cluster.key than your folder: copy that one to the nodes \
              first",
         )
     })?;
-    if !(may_follow(&state, &next) && tsig::keys::may_follow(&state, &next)) {
+    if !(is_allowed_next_key(&state, &next) && tsig::keys::is_valid_next_key(&state, &next)) {
         return Err(ApiError::conflict(
             "some nodes do not have the last new cluster.key yet: copy it to them first (gslbctl status names them)",
         ));
     }
     let (keys, mut commands) = (KeyRotation { cluster: &cluster, next: &next }, Vec::new());
     if !state.dnssec.is_empty() {
-        let both = seal_for_both(&state, keys, ask.reason.clone());
+        let both = seal_for_both(&state, keys, request.reason.clone());
         commands.push(Command::SealZoneKeys(both.map_err(ApiError::conflict)?));
     }
     if !state.tsig_keys.is_empty() {
-        let both = tsig::keys::seal_for_both(&state, keys, ask.reason.clone());
+        let both = tsig::keys::seal_for_both(&state, keys, request.reason.clone());
         commands.push(Command::SealTsigKeys(both.map_err(ApiError::conflict)?));
     }
     Ok(commands)
 }
 
-fn next_cluster_key(cluster: &ClusterKey, ask: &IssuerRequest) -> Option<ClusterKey> {
-    cluster.open_next(&unhex(ask.next_cluster_key.as_deref()?)?).ok()
+fn next_cluster_key(cluster: &ClusterKey, request: &IssuerRequest) -> Option<ClusterKey> {
+    cluster.open_next(&unhex(request.next_cluster_key.as_deref()?)?).ok()
 }
 
 /// Rejects an issuing key that could not admit any node, before it replaces a working key.
-fn check_issuer(context: &Context, sealed: &[u8], ask: &IssuerRequest) -> Result<()> {
+fn check_issuer(context: &Context, sealed: &[u8], request: &IssuerRequest) -> Result<()> {
     let identity = &context.identity;
     // Without a cluster key, this node cannot decrypt the issuing key to check it.
     let Some(cluster) = identity.cluster_key().ok().flatten() else { return Ok(()) };
-    let next = next_cluster_key(&cluster, ask);
+    let next = next_cluster_key(&cluster, request);
     let opened =
         [Some(cluster), next].iter().flatten().find_map(|key| IssuingKey::open(key, sealed).ok());
     let key = opened.ok_or_else(|| {
@@ -127,15 +131,18 @@ fn check_issuer(context: &Context, sealed: &[u8], ask: &IssuerRequest) -> Result
              changed; copy the cluster.key of a node to your folder, or yours to the nodes, and try again",
         )
     })?;
-    let refused = |why: String| {
-        let what = "no node would be let in with this key";
-        ApiError::bad_request(format!("{what}: {why}; nothing was changed"))
+    let refused = |reason: String| {
+        let problem = "no node would be let in with this key";
+        ApiError::bad_request(format!("{problem}: {reason}; nothing was changed"))
     };
     identity.check_issuing(&key, SystemTime::now()).map_err(|error| refused(error.to_string()))?;
-    let ends_s = key.ends_s().ok().and_then(|ends_s| u64::try_from(ends_s).ok());
-    if ends_s != Some(ask.ends_s) {
+    let ends_s = key.expires_at_s().ok().and_then(|ends_s| u64::try_from(ends_s).ok());
+    if ends_s != Some(request.ends_s) {
         let ends_s = ends_s.unwrap_or_default();
-        return Err(refused(format!("its certificate ends at {ends_s}, not at {}", ask.ends_s)));
+        return Err(refused(format!(
+            "its certificate ends at {ends_s}, not at {}",
+            request.ends_s
+        )));
     }
     Ok(())
 }
@@ -144,20 +151,20 @@ fn check_issuer(context: &Context, sealed: &[u8], ask: &IssuerRequest) -> Result
 pub(crate) async fn put_issuer(
     changes: Arc<Changes>,
     operator: Operator,
-    Body(ask): Body<IssuerRequest>,
+    Body(request): Body<IssuerRequest>,
 ) -> Result<Json<Applied>> {
-    let sealed = unhex(&ask.sealed).ok_or_else(|| {
+    let sealed = unhex(&request.sealed).ok_or_else(|| {
         ApiError::bad_request("`sealed` must be an even number of hexadecimal digits")
     })?;
-    let secrets = secrets_for_both(&changes.context, &sealed, &ask)?;
-    check_issuer(&changes.context, &sealed, &ask)?;
+    let secrets = reseal_commands(&changes.context, &sealed, &request)?;
+    check_issuer(&changes.context, &sealed, &request)?;
     let command =
-        Command::SealIssuer(SealIssuer { sealed, ends_s: ask.ends_s, reason: ask.reason });
+        Command::SealIssuer(SealIssuer { sealed, ends_s: request.ends_s, reason: request.reason });
     let change = command.summary();
-    let again = operator.for_another();
+    let follow_up = operator.for_additional_change();
     let (mut revision, _) = propose(&changes, command, operator).await?;
     for command in secrets {
-        (revision, _) = propose(&changes, command, again.for_another()).await?;
+        (revision, _) = propose(&changes, command, follow_up.for_additional_change()).await?;
     }
     Ok(Json(Applied::new(revision, change)))
 }
@@ -168,27 +175,27 @@ pub(crate) async fn put_issuer(
 /// callers without a certificate. Requests are rate-limited before they reach this handler.
 pub(crate) async fn join(
     context: Arc<Context>,
-    line: Option<Extension<Line>>,
-    Body(ask): Body<JoinRequest>,
+    connection: Option<Extension<ConnectionInfo>>,
+    Body(request): Body<JoinRequest>,
 ) -> Result<Json<JoinReply>> {
-    let from = line.map_or_else(String::new, |line| line.0.from);
-    let (name, sha256) = known_invite(&context, &ask.token).await?;
-    let key = key_of_request(&ask.request).map_err(ApiError::bad_request)?;
+    let from = connection.map_or_else(String::new, |connection| connection.0.from);
+    let (name, sha256) = look_up_invite(&context, &request.token).await?;
+    let key = key_of_request(&request.request).map_err(ApiError::bad_request)?;
     // Check that this node can issue a certificate first, or a failure would use up the invite.
     let (cluster_key, _) = issuing_key(&context, &context.cluster.state())?;
     let spend = SpendInvite { name: name.clone(), sha256, key };
-    let (_, id) = context.agree(Command::SpendInvite(spend), joiner(&name, from)).await?;
-    let id = id.ok_or_else(unnumbered)?;
-    let (record, certificate) = sign_granted(&context, id, &ask.request).await?;
+    let (_, id) = context.commit(Command::SpendInvite(spend), joining_origin(&name, from)).await?;
+    let id = id.ok_or_else(missing_node_id)?;
+    let (record, certificate) = sign_granted(&context, id, &request.request).await?;
     let identity = &context.identity;
     let authorities = identity
         .authorities_pem()
         .map_err(|error| ApiError::unavailable(ErrorCode::CannotSign, error))?;
-    let known = |(id, NodeRecord { name, raft, api }): (&u64, &NodeRecord)| {
+    let known_node = |(id, NodeRecord { name, raft, api }): (&u64, &NodeRecord)| {
         let (name, raft, api) = (name.clone(), raft.clone(), api.clone());
         KnownNode { id: *id, name, raft, api }
     };
-    let members = context.cluster.state().nodes.iter().map(known).collect();
+    let members = context.cluster.state().nodes.iter().map(known_node).collect();
     tracing::info!(node = record.name, id, "a node joined with its invite");
     Ok(Json(JoinReply {
         cluster: identity.cluster.clone(),
@@ -206,14 +213,14 @@ pub(crate) async fn join(
 
 /// Looks up the invite for a token. If the local state lacks the invite, retries with a linearizable read, because this
 /// node may lag.
-async fn known_invite(context: &Context, token: &str) -> Result<(String, [u8; 32])> {
+async fn look_up_invite(context: &Context, token: &str) -> Result<(String, [u8; 32])> {
     if let Some(found) = find_invite(&context.cluster.state().joining, token) {
         return Ok(found);
     }
     let newest = context.cluster.linearizable().await;
     let state = newest.map_err(|error| ApiError::unavailable(ErrorCode::NoLeader, error))?;
     find_invite(&state.joining, token).ok_or_else(|| {
-        nobody(
+        unauthorized(
             "this token is not known here: it is mistyped, expired, replaced or revoked; create a \
              new one with gslbctl node invite",
         )

@@ -1,6 +1,6 @@
 //! API handlers that list, add and remove nodes.
 
-use crate::context::reports::{Reports, lines, observer_line, own_line};
+use crate::context::reports::{Reports, member_lines, observer_line, own_observer_line};
 use crate::context::{ApiError, Body, Operator, Params, Result};
 use crate::control::changes::Changes;
 use crate::control::changes::make::change;
@@ -14,20 +14,23 @@ use std::sync::Arc;
 /// `GET /v1/nodes`: lists the nodes with their addresses and roles.
 pub(crate) async fn list(
     reports: Arc<Reports>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<NodesReply>> {
-    let (state, read) = reports.context.read(ask.consistency).await?;
-    let mut nodes = lines(&state, &reports.context.cluster.status());
+    let (state, read) = reports.context.read(params.consistency).await?;
+    let mut nodes = member_lines(&state, &reports.context.cluster.status());
     if reports.context.cluster.is_observer() {
         // An observer has no records of other observers.
         nodes.extend(
-            state.observers.contains_key(&reports.context.node_id()).then(|| own_line(&reports)),
+            state
+                .observers
+                .contains_key(&reports.context.node_id())
+                .then(|| own_observer_line(&reports)),
         );
     } else {
         nodes.extend(state.observers.iter().map(|(id, record)| observer_line(*id, record)));
     }
     for line in &mut nodes {
-        line.certificate_ends_s = reports.certificate_end(line.id);
+        line.certificate_ends_s = reports.certificate_expiry(line.id);
     }
     Ok(Json(NodesReply { revision: state.revision(), read, nodes }))
 }
@@ -36,14 +39,14 @@ pub(crate) async fn list(
 pub(crate) async fn add(
     changes: Arc<Changes>,
     operator: Operator,
-    Body(ask): Body<NewNode>,
+    Body(request): Body<NewNode>,
 ) -> Result<Json<NodeAdded>> {
     let Json(Applied { id, revision, .. }) =
-        change(&changes, operator, &ChangeRequest::Node(ask)).await?;
-    Ok(Json(NodeAdded { id: id.ok_or_else(unnumbered)?, revision }))
+        change(&changes, operator, &ChangeRequest::Node(request)).await?;
+    Ok(Json(NodeAdded { id: id.ok_or_else(missing_node_id)?, revision }))
 }
 
-pub(super) fn unnumbered() -> ApiError {
+pub(super) fn missing_node_id() -> ApiError {
     ApiError::internal("the cluster did not assign a number to the node")
 }
 
@@ -54,12 +57,12 @@ pub(crate) async fn remove(
     Path(node): Path<String>,
 ) -> Result<Json<Applied>> {
     let state = changes.context.cluster.state();
-    let told = state.node_named(&node).map(|id| {
+    let description = state.node_named(&node).map(|id| {
         let observer = || state.observers.get(&id).map_or(node.as_str(), |record| &record.name);
         let name = state.nodes.get(&id).map_or_else(observer, |record| &record.name);
         format!("node remove {id} ({name})")
     });
-    let ask = ChangeRequest::RemoveNode(RemoveNodeRequest { node });
-    let Json(applied) = change(&changes, operator, &ask).await?;
-    Ok(Json(Applied { change: told.unwrap_or(applied.change), ..applied }))
+    let request = ChangeRequest::RemoveNode(RemoveNodeRequest { node });
+    let Json(applied) = change(&changes, operator, &request).await?;
+    Ok(Json(Applied { change: description.unwrap_or(applied.change), ..applied }))
 }

@@ -4,17 +4,17 @@ use super::diff::diff;
 use super::dynamic_records;
 use super::dynamic_records::record_notes;
 use super::removal::{max_removal, refused_removal};
-use super::taken_back::taken_back;
-use crate::context::budget::off_requests;
+use super::taken_back::reverted_changes;
+use crate::context::budget::run_low_priority;
 use crate::context::consistency::config_revision;
 use crate::context::{ApiError, Context, Operator, Params, Result, Text, now_ms};
-use crate::control::changes::effect::region_of;
+use crate::control::changes::effect::affected_region;
 use crate::control::changes::make::propose;
 use crate::control::changes::safety_rule::freeze_warnings;
-use crate::control::changes::staying::{staying_after, staying_by};
+use crate::control::changes::staying::{staying_after, staying_after_config};
 use crate::control::changes::summaries::OMITTED;
 use crate::control::changes::{Changes, Turn, plan};
-use crate::geoip::rule_check::unknown_places;
+use crate::geoip::rule_check::unknown_location_notes;
 use crate::health::secret_headers::withheld_notes;
 use crate::tsig;
 use axum::Json;
@@ -22,16 +22,16 @@ use axum::http::HeaderName;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use gslb_api::{
-    ChangeKind, ConfigApplied, ConfigParams, ConfigSums, EXPORTED, ObjectChange, ReadParams,
-    StayingNames, TakenBack,
+    ChangeKind, ConfigApplied, ConfigParams, ConfigSums, EXPORT_HEADER_PREFIX, ObjectChange,
+    ReadParams, StayingNames, TakenBack,
 };
 use gslb_model::document::parts::Part;
-use gslb_model::document::{self, Document, Doubts};
-use gslb_model::fault::lines;
-use gslb_model::moment::dated;
+use gslb_model::document::{self, Document, ToleratedErrors};
+use gslb_model::error::lines;
+use gslb_model::moment::format_timestamps;
 use gslb_model::{Config, Fault, Faults, RegionId};
 use gslb_state::command::PutConfig;
-use gslb_state::{Command, Proposal, Reply, Revision, RuntimeWeight, State as Agreed};
+use gslb_state::{Command, Proposal, Reply, Revision, RuntimeWeight, State};
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -52,37 +52,40 @@ pub(crate) async fn apply(
     let no_files = |name: &str| {
         Err(format!("the node cannot read {name}: use gslbctl apply, which sends the file along"))
     };
-    let turn = changes.turn(&operator.who).await;
-    let (before, places) = (changes.context.cluster.state(), changes.geoip.table());
+    let turn = changes.turn(&operator.principal).await;
+    let (before, geoip_table) = (changes.context.cluster.state(), changes.geoip.table());
     // An apply by an unrestricted caller approves sending secret headers to all endpoints, so the caller must send the
     // whole file.
-    if params.one_zone && operator.who.grant.is_for_all() && !before.secrets_withheld.is_empty() {
+    if params.one_zone
+        && operator.principal.grant.covers_whole_config()
+        && !before.secrets_withheld.is_empty()
+    {
         return Err(ApiError::conflict(
             "some endpoints wait for the secret headers of their monitors (gslbctl status names them): apply the whole \
              traffic file first",
         ));
     }
     let sent = sent_parts(&params, &before)?;
-    let (agreed, only) = (Arc::clone(&before), sent.clone());
-    let read = move || -> Result<_, Faults> {
-        let read = match &only {
+    let (current, only_parts) = (Arc::clone(&before), sent.clone());
+    let parse = move || -> Result<_, Faults> {
+        let parsed = match &only_parts {
             None => document::read_new(&text, None, &no_files),
-            Some(parts) => document::read_parts(&text, &agreed.config, parts),
+            Some(parts) => document::read_parts(&text, &current.config, parts),
         };
-        let Document { mut config, doubts, warnings } = read?;
-        document::reveal(&mut config, &agreed.config)?;
-        let mut notes = known_doubts(doubts, &agreed.config)?;
+        let Document { mut config, strict_errors: diagnostics, warnings } = parsed?;
+        document::reveal(&mut config, &current.config)?;
+        let mut notes = existing_problem_notes(diagnostics, &current.config)?;
         notes.extend(lines(&warnings));
-        notes.extend(unknown_places(&config, &places));
+        notes.extend(unknown_location_notes(&config, &geoip_table));
         Ok((Arc::new(config), notes))
     };
-    let read = changes.context.within_memory("reading this file", read).await?;
-    let (config, notes) = read.map_err(|faults| {
-        ApiError::invalid(format!("{} faults; nothing was changed", faults.0.len()), faults)
+    let parsed = changes.context.within_memory("reading this file", parse).await?;
+    let (config, notes) = parsed.map_err(|errors| {
+        ApiError::invalid(format!("{} faults; nothing was changed", errors.0.len()), errors)
     })?;
     // The parts that were not sent come from the configuration that was compared, so require that it is still current.
-    let kept_of = sent.map(|_| before.config_index);
-    let expect = expected(params.expect.as_deref(), &before)?.or(kept_of);
+    let base_index = sent.map(|_| before.config_index);
+    let expect = parse_expect(params.expect.as_deref(), &before)?.or(base_index);
     let (reason, overrules) = (params.reason.clone(), params.override_safety);
     let command =
         Command::PutConfig(PutConfig { expect, reason, overrules, ..PutConfig::new(config) });
@@ -91,15 +94,19 @@ pub(crate) async fn apply(
 }
 
 /// Returns the configuration parts that the request contains, or `None` if it contains the whole document.
-fn sent_parts(params: &ConfigParams, state: &Agreed) -> Result<Option<BTreeSet<Part>>> {
-    let Some(of) = &params.parts_of else {
-        let what = "`parts` needs `parts_of`, from GET /v1/config/sums";
-        return if params.parts.is_empty() { Ok(None) } else { Err(ApiError::bad_request(what)) };
+fn sent_parts(params: &ConfigParams, state: &State) -> Result<Option<BTreeSet<Part>>> {
+    let Some(base_revision) = &params.parts_of else {
+        let message = "`parts` needs `parts_of`, from GET /v1/config/sums";
+        return if params.parts.is_empty() {
+            Ok(None)
+        } else {
+            Err(ApiError::bad_request(message))
+        };
     };
-    let now = config_revision(state);
-    if *of != now.to_string() {
+    let current = config_revision(state);
+    if *base_revision != current.to_string() {
         return Err(ApiError::conflict(format!(
-            "the configuration changed at {now}, not at {of}: compare the parts again"
+            "the configuration changed at {current}, not at {base_revision}: compare the parts again"
         )));
     }
     let parts = params.parts.split(',').filter(|part| !part.is_empty()).map(str::parse);
@@ -112,18 +119,18 @@ pub(crate) async fn sums(changes: Arc<Changes>) -> Result<Json<ConfigSums>> {
     let state = changes.context.cluster.state();
     let config = config_revision(&state).to_string();
     let work = move || {
-        let mut known = changes.sums.lock().ignore_poison();
-        *known = known.follow(&state.config);
-        known.told()
+        let mut cached = changes.sums.lock().ignore_poison();
+        *cached = cached.updated_for(&state.config);
+        cached.to_text_map()
     };
-    let sums = off_requests("cannot compute the checksums", work).await?;
+    let sums = run_low_priority("cannot compute the checksums", work).await?;
     Ok(Json(ConfigSums { config, sums }))
 }
 
 /// A proposal to replace the configuration, or to undo a change.
 pub(super) struct Replacement {
     /// The state that the proposal is based on.
-    pub(super) before: Arc<Agreed>,
+    pub(super) before: Arc<State>,
     pub(super) proposal: Proposal,
     /// Notes for the caller that have been collected so far.
     pub(super) notes: Vec<String>,
@@ -137,54 +144,54 @@ pub(super) async fn replace(
     params: &ConfigParams,
     turn: Option<Turn>,
 ) -> Result<Json<ConfigApplied>> {
-    let (state, asked) = (Arc::clone(&before), proposal.clone());
+    let (state, unresolved) = (Arc::clone(&before), proposal.clone());
     // Rolling back to an old revision is slow, so use the blocking pool.
-    let resolved = spawn_blocking(move || state.resolved(&asked)).await;
+    let resolved = spawn_blocking(move || state.resolved(&unresolved)).await;
     let resolved = resolved.ok().transpose()?.flatten().unwrap_or_else(|| proposal.clone());
     let Command::PutConfig(put) = resolved.command else {
         let undo = Undo { before, proposal, inverse: resolved };
         return undo_change(changes, operator, undo, params).await;
     };
-    notes.extend(withheld_notes(&before, &put, &operator.who.grant));
+    notes.extend(withheld_notes(&before, &put, &operator.principal.grant));
     let is_preview = params.dry_run || params.plan;
     // The removal rule does not apply if the caller confirmed the removal, overrides the safety rules, or rolls back a
     // configuration that killed this node.
     let is_exempt = params.confirmed || params.override_safety || changes.ends_fallback(&proposal);
     let rule = max_removal(&before).filter(|_| !is_exempt);
-    let is_asked = is_preview || rule.is_some();
-    let removal = if is_asked { changes.removal(&before, &put.config).await } else { None };
-    let barred = rule.zip(removal.as_ref()).filter(|(_, removal)| removal.is_grave());
+    let needs_removal = is_preview || rule.is_some();
+    let removal = if needs_removal { changes.removal(&before, &put.config).await } else { None };
+    let violation = rule.zip(removal.as_ref()).filter(|(_, removal)| removal.is_significant());
     if !is_preview {
-        before.may(&operator.who.name, &operator.who.grant, &proposal)?;
-        if let Some(((name, rule), removal)) = barred {
+        before.authorize(&operator.principal.name, &operator.principal.grant, &proposal)?;
+        if let Some(((name, rule), removal)) = violation {
             return Err(refused_removal(name, rule, removal));
         }
         drop(turn);
         return commit(changes, operator, Put { before, proposal, put, notes }, params).await;
     }
-    let mut reply = compared(&before, &put, params, notes).await?;
-    let work = consequences(&before, &put, &operator.who.name, params, &reply.changes);
-    off_requests("cannot compare the configurations", work).await?.add_to(&mut reply);
+    let mut reply = diff_reply(&before, &put, params, notes).await?;
+    let work = consequences(&before, &put, &operator.principal.name, params, &reply.changes);
+    run_low_priority("cannot compare the configurations", work).await?.add_to(&mut reply);
     if put.expect.is_some_and(|index| index != before.config_index) {
         let at = config_revision(&before);
         return Err(ApiError::conflict(format!("the configuration changed at {at}")));
     }
-    reply.notes.extend(dynamic_records::staying(&before, &put.config));
+    reply.notes.extend(dynamic_records::remaining_note(&before, &put.config));
     if params.plan {
         if before.config.places != put.config.places {
             reply.notes.push("the preview uses the current [[places]], not the new ones".into());
         }
         reply.plan = Some(plan::forecast(changes, proposal.clone()).await?);
     } else if !reply.changes.is_empty() {
-        foresee_refusal(changes, &before, &proposal, &mut reply).await;
+        add_refusal_notes(changes, &before, &proposal, &mut reply).await;
     }
-    if let Some(((name, _), removal)) = barred {
-        let why = format!(
+    if let Some(((name, _), removal)) = violation {
+        let reason = format!(
             "safety rule {name} refuses this in scripts, unless they confirm it: --confirm-removal {}",
             removal.names
         );
-        reply.notes.push(why.clone());
-        reply.refused.get_or_insert(why);
+        reply.notes.push(reason.clone());
+        reply.refused.get_or_insert(reason);
     }
     reply.removal = removal;
     drop(turn);
@@ -194,7 +201,7 @@ pub(super) async fn replace(
 /// Adds to a preview the result of the trial, which builds the change within the memory and CPU budget.
 async fn with_trial(
     changes: &Changes,
-    before: &Agreed,
+    before: &State,
     proposal: &Proposal,
     mut reply: ConfigApplied,
 ) -> ConfigApplied {
@@ -210,7 +217,7 @@ async fn with_trial(
 
 /// A configuration that is about to be committed.
 struct Put {
-    before: Arc<Agreed>,
+    before: Arc<State>,
     proposal: Proposal,
     /// The proposal, resolved to the configuration that it produces.
     put: PutConfig,
@@ -224,19 +231,19 @@ async fn commit(
     Put { before, proposal, put, notes }: Put,
     params: &ConfigParams,
 ) -> Result<Json<ConfigApplied>> {
-    let actor = operator.who.name.clone();
+    let actor = operator.principal.name.clone();
     let committed = match propose(changes, proposal, operator).await {
-        Err(error) if !error.is_by_rule() => return Err(error),
+        Err(error) if !error.is_safety_refusal() => return Err(error),
         committed => committed,
     };
     // This comparison has no timeout and is never omitted, because an empty list of changes would mean that nothing
     // changed.
-    let compared = compared(&before, &put, params, notes).await;
+    let compared = diff_reply(&before, &put, params, notes).await;
     let mut reply = match (committed, compared) {
         (Ok((revision, _)), Ok(reply)) => ConfigApplied { revision, ..reply },
         (Ok((revision, _)), Err(_)) => {
             let omitted = Description { notes: vec![OMITTED.into()], ..Description::default() };
-            let reply = unchanged(&before, params, omitted);
+            let reply = base_reply(&before, params, omitted);
             return Ok(Json(ConfigApplied { revision, ..reply }));
         }
         // A safety rule does not refuse a configuration that changes nothing.
@@ -262,7 +269,7 @@ struct Consequences {
 
 impl Consequences {
     fn add_to(self, reply: &mut ConfigApplied) {
-        reply.notes.extend(StayingNames::in_words(&self.stays));
+        reply.notes.extend(StayingNames::describe(&self.stays));
         reply.stays = self.stays;
         match self.takes_back {
             Ok(takes_back) => reply.takes_back = takes_back,
@@ -274,7 +281,7 @@ impl Consequences {
 /// Returns a closure that finds the names that a configuration leaves stuck, and the changes by other users that it
 /// reverts.
 fn consequences(
-    before: &Arc<Agreed>,
+    before: &Arc<State>,
     put: &PutConfig,
     actor: &str,
     params: &ConfigParams,
@@ -284,14 +291,14 @@ fn consequences(
     let (actor, exported) = (actor.to_owned(), params.exported.clone());
     let changed: BTreeSet<String> = changes.iter().map(|change| change.path.clone()).collect();
     move || Consequences {
-        stays: staying_by(&state, &put),
-        takes_back: taken_back(&state, &actor, exported.as_deref(), &changed),
+        stays: staying_after_config(&state, &put),
+        takes_back: reverted_changes(&state, &actor, exported.as_deref(), &changed),
     }
 }
 
 /// Builds the first part of a reply: the objects that a configuration changes, and notes on runtime settings.
-async fn compared(
-    before: &Arc<Agreed>,
+async fn diff_reply(
+    before: &Arc<State>,
     put: &PutConfig,
     params: &ConfigParams,
     mut notes: Vec<String>,
@@ -302,9 +309,9 @@ async fn compared(
         (diff(&state.config, &next), notes)
     };
     let failed = "cannot compare the configurations";
-    let (changes, of_both) = off_requests(failed, work).await?;
-    notes.extend(of_both);
-    let reply = unchanged(before, params, Description { changes, notes, stays: Vec::new() });
+    let (changes, runtime) = run_low_priority(failed, work).await?;
+    notes.extend(runtime);
+    let reply = base_reply(before, params, Description { changes, notes, stays: Vec::new() });
     Ok(ConfigApplied { compared: Some(config_revision(before).to_string()), ..reply })
 }
 
@@ -317,12 +324,12 @@ struct Description {
 }
 
 /// Builds the reply to a change, with the revision from before the change.
-fn unchanged(
-    before: &Agreed,
+fn base_reply(
+    before: &State,
     params: &ConfigParams,
     Description { changes, mut notes, stays }: Description,
 ) -> ConfigApplied {
-    notes.extend(StayingNames::in_words(&stays));
+    notes.extend(StayingNames::describe(&stays));
     ConfigApplied {
         dry_run: params.dry_run || params.plan,
         revision: before.revision(),
@@ -339,7 +346,7 @@ fn unchanged(
 
 /// A proposal to undo one change.
 struct Undo {
-    before: Arc<Agreed>,
+    before: Arc<State>,
     proposal: Proposal,
     /// The command to which `proposal` resolves.
     inverse: Proposal,
@@ -352,16 +359,16 @@ async fn undo_change(
     Undo { before, proposal, inverse }: Undo,
     params: &ConfigParams,
 ) -> Result<Json<ConfigApplied>> {
-    tsig::keys::check_opens(&changes.context.identity, &inverse.command)?;
+    tsig::keys::check_decryptable(&changes.context.identity, &inverse.command)?;
     before.check_something_moves(&proposal)?;
-    let after = before.without_freezes().tried(&proposal)?;
-    let (was, is) = inverse.command.before_and_after(&before, &after);
+    let after = before.without_freezes().dry_run(&proposal)?;
+    let (old, new) = inverse.command.before_and_after(&before, &after);
     let change = ObjectChange {
         change: ChangeKind::Changed,
         path: inverse.summary(),
-        lines: vec![format!("- {was}"), format!("+ {is}")],
+        lines: vec![format!("- {old}"), format!("+ {new}")],
     };
-    let (state, region) = (Arc::clone(&before), region_of(&before, &inverse.command));
+    let (state, region) = (Arc::clone(&before), affected_region(&before, &inverse.command));
     let find_stays = move || staying_after(&state, &after, region.as_ref());
     if !(params.dry_run || params.plan) {
         let (revision, _) = propose(changes, proposal, operator).await?;
@@ -369,57 +376,63 @@ async fn undo_change(
         let notes = stays.is_none().then(|| OMITTED.to_owned()).into_iter().collect();
         let description =
             Description { changes: vec![change], notes, stays: stays.unwrap_or_default() };
-        let reply = unchanged(&before, params, description);
+        let reply = base_reply(&before, params, description);
         return Ok(Json(ConfigApplied { revision, ..reply }));
     }
-    let stays = off_requests("cannot preview the change", find_stays).await?;
+    let stays = run_low_priority("cannot preview the change", find_stays).await?;
     let description = Description { changes: vec![change], notes: Vec::new(), stays };
-    let mut reply = unchanged(&before, params, description);
+    let mut reply = base_reply(&before, params, description);
     if params.plan {
         reply.plan = Some(plan::forecast(changes, inverse).await?);
     }
-    foresee_refusal(changes, &before, &proposal, &mut reply).await;
+    add_refusal_notes(changes, &before, &proposal, &mut reply).await;
     Ok(Json(reply))
 }
 
 /// Adds to a preview the reasons why the change would be refused now.
-async fn foresee_refusal(
+async fn add_refusal_notes(
     changes: &Changes,
-    before: &Arc<Agreed>,
+    before: &Arc<State>,
     proposal: &Proposal,
     reply: &mut ConfigApplied,
 ) {
     reply.notes.extend(freeze_warnings(before, now_ms(before)));
-    reply.refused = would_be_refused(changes, before, proposal).await;
-    reply.notes.extend(reply.refused.as_ref().map(|why| format!("this would be refused: {why}")));
+    reply.refused = predict_refusal(changes, before, proposal).await;
+    reply
+        .notes
+        .extend(reply.refused.as_ref().map(|reason| format!("this would be refused: {reason}")));
 }
 
 /// Turns diagnostics that the current configuration also has into notes, so that an existing problem does not block
 /// unrelated changes. Fails if any diagnostic is new.
-fn known_doubts(doubts: Vec<Fault>, agreed: &Config) -> Result<Vec<String>, Faults> {
-    if doubts.is_empty() {
+fn existing_problem_notes(
+    diagnostics: Vec<Fault>,
+    current: &Config,
+) -> Result<Vec<String>, Faults> {
+    if diagnostics.is_empty() {
         return Ok(Vec::new());
     }
-    let agreed = Doubts::of(agreed);
-    let (known, new): (Vec<Fault>, _) = doubts.into_iter().partition(|doubt| agreed.has(doubt));
+    let existing = ToleratedErrors::from_config(current);
+    let (known, new): (Vec<Fault>, _) =
+        diagnostics.into_iter().partition(|diagnostic| existing.contains(diagnostic));
     let note = |Fault { path, message, .. }: &Fault| format!("{path}: {message}");
     Faults(new).or(known.iter().map(note).collect())
 }
 
 /// Returns the reason why a change would be refused: no quorum, the replicated state, or the capacity of the regions.
 /// Change freezes are ignored, because they are temporary.
-async fn would_be_refused(
+async fn predict_refusal(
     changes: &Changes,
-    before: &Arc<Agreed>,
+    before: &Arc<State>,
     proposal: &Proposal,
 ) -> Option<String> {
-    if let Some(why) = plan::without_quorum(&changes.context) {
-        return Some(why);
+    if let Some(reason) = plan::quorum_refusal(&changes.context) {
+        return Some(reason);
     }
     let (state, tried) = (Arc::clone(before), proposal.clone());
-    let tried = move || state.without_freezes().tried(&tried).map(drop);
+    let tried = move || state.without_freezes().dry_run(&tried).map(drop);
     match tokio::task::spawn_blocking(tried).await.ok()? {
-        Err(Reply::Refused { message, .. }) => Some(dated(&message)),
+        Err(Reply::Refused { message, .. }) => Some(format_timestamps(&message)),
         _ => Some(changes.capacity.refuse_overload(proposal).await.err()?.message().to_owned()),
     }
 }
@@ -427,28 +440,29 @@ async fn would_be_refused(
 /// `GET /v1/config`: returns the configuration as a traffic file. Runtime weights appear as comments at the top.
 pub(crate) async fn export(
     context: Arc<Context>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<impl IntoResponse> {
-    let (state, _) = context.read(ask.consistency).await?;
+    let (state, _) = context.read(params.consistency).await?;
     let at = config_revision(&state);
-    let mut text = format!("{EXPORTED}{at}\n");
-    for note in
-        runtime_notes(&state, &state.config).into_iter().chain(dynamic_records::listed(&state))
+    let mut text = format!("{EXPORT_HEADER_PREFIX}{at}\n");
+    for note in runtime_notes(&state, &state.config)
+        .into_iter()
+        .chain(dynamic_records::export_comments(&state))
     {
         let _ = writeln!(text, "# {note}");
     }
-    let mut shown = (*state.config).clone();
-    document::hide(&mut shown);
-    text.push_str(&document::write(&shown));
+    let mut redacted = (*state.config).clone();
+    document::hide(&mut redacted);
+    text.push_str(&document::write(&redacted));
     let headers =
         [(CONTENT_TYPE, "application/toml".to_owned()), (CONFIG_REVISION, at.to_string())];
     Ok((headers, text))
 }
 
 /// Parses `expect` into a log index. Accepts `42`, or `1.42` if 1 is the current history number.
-pub(crate) fn expected(text: Option<&str>, state: &Agreed) -> Result<Option<u64>> {
+pub(crate) fn parse_expect(text: Option<&str>, state: &State) -> Result<Option<u64>> {
     let Some(text) = text else { return Ok(None) };
-    let revision = revision(text, state)
+    let revision = parse_revision(text, state)
         .map_err(|expected| ApiError::bad_request(format!("`expect`: {expected}")))?;
     if revision.history != state.history {
         return Err(ApiError::conflict(format!(
@@ -460,36 +474,36 @@ pub(crate) fn expected(text: Option<&str>, state: &Agreed) -> Result<Option<u64>
 }
 
 /// Parses a revision such as `1.42`. A plain index such as `42` refers to the current history.
-pub(crate) fn revision(text: &str, state: &Agreed) -> Result<Revision, &'static str> {
-    let in_present = |index| Revision { history: state.history, index };
-    text.parse().map(in_present).or_else(|_| text.parse())
+pub(crate) fn parse_revision(text: &str, state: &State) -> Result<Revision, &'static str> {
+    let in_current_history = |index| Revision { history: state.history, index };
+    text.parse().map(in_current_history).or_else(|_| text.parse())
 }
 
 /// Returns a note for each runtime weight, on whether it stays in effect under `next` or ends. Also returns a note for
 /// each override that `next` ends.
-fn runtime_notes(state: &Agreed, next: &Config) -> Vec<String> {
-    let note = |region: &RegionId, of: &RuntimeWeight, pool: String| {
+fn runtime_notes(state: &State, next: &Config) -> Vec<String> {
+    let note = |region: &RegionId, runtime: &RuntimeWeight, pool: String| {
         let flag = if pool.is_empty() { String::new() } else { format!(" --pool {pool}") };
-        let place = if pool.is_empty() { String::new() } else { format!(" in pool {pool}") };
-        let RuntimeWeight { weight, actor, .. } = of;
+        let scope = if pool.is_empty() { String::new() } else { format!(" in pool {pool}") };
+        let RuntimeWeight { weight, actor, .. } = runtime;
         match next.regions.get(region).map(|region| region.weight) {
-            Some(declared) if declared == of.declared => format!(
-                "region {region}{place} has the runtime weight {weight} (by {actor}) instead of the declared \
+            Some(declared) if declared == runtime.declared => format!(
+                "region {region}{scope} has the runtime weight {weight} (by {actor}) instead of the declared \
                  {declared}; to clear it: gslbctl set-weight {region} --clear{flag}"
             ),
             Some(declared) => format!(
-                "the runtime weight {weight} of region {region}{place} ends: the file now declares {declared}"
+                "the runtime weight {weight} of region {region}{scope} ends: the file now declares {declared}"
             ),
             None => format!(
-                "the runtime weight {weight} of region {region}{place} ends, because the region is removed"
+                "the runtime weight {weight} of region {region}{scope} ends, because the region is removed"
             ),
         }
     };
     let regions = state.weights.regions.iter().map(|(r, w)| note(r, w, String::new()));
     let pools = state.weights.pools.iter().map(|((p, r), w)| note(r, w, p.to_string()));
     let lost = state.overrides.iter().filter(|(target, _)| !target.exists(next));
-    let lost = lost.map(|(target, of)| {
-        let (kind, owner, reason) = (of.kind, &of.owner, &of.reason);
+    let lost = lost.map(|(target, set)| {
+        let (kind, owner, reason) = (set.kind, &set.owner, &set.reason);
         format!("the {kind} on {target} (by {owner}: {reason}) ends, because {target} is no longer declared")
     });
     regions.chain(pools).chain(lost).collect()

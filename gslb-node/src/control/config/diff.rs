@@ -2,7 +2,7 @@
 
 use gslb_api::{ChangeKind, ObjectChange};
 use gslb_model::zone::{Records, Zone, write::line};
-use gslb_model::{Config, PlacePatch, differing, document};
+use gslb_model::{Config, LocationOverride, differing, document};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ pub(crate) fn diff(old: &Config, new: &Config) -> Vec<ObjectChange> {
                     let mut alone = Config::default();
                     alone.$field.insert(key.clone(), Arc::clone(value));
                     document::hide(&mut alone);
-                    by_table(&document::write(&alone))
+                    qualify_lines(&document::write(&alone))
                 };
                 a.map_or_else(Vec::new, |a| differing_lines(&text(a), &text(b)))
             });
@@ -40,12 +40,12 @@ pub(crate) fn diff(old: &Config, new: &Config) -> Vec<ObjectChange> {
     };
     compare("zones", &old.zones, &new.zones, &mut changes, records);
     compare!(regions, monitors, pools, policies, names);
-    let by_prefix = |config: &Config| -> BTreeMap<String, Arc<PlacePatch>> {
+    let by_prefix = |config: &Config| -> BTreeMap<String, Arc<LocationOverride>> {
         config.places.iter().map(|p| (p.prefix.to_string(), Arc::new(p.clone()))).collect()
     };
     compare("places", &by_prefix(old), &by_prefix(new), &mut changes, |_, a, b| {
-        let text = |place: &Arc<PlacePatch>| {
-            let places = Arc::new(vec![PlacePatch::clone(place)]);
+        let text = |patch: &Arc<LocationOverride>| {
+            let places = Arc::new(vec![LocationOverride::clone(patch)]);
             document::write(&Config { places, ..Config::default() })
         };
         a.map_or_else(Vec::new, |a| differing_lines(&text(a), &text(b)))
@@ -76,7 +76,7 @@ fn compare<K: Ord + ToString, V: Eq>(
 
 /// Prefixes each line of a nested TOML table with the table's path, as in `endpoints[web-1].weight = 5`. Without the
 /// prefix, a diff line would not show which endpoint it belongs to.
-fn by_table(text: &str) -> String {
+fn qualify_lines(text: &str) -> String {
     let (mut out, mut inner, mut number) = (String::new(), None::<(&str, String)>, 0);
     for line in text.lines() {
         let heading = line.strip_prefix("[[").and_then(|rest| rest.strip_suffix("]]"));
@@ -103,11 +103,11 @@ fn differing_lines(old: &str, new: &str) -> Vec<String> {
     let mut counts: BTreeMap<&str, i64> = BTreeMap::new();
     old.lines().for_each(|line| *counts.entry(line).or_default() -= 1);
     new.lines().for_each(|line| *counts.entry(line).or_default() += 1);
-    let mut left = counts.clone();
+    let mut remaining = counts.clone();
     let mut lines = Vec::new();
     for (text, sign, step) in [(old, '-', 1), (new, '+', -1)] {
         for line in text.lines().filter(|l| !l.is_empty()) {
-            let count = left.entry(line).or_default();
+            let count = remaining.entry(line).or_default();
             if *count * step < 0 {
                 *count += step;
                 lines.push(format!("{sign} {line}"));
@@ -115,11 +115,11 @@ fn differing_lines(old: &str, new: &str) -> Vec<String> {
         }
     }
     let count = lines.len();
-    cut_short(lines, count)
+    truncate_lines(lines, count)
 }
 
 /// Truncates a diff of `count` lines to `LINES_MAX`, and appends the number of omitted lines.
-fn cut_short(mut lines: Vec<String>, count: usize) -> Vec<String> {
+fn truncate_lines(mut lines: Vec<String>, count: usize) -> Vec<String> {
     lines.truncate(LINES_MAX);
     if count > lines.len() {
         lines.push(format!("  ... and {} more lines", count - lines.len()));
@@ -142,7 +142,7 @@ fn differing_records(old: &Records, new: &Records) -> Vec<String> {
             count += 1;
         }
     }
-    cut_short(lines, count)
+    truncate_lines(lines, count)
 }
 
 #[cfg(test)]
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn each_object_that_differs_is_named_once_with_its_lines() {
+    fn each_changed_object_is_listed_once() {
         let old = config("[[regions]]\nid = \"fra\"\nweight = 100\n[[regions]]\nid = \"gone\"\n");
         let new = config("[[regions]]\nid = \"fra\"\nweight = 50\n[[regions]]\nid = \"new\"\n");
         let changes = diff(&old, &new);
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn what_changes_in_a_pool_is_told_of_the_endpoint_that_it_concerns() {
+    fn pool_diff_names_the_endpoint() {
         let pool = |a: u8, b: u8| {
             config(&format!(
                 "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\nendpoints = [\n\
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn the_records_that_differ_are_shown_as_lines_of_the_zone() {
+    fn zone_diff_shows_record_lines() {
         let zone = |records: &str| {
             config(&format!(
                 "[[zones]]\nname = \"a.example.\"\nrecords = \"\"\"\n$TTL 60\n@ SOA n h 1 2 3 4 5\n@ NS n\n{records}\"\"\"\n"
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_that_occur_more_than_once_are_counted() {
+    fn duplicate_lines_are_counted() {
         assert_eq!(differing_lines("a\na\nb", "a\nb\nb"), ["- a", "+ b"]);
         let long: String = (0..LINES_MAX + 5).map(|n| format!("{n}\n")).collect();
         assert_eq!(differing_lines("", &long).last().unwrap(), "  ... and 5 more lines");

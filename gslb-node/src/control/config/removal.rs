@@ -13,7 +13,7 @@ use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 /// Maximum number of zones, and of names, that a removal report lists.
-const TOLD: usize = 100;
+const LISTED_MAX: usize = 100;
 
 impl Changes {
     /// Returns whether a proposal rolls back a configuration that has killed this node. The node never served the names
@@ -31,50 +31,50 @@ impl Changes {
             (removed(&old, &new), old, new)
         };
         // Slow with large configurations, so use the blocking pool.
-        let (gone, old, new) = spawn_blocking(compare).await.ok()?;
-        if gone.is_empty() {
+        let (removed_names, old, new) = spawn_blocking(compare).await.ok()?;
+        if removed_names.is_empty() {
             return None;
         }
         let queries = self.capacity.demand().await.tally.by_name();
-        spawn_blocking(move || removal(&old, &new, &gone, &queries)).await.ok()
+        spawn_blocking(move || removal(&old, &new, &removed_names, &queries)).await.ok()
     }
 }
 
 /// Returns the name and definition of the safety rule that requires confirmation before names in use are removed, if it
 /// is set.
 pub(crate) fn max_removal(state: &State) -> Option<(&String, &SafetyRule)> {
-    state.rules.iter().find(|(_, of)| of.rule == Rule::MaxRemoval)
+    state.rules.iter().find(|(_, entry)| entry.rule == Rule::MaxRemoval)
 }
 
 /// Builds the refusal for a violation of the removal rule. Query rates are not in the replicated state, so the node
 /// that receives the request enforces this rule.
-pub(crate) fn refused_removal(name: &str, of: &SafetyRule, removal: &Removal) -> ApiError {
-    let what = format!(
+pub(crate) fn refused_removal(name: &str, rule: &SafetyRule, removal: &Removal) -> ApiError {
+    let message = format!(
         "safety rule {name} (by {}: {}): {removal}\nIf this is intended, add --confirm-removal {}, \
          or run gslbctl on a terminal and confirm",
-        of.owner, of.reason, removal.names
+        rule.owner, rule.reason, removal.names
     );
-    ApiError::refused(RefusalCode::SafetyRule, what)
+    ApiError::refused(RefusalCode::SafetyRule, message)
 }
 
 /// Returns the names that `old` answers and `new` does not, as pairs of zone apex and name.
 fn removed(old: &Config, new: &Config) -> Vec<(DnsName, DnsName)> {
-    let none = Records::default();
-    let mut gone: Vec<(DnsName, DnsName)> = Vec::new();
+    let no_records = Records::default();
+    let mut removed_names: Vec<(DnsName, DnsName)> = Vec::new();
     let has_same_zones = old.zones.keys().eq(new.zones.keys());
     for (apex, zone) in &old.zones {
         // An unchanged zone can lose names only if other zones are added or removed.
         if has_same_zones && new.zones.get(apex) == Some(zone) {
             continue;
         }
-        let now = new.zones.get(apex).map_or(&none, |now| &now.records);
+        let now = new.zones.get(apex).map_or(&no_records, |now| &now.records);
         let mut last: &[u8] = &[];
         for record in zone.records.missing_in(now) {
             if record.owner != last {
                 last = record.owner;
                 let name = record.owner_name();
                 if !is_answered(new, &name) {
-                    gone.push((apex.clone(), name));
+                    removed_names.push((apex.clone(), name));
                 }
             }
         }
@@ -85,10 +85,10 @@ fn removed(old: &Config, new: &Config) -> Vec<(DnsName, DnsName)> {
         }
         // A steered name that also has static records was already found by the loop over the zones.
         if let Some(zone) = old.zone_of(name).filter(|_| !has_records(old, name)) {
-            gone.push((zone.name.clone(), name.clone()));
+            removed_names.push((zone.name.clone(), name.clone()));
         }
     }
-    gone
+    removed_names
 }
 
 fn is_answered(config: &Config, name: &DnsName) -> bool {
@@ -96,21 +96,22 @@ fn is_answered(config: &Config, name: &DnsName) -> bool {
 }
 
 fn has_records(config: &Config, name: &DnsName) -> bool {
-    config.zone_of(name).is_some_and(|zone| zone.records.of_owner(name).next().is_some())
+    config.zone_of(name).is_some_and(|zone| zone.records.at_owner(name).next().is_some())
 }
 
 fn removal(
     old: &Config,
     new: &Config,
-    gone: &[(DnsName, DnsName)],
+    removed_names: &[(DnsName, DnsName)],
     queries: &HashMap<u64, f64>,
 ) -> Removal {
     let steered = old.names.keys().filter(|name| !has_records(old, name)).count();
     let owners: usize = old.zones.values().map(|zone| zone.records.by_owner().count()).sum();
-    let mut removal = Removal { names: gone.len(), of: owners + steered, ..Removal::default() };
+    let mut removal =
+        Removal { names: removed_names.len(), of: owners + steered, ..Removal::default() };
     let lost = old.zones.keys().filter(|apex| !new.zones.contains_key(*apex));
     let mut zones: BTreeMap<&DnsName, f64> = lost.map(|apex| (apex, 0.0)).collect();
-    for (apex, name) in gone {
+    for (apex, name) in removed_names {
         let rate = queries.get(&Steered::key_of(name.wire())).copied().unwrap_or(0.0);
         if rate > 0.0 {
             removal.queries += rate;
@@ -122,7 +123,7 @@ fn removal(
     removal.zones = zones.into_iter().map(line).collect();
     for lines in [&mut removal.zones, &mut removal.queried] {
         lines.sort_by(|a, b| b.queries.total_cmp(&a.queries));
-        lines.truncate(TOLD);
+        lines.truncate(LISTED_MAX);
     }
     removal
 }
@@ -148,14 +149,14 @@ mod tests {
         declared(&file.finish()).config
     }
 
-    fn told(old: &Config, new: &Config, asked: &[(&str, f64)]) -> Removal {
+    fn removal_with_rates(old: &Config, new: &Config, rates: &[(&str, f64)]) -> Removal {
         let key = |name: &str| Steered::key_of(name.parse::<DnsName>().unwrap().wire());
-        let queries = asked.iter().map(|(name, rate)| (key(name), *rate)).collect();
+        let queries = rates.iter().map(|(name, rate)| (key(name), *rate)).collect();
         removal(old, new, &removed(old, new), &queries)
     }
 
     #[test]
-    fn a_name_is_removed_once_and_only_if_nothing_answers_it_any_more() {
+    fn name_counts_as_removed_only_if_unanswered() {
         let shop = ("shop.example", "a 60 A 192.0.2.1\na 60 TXT x\nb 60 A 192.0.2.1\n");
         let old = config(&[shop, ("old.example", "")], &["www.shop.example", "old.example"]);
         assert!(removed(&old, &old).is_empty());
@@ -164,7 +165,8 @@ mod tests {
         let new = config(&[("shop.example", moved), ("old.example", "")], &["old.example"]);
         assert!(removed(&old, &new).is_empty());
         let fewer = config(&[("shop.example", "b 60 A 192.0.2.1\n")], &[]);
-        let lost = told(&old, &fewer, &[("www.shop.example.", 3.0), ("old.example.", 0.5)]);
+        let lost =
+            removal_with_rates(&old, &fewer, &[("www.shop.example.", 3.0), ("old.example.", 0.5)]);
         assert_eq!((lost.names, lost.of, lost.queries), (4, 7, 3.5));
         let lines = |lines: &[RemovedName]| -> Vec<(String, f64)> {
             lines.iter().map(|line| (line.name.clone(), line.queries)).collect()

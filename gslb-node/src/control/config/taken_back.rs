@@ -10,16 +10,16 @@ use std::collections::{BTreeMap, BTreeSet};
 const STEPS_MAX: usize = 100;
 
 /// Returns the `changed` objects that a user other than `actor` changed last, after the file was `exported`.
-pub(crate) fn taken_back(
+pub(crate) fn reverted_changes(
     state: &State,
     actor: &str,
     exported: Option<&str>,
     changed: &BTreeSet<String>,
 ) -> Result<Vec<TakenBack>, String> {
     let Some(exported) = exported else { return Ok(Vec::new()) };
-    let since: Revision = exported.parse().map_err(|why| format!("{exported}: {why}"))?;
-    find(state, actor, since, changed).map_err(|why| {
-        format!("the file was exported from {since}, and what others changed since cannot be told: {why}")
+    let since: Revision = exported.parse().map_err(|reason| format!("{exported}: {reason}"))?;
+    find(state, actor, since, changed).map_err(|reason| {
+        format!("the file was exported from {since}, and what others changed since cannot be told: {reason}")
     })
 }
 
@@ -39,14 +39,14 @@ fn find(
     }
     let mut last: BTreeMap<String, TakenBack> = BTreeMap::new();
     let mut before = state.config_at(since)?;
-    for of in steps {
-        let after = state.config_at(of.revision)?;
+    for applied in steps {
+        let after = state.config_at(applied.revision)?;
         for path in diff(&before, &after).into_iter().map(|change| change.path) {
             // Only the last change of an object counts, because its author has seen the earlier changes.
             last.remove(&path);
-            if of.actor != actor && changed.contains(&path) {
-                let (actor, reason) = (of.actor.clone(), of.reason.clone());
-                let (revision, at_ms) = (of.revision, of.at_ms);
+            if applied.actor != actor && changed.contains(&path) {
+                let (actor, reason) = (applied.actor.clone(), applied.reason.clone());
+                let (revision, at_ms) = (applied.revision, applied.at_ms);
                 last.insert(path.clone(), TakenBack { path, actor, revision, at_ms, reason });
             }
         }

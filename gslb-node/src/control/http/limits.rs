@@ -19,9 +19,9 @@ pub(crate) struct Bucket {
 }
 
 /// Rate limit of an authenticated caller, well above the needs of a person or a CI pipeline.
-pub(crate) const KNOWN: Bucket = Bucket { burst: 2_000.0, per_second: 1_000.0 };
+pub(crate) const AUTHENTICATED_LIMIT: Bucket = Bucket { burst: 2_000.0, per_second: 1_000.0 };
 /// Rate limit of unauthenticated requests from one address, low enough to prevent token guessing.
-pub(crate) const UNKNOWN: Bucket = Bucket { burst: 30.0, per_second: 2.0 };
+pub(crate) const ANONYMOUS_LIMIT: Bucket = Bucket { burst: 30.0, per_second: 2.0 };
 
 /// Rate limit cost of a request that processes a whole configuration or forecasts all traffic.
 const LARGE_COST: f64 = 50.0;
@@ -47,15 +47,15 @@ pub(crate) struct Throttle {
 
 #[derive(Clone, Copy)]
 struct Level {
-    left: f64,
-    at: Instant,
+    tokens: f64,
+    updated_at: Instant,
     bucket: Bucket,
 }
 
 impl Level {
-    fn now(&self, now: Instant) -> f64 {
-        let came = now.duration_since(self.at).as_secs_f64() * self.bucket.per_second;
-        (self.left + came).min(self.bucket.burst)
+    fn tokens_at(&self, now: Instant) -> f64 {
+        let refill = now.duration_since(self.updated_at).as_secs_f64() * self.bucket.per_second;
+        (self.tokens + refill).min(self.bucket.burst)
     }
 }
 
@@ -71,18 +71,18 @@ impl Throttle {
     ) -> Result<(), Duration> {
         let mut levels = self.levels.lock().ignore_poison();
         if levels.len() >= CALLERS_MAX && !levels.contains_key(caller) {
-            levels.retain(|_, level| level.now(now) < level.bucket.burst);
+            levels.retain(|_, level| level.tokens_at(now) < level.bucket.burst);
             if levels.len() >= CALLERS_MAX {
                 return Err(Duration::from_secs(1));
             }
         }
-        let full = Level { left: bucket.burst, at: now, bucket };
+        let full = Level { tokens: bucket.burst, updated_at: now, bucket };
         let level = levels.entry(caller.to_owned()).or_insert(full);
-        let left = level.now(now);
-        if left < cost {
-            return Err(Duration::from_secs_f64((cost - left) / bucket.per_second));
+        let tokens = level.tokens_at(now);
+        if tokens < cost {
+            return Err(Duration::from_secs_f64((cost - tokens) / bucket.per_second));
         }
-        *level = Level { left: left - cost, at: now, bucket };
+        *level = Level { tokens: tokens - cost, updated_at: now, bucket };
         Ok(())
     }
 }
@@ -93,7 +93,7 @@ mod tests {
     use crate::context::extract::{DEPTH_MAX, depth};
 
     #[test]
-    fn a_bucket_gives_its_burst_and_then_so_many_a_second() {
+    fn bucket_allows_burst_then_refill_rate() {
         let (throttle, start) = (Throttle::default(), Instant::now());
         let bucket = Bucket { burst: 3.0, per_second: 2.0 };
         let take = |ms| throttle.take("a", bucket, 1.0, start + Duration::from_millis(ms));
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn previews_count_as_much_as_what_they_preview() {
+    fn previews_cost_as_much_as_changes() {
         for (method, path, expected) in [
             (Method::PUT, "/v1/config", LARGE_COST),
             (Method::GET, "/v1/config", 1.0),
@@ -130,19 +130,19 @@ mod tests {
     }
 
     #[test]
-    fn a_flood_of_callers_does_not_fill_the_memory() {
+    fn number_of_tracked_callers_is_bounded() {
         let (throttle, start) = (Throttle::default(), Instant::now());
         for caller in 0..CALLERS_MAX {
-            assert!(throttle.take(&caller.to_string(), UNKNOWN, 1.0, start).is_ok());
+            assert!(throttle.take(&caller.to_string(), ANONYMOUS_LIMIT, 1.0, start).is_ok());
         }
-        assert!(throttle.take("one more", UNKNOWN, 1.0, start).is_err());
+        assert!(throttle.take("one more", ANONYMOUS_LIMIT, 1.0, start).is_err());
         let later = start + Duration::from_secs(60);
-        assert!(throttle.take("one more", UNKNOWN, 1.0, later).is_ok());
+        assert!(throttle.take("one more", ANONYMOUS_LIMIT, 1.0, later).is_ok());
         assert_eq!(throttle.levels.lock().unwrap().len(), 1);
     }
 
     #[test]
-    fn depth_counts_brackets_outside_of_texts() {
+    fn depth_ignores_brackets_in_strings() {
         for (json, expected) in [
             ("7", 0),
             (r#"{"a":[{}]}"#, 3),
@@ -152,7 +152,7 @@ mod tests {
         ] {
             assert_eq!(depth(json.as_bytes()), expected, "{json}");
         }
-        let (most, over) = ("[".repeat(DEPTH_MAX), "[".repeat(DEPTH_MAX + 1));
-        assert!(depth(most.as_bytes()) <= DEPTH_MAX && depth(over.as_bytes()) > DEPTH_MAX);
+        let (at_limit, over) = ("[".repeat(DEPTH_MAX), "[".repeat(DEPTH_MAX + 1));
+        assert!(depth(at_limit.as_bytes()) <= DEPTH_MAX && depth(over.as_bytes()) > DEPTH_MAX);
     }
 }

@@ -1,6 +1,6 @@
 //! The API listeners, which accept connections and identify the client of each TLS connection.
 
-use super::authenticate::Line;
+use super::authenticate::ConnectionInfo;
 use axum::Router;
 use axum::http::Extensions;
 use gslb_identity::Identity;
@@ -21,8 +21,10 @@ pub(crate) async fn serve_tls(
     routes: Router,
     stop: watch::Receiver<bool>,
 ) {
-    serve(listener, routes, stop, move |stream, from| open(Arc::clone(&identity), stream, from))
-        .await;
+    serve(listener, routes, stop, move |stream, from| {
+        accept_tls(Arc::clone(&identity), stream, from)
+    })
+    .await;
 }
 
 /// Serves `routes` without TLS until `stop` becomes true. Intended for a read-only loopback listener.
@@ -34,7 +36,7 @@ pub(crate) async fn serve_plain(
     serve(listener, routes, stop, async |stream, _| Some((stream, Extensions::new()))).await;
 }
 
-async fn open(
+async fn accept_tls(
     identity: Arc<Identity>,
     stream: TcpStream,
     from: IpAddr,
@@ -45,16 +47,17 @@ async fn open(
         tracing::debug!("an API client's TLS handshake failed");
         return None;
     };
-    let shown = tls.get_ref().1.peer_certificates().unwrap_or_default();
-    let hash = shown.first().map(|c| hex(&sha256(c)).chars().take(16).collect());
-    let mut known = Extensions::new();
-    known.insert(Line { from: from.to_string(), certificate: hash.unwrap_or_default() });
-    match shown.first().map(|_| identity.peer_of(shown)).transpose() {
-        Ok(peer) => peer.map(|peer| known.insert(peer)),
+    let chain = tls.get_ref().1.peer_certificates().unwrap_or_default();
+    let hash = chain.first().map(|c| hex(&sha256(c)).chars().take(16).collect());
+    let mut extensions = Extensions::new();
+    extensions
+        .insert(ConnectionInfo { from: from.to_string(), certificate: hash.unwrap_or_default() });
+    match chain.first().map(|_| identity.peer_of(chain)).transpose() {
+        Ok(peer) => peer.map(|peer| extensions.insert(peer)),
         Err(error) => {
             tracing::warn!(%error, "API connection refused");
             return None;
         }
     };
-    Some((tls, known))
+    Some((tls, extensions))
 }

@@ -16,13 +16,13 @@ pub(crate) async fn mark_removed(context: Arc<Context>, request: Request, next: 
     if !context.was_removed() {
         return next.run(request).await;
     }
-    let mut answer = if request.method() == Method::GET {
+    let mut response = if request.method() == Method::GET {
         next.run(request).await
     } else {
-        let what = "nothing was changed: this node was removed from the cluster. Use another node \
+        let message = "nothing was changed: this node was removed from the cluster. Use another node \
                     (`servers` in ctl.toml)";
-        ApiError::unavailable(ErrorCode::Removed, what).into_response()
+        ApiError::unavailable(ErrorCode::Removed, message).into_response()
     };
-    answer.headers_mut().insert(REMOVED_HEADER, HeaderValue::from_static("true"));
-    answer
+    response.headers_mut().insert(REMOVED_HEADER, HeaderValue::from_static("true"));
+    response
 }

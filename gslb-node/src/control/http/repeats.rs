@@ -7,7 +7,7 @@
 use crate::context::caller::ChangeId;
 use crate::context::error::{ApiError, Result};
 use crate::context::extract::body_bytes;
-use crate::context::{Context, Who};
+use crate::context::{Context, Principal};
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::request::Parts;
@@ -19,11 +19,11 @@ use gslb_state::Generation;
 use std::sync::Arc;
 
 /// Header with the client ID of a change: 128 random bits in hexadecimal.
-const CLIENT: &str = "gslb-client";
-const SEQ: &str = "gslb-seq";
+const CLIENT_HEADER: &str = "gslb-client";
+const SEQ_HEADER: &str = "gslb-seq";
 
 /// Middleware that adds a [`ChangeId`] to each change request that has a client ID and a sequence number.
-pub(crate) async fn tell_repeats(
+pub(crate) async fn assign_change_id(
     context: Arc<Context>,
     request: Request,
     next: Next,
@@ -34,46 +34,49 @@ pub(crate) async fn tell_repeats(
     // Derive IDs from the content only once all members do so. Otherwise a retry at another member would get a
     // different ID.
     let by_content = context.cluster.state().generation >= Generation::FOURTEENTH;
-    let request = match sent_id(request.headers())? {
+    let request = match id_from_headers(request.headers())? {
         None => request,
-        Some(sent) if by_content => with_whole_id(request, sent).await?,
-        Some(sent) => with(request, sent),
+        Some(sent) if by_content => with_content_id(request, sent).await?,
+        Some(sent) => with_id(request, sent),
     };
     Ok(next.run(request).await)
 }
 
-fn with(mut request: Request, id: ChangeId) -> Request {
+fn with_id(mut request: Request, id: ChangeId) -> Request {
     request.extensions_mut().insert(id);
     request
 }
 
 /// Reads the request body, and adds an ID that is derived from the whole request.
-async fn with_whole_id(request: Request, sent: ChangeId) -> Result<Request> {
+async fn with_content_id(request: Request, sent: ChangeId) -> Result<Request> {
     let (parts, body) = request.into_parts();
     let body = body_bytes(Request::from_parts(parts.clone(), body), &()).await?;
-    let id = whole_id(sent, &parts, &body);
-    Ok(with(Request::from_parts(parts, Body::from(body)), id))
+    let id = content_id(sent, &parts, &body);
+    Ok(with_id(Request::from_parts(parts, Body::from(body)), id))
 }
 
 /// Derives the ID of a request from its client ID, sequence number, caller, method, path and body. The ID is the same
 /// on every node.
-fn whole_id(sent: ChangeId, parts: &Parts, body: &[u8]) -> ChangeId {
-    let who = parts.extensions.get::<Who>().map(|who| (who.caller.proof, who.name.as_str()));
+fn content_id(sent: ChangeId, parts: &Parts, body: &[u8]) -> ChangeId {
+    let caller = parts
+        .extensions
+        .get::<Principal>()
+        .map(|principal| (principal.caller.proof, principal.name.as_str()));
     // Use only the path and query, because an HTTP/2 URI also contains the address of the node.
     let target = parts.uri.path_and_query();
-    let whole = format!("{sent:?} {who:?} {} {target:?} {}", parts.method, hex(&sha256(body)));
-    let [client @ .., _, _, _, _, _, _, _, _, _, _, _, _, _, _, _, _] = sha256(whole.as_bytes());
+    let content = format!("{sent:?} {caller:?} {} {target:?} {}", parts.method, hex(&sha256(body)));
+    let [client @ .., _, _, _, _, _, _, _, _, _, _, _, _, _, _, _, _] = sha256(content.as_bytes());
     ChangeId { client: u128::from_be_bytes(client), seq: 1 }
 }
 
-fn sent_id(headers: &HeaderMap) -> Result<Option<ChangeId>> {
+fn id_from_headers(headers: &HeaderMap) -> Result<Option<ChangeId>> {
     let header = |key: &str, expected: &str| {
-        let what = format!("the header {key} must be {expected}");
+        let message = format!("the header {key} must be {expected}");
         let text = headers.get(key).map(|value| value.to_str().map(str::to_owned));
-        text.transpose().map_err(|_| ApiError::bad_request(&what)).map(|text| (text, what))
+        text.transpose().map_err(|_| ApiError::bad_request(&message)).map(|text| (text, message))
     };
-    let (client, no_client) = header(CLIENT, "up to 32 hexadecimal digits")?;
-    let (seq, no_seq) = header(SEQ, "a number")?;
+    let (client, no_client) = header(CLIENT_HEADER, "up to 32 hexadecimal digits")?;
+    let (seq, no_seq) = header(SEQ_HEADER, "a number")?;
     match (client, seq) {
         (None, None) => Ok(None),
         (Some(client), Some(seq)) => Ok(Some(ChangeId {
@@ -81,7 +84,9 @@ fn sent_id(headers: &HeaderMap) -> Result<Option<ChangeId>> {
                 .map_err(|_| ApiError::bad_request(no_client))?,
             seq: seq.parse().map_err(|_| ApiError::bad_request(no_seq))?,
         })),
-        _ => Err(ApiError::bad_request(format!("{CLIENT} and {SEQ} must be sent together"))),
+        _ => Err(ApiError::bad_request(format!(
+            "{CLIENT_HEADER} and {SEQ_HEADER} must be sent together"
+        ))),
     }
 }
 
@@ -90,10 +95,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_is_the_same_at_every_node_and_differs_by_all_that_it_asks_for() {
+    fn change_id_depends_on_content_not_node() {
         let id = |client, seq, method: &str, uri: &str, body: &[u8]| {
             let request = Request::builder().method(method).uri(uri).body(()).unwrap();
-            whole_id(ChangeId { client, seq }, &request.into_parts().0, body)
+            content_id(ChangeId { client, seq }, &request.into_parts().0, body)
         };
         let first = id(1, 7, "POST", "https://192.0.2.1:8053/v1/weights?a=1", b"x");
         assert_eq!(id(1, 7, "POST", "https://192.0.2.2:8053/v1/weights?a=1", b"x"), first);

@@ -6,28 +6,28 @@ use gslb_state::{Access, Joining, Token};
 use std::collections::BTreeMap;
 
 pub(crate) fn find<'a>(access: &'a Access, text: &str) -> Option<(&'a str, &'a Token)> {
-    let (name, token) = known(&access.tokens, text, |token| token.sha256)?;
+    let (name, token) = find_by_hash(&access.tokens, text, |token| token.sha256)?;
     Some((name.as_str(), token))
 }
 
 /// Finds the invite for a token. Returns the name of the invited node and the hash of the token.
 pub(crate) fn find_invite(joining: &Joining, text: &str) -> Option<(String, [u8; 32])> {
-    let (name, invite) = known(&joining.invites, text, |invite| invite.sha256)?;
+    let (name, invite) = find_by_hash(&joining.invites, text, |invite| invite.sha256)?;
     Some((name.clone(), invite.sha256))
 }
 
 /// Finds the entry whose name and hash match a token. The comparison takes constant time, so it reveals neither whether
 /// the name exists nor how much of a guess was right.
-fn known<'a, T>(
-    all: &'a BTreeMap<String, T>,
+fn find_by_hash<'a, T>(
+    entries: &'a BTreeMap<String, T>,
     text: &str,
     hash: impl Fn(&T) -> [u8; 32],
 ) -> Option<(&'a String, &'a T)> {
     let name = text.strip_prefix(PREFIX).and_then(|rest| rest.split_once('_'));
-    let known = name.and_then(|(name, _)| all.get_key_value(name));
-    let stored = known.map_or([0; 32], |(_, of)| hash(of));
+    let candidate = name.and_then(|(name, _)| entries.get_key_value(name));
+    let stored = candidate.map_or([0; 32], |(_, entry)| hash(entry));
     let equal = verify_slices_are_equal(&sha256(text), &stored).is_ok();
-    known.filter(|_| equal)
+    candidate.filter(|_| equal)
 }
 
 #[cfg(test)]
@@ -37,10 +37,10 @@ mod tests {
     use gslb_state::{Grant, Role};
 
     #[test]
-    fn a_token_is_found_by_its_whole_text_only() {
+    fn token_must_match_exactly() {
         let text = generate("ci").unwrap();
         let token = Token {
-            grant: Grant::of(Role::Viewer),
+            grant: Grant::new(Role::Viewer),
             sha256: sha256(&text),
             by: "ann".to_owned(),
             at_ms: 1,

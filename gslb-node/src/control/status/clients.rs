@@ -6,8 +6,8 @@
 //! queries of the last minutes, or else equal demand per country ------+
 //! ```
 
-use crate::capacity::loads::PATIENCE;
-use crate::context::consistency::is_lost;
+use crate::capacity::loads::DEMAND_TIMEOUT;
+use crate::context::consistency::has_lost_quorum;
 use crate::features::Features;
 use gslb_api::{ClientsNow, ClientsState};
 use gslb_data_path::compile::OwnVerdicts;
@@ -22,7 +22,7 @@ use tokio::task::spawn_blocking;
 
 /// The current answers of this node, and their effect on clients.
 #[derive(Default)]
-pub(crate) struct AnswersNow {
+pub(crate) struct CurrentAnswers {
     /// The replicated state, without the endpoints that this node excludes based on its own probes.
     pub(crate) state: Arc<State>,
     pub(crate) checks: Checks,
@@ -33,19 +33,25 @@ pub(crate) struct AnswersNow {
 }
 
 #[cfg(test)]
-impl AnswersNow {
+impl CurrentAnswers {
     /// Computes the answers from a state alone, assuming equal demand from every country.
-    pub(crate) fn of(state: &State) -> Self {
+    pub(crate) fn from_state(state: &State) -> Self {
         let (subtracted, own, cells, servfail) = Default::default();
-        let basis = Basis { agreed: Arc::new(state.clone()), subtracted, own, cells, servfail };
-        basis.answers(|state| Arc::new(Cells::alike(state)))
+        let inputs = Inputs {
+            committed: Arc::new(state.clone()),
+            subtracted,
+            own_verdicts: own,
+            cells,
+            servfail,
+        };
+        inputs.answers(|state| Arc::new(Cells::uniform(state)))
     }
 }
 
-struct Basis {
-    agreed: Arc<State>,
+struct Inputs {
+    committed: Arc<State>,
     subtracted: Arc<Subtracted>,
-    own: OwnVerdicts,
+    own_verdicts: OwnVerdicts,
     cells: Option<Arc<Cells>>,
     /// Zones for which this node answers every query with SERVFAIL.
     servfail: BTreeSet<DnsName>,
@@ -53,46 +59,50 @@ struct Basis {
 
 /// Cache of the last result, because console pages, terminals and Prometheus request it at the same time.
 #[derive(Default)]
-pub(crate) struct LastAnswers(Mutex<Option<(Basis, Arc<AnswersNow>)>>);
+pub(crate) struct LastAnswers(Mutex<Option<(Inputs, Arc<CurrentAnswers>)>>);
 
 impl LastAnswers {
-    fn of(&self, basis: &Basis) -> Option<Arc<AnswersNow>> {
+    fn get(&self, inputs: &Inputs) -> Option<Arc<CurrentAnswers>> {
         let last = self.0.lock().ignore_poison();
-        last.as_ref().filter(|(of, _)| of.is(basis)).map(|(_, now)| Arc::clone(now))
+        last.as_ref()
+            .filter(|(cached, _)| cached.is_same_as(inputs))
+            .map(|(_, answers)| Arc::clone(answers))
     }
 
-    fn keep(&self, basis: Basis, now: &Arc<AnswersNow>) {
+    fn store(&self, inputs: Inputs, answers: &Arc<CurrentAnswers>) {
         let mut last = self.0.lock().ignore_poison();
-        *last = Some((basis, Arc::clone(now)));
+        *last = Some((inputs, Arc::clone(answers)));
     }
 }
 
-impl Basis {
-    fn is(&self, other: &Self) -> bool {
+impl Inputs {
+    fn is_same_as(&self, other: &Self) -> bool {
         let same_cells = match (&self.cells, &other.cells) {
             (Some(one), Some(other)) => Arc::ptr_eq(one, other),
             (one, other) => one.is_none() && other.is_none(),
         };
         same_cells
-            && Arc::ptr_eq(&self.agreed, &other.agreed)
-            && (&self.subtracted, &self.own) == (&other.subtracted, &other.own)
+            && Arc::ptr_eq(&self.committed, &other.committed)
+            && (&self.subtracted, &self.own_verdicts) == (&other.subtracted, &other.own_verdicts)
             && self.servfail == other.servfail
     }
 
-    fn answers(&self, alike: impl FnOnce(&State) -> Arc<Cells>) -> AnswersNow {
-        let state = without(&self.agreed, &self.subtracted);
-        let checks = Checks::agreed(&state).seen_by(&self.own);
-        let asked = self.cells.clone().filter(|cells| cells.config_index == state.config_index);
-        let found = |cells: &Cells| ClientAnswers::new(cells, &state, &checks, &self.servfail);
-        let measured = asked.as_deref().and_then(found);
+    fn answers(&self, uniform_demand: impl FnOnce(&State) -> Arc<Cells>) -> CurrentAnswers {
+        let state = without(&self.committed, &self.subtracted);
+        let checks = Checks::from_state(&state).with_local(&self.own_verdicts);
+        let current_cells =
+            self.cells.clone().filter(|cells| cells.config_index == state.config_index);
+        let answers_for =
+            |cells: &Cells| ClientAnswers::new(cells, &state, &checks, &self.servfail);
+        let measured = current_cells.as_deref().and_then(answers_for);
         // Also check uniform demand, because a name without recent queries may be queried at any time.
-        let all = match measured.is_none() || checks.have_failures() {
-            true => found(&alike(&state)),
+        let uniform = match measured.is_none() || checks.have_failures() {
+            true => answers_for(&uniform_demand(&state)),
             false => None,
         };
-        let shares = measured.as_ref().or(all.as_ref()).map(|found| found.shares);
+        let shares = measured.as_ref().or(uniform.as_ref()).map(|answers| answers.shares);
         let clients = shares.map(|shares| clients_now(&shares, measured.is_some()));
-        AnswersNow { clients, failing: all.unwrap_or_default().failing, state, checks }
+        CurrentAnswers { clients, failing: uniform.unwrap_or_default().failing, state, checks }
     }
 }
 
@@ -113,38 +123,47 @@ impl Clients {
         last.as_ref()?.1.clients.clone()
     }
 
-    pub(crate) async fn answers_now(self: &Arc<Self>, agreed: Arc<State>) -> Arc<AnswersNow> {
+    pub(crate) async fn current_answers(
+        self: &Arc<Self>,
+        committed: Arc<State>,
+    ) -> Arc<CurrentAnswers> {
         let Features { context, capacity, dnssec, probes, serving, .. } = &*self.features;
-        let cells = capacity.asked_lately(PATIENCE).await;
+        let cells = capacity.recent_demand(DEMAND_TIMEOUT).await;
         let raft = context.cluster.status();
         // Local probe results count only while this node cannot commit them, for lack of a quorum.
-        let is_alone = is_lost(&raft) && !context.cluster.is_observer();
-        let own = if is_alone { probes.board.verdicts() } else { OwnVerdicts::new() };
-        let state = Arc::clone(&agreed);
+        let lacks_quorum = has_lost_quorum(&raft) && !context.cluster.is_observer();
+        let own = if lacks_quorum { probes.board.verdicts() } else { OwnVerdicts::new() };
+        let state = Arc::clone(&committed);
         let servfail = match serving.answers_servfail() {
-            true => agreed.config.zones.keys().cloned().collect(),
-            false => dnssec.keys.zones_without().into_iter().collect(),
+            true => committed.config.zones.keys().cloned().collect(),
+            false => dnssec.keys.zones_without_key().into_iter().collect(),
         };
-        let basis = Basis { agreed, subtracted: serving.subtracted(), own, cells, servfail };
-        if let Some(last) = self.last_answers.of(&basis) {
+        let inputs = Inputs {
+            committed,
+            subtracted: serving.subtracted(),
+            own_verdicts: own,
+            cells,
+            servfail,
+        };
+        if let Some(last) = self.last_answers.get(&inputs) {
             return last;
         }
         let (clients, uniform) = (Arc::clone(self), Arc::clone(&capacity.uniform_demand));
         // Slow with many queried names and client locations, so use the blocking pool.
         let work = move || {
-            let now = Arc::new(basis.answers(|state| uniform.of(state)));
-            clients.last_answers.keep(basis, &now);
-            now
+            let answers = Arc::new(inputs.answers(|state| uniform.cells(state)));
+            clients.last_answers.store(inputs, &answers);
+            answers
         };
         // If the computation panics, return at least the state.
-        let unknown = |_| Arc::new(AnswersNow { state, ..AnswersNow::default() });
+        let unknown = |_| Arc::new(CurrentAnswers { state, ..CurrentAnswers::default() });
         spawn_blocking(work).await.unwrap_or_else(unknown)
     }
 }
 
 pub(crate) fn clients_now(shares: &ClientShares, measured: bool) -> ClientsNow {
     let ClientShares { healthy, failing, unchecked, fallback, unanswered, away } =
-        shares.map(in_percent);
+        shares.map(to_percent);
     let state = match () {
         () if failing + fallback + unanswered > 0.0 => ClientsState::Failing,
         () if away > 0.0 => ClientsState::Moved,
@@ -154,12 +173,12 @@ pub(crate) fn clients_now(shares: &ClientShares, measured: bool) -> ClientsNow {
 }
 
 /// Converts a share to a percentage with one decimal. Never rounds to 0 or 100 unless the share is 0 or 1.
-fn in_percent(part: f64) -> f64 {
+fn to_percent(share: f64) -> f64 {
     /// Tolerance for floating-point error in sums of shares.
-    const EXACT: f64 = 1e-9;
-    match (part * 1_000.0).round() / 10.0 {
-        _ if part < EXACT => 0.0,
-        _ if part > 1.0 - EXACT => 100.0,
+    const EPSILON: f64 = 1e-9;
+    match (share * 1_000.0).round() / 10.0 {
+        _ if share < EPSILON => 0.0,
+        _ if share > 1.0 - EPSILON => 100.0,
         percent => percent.clamp(0.1, 99.9),
     }
 }

@@ -1,10 +1,10 @@
 //! API handlers for the health of endpoints, with the vote of each probing node, and for overrides.
 
-use super::clients::{AnswersNow, Clients};
-use super::health_filter::Chosen;
+use super::clients::{Clients, CurrentAnswers};
+use super::health_filter::EndpointFilter;
 use crate::context::{Context, Params, Result, now_ms};
 use crate::health::Probes;
-use crate::health::routes::{frozen, measured};
+use crate::health::routes::{all_measurements, frozen};
 use axum::Json;
 use gslb_api::{
     DownEndpoint, EndpointCause, EndpointHealth, HealthParams, HealthReply, HealthState,
@@ -12,9 +12,7 @@ use gslb_api::{
     VoteLine,
 };
 use gslb_model::{Endpoint, EndpointId, Pool};
-use gslb_state::{
-    CheckResult, EndpointState, Override, OverrideTarget, State as Agreed, Vote, Why,
-};
+use gslb_state::{CheckResult, EndpointState, Override, OverrideTarget, State, StateSource, Vote};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -23,41 +21,47 @@ pub(crate) async fn health(
     context: Arc<Context>,
     own_probes: Arc<Probes>,
     clients: Arc<Clients>,
-    Params(ask): Params<HealthParams>,
+    Params(params): Params<HealthParams>,
 ) -> Result<Json<HealthReply>> {
-    let (agreed, read) = context.read(ask.consistency).await?;
-    let now = clients.answers_now(agreed).await;
-    let state = &*now.state;
+    let (committed, read) = context.read(params.consistency).await?;
+    let answers = clients.current_answers(committed).await;
+    let state = &*answers.state;
     let probing_node = |(node, probing_node): (&u64, &gslb_state::ProbingNode)| VantageLine {
         node: *node,
         name: state.nodes.get(node).map_or_else(|| format!("node {node}"), |r| r.name.clone()),
         live: probing_node.live,
     };
-    let chosen = Chosen::new(&state.config, &ask)?;
+    let filter = EndpointFilter::new(&state.config, &params)?;
     let frozen = frozen(state);
-    let held: BTreeSet<&str> = frozen.iter().flat_map(|of| &of.held).map(String::as_str).collect();
+    let held: BTreeSet<&str> =
+        frozen.iter().flat_map(|pool| &pool.held).map(String::as_str).collect();
     let own = own_probes.lines();
-    let doubts = own.iter().filter_map(|of| Some((of.endpoint.as_str(), of.warning.as_ref()?)));
-    let doubts: BTreeMap<&str, &String> = doubts.collect();
+    let warnings =
+        own.iter().filter_map(|probe| Some((probe.endpoint.as_str(), probe.warning.as_ref()?)));
+    let warnings: BTreeMap<&str, &String> = warnings.collect();
     let mut endpoints = Vec::new();
-    for (pool, of) in state.config.endpoints().filter(|(pool, of)| chosen.holds(pool, of)) {
-        let mut line = endpoint(&now, pool, of);
+    for (pool, declared) in
+        state.config.endpoints().filter(|(pool, declared)| filter.matches(pool, declared))
+    {
+        let mut line = endpoint_health(&answers, pool, declared);
         if held.contains(line.id.as_str()) {
             line.why = EndpointCause::Frozen;
         }
         // If no node has voted, show the warning that explains why this node's probes have no result.
         if line.votes.is_empty() && line.reason.is_empty() {
-            line.reason = doubts.get(line.id.as_str()).map_or_else(String::new, |of| (*of).clone());
+            line.reason = warnings
+                .get(line.id.as_str())
+                .map_or_else(String::new, |warning| (*warning).clone());
         }
-        let fails = now.checks.result(pool, &of.id) == CheckResult::Failing;
-        if chosen.holds_state(line.state, fails) {
+        let fails = answers.checks.result(pool, &declared.id) == CheckResult::Failing;
+        if filter.matches_state(line.state, fails) {
             endpoints.push(line);
         }
     }
-    let mut probes = if ask.probes { measured(&own_probes).await } else { Vec::new() };
-    if ask.is_for_some() {
-        let chosen: BTreeSet<&str> = endpoints.iter().map(|line| line.id.as_str()).collect();
-        probes.retain(|probe| chosen.contains(probe.endpoint.as_str()));
+    let mut probes = if params.probes { all_measurements(&own_probes).await } else { Vec::new() };
+    if params.has_filter() {
+        let selected: BTreeSet<&str> = endpoints.iter().map(|line| line.id.as_str()).collect();
+        probes.retain(|probe| selected.contains(probe.endpoint.as_str()));
     }
     Ok(Json(HealthReply {
         revision: state.revision(),
@@ -75,16 +79,16 @@ pub(crate) async fn health(
 /// `GET /v1/overrides`: lists the drains and forced states.
 pub(crate) async fn overrides(
     context: Arc<Context>,
-    Params(ask): Params<ReadParams>,
+    Params(params): Params<ReadParams>,
 ) -> Result<Json<Vec<OverrideLine>>> {
-    let (state, _) = context.read(ask.consistency).await?;
+    let (state, _) = context.read(params.consistency).await?;
     Ok(Json(override_lines(&state)))
 }
 
-fn health_state(now: &AnswersNow, pool: &Pool, endpoint: &Endpoint) -> HealthState {
-    let given = now.state.endpoint_state(pool, endpoint).0;
-    match (given, now.checks.result(pool, &endpoint.id)) {
-        _ if now.failing.contains(&endpoint.id) => HealthState::Failing,
+fn health_state(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -> HealthState {
+    let effective = answers.state.endpoint_state(pool, endpoint).0;
+    match (effective, answers.checks.result(pool, &endpoint.id)) {
+        _ if answers.failing.contains(&endpoint.id) => HealthState::Failing,
         (EndpointState::Up, CheckResult::Failing) => HealthState::Failing,
         (EndpointState::Up, CheckResult::NoResult) => HealthState::Unknown,
         (EndpointState::Up, _) => HealthState::Up,
@@ -94,14 +98,15 @@ fn health_state(now: &AnswersNow, pool: &Pool, endpoint: &Endpoint) -> HealthSta
     }
 }
 
-fn endpoint(now: &AnswersNow, pool: &Pool, endpoint: &Endpoint) -> EndpointHealth {
-    let state = &*now.state;
-    let why = state.endpoint_state(pool, endpoint).1;
-    let agreed = state.health.agreed.get(&endpoint.id);
+fn endpoint_health(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -> EndpointHealth {
+    let state = &*answers.state;
+    let reason = state.endpoint_state(pool, endpoint).1;
+    let committed = state.health.agreed.get(&endpoint.id);
     // The state dates from the last step of a drill, or else from the time when an override was set.
-    let said = state.override_for(pool, endpoint).map(|(of, _)| of.since_ms);
-    let drill = state.drill_on(&pool.id, &endpoint.region).filter(|_| why == Why::Drill);
-    let said = drill.and_then(|drill| drill.taken.last()).map(|step| step.at_ms).or(said);
+    let override_since = state.override_for(pool, endpoint).map(|(set, _)| set.since_ms);
+    let drill = state.drill_on(&pool.id, &endpoint.region).filter(|_| reason == StateSource::Drill);
+    let forced_since =
+        drill.and_then(|drill| drill.taken.last()).map(|step| step.at_ms).or(override_since);
     let votes = state.health.votes.get(&endpoint.id).into_iter().flatten();
     let vote = |(node, vote): (&u64, &Vote)| {
         let Vote { up, since_ms, reason, .. } = vote.clone();
@@ -112,11 +117,11 @@ fn endpoint(now: &AnswersNow, pool: &Pool, endpoint: &Endpoint) -> EndpointHealt
         pool: pool.id.to_string(),
         region: endpoint.region.to_string(),
         target: endpoint.target.to_string(),
-        state: health_state(now, pool, endpoint),
-        why: why.into(),
-        agreed_up: agreed.map(|h| h.up),
-        since_ms: said.or(agreed.map(|health| health.since_ms)),
-        reason: reason(state, &endpoint.id),
+        state: health_state(answers, pool, endpoint),
+        why: reason.into(),
+        agreed_up: committed.map(|h| h.up),
+        since_ms: forced_since.or(committed.map(|health| health.since_ms)),
+        reason: failure_reason(state, &endpoint.id),
         votes: votes.map(vote).collect(),
     }
 }
@@ -124,8 +129,8 @@ fn endpoint(now: &AnswersNow, pool: &Pool, endpoint: &Endpoint) -> EndpointHealt
 /// Returns every endpoint that fails its health checks.
 ///
 /// `own` holds this node's probes, which show whether an endpoint is recovering.
-pub(crate) fn down_endpoints(now: &AnswersNow, own: &[ProbeLine]) -> Vec<DownEndpoint> {
-    let state = &*now.state;
+pub(crate) fn down_endpoints(answers: &CurrentAnswers, own: &[ProbeLine]) -> Vec<DownEndpoint> {
+    let state = &*answers.state;
     let mut probes: BTreeMap<&str, Vec<&ProbeLine>> = BTreeMap::new();
     for probe in own {
         probes.entry(&probe.endpoint).or_default().push(probe);
@@ -133,7 +138,7 @@ pub(crate) fn down_endpoints(now: &AnswersNow, own: &[ProbeLine]) -> Vec<DownEnd
     let reason = |id: &EndpointId| {
         let probes = probes.get(id.as_str()).map_or(&[][..], Vec::as_slice);
         let recovery = Recovery::from_phases(probes.iter().map(|probe| Some(&probe.phase)));
-        match reason(state, id) {
+        match failure_reason(state, id) {
             // No down vote has been committed yet, so use the reason from this node's probes.
             voted if voted.is_empty() => {
                 let down = probes.iter().find(|probe| probe.phase != ProbePhase::Up);
@@ -145,20 +150,22 @@ pub(crate) fn down_endpoints(now: &AnswersNow, own: &[ProbeLine]) -> Vec<DownEnd
     };
     let mut down = Vec::new();
     for pool in state.config.pools.values() {
-        let fails = |of: &&Endpoint| now.checks.result(pool, &of.id) == CheckResult::Failing;
-        for of in pool.endpoints.iter().filter(fails) {
-            let agreed = state.health.agreed.get(&of.id).filter(|health| !health.up);
-            let votes = state.health.votes.get(&of.id).into_iter().flatten();
+        let fails = |endpoint: &&Endpoint| {
+            answers.checks.result(pool, &endpoint.id) == CheckResult::Failing
+        };
+        for endpoint in pool.endpoints.iter().filter(fails) {
+            let committed = state.health.agreed.get(&endpoint.id).filter(|health| !health.up);
+            let votes = state.health.votes.get(&endpoint.id).into_iter().flatten();
             // While the mass-failure brake keeps the endpoint up, use the time of the first down vote.
             let voted = votes.filter(|(_, vote)| !vote.up).map(|(_, vote)| vote.since_ms).min();
-            let (reason, recovering) = reason(&of.id);
+            let (reason, recovering) = reason(&endpoint.id);
             down.push(DownEndpoint {
-                id: of.id.to_string(),
+                id: endpoint.id.to_string(),
                 pool: pool.id.to_string(),
-                region: of.region.to_string(),
-                target: of.target.to_string(),
-                state: health_state(now, pool, of),
-                since_ms: agreed.map(|health| health.since_ms).or(voted),
+                region: endpoint.region.to_string(),
+                target: endpoint.target.to_string(),
+                state: health_state(answers, pool, endpoint),
+                since_ms: committed.map(|health| health.since_ms).or(voted),
                 reason,
                 recovering,
             });
@@ -168,43 +175,43 @@ pub(crate) fn down_endpoints(now: &AnswersNow, own: &[ProbeLine]) -> Vec<DownEnd
 }
 
 /// Returns the failure reasons from the down votes for an endpoint, and notes if the probes lack their secret headers.
-fn reason(state: &Agreed, endpoint: &EndpointId) -> String {
-    let mut seen = seen(state, endpoint);
-    if !seen.is_empty() && !state.withheld_from(endpoint).is_empty() {
-        seen.push_str(" (probed without the monitor's secret headers)");
+fn failure_reason(state: &State, endpoint: &EndpointId) -> String {
+    let mut text = vote_reasons(state, endpoint);
+    if !text.is_empty() && !state.withheld_from(endpoint).is_empty() {
+        text.push_str(" (probed without the monitor's secret headers)");
     }
-    seen
+    text
 }
 
 /// Formats the reasons of the down votes for an endpoint. Names the nodes behind each reason, unless all votes have the
 /// same reason.
-fn seen(state: &Agreed, endpoint: &EndpointId) -> String {
+fn vote_reasons(state: &State, endpoint: &EndpointId) -> String {
     let votes = || state.health.votes.get(endpoint).into_iter().flatten();
-    let mut seen: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
+    let mut by_reason: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
     for (node, vote) in votes().filter(|(_, vote)| !vote.up) {
-        seen.entry(&vote.reason).or_default().push(*node);
+        by_reason.entry(&vote.reason).or_default().push(*node);
     }
-    if let (1, Some((reason, nodes))) = (seen.len(), seen.first_key_value())
+    if let (1, Some((reason, nodes))) = (by_reason.len(), by_reason.first_key_value())
         && nodes.len() == votes().count()
     {
         return (*reason).to_owned();
     }
-    let mut seen: Vec<(&str, Vec<u64>)> = seen.into_iter().collect();
-    seen.sort_by_key(|(_, nodes)| std::cmp::Reverse(nodes.len()));
+    let mut by_reason: Vec<(&str, Vec<u64>)> = by_reason.into_iter().collect();
+    by_reason.sort_by_key(|(_, nodes)| std::cmp::Reverse(nodes.len()));
     let name =
         |id: &u64| state.nodes.get(id).map_or_else(|| format!("node {id}"), |n| n.name.clone());
-    let told = seen.iter().map(|(reason, nodes)| {
+    let parts = by_reason.iter().map(|(reason, nodes)| {
         let names: Vec<String> = nodes.iter().map(name).collect();
         format!("{reason} ({})", names.join(", "))
     });
-    told.collect::<Vec<_>>().join("; ")
+    parts.collect::<Vec<_>>().join("; ")
 }
 
-pub(crate) fn override_lines(state: &Agreed) -> Vec<OverrideLine> {
-    state.overrides.iter().map(|(target, of)| override_line(target, of)).collect()
+pub(crate) fn override_lines(state: &State) -> Vec<OverrideLine> {
+    state.overrides.iter().map(|(target, set)| override_line(target, set)).collect()
 }
 
-pub(crate) fn override_line(target: &OverrideTarget, of: &Override) -> OverrideLine {
+pub(crate) fn override_line(target: &OverrideTarget, set: &Override) -> OverrideLine {
     let (scope, id, pool) = match target {
         OverrideTarget::Region(id) => (OverrideScope::Region, id.to_string(), None),
         OverrideTarget::Endpoint(id) => (OverrideScope::Endpoint, id.to_string(), None),
@@ -216,11 +223,11 @@ pub(crate) fn override_line(target: &OverrideTarget, of: &Override) -> OverrideL
         scope,
         target: id,
         pool,
-        kind: of.kind.into(),
-        reason: of.reason.clone(),
-        owner: of.owner.clone(),
-        since_ms: of.since_ms,
-        expires_ms: of.expires_ms,
-        changed: of.changed,
+        kind: set.kind.into(),
+        reason: set.reason.clone(),
+        owner: set.owner.clone(),
+        since_ms: set.since_ms,
+        expires_ms: set.expires_ms,
+        changed: set.changed,
     }
 }

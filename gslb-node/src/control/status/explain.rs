@@ -2,7 +2,7 @@
 
 use super::explain_reasons;
 use crate::anycast::arrivals::sites_reached;
-use crate::context::budget::off_requests;
+use crate::context::budget::run_low_priority;
 use crate::context::{ApiError, Params, Result};
 use crate::features::Features;
 use axum::Json;
@@ -18,7 +18,7 @@ use gslb_data_path::wire::code::rtype;
 use gslb_model::document::input::Address;
 use gslb_model::zone::write::presentation;
 use gslb_model::{Config, DnsName, Filter, Pool, RecordRef, RegionId, Target, Zone};
-use gslb_state::{Override, OverrideKind, OverrideTarget, State as Agreed};
+use gslb_state::{Override, OverrideKind, OverrideTarget, State};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -34,31 +34,33 @@ pub(crate) async fn explain(
     let name = params.name.trim().parse::<DnsName>();
     let name =
         name.map_err(|error| ApiError::bad_request(format!("`name`: {}: {error}", params.name)))?;
-    let client = client(&features, &params.client).await?;
-    let resolver = params.resolver.as_deref().map(|text| address("resolver", text)).transpose()?;
+    let client = parse_client(&features, &params.client).await?;
+    let resolver =
+        params.resolver.as_deref().map(|text| parse_address("resolver", text)).transpose()?;
     let rtype = match params.rtype {
         Some(rtype) => rtype.trim().to_ascii_uppercase(),
         None => if client.is_ipv4() { "A" } else { "AAAA" }.to_owned(),
     };
-    let without = params.without.as_deref().map(|text| region(&features, text)).transpose()?;
-    let asks = resolver.unwrap_or(client);
-    let country = features.geoip.table().place_of(asks).0.country;
+    let without =
+        params.without.as_deref().map(|text| parse_region(&features, text)).transpose()?;
+    let source = resolver.unwrap_or(client);
+    let country = features.geoip.table().place_of(source).0.country;
     let sites = sites_reached(&features.capacity, &features.context.cluster.state(), country).await;
     let is_in_fallback = !features.context.pending.borrow().failed.is_empty();
-    let tell = move || tell(&features, name, client, resolver, rtype, without);
-    let mut reply = ExplainReply { sites, ..off_requests(FAILED, tell).await? };
+    let work = move || build_reply(&features, name, client, resolver, rtype, without);
+    let mut reply = ExplainReply { sites, ..run_low_priority(FAILED, work).await? };
     if is_in_fallback {
         reply.summary.push_str(IN_FALLBACK);
     }
     Ok(Json(reply))
 }
 
-fn served_state(features: &Features) -> Arc<Agreed> {
+fn served_state(features: &Features) -> Arc<State> {
     features.serving.fallback.filter(&features.context.cluster.state())
 }
 
 /// Returns a copy of the state in which a region is forced down, regardless of its probes and its region override.
-fn with_down(state: &Agreed, region: &RegionId) -> Arc<Agreed> {
+fn with_down(state: &State, region: &RegionId) -> Arc<State> {
     let assumed = Override {
         kind: OverrideKind::ForceDown,
         reason: "assumed".to_owned(),
@@ -72,48 +74,50 @@ fn with_down(state: &Agreed, region: &RegionId) -> Arc<Agreed> {
     Arc::new(state)
 }
 
-fn region(features: &Features, text: &str) -> Result<RegionId> {
+fn parse_region(features: &Features, text: &str) -> Result<RegionId> {
     let state = served_state(features);
     let found = state.config.regions.keys().find(|id| id.as_str() == text.trim());
     found.cloned().ok_or_else(|| ApiError::not_found(format!("there is no region {text}")))
 }
 
 /// Parses the `client` parameter. Returns the given address, the first address of a prefix, or an address in a country.
-async fn client(features: &Features, text: &str) -> Result<IpAddr> {
+async fn parse_client(features: &Features, text: &str) -> Result<IpAddr> {
     let text = text.trim();
     let Some(country) = Country::named(text) else {
-        return address("client", text);
+        return parse_address("client", text);
     };
-    let places = features.geoip.table();
-    off_requests(FAILED, move || client_in(&places, country)).await?.ok_or_else(|| {
+    let table = features.geoip.table();
+    run_low_priority(FAILED, move || client_in(&table, country)).await?.ok_or_else(|| {
         ApiError::not_found(format!("the place data has no address in {text}: give an address"))
     })
 }
 
 /// Parses an IP address, or the address part of a prefix.
-fn address(whose: &str, text: &str) -> Result<IpAddr> {
+fn parse_address(parameter: &str, text: &str) -> Result<IpAddr> {
     let text = text.trim();
     let address = text.split_once('/').map_or(text, |(address, _)| address);
     address.parse().map(|Address(ip)| ip).map_err(|_| {
         let expected = "expected an address or prefix, such as 203.0.113.7";
-        ApiError::bad_request(format!("`{whose}` is {text:?}; {expected}"))
+        ApiError::bad_request(format!("`{parameter}` is {text:?}; {expected}"))
     })
 }
 
-fn tell(
+fn build_reply(
     features: &Features,
     mut name: DnsName,
     client: IpAddr,
     resolver: Option<IpAddr>,
     rtype: String,
-    out: Option<RegionId>,
+    assumed_down: Option<RegionId>,
 ) -> ExplainReply {
-    let (agreed, table) = (served_state(features), features.geoip.table());
-    let agreed = Arc::new(Agreed { config: agreed.served_config(), ..(*agreed).clone() });
-    let state = without(&agreed, &features.serving.subtracted());
-    let state = out.as_ref().map_or_else(|| Arc::clone(&state), |region| with_down(&state, region));
+    let (served, table) = (served_state(features), features.geoip.table());
+    let served = Arc::new(State { config: served.served_config(), ..(*served).clone() });
+    let state = without(&served, &features.serving.subtracted());
+    let state = assumed_down
+        .as_ref()
+        .map_or_else(|| Arc::clone(&state), |region| with_down(&state, region));
     // A CNAME that points to a steered name is explained as that steered name.
-    let end = steered_end(&state.config, &name);
+    let end = steered_target(&state.config, &name);
     let alias = std::mem::replace(&mut name, end);
     let zone = state.config.zone_of(&name).cloned();
     // Model the client as an ECS subnet, as a resolver would send it. The subnet may span several locations.
@@ -122,16 +126,17 @@ fn tell(
     let kind = if rtype == "AAAA" { Kind::V6 } else { Kind::V4 };
     let lookup = features.serving.publication.current().lookup(&name);
     let decision = decide(&state, &table, &name, asker, kind, lookup);
-    let is_by_place = |decision: &Explanation| {
+    let uses_location = |decision: &Explanation| {
         let policy = decision.policy.as_ref().and_then(|id| state.config.policies.get(id.as_str()));
-        policy.is_some_and(|policy| policy.filters.iter().any(Filter::is_by_place))
+        policy.is_some_and(|policy| policy.filters.iter().any(Filter::depends_on_location))
     };
     let decided_by = match (&decision, resolver) {
-        (Some(decision), Some(_)) if is_by_place(decision) => DecidedBy::Resolver,
-        (Some(decision), None) if is_by_place(decision) => DecidedBy::Client,
+        (Some(decision), Some(_)) if uses_location(decision) => DecidedBy::Resolver,
+        (Some(decision), None) if uses_location(decision) => DecidedBy::Client,
         _ => DecidedBy::Nobody,
     };
-    let with_subnet = resolver.filter(|at| decided_by == DecidedBy::Resolver && *at != client);
+    let with_subnet =
+        resolver.filter(|address| decided_by == DecidedBy::Resolver && *address != client);
     let would_be = |asker| {
         let decision = decide(&state, &table, &name, asker, kind, lookup)?;
         Some(summary(&state, &decision, &rtype))
@@ -152,14 +157,14 @@ fn tell(
     if alias != name {
         summary = format!("{alias} is an alias (CNAME) of {name}; {summary}");
     }
-    if let Some(region) = out.filter(|_| decision.is_some()) {
+    if let Some(region) = assumed_down.filter(|_| decision.is_some()) {
         summary = format!("if {region} was down, {summary}");
     }
     ExplainReply {
         with_subnet: with_subnet.filter(|with| *with != summary),
         from_own_address: from_own_address.filter(|own| *own != summary),
         summary,
-        resolver: resolver.map(|at| at.to_string()),
+        resolver: resolver.map(|address| address.to_string()),
         decided_by,
         name: alias.to_string(),
         rtype,
@@ -169,7 +174,10 @@ fn tell(
         zone: zone.map(|z| z.name.to_string()),
         kind,
         places: features.geoip.edition(),
-        reasons: decision.as_ref().map(|d| explain_reasons::tell(&state, d)).unwrap_or_default(),
+        reasons: decision
+            .as_ref()
+            .map(|d| explain_reasons::step_reasons(&state, d))
+            .unwrap_or_default(),
         decision,
         records,
         sites: Vec::new(),
@@ -178,10 +186,10 @@ fn tell(
 
 /// Follows the CNAME chain of a name. Returns the steered name at its end, or the original name if the chain ends
 /// elsewhere.
-fn steered_end(config: &Config, name: &DnsName) -> DnsName {
-    let next = |at: &DnsName| {
-        let zone = config.zone_of(at).filter(|_| !config.names.contains_key(at))?;
-        let alias = zone.rrset(at, rtype::CNAME).next()?;
+fn steered_target(config: &Config, name: &DnsName) -> DnsName {
+    let next = |owner: &DnsName| {
+        let zone = config.zone_of(owner).filter(|_| !config.names.contains_key(owner))?;
+        let alias = zone.rrset(owner, rtype::CNAME).next()?;
         DnsName::from_wire(alias.rdata).ok().filter(|next| next.is_in(&zone.name))
     };
     // Follow as many CNAMEs as the query path does.
@@ -209,7 +217,7 @@ fn static_summary(zone: &Zone, name: &DnsName, records: &[String]) -> String {
     }
 }
 
-fn summary(state: &Agreed, decision: &Explanation, rtype: &str) -> String {
+fn summary(state: &State, decision: &Explanation, rtype: &str) -> String {
     let pool = state.config.pools.iter().find(|(id, _)| id.as_str() == decision.pool);
     let families = pool.map(|(_, pool)| state.config.families_of(&decision.name, pool));
     let has_type = families.is_none_or(|f| match rtype {
@@ -223,13 +231,13 @@ fn summary(state: &Agreed, decision: &Explanation, rtype: &str) -> String {
         return format!("NODATA: pool {pool} has no such endpoint, so there is no {rtype}");
     }
     let regions = shares(&decision.regions);
-    let host = pool.and_then(|(_, pool)| without_address(state, &decision.name, pool));
-    let why = match host {
+    let host = pool.and_then(|(_, pool)| unresolved_host(state, &decision.name, pool));
+    let reason = match host {
         Some(host) => format!("no address of {host} is known"),
         None => format!("no region of pool {} is up", decision.pool),
     };
-    if let Some(told) = fallback_summary(decision, &why) {
-        return told;
+    if let Some(text) = fallback_summary(decision, &reason) {
+        return text;
     }
     match decision.basis {
         _ if decision.all_down == Some(AllDownAction::LastGood) => {
@@ -259,7 +267,7 @@ fn shares(regions: &[ExplainedRegion]) -> String {
 
 /// Returns the first host name of a pool if `name` is answered with resolved addresses and none of the pool's host
 /// names has resolved.
-fn without_address(state: &Agreed, name: &DnsName, pool: &Pool) -> Option<DnsName> {
+fn unresolved_host(state: &State, name: &DnsName, pool: &Pool) -> Option<DnsName> {
     if !state.config.resolves_aliases(name, pool) {
         return None;
     }
@@ -277,8 +285,8 @@ fn without_address(state: &Agreed, name: &DnsName, pool: &Pool) -> Option<DnsNam
 
 /// Describes the answer for a client that is not routed to any region of the pool. Returns `None` if the client does
 /// get a region.
-fn fallback_summary(decision: &Explanation, why: &str) -> Option<String> {
-    let what = match (decision.all_down.as_ref()?, &decision.fallback) {
+fn fallback_summary(decision: &Explanation, reason: &str) -> Option<String> {
+    let answer = match (decision.all_down.as_ref()?, &decision.fallback) {
         (AllDownAction::Nodata, _) => "NODATA".to_owned(),
         (AllDownAction::Servfail, _) => "SERVFAIL".to_owned(),
         (_, Some(fallback)) => match &fallback.pool {
@@ -289,7 +297,7 @@ fn fallback_summary(decision: &Explanation, why: &str) -> Option<String> {
         },
         _ => return None,
     };
-    Some(format!("{why}: this client gets {what}"))
+    Some(format!("{reason}: this client gets {answer}"))
 }
 
 #[cfg(test)]
@@ -298,7 +306,7 @@ mod tests {
     use crate::control::tests::test_node::declared;
 
     #[test]
-    fn an_alias_is_explained_as_the_steered_name_at_its_end() {
+    fn cname_chain_resolves_to_steered_name() {
         let text = "[[zones]]\nname = \"a.example\"\nrecords = \"\"\"\n@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\n\
                     ns1 60 A 192.0.2.53\nfar 60 CNAME near\nnear 60 CNAME WWW\nplain 60 CNAME ns1\nloop 60 CNAME loop\n\
                     \"\"\"\n[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\n\
@@ -307,7 +315,7 @@ mod tests {
         let config = declared(text).config;
         let end = |name: &str| {
             let name: DnsName = format!("{name}.a.example").parse().unwrap();
-            steered_end(&config, &name).to_string()
+            steered_target(&config, &name).to_string()
         };
         assert_eq!(["far", "near", "www"].map(end), ["www.a.example."; 3]);
         assert_eq!(

@@ -5,48 +5,51 @@ use gslb_model::{Failover, Filter, Region};
 use gslb_state::{Dial, State};
 
 /// Returns the reasons for each step of a steering decision, with one entry per region.
-pub(crate) fn tell(state: &State, decision: &Explanation) -> Vec<StepReasons> {
+pub(crate) fn step_reasons(state: &State, decision: &Explanation) -> Vec<StepReasons> {
     let policy = decision.policy.as_ref().and_then(|id| state.config.policies.get(id.as_str()));
     let filters = policy.map_or(&[][..], |policy| &policy.filters);
-    let place = &decision.place;
+    let location = &decision.place;
     let measured = &state.latency.measured;
     let client =
-        policy.map_or(place.into(), |policy| policy.client(place, decision.client, measured));
+        policy.map_or(location.into(), |policy| policy.client(location, decision.client, measured));
     let step = |(n, step): (usize, &ExplainedStep)| {
-        let regions = decision.regions.iter().filter_map(|of| {
-            let region = state.config.regions.get(of.id.as_str())?;
-            let kept = step.tiers.first().is_some_and(|tier| tier.contains(&of.id));
-            let by_filter = filters.get(n).and_then(|of| Some((of, of.reason(region, client)?)));
-            let why = why(state, &decision.pool, by_filter, of, region);
-            Some(RegionReason { region: of.id.clone(), kept, why })
+        let regions = decision.regions.iter().filter_map(|explained| {
+            let region = state.config.regions.get(explained.id.as_str())?;
+            let kept = step.tiers.first().is_some_and(|tier| tier.contains(&explained.id));
+            let by_filter =
+                filters.get(n).and_then(|filter| Some((filter, filter.reason(region, client)?)));
+            let reason = region_reason(state, &decision.pool, by_filter, explained, region);
+            Some(RegionReason { region: explained.id.clone(), kept, why: reason })
         });
         StepReasons { filter: step.filter.clone(), regions: regions.collect() }
     };
     decision.steps.iter().enumerate().map(step).collect()
 }
 
-fn why(
+fn region_reason(
     state: &State,
     pool: &str,
     by_filter: Option<(&Filter, String)>,
-    of: &ExplainedRegion,
+    explained: &ExplainedRegion,
     region: &Region,
 ) -> String {
     match by_filter {
-        Some((Filter::Failover(failover), reason)) => reason + left_reason(failover, of.left),
+        Some((Filter::Failover(failover), reason)) => {
+            reason + failback_reason(failover, explained.left)
+        }
         Some((_, reason)) => reason,
         None => {
-            let weight = weight_reason(state, pool, of.weight, region);
+            let weight = weight_reason(state, pool, explained.weight, region);
             let pool = state.config.pools.get(pool);
-            let here = pool.map(|pool| state.region_in(pool, &region.id));
-            let dial = here.map_or_else(String::new, |here| dial_reason(here.dial));
-            weight + &dial + &drill_reason(of.drill, of.kept_per_mille)
+            let in_pool = pool.map(|pool| state.region_in(pool, &region.id));
+            let dial = in_pool.map_or_else(String::new, |in_pool| dial_reason(in_pool.dial));
+            weight + &dial + &drill_reason(explained.drill, explained.kept_per_mille)
         }
     }
 }
 
-fn left_reason(failover: &Failover, is_left: bool) -> &'static str {
-    if failover.is_manual() && is_left {
+fn failback_reason(failover: &Failover, awaits_failback: bool) -> &'static str {
+    if failover.is_manual() && awaits_failback {
         "; it failed over and awaits failback (gslbctl failback)"
     } else {
         ""
@@ -68,16 +71,16 @@ fn dial_reason(dial: Dial) -> String {
 
 fn weight_reason(state: &State, pool: &str, weight: u16, region: &Region) -> String {
     let own = state.config.pools.get(pool).and_then(|pool| pool.weights.get(&region.id));
-    let mut of_pools = state.weights.pools.iter();
-    let of_pool = of_pools.find(|((p, r), _)| p.as_str() == pool && *r == region.id);
-    let runtime = of_pool
+    let mut pool_weights = state.weights.pools.iter();
+    let pool_weight = pool_weights.find(|((p, r), _)| p.as_str() == pool && *r == region.id);
+    let runtime = pool_weight
         .map(|(_, set)| (set.weight, " for this pool"))
         .or_else(|| Some((state.weights.regions.get(&region.id)?.weight, "")));
-    let origin = runtime.map_or_else(String::new, |(runtime, place)| {
+    let origin = runtime.map_or_else(String::new, |(runtime, scope)| {
         // If the pool declares no weight for the region, the runtime weight equals the weight shown, so do not repeat
         // it.
         let value = own.map_or_else(String::new, |_| format!(" {runtime}"));
-        format!(", runtime weight{value}{place} (declared: {})", region.weight)
+        format!(", runtime weight{value}{scope} (declared: {})", region.weight)
     });
     match own.copied().filter(|_| weight > 0).unwrap_or(weight) {
         0 => format!("weight 0{origin}: used only if nothing else is up"),
@@ -93,22 +96,22 @@ mod tests {
     use std::sync::Arc;
 
     #[test]
-    fn a_runtime_weight_is_named_beside_the_weight_of_the_pool() {
+    fn runtime_weight_shown_with_pool_weight() {
         let text = "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"own\"\nweights = { fra = 3 }\n\
                     endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n\
                     [[pools]]\nid = \"web\"\nendpoints = [{ id = \"f2\", region = \"fra\", address = \"192.0.2.2\" }]\n";
         let mut state = declared(text);
-        let said = |state: &State, pool: &str| {
+        let describe = |state: &State, pool: &str| {
             let region = &state.config.regions["fra"];
             let weight = state.share(&state.config.pools[pool], &region.id);
             weight_reason(state, pool, weight, region)
         };
-        assert_eq!(["own", "web"].map(|pool| said(&state, pool)), ["weight 3", "weight 100"]);
+        assert_eq!(["own", "web"].map(|pool| describe(&state, pool)), ["weight 3", "weight 100"]);
         let (declared, actor, changed) = (100, "ann".to_owned(), state.revision());
         let set = RuntimeWeight { weight: 50, declared, actor, at_ms: 1, changed };
         let regions = [("fra".parse().unwrap(), set)].into();
         state.weights = Arc::new(Weights { regions, ..Weights::default() });
-        assert_eq!(said(&state, "own"), "weight 3, runtime weight 50 (declared: 100)");
-        assert_eq!(said(&state, "web"), "weight 50, runtime weight (declared: 100)");
+        assert_eq!(describe(&state, "own"), "weight 3, runtime weight 50 (declared: 100)");
+        assert_eq!(describe(&state, "web"), "weight 50, runtime weight (declared: 100)");
     }
 }

@@ -12,12 +12,12 @@ use crate::{capacity, certificates, dns, drills, health, members};
 use gslb_clock as clock;
 use gslb_data_path::answer::Staleness;
 
-pub(crate) struct Live {
+pub(crate) struct FeatureMetrics {
     pub(crate) features: Arc<Features>,
     pub(crate) clients: Arc<Clients>,
 }
 
-impl Source for Live {
+impl Source for FeatureMetrics {
     fn read(&self, out: &mut Exposition<'_>) -> fmt::Result {
         let features = &self.features;
         self.clients(out)?;
@@ -36,23 +36,27 @@ impl Source for Live {
     }
 }
 
-impl Live {
+impl FeatureMetrics {
     fn clients(&self, out: &mut Exposition<'_>) -> fmt::Result {
         let clients = self.clients.last_clients();
-        let parts = clients.iter().flat_map(|of| {
+        let parts = clients.iter().flat_map(|shares| {
             [
-                ("healthy", of.healthy / 100.0),
-                ("failing", of.failing / 100.0),
-                ("unchecked", of.unchecked / 100.0),
-                ("fallback", of.fallback / 100.0),
-                ("nothing", of.unanswered / 100.0),
+                ("healthy", shares.healthy / 100.0),
+                ("failing", shares.failing / 100.0),
+                ("unchecked", shares.unchecked / 100.0),
+                ("fallback", shares.fallback / 100.0),
+                ("nothing", shares.unanswered / 100.0),
             ]
         });
         let help = "Share of clients by the answer that they get: endpoints that pass their health checks, fail them or \
              have none, the fallback, or no address";
         out.gauges("clients_ratio", help, by("get", parts))?;
-        let away = clients.map(|of| of.away / 100.0);
-        out.gauge("clients_away_ratio", "Share of clients that are routed away from their usual region", away)
+        let away = clients.map(|shares| shares.away / 100.0);
+        out.gauge(
+            "clients_away_ratio",
+            "Share of clients that are routed away from their usual region",
+            away,
+        )
     }
 
     fn state(&self, out: &mut Exposition<'_>) -> fmt::Result {
@@ -72,12 +76,12 @@ impl Live {
         out.gauge("endpoints_subtracted", help, self.features.serving.subtracted().len() as f64)?;
         traffic_metrics::write(&state, out)?;
         let kinds = [OverrideKind::ForceUp, OverrideKind::ForceDown, OverrideKind::Drain];
-        let of_kind = |kind| state.overrides.values().filter(|of| of.kind == kind).count();
-        let kinds = kinds.map(|kind| (kind.to_string().replace(' ', "_"), of_kind(kind) as f64));
+        let count_kind = |kind| state.overrides.values().filter(|set| set.kind == kind).count();
+        let kinds = kinds.map(|kind| (kind.to_string().replace(' ', "_"), count_kind(kind) as f64));
         out.gauges("overrides", "Active overrides, by kind", by("kind", kinds))?;
         drills::write_metrics(&state, out)?;
         let now_ms = clock::unix_ms().max(state.time_ms);
-        let forgotten = state.overrides.values().filter(|of| of.is_forgotten(now_ms)).count();
+        let forgotten = state.overrides.values().filter(|set| set.is_forgotten(now_ms)).count();
         let help = "Overrides without an expiry time that are older than 72 h";
         out.gauge("overrides_forgotten", help, forgotten as f64)?;
         capacity::metrics::write_capacities(&state, out)?;

@@ -2,8 +2,8 @@
 
 use crate::context::Context;
 use crate::context::budget::own_budget;
-use crate::context::reports::EVERY;
-use crate::dnssec::cluster_key::sealed;
+use crate::context::reports::OBSERVER_REPORT_INTERVAL;
+use crate::dnssec::cluster_key::decryption_error;
 use crate::features::Features;
 use gslb_api::{FeedLine, NodeReport, NodeRole, PendingBuilds, PendingChange};
 use gslb_consensus::raft::Role;
@@ -27,16 +27,16 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         lost_entries: raft.lost_entries.clone(),
         space: raft.space,
         disk: raft.disk,
-        ways: features.context.heartbeats.ways(state.nodes.keys().copied()),
+        ways: features.context.heartbeats.link_states(state.nodes.keys().copied()),
         subtracted: features.serving.subtracted().keys().map(ToString::to_string).collect(),
         backup_failed: features.backups.failure(),
         audit_missing: features
             .audit
             .repair
-            .open()
-            .filter(|open| open.matters)
-            .map(|open| open.says),
-        sealed: sealed(&features.context, &state),
+            .unrepaired_gap()
+            .filter(|gap| gap.needs_warning)
+            .map(|gap| gap.message),
+        sealed: decryption_error(&features.context, &state),
         certificate: features.certificates.borrow().clone(),
         clocks_apart_s: raft.clocks_apart_s.clone(),
         reads_generation: Generation::NEWEST,
@@ -53,7 +53,11 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         answers: features.dns.answer_rates(),
         cut_networks: features.dns.cut_networks(),
         dns: features.dns.addresses().to_vec(),
-        every_ms: features.context.cluster.is_observer().then_some(EVERY.as_millis() as u64),
+        every_ms: features
+            .context
+            .cluster
+            .is_observer()
+            .then_some(OBSERVER_REPORT_INTERVAL.as_millis() as u64),
         feed: feed_line(features),
         anycast: features.anycast.report(),
         signing: features.dnssec.keys.report(),
@@ -71,17 +75,18 @@ fn pending_change(context: &Context) -> Option<PendingChange> {
 pub(crate) fn feed_line(features: &Features) -> Option<FeedLine> {
     let cluster = &features.context.cluster;
     let status = cluster.feed_status()?;
-    let places = cluster.fed_places().map(|places| places.borrow().edition.clone());
+    let upstream_edition = cluster.fed_places().map(|geoip| geoip.borrow().edition.clone());
     // Compare only the GeoIP files, because both nodes apply the same declared locations on top of them.
     let own = features.geoip.report.borrow().edition.clone();
-    let places = places.filter(|offered| !offered.is_empty() && *offered != own);
+    let upstream_edition =
+        upstream_edition.filter(|offered| !offered.is_empty() && *offered != own);
     Some(FeedLine {
         upstream: status.upstream,
         path: status.path.into_iter().map(|station| station.name).collect(),
         failed: status.failed,
         resyncs: status.resyncs,
         resynced_ms_ago: status.resynced.and_then(|ago| u64::try_from(ago.as_millis()).ok()),
-        places,
+        places: upstream_edition,
     })
 }
 

@@ -29,11 +29,12 @@ pub(crate) async fn openapi() -> impl IntoResponse {
 /// affect readiness: a node that has no leader or lags behind keeps answering queries.
 pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
     let raft = features.context.cluster.status();
-    let (agreed, served) = (features.context.cluster.state().revision(), features.context.served());
-    let mut lines = Lines { text: "[+]node ok\n".to_owned(), ready: true };
+    let (committed, served) =
+        (features.context.cluster.state().revision(), features.context.served());
+    let mut lines = ReadinessReport { text: "[+]node ok\n".to_owned(), ready: true };
     match &raft.halted {
         None => lines.add("[+]", "state", "ok"),
-        Some(why) => lines.add("[!]", "state", &format!("gets no updates: {why}")),
+        Some(reason) => lines.add("[!]", "state", &format!("gets no updates: {reason}")),
     }
     // A drained node reports that it is not ready, but still answers the queries that reach it.
     if features.context.cluster.state().desired_roles.role(features.context.node_id()).drained {
@@ -51,36 +52,36 @@ pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
         None if raft.role == Role::Observer => match feed_line(&features)
             .and_then(|feed| feed.upstream)
         {
-            Some(at) => lines.add("[+]", "feed", &format!("ok, from {at}")),
+            Some(upstream) => lines.add("[+]", "feed", &format!("ok, from {upstream}")),
             None => lines.add("[!]", "feed", "not connected; answering from the last known state"),
         },
         Some(id) => lines.add("[+]", "leader", &format!("ok, node {id}")),
         None => lines.add("[!]", "leader", "none known; answering from the last committed state"),
     }
-    if served >= agreed {
+    if served >= committed {
         lines.add("[+]", "sync", "ok");
     } else {
-        lines.add("[!]", "sync", &format!("agreed {agreed}, serving {served}"));
+        lines.add("[!]", "sync", &format!("agreed {committed}, serving {served}"));
     }
     let status = if lines.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     (status, lines.text)
 }
 
-struct Lines {
+struct ReadinessReport {
     text: String,
     ready: bool,
 }
 
-impl Lines {
-    fn add(&mut self, mark: &str, what: &str, how: &str) {
+impl ReadinessReport {
+    fn add(&mut self, mark: &str, check: &str, detail: &str) {
         self.ready &= mark != "[-]";
-        let _ = writeln!(self.text, "{mark}{what} {how}");
+        let _ = writeln!(self.text, "{mark}{check} {detail}");
     }
 }
 
 /// `GET /metrics`: returns the metrics in the Prometheus text format.
 pub(crate) async fn metrics(features: Arc<Features>, clients: Arc<Clients>) -> impl IntoResponse {
     // Refresh the cached client shares, which the scrape reads.
-    clients.answers_now(features.context.cluster.state()).await;
+    clients.current_answers(features.context.cluster.state()).await;
     ([(CONTENT_TYPE, OPEN_METRICS)], features.metrics.encode())
 }

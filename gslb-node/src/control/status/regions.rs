@@ -1,48 +1,50 @@
 //! The regions in `status`: health, load and overrides.
 
-use super::clients::AnswersNow;
+use super::clients::CurrentAnswers;
 use super::endpoints::override_line;
-use crate::capacity::balancers::{RegionLoads, used};
-use crate::context::reports::answers;
+use crate::capacity::balancers::{RegionLoads, highest_load_ratio};
+use crate::context::reports::answers_by_region;
 use gslb_api::{Answers, HealthState, NodeStatus, RegionPool, RegionStatus, RuntimeWeightLine};
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Pool, Region, RegionId};
 use gslb_state::{
-    CheckResult, Drill, OverrideKind, OverrideTarget, RegionInPool, RuntimeWeight, State as Agreed,
+    CheckResult, Drill, OverrideKind, OverrideTarget, RegionInPool, RuntimeWeight, State,
 };
 use std::collections::BTreeMap;
 
 /// Status of a region, collected over all pools.
 #[derive(Default)]
-struct Gathered {
+struct RegionTotals {
     pools: Vec<RegionPool>,
     /// Override kind that all endpoints of the region share. `Some(None)` if they have no common override, and `None`
     /// before the first endpoint.
-    said: Option<Option<OverrideKind>>,
+    override_kind: Option<Option<OverrideKind>>,
 }
 
 pub(crate) fn regions(
-    now: &AnswersNow,
+    current: &CurrentAnswers,
     nodes: &[NodeStatus],
     balancers: &RegionLoads,
 ) -> Vec<RegionStatus> {
-    let state = &*now.state;
-    let [last_minute, lately] =
-        [answers(nodes, |of| of.last_minute as f64), answers(nodes, Answers::per_second)];
-    let of_region = |sums: &BTreeMap<&str, f64>, region: &RegionId| {
+    let state = &*current.state;
+    let [last_minute, rates] = [
+        answers_by_region(nodes, |counts| counts.last_minute as f64),
+        answers_by_region(nodes, Answers::per_second),
+    ];
+    let sum_for = |sums: &BTreeMap<&str, f64>, region: &RegionId| {
         sums.get(region.as_str()).copied().unwrap_or_default()
     };
-    let total: f64 = state.config.regions.keys().map(|region| of_region(&lately, region)).sum();
-    let mut gathered = gather(now);
+    let total: f64 = state.config.regions.keys().map(|region| sum_for(&rates, region)).sum();
+    let mut gathered = gather(current);
     let status = |region: &Region| {
-        let Gathered { pools, said } = gathered.remove(&region.id).unwrap_or_default();
+        let RegionTotals { pools, override_kind } = gathered.remove(&region.id).unwrap_or_default();
         let target = OverrideTarget::Region(region.id.clone());
         let own = state.overrides.get(&target);
-        let said = own.map(|of| of.kind).or(said.flatten());
-        let answers = of_region(&lately, &region.id);
+        let override_kind = own.map(|set| set.kind).or(override_kind.flatten());
+        let answers = sum_for(&rates, &region.id);
         RegionStatus {
             id: region.id.to_string(),
-            state: match (health_state(&pools, said), drilled(state, &region.id)) {
+            state: match (health_state(&pools, override_kind), full_drill(state, &region.id)) {
                 (HealthState::Down, Some(_)) => HealthState::Drill,
                 // A drilled region keeps serving the pools that have no other region, so it can be partly up.
                 (HealthState::Partial, Some(drill)) if drill.pool.is_none() => HealthState::Drill,
@@ -50,18 +52,20 @@ pub(crate) fn regions(
             },
             weight: state.region_weight(&region.id),
             declared: region.weight,
-            runtime: state.weights.regions.get(&region.id).map(runtime),
-            overridden: own.map(|of| override_line(&target, of)),
+            runtime: state.weights.regions.get(&region.id).map(runtime_weight_line),
+            overridden: own.map(|set| override_line(&target, set)),
             pools,
-            answers_last_minute: of_region(&last_minute, &region.id) as u64,
+            answers_last_minute: sum_for(&last_minute, &region.id) as u64,
             answers_per_second: answers,
             share_percent: percent(answers, total),
             capacity: region.capacity,
-            used_percent: region.answers_max().map(|most| tenths(100.0 * answers / most)),
+            used_percent: region
+                .answers_max()
+                .map(|max_rate| round_to_tenth(100.0 * answers / max_rate)),
             kept_per_mille: state.load_shedding.get(&region.id).copied(),
             balancers: balancers.get(&region.id).copied(),
             limit_percent: region.limits.as_ref().and_then(|limits| {
-                let (part, _) = used(limits, balancers.get(&region.id)?)?;
+                let (part, _) = highest_load_ratio(limits, balancers.get(&region.id)?)?;
                 Some((part * 100.0).round() as u32)
             }),
         }
@@ -69,85 +73,91 @@ pub(crate) fn regions(
     state.config.regions.values().map(AsRef::as_ref).map(status).collect()
 }
 
-fn gather(now: &AnswersNow) -> BTreeMap<&RegionId, Gathered> {
-    let state = &*now.state;
-    let mut regions: BTreeMap<&RegionId, Gathered> = BTreeMap::new();
+fn gather(current: &CurrentAnswers) -> BTreeMap<&RegionId, RegionTotals> {
+    let state = &*current.state;
+    let mut regions: BTreeMap<&RegionId, RegionTotals> = BTreeMap::new();
     for pool in state.config.pools.values() {
-        let mut here: BTreeMap<&RegionId, RegionPool> = BTreeMap::new();
+        let mut in_pool: BTreeMap<&RegionId, RegionPool> = BTreeMap::new();
         for (region, counts) in state.regions_in(pool) {
-            here.insert(region, region_pool(state, pool, region, counts));
+            in_pool.insert(region, region_pool(state, pool, region, counts));
         }
         for endpoint in &pool.endpoints {
-            if let Some(region) = here.get_mut(&endpoint.region) {
-                let result = now.checks.result(pool, &endpoint.id);
+            if let Some(region) = in_pool.get_mut(&endpoint.region) {
+                let result = current.checks.result(pool, &endpoint.id);
                 region.sound += usize::from(result != CheckResult::Failing);
                 region.unknown += usize::from(result == CheckResult::NoResult);
-                region.failing += usize::from(now.failing.contains(&endpoint.id));
+                region.failing += usize::from(current.failing.contains(&endpoint.id));
             }
-            let kind = state.override_for(pool, endpoint).map(|(of, _)| of.kind);
-            let said = &mut regions.entry(&endpoint.region).or_default().said;
-            *said = Some(said.map_or(kind, |before| before.filter(|_| before == kind)));
+            let kind = state.override_for(pool, endpoint).map(|(set, _)| set.kind);
+            let override_kind = &mut regions.entry(&endpoint.region).or_default().override_kind;
+            *override_kind =
+                Some(override_kind.map_or(kind, |before| before.filter(|_| before == kind)));
         }
-        for (region, of) in here {
-            regions.entry(region).or_default().pools.push(of);
+        for (region, status) in in_pool {
+            regions.entry(region).or_default().pools.push(status);
         }
     }
     regions
 }
 
-fn drilled<'s>(state: &'s Agreed, region: &RegionId) -> Option<&'s Drill> {
+fn full_drill<'s>(state: &'s State, region: &RegionId) -> Option<&'s Drill> {
     state.drills.running.values().find(|drill| drill.region == *region && drill.keep == 0)
 }
 
 /// Builds the status of a region in a pool. The caller fills in the counts of health check results.
-fn region_pool(state: &Agreed, pool: &Pool, region: &RegionId, of: RegionInPool) -> RegionPool {
+fn region_pool(state: &State, pool: &Pool, region: &RegionId, counts: RegionInPool) -> RegionPool {
     let key = (pool.id.clone(), region.clone());
     RegionPool {
         pool: pool.id.to_string(),
-        weight: of.weight,
-        runtime: state.weights.pools.get(&key).map(runtime),
-        up: of.up,
+        weight: counts.weight,
+        runtime: state.weights.pools.get(&key).map(runtime_weight_line),
+        up: counts.up,
         sound: 0,
         failing: 0,
         unknown: 0,
-        of: of.declared,
-        min_healthy: u16::try_from(of.needs).unwrap_or(u16::MAX),
-        is_up: of.is_up(),
-        started_per_mille: Some(state.started(&pool.id, region)).filter(|kept| *kept < WHOLE),
+        of: counts.declared,
+        min_healthy: u16::try_from(counts.needs).unwrap_or(u16::MAX),
+        is_up: counts.is_up(),
+        started_per_mille: Some(state.slow_start_share(&pool.id, region))
+            .filter(|kept| *kept < WHOLE),
     }
 }
 
-pub(crate) fn runtime(of: &RuntimeWeight) -> RuntimeWeightLine {
-    let RuntimeWeight { weight, at_ms, changed, .. } = *of;
-    RuntimeWeightLine { weight, actor: of.actor.clone(), at_ms, changed }
+pub(crate) fn runtime_weight_line(set: &RuntimeWeight) -> RuntimeWeightLine {
+    let RuntimeWeight { weight, at_ms, changed, .. } = *set;
+    RuntimeWeightLine { weight, actor: set.actor.clone(), at_ms, changed }
 }
 
-fn health_state(pools: &[RegionPool], said: Option<OverrideKind>) -> HealthState {
-    let lacks = |of: &RegionPool, healthy: usize| healthy < usize::from(of.min_healthy);
+fn health_state(pools: &[RegionPool], override_kind: Option<OverrideKind>) -> HealthState {
+    let is_below_min = |pool: &RegionPool, healthy: usize| healthy < usize::from(pool.min_healthy);
     let up = pools.iter().filter(|pool| pool.is_up).count();
-    match said {
+    match override_kind {
         _ if pools.is_empty() => HealthState::Unused,
-        _ if pools.iter().any(|of| of.failing > 0 && lacks(of, of.sound)) => HealthState::Failing,
+        _ if pools.iter().any(|pool| pool.failing > 0 && is_below_min(pool, pool.sound)) => {
+            HealthState::Failing
+        }
         Some(OverrideKind::Drain) if up == 0 => HealthState::Drained,
         Some(OverrideKind::ForceDown) if up == 0 => HealthState::ForcedDown,
         _ if up == 0 => HealthState::Down,
-        _ if up < pools.len() || pools.iter().any(|of| of.failing > 0) => HealthState::Partial,
-        _ if pools.iter().any(|of| lacks(of, of.sound - of.unknown)) => HealthState::Unknown,
+        _ if up < pools.len() || pools.iter().any(|pool| pool.failing > 0) => HealthState::Partial,
+        _ if pools.iter().any(|pool| is_below_min(pool, pool.sound - pool.unknown)) => {
+            HealthState::Unknown
+        }
         _ => HealthState::Up,
     }
 }
 
 /// Returns `part` as a percentage of `total`, rounded to one decimal. Returns `None` if `total` is zero.
 fn percent(part: f64, total: f64) -> Option<f64> {
-    (total > 0.0).then(|| tenths(100.0 * part / total))
+    (total > 0.0).then(|| round_to_tenth(100.0 * part / total))
 }
 
-fn tenths(of: f64) -> f64 {
-    (of * 10.0).round() / 10.0
+fn round_to_tenth(value: f64) -> f64 {
+    (value * 10.0).round() / 10.0
 }
 
 pub(crate) fn region_warnings(regions: &[RegionStatus]) -> Vec<String> {
-    let told = regions.iter().filter_map(|RegionStatus { id, state, .. }| {
+    let warnings = regions.iter().filter_map(|RegionStatus { id, state, .. }| {
         Some(match state {
             HealthState::Failing => {
                 format!("region {id} fails its health checks and still gets clients")
@@ -160,7 +170,7 @@ pub(crate) fn region_warnings(regions: &[RegionStatus]) -> Vec<String> {
             _ => return None,
         })
     });
-    told.collect()
+    warnings.collect()
 }
 
 #[cfg(test)]
@@ -168,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_are_rounded_to_the_nearest_tenth() {
+    fn shares_round_to_nearest_tenth() {
         assert_eq!(percent(7.0, 16.0), Some(43.8));
         assert_eq!(percent(6.0, 17.0), Some(35.3));
         assert_eq!(percent(0.0, 16.0), Some(0.0));
@@ -179,7 +189,7 @@ mod tests {
     /// Builds a pool with two endpoints, of which one must be up. The arguments count the endpoints that are up, that
     /// pass their checks, that are in answers although failing, and that have no result.
     fn pool(up: usize, sound: usize, failing: usize, unknown: usize) -> RegionPool {
-        let (of, min_healthy, is_up) = (2, 1, up > 0);
+        let (declared, min_healthy, is_up) = (2, 1, up > 0);
         let (pool, weight, runtime, started_per_mille) = ("web".to_owned(), 100, None, None);
         RegionPool {
             pool,
@@ -189,7 +199,7 @@ mod tests {
             sound,
             failing,
             unknown,
-            of,
+            of: declared,
             min_healthy,
             is_up,
             started_per_mille,
@@ -197,10 +207,10 @@ mod tests {
     }
 
     #[test]
-    fn a_region_is_what_its_clients_get() {
+    fn region_state_reflects_client_answers() {
         use HealthState::{Down, Drained, Failing, ForcedDown, Partial, Unknown, Unused, Up};
         let (up, down) = (pool(2, 2, 0, 0), pool(0, 0, 0, 0));
-        for (pools, said, expected) in [
+        for (pools, override_kind, expected) in [
             (vec![up.clone()], None, Up),
             (vec![up.clone()], Some(OverrideKind::ForceUp), Up),
             (vec![pool(1, 1, 0, 0)], None, Up),
@@ -219,7 +229,11 @@ mod tests {
             (vec![pool(2, 2, 0, 1)], None, Up),
             (Vec::new(), Some(OverrideKind::Drain), Unused),
         ] {
-            assert_eq!(health_state(&pools, said), expected, "{said:?} {pools:?}");
+            assert_eq!(
+                health_state(&pools, override_kind),
+                expected,
+                "{override_kind:?} {pools:?}"
+            );
         }
     }
 }

@@ -1,22 +1,22 @@
 //! Builds the first line of `status`, which reports either that all is well or how clients are affected.
 
-use super::clients::AnswersNow;
+use super::clients::CurrentAnswers;
 use crate::config::WhenStale;
-use crate::context::reports::heard_reports;
-use crate::context::words::span_words;
+use crate::context::reports::reachable_reports;
+use crate::context::words::format_span;
 use gslb_api::released_text::ALL_WELL;
 use gslb_api::{ClientsState, DownEndpoint, HealthState, NodeStatus, RegionStatus, WarningCode};
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::compile::shortage::all_down_names;
 use gslb_data_path::demand::{Moved, moved};
 use gslb_model::{DnsName, Pool, PoolId, RegionId};
-use gslb_state::{OverrideKind, OverrideTarget, Why};
+use gslb_state::{OverrideKind, OverrideTarget, StateSource};
 use std::collections::BTreeSet;
 
 /// Maximum number of regions that the summary lists by name.
-const REGIONS: usize = 3;
+const LISTED_REGIONS_MAX: usize = 3;
 /// Warnings that affect clients even if no region is out of service.
-const FELT: [WarningCode; 5] = [
+const CLIENT_AFFECTING: [WarningCode; 5] = [
     WarningCode::FamilyOut,
     WarningCode::Capacity,
     WarningCode::ForcedUp,
@@ -24,8 +24,8 @@ const FELT: [WarningCode; 5] = [
     WarningCode::RateLimited,
 ];
 
-pub(crate) struct Known<'a> {
-    pub(crate) now: &'a AnswersNow,
+pub(crate) struct SummaryInputs<'a> {
+    pub(crate) answers: &'a CurrentAnswers,
     pub(crate) now_ms: u64,
     pub(crate) regions: &'a [RegionStatus],
     pub(crate) down: &'a [DownEndpoint],
@@ -33,9 +33,9 @@ pub(crate) struct Known<'a> {
     pub(crate) warnings: &'a [String],
     pub(crate) codes: &'a [WarningCode],
     /// Reason why this node's state is too stale to show which answers clients get, if it is.
-    pub(crate) blind: Option<String>,
+    pub(crate) stale_reason: Option<String>,
     /// This node's Raft status and its behaviour when stale. `None` while it has a quorum.
-    pub(crate) lost: Option<(&'a RaftStatus, WhenStale)>,
+    pub(crate) lost_quorum: Option<(&'a RaftStatus, WhenStale)>,
 }
 
 /// Returns " by OWNER (REASON)". Returns an empty string on an observer, which receives neither owners nor reasons.
@@ -43,51 +43,52 @@ fn set_by(set: &gslb_state::Override) -> String {
     if set.owner.is_empty() { String::new() } else { format!(" by {} ({})", set.owner, set.reason) }
 }
 
-impl Known<'_> {
+impl SummaryInputs<'_> {
     /// Returns the summary line: the impact on clients if there is any, and otherwise the number of warnings.
     pub(crate) fn summary(&self) -> String {
-        if let Some(why) = &self.blind {
-            return why.clone();
+        if let Some(reason) = &self.stale_reason {
+            return reason.clone();
         }
-        let felt = self.felt();
-        let Some((raft, when_stale)) = self.lost else {
-            return felt.unwrap_or_else(|| self.unfelt());
+        let impact = self.client_impact();
+        let Some((raft, when_stale)) = self.lost_quorum else {
+            return impact.unwrap_or_else(|| self.summary_without_outage());
         };
-        let since = raft.quorum_age_ms.map(|ms| format!(" for {}", span_words(ms / 1_000)));
+        let since = raft.quorum_age_ms.map(|ms| format!(" for {}", format_span(ms / 1_000)));
         let since = since.unwrap_or_default();
-        match felt {
-            Some(felt) => format!("No quorum{since}: changes are refused. {felt}"),
-            None => format!("No quorum{since}: changes are refused; {}.", when_stale.in_words()),
+        match impact {
+            Some(impact) => format!("No quorum{since}: changes are refused. {impact}"),
+            None => format!("No quorum{since}: changes are refused; {}.", when_stale.describe()),
         }
     }
 
-    fn felt(&self) -> Option<String> {
+    fn client_impact(&self) -> Option<String> {
         let causes = [Self::without_key, Self::all_down, Self::frozen, Self::failing, Self::moved];
         causes.iter().find_map(|cause| cause(self))
     }
 
     /// Returns the summary line for the case that no outage or failover affects clients.
-    fn unfelt(&self) -> String {
-        let config = &self.now.state.config;
-        let is_felt = self.codes.iter().any(|code| FELT.contains(code));
+    fn summary_without_outage(&self) -> String {
+        let config = &self.answers.state.config;
+        let affects_clients = self.codes.iter().any(|code| CLIENT_AFFECTING.contains(code));
         let (nodes, weights) = (self.nodes.len(), self.weights());
         let silent = self.nodes.iter().filter(|node| !node.heard).count();
-        let served = match silent {
-            _ if is_felt => "Some clients are affected".to_owned(),
+        let impact = match silent {
+            _ if affects_clients => "Some clients are affected".to_owned(),
             0 => "No known effect on clients".to_owned(),
             _ => format!("{silent} of {nodes} nodes do not answer: resolvers ask others"),
         };
-        let of_state = |state| {
+        let regions_in_state = |state| {
             let regions = self.regions.iter().filter(move |region| region.state == state);
             regions.map(|region| region.id.as_str()).collect::<Vec<_>>()
         };
-        let (up, unknown) = (of_state(HealthState::Up), of_state(HealthState::Unknown));
+        let (up, unknown) =
+            (regions_in_state(HealthState::Up), regions_in_state(HealthState::Unknown));
         match self.warnings.len() {
             _ if self.regions.is_empty() && config.zones.is_empty() => {
                 "Nothing is declared yet: gslbctl apply -f traffic.toml.".to_owned()
             }
             0 if self.regions.is_empty() => {
-                format!("{ALL_WELL}{} served.", many(config.zones.len(), "zone"))
+                format!("{ALL_WELL}{} served.", pluralize(config.zones.len(), "zone"))
             }
             0 if !unknown.is_empty() => format!(
                 "No health check result yet for {}: clients get it all the same.",
@@ -98,53 +99,59 @@ impl Known<'_> {
             }
             0 => {
                 let agree = if nodes == 1 { "1 node" } else { &format!("{nodes} nodes agree") };
-                format!("{ALL_WELL}{} up, {agree}.{weights}", many(up.len(), "region"))
+                format!("{ALL_WELL}{} up, {agree}.{weights}", pluralize(up.len(), "region"))
             }
-            1 => format!("{served}; 1 warning.{weights}"),
-            more => format!("{served}; {more} warnings.{weights}"),
+            1 => format!("{impact}; 1 warning.{weights}"),
+            more => format!("{impact}; {more} warnings.{weights}"),
         }
     }
 
     fn is_moved(&self) -> bool {
-        self.now.clients.as_ref().is_some_and(|of| of.state == ClientsState::Moved)
+        self.answers.clients.as_ref().is_some_and(|clients| clients.state == ClientsState::Moved)
     }
 
     /// Describes the regions whose runtime weight differs from the weight in the traffic file.
     fn weights(&self) -> String {
         let is_set = |region: &&RegionStatus| region.weight != region.declared;
-        let set = self.regions.iter().filter(is_set).take(REGIONS);
-        let told =
-            set.map(|of| format!(" {} has weight {} (file: {}).", of.id, of.weight, of.declared));
-        told.collect()
+        let set = self.regions.iter().filter(is_set).take(LISTED_REGIONS_MAX);
+        let sentences = set.map(|region| {
+            format!(" {} has weight {} (file: {}).", region.id, region.weight, region.declared)
+        });
+        sentences.collect()
     }
 
     fn without_key(&self) -> Option<String> {
-        let reports: Vec<_> = heard_reports(self.nodes).collect();
-        let lacking: Vec<_> =
-            reports.iter().filter_map(|of| Some((of.zones_without_key?, &of.name))).collect();
+        let reports: Vec<_> = reachable_reports(self.nodes).collect();
+        let lacking: Vec<_> = reports
+            .iter()
+            .filter_map(|report| Some((report.zones_without_key?, &report.name)))
+            .collect();
         let (zones, first) = lacking.iter().max_by_key(|(zones, _)| zones)?;
-        let is_served = |zone: &&DnsName| self.now.state.config.zones.contains_key(*zone);
-        let signed: Vec<&DnsName> = self.now.state.dnssec.keys().filter(is_served).collect();
-        let (zones, get) = match signed.as_slice() {
-            [zone] => (name_words(&[zone]), "gets"),
+        let is_served = |zone: &&DnsName| self.answers.state.config.zones.contains_key(*zone);
+        let signed: Vec<&DnsName> = self.answers.state.dnssec.keys().filter(is_served).collect();
+        let (zones, verb) = match signed.as_slice() {
+            [zone] => (format_names(&[zone]), "gets"),
             _ if *zones == 1 => ("1 signed zone".to_owned(), "gets"),
             _ => (format!("{zones} signed zones"), "get"),
         };
-        let who = match lacking.len() {
+        let affected_nodes = match lacking.len() {
             all if all == reports.len() => "every node".to_owned(),
             1 => format!("node {first}"),
             some => format!("{some} nodes"),
         };
-        Some(format!("{zones} {get} SERVFAIL from {who}: the DNSSEC key cannot be decrypted."))
+        Some(format!(
+            "{zones} {verb} SERVFAIL from {affected_nodes}: the DNSSEC key cannot be decrypted."
+        ))
     }
 
     fn all_down(&self) -> Option<String> {
-        let down = all_down_names(&self.now.state);
-        let gets: BTreeSet<&str> = down.iter().map(|of| of.all_down_answer.told()).collect();
+        let down = all_down_names(&self.answers.state);
+        let gets: BTreeSet<&str> =
+            down.iter().map(|group| group.all_down_answer.description()).collect();
         let gets = gets.into_iter().collect::<Vec<_>>().join("; ");
         let names: Vec<&DnsName> =
-            down.iter().flat_map(|of| &of.names).map(|name| &name.name).collect();
-        let config = &self.now.state.config;
+            down.iter().flat_map(|group| &group.names).map(|name| &name.name).collect();
+        let config = &self.answers.state.config;
         let pools: BTreeSet<_> =
             names.iter().filter_map(|name| Some(&config.names.get(*name)?.pool)).collect();
         let pools = pools.into_iter().filter_map(|id| config.pools.get(id));
@@ -152,24 +159,32 @@ impl Known<'_> {
             .flat_map(|pool| &pool.endpoints)
             .map(|endpoint| endpoint.region.as_str())
             .collect();
-        let regions = self.regions.iter().filter(|of| affected.contains(of.id.as_str()));
+        let regions = self.regions.iter().filter(|region| affected.contains(region.id.as_str()));
         // Name only the regions that an operator or a drill took out. Failed health checks are the obvious cause for
         // the rest.
-        let taken = regions.filter(|of| {
-            matches!(of.state, HealthState::Drained | HealthState::ForcedDown | HealthState::Drill)
+        let taken_out = regions.filter(|region| {
+            matches!(
+                region.state,
+                HealthState::Drained | HealthState::ForcedDown | HealthState::Drill
+            )
         });
-        let taken: Vec<String> =
-            taken.take(REGIONS).map(|of| format!("{} is {}", of.id, of.state)).collect();
-        let taken =
-            if taken.is_empty() { taken.concat() } else { format!(" ({})", taken.join(", ")) };
+        let taken_out: Vec<String> = taken_out
+            .take(LISTED_REGIONS_MAX)
+            .map(|region| format!("{} is {}", region.id, region.state))
+            .collect();
+        let taken_out = if taken_out.is_empty() {
+            taken_out.concat()
+        } else {
+            format!(" ({})", taken_out.join(", "))
+        };
         (!names.is_empty())
-            .then(|| format!("No region is up for {}{taken}: {gets}.", name_words(&names)))
+            .then(|| format!("No region is up for {}{taken_out}: {gets}.", format_names(&names)))
     }
 
     /// Returns the steered names whose pool matches `predicate`.
-    fn names_of(&self, is_meant: impl Fn(&Pool) -> bool) -> Vec<&DnsName> {
-        let config = &self.now.state.config;
-        let pools = config.pools.values().filter(|pool| is_meant(pool));
+    fn names_with_pool(&self, predicate: impl Fn(&Pool) -> bool) -> Vec<&DnsName> {
+        let config = &self.answers.state.config;
+        let pools = config.pools.values().filter(|pool| predicate(pool));
         let pools: BTreeSet<&PoolId> = pools.map(|pool| &pool.id).collect();
         let names = config.names.values().filter(|name| pools.contains(&name.pool));
         names.map(|name| &name.name).collect()
@@ -178,9 +193,10 @@ impl Known<'_> {
     /// Describes the names whose clients may get failed endpoints because the mass-failure brake has frozen the health
     /// results.
     fn frozen(&self) -> Option<String> {
-        let names = self.names_of(|pool| !self.now.state.held_by_brake(&pool.id).is_empty());
+        let names =
+            self.names_with_pool(|pool| !self.answers.state.held_by_brake(&pool.id).is_empty());
         (!names.is_empty()).then(|| {
-            let names = name_words(&names);
+            let names = format_names(&names);
             format!(
                 "Clients of {names} may be sent to failed endpoints: so many failed at once that the \
                  health checks may be wrong."
@@ -190,34 +206,42 @@ impl Known<'_> {
 
     /// Describes the names whose clients get failing endpoints for a reason other than the mass-failure brake.
     fn failing(&self) -> Option<String> {
-        let (state, failing) = (&*self.now.state, &self.now.failing);
-        let names = self.names_of(|pool| pool.endpoints.iter().any(|of| failing.contains(&of.id)));
+        let (state, failing) = (&*self.answers.state, &self.answers.failing);
+        let names = self.names_with_pool(|pool| {
+            pool.endpoints.iter().any(|endpoint| failing.contains(&endpoint.id))
+        });
         let first = failing.first().filter(|_| !names.is_empty())?;
-        let forced =
-            state.config.endpoint(first).and_then(|(pool, of)| state.override_for(pool, of));
-        let why = match forced.filter(|(of, _)| of.kind == OverrideKind::ForceUp) {
-            Some((of, why)) => {
-                let (ago, by) = (self.ago(of.since_ms), set_by(of));
-                let region = state.config.endpoint(first).map(|(_, of)| of.region.to_string());
-                let what = match why {
-                    Why::OwnOverride => first.to_string(),
+        let forced = state
+            .config
+            .endpoint(first)
+            .and_then(|(pool, endpoint)| state.override_for(pool, endpoint));
+        let reason = match forced.filter(|(set, _)| set.kind == OverrideKind::ForceUp) {
+            Some((set, cause)) => {
+                let (ago, by) = (self.ago(set.since_ms), set_by(set));
+                let region =
+                    state.config.endpoint(first).map(|(_, endpoint)| endpoint.region.to_string());
+                let target = match cause {
+                    StateSource::OwnOverride => first.to_string(),
                     _ => region.unwrap_or_default(),
                 };
-                format!("{what} was forced up {ago}{by}")
+                format!("{target} was forced up {ago}{by}")
             }
             None => "they stay in the answers".to_owned(),
         };
-        let names = name_words(&names);
-        Some(format!("Some clients of {names} get endpoints that fail their health checks: {why}."))
+        let names = format_names(&names);
+        Some(format!(
+            "Some clients of {names} get endpoints that fail their health checks: {reason}."
+        ))
     }
 
     fn moved(&self) -> Option<String> {
-        let moved = moved(&self.now.state);
-        let names: BTreeSet<&DnsName> = moved.iter().flat_map(|of| &of.names).copied().collect();
-        let names = name_words(&names.into_iter().collect::<Vec<_>>());
-        let away: Vec<&RegionId> = moved.iter().map(|of| of.region).collect();
+        let moved = moved(&self.answers.state);
+        let names: BTreeSet<&DnsName> =
+            moved.iter().flat_map(|entry| &entry.names).copied().collect();
+        let names = format_names(&names.into_iter().collect::<Vec<_>>());
+        let away: Vec<&RegionId> = moved.iter().map(|entry| entry.region).collect();
         let mut instead: Vec<&RegionId> = Vec::new();
-        for region in moved.iter().flat_map(|of| &of.instead) {
+        for region in moved.iter().flat_map(|entry| &entry.instead) {
             // A region can take over clients for one name and lose clients for another. Do not list such a region as a
             // replacement.
             if !instead.contains(&region) && !away.contains(&region) {
@@ -226,9 +250,10 @@ impl Known<'_> {
         }
         let gets = match instead.as_slice() {
             [] => "fewer regions".to_owned(),
-            some => listed(some, "or"),
+            some => format_regions(some, "or"),
         };
-        let why: Vec<String> = moved.iter().take(REGIONS).map(|of| self.why(of)).collect();
+        let reasons: Vec<String> =
+            moved.iter().take(LISTED_REGIONS_MAX).map(|entry| self.move_reason(entry)).collect();
         let keeps_some = |id: &&RegionId| {
             let region = self.regions.iter().find(|region| region.id == id.as_str());
             region.and_then(|region| region.kept_per_mille).is_some_and(|kept| kept > 0)
@@ -237,40 +262,47 @@ impl Known<'_> {
         (!moved.is_empty()).then(|| {
             format!(
                 "{clients} of {names} get {gets} instead of {}: {}.",
-                listed(&away, "and"),
-                why.join(", ")
+                format_regions(&away, "and"),
+                reasons.join(", ")
             )
         })
     }
 
     /// Describes why a region does not get its usual clients.
-    fn why(&self, Moved { region, .. }: &Moved<'_>) -> String {
-        let state = &*self.now.state;
-        let since = |ms: u64| span_words(self.now_ms.saturating_sub(ms) / 1_000);
+    fn move_reason(&self, Moved { region, .. }: &Moved<'_>) -> String {
+        let state = &*self.answers.state;
+        let since = |ms: u64| format_span(self.now_ms.saturating_sub(ms) / 1_000);
         let status = self.regions.iter().find(|status| status.id == region.as_str());
-        let word = status.map(|status| status.state).unwrap_or_default();
-        let said = state.overrides.get(&OverrideTarget::Region((*region).clone()));
-        match (word, said) {
-            (_, Some(of)) if of.kind != OverrideKind::ForceUp => {
-                let drained = of.kind == OverrideKind::Drain;
+        let health_state = status.map(|status| status.state).unwrap_or_default();
+        let region_override = state.overrides.get(&OverrideTarget::Region((*region).clone()));
+        match (health_state, region_override) {
+            (_, Some(set)) if set.kind != OverrideKind::ForceUp => {
+                let drained = set.kind == OverrideKind::Drain;
                 let kind = if drained { "drained" } else { "forced down" };
-                let (ago, by) = (self.ago(of.since_ms), set_by(of));
+                let (ago, by) = (self.ago(set.since_ms), set_by(set));
                 format!("{region} was {kind} {ago}{by}")
             }
             (HealthState::Drained | HealthState::ForcedDown, _) => {
-                format!("{region} is {word} by an operator")
+                format!("{region} is {health_state} by an operator")
             }
             (HealthState::Drill, _) => format!("{region} is out of service for a drill"),
             (HealthState::Down | HealthState::Partial, _) => {
-                let here = state.config.endpoints().filter(|(_, of)| of.region == **region);
-                let agreed = here.filter_map(|(_, of)| state.health.agreed.get(&of.id));
+                let endpoints =
+                    state.config.endpoints().filter(|(_, endpoint)| endpoint.region == **region);
+                let committed =
+                    endpoints.filter_map(|(_, endpoint)| state.health.agreed.get(&endpoint.id));
                 // The region has been down since the most recent failure of one of its endpoints.
-                let fell = agreed.filter(|health| !health.up).map(|health| health.since_ms).max();
-                let pools = if word == HealthState::Partial { " in some pools" } else { "" };
-                let mut down =
-                    self.down.iter().filter(|of| of.region == region.as_str()).peekable();
-                let recovers = down.peek().is_some() && down.all(|of| of.recovering);
-                match fell {
+                let failed_at =
+                    committed.filter(|health| !health.up).map(|health| health.since_ms).max();
+                let pools =
+                    if health_state == HealthState::Partial { " in some pools" } else { "" };
+                let mut down = self
+                    .down
+                    .iter()
+                    .filter(|endpoint| endpoint.region == region.as_str())
+                    .peekable();
+                let recovers = down.peek().is_some() && down.all(|endpoint| endpoint.recovering);
+                match failed_at {
                     _ if recovers => {
                         format!("{region} has recovered and returns after its cooldown")
                     }
@@ -278,18 +310,18 @@ impl Known<'_> {
                     None => format!("{region} is down{pools}"),
                 }
             }
-            _ if state.awaiting_failback.keys().any(|(_, of)| of == *region) => {
+            _ if state.awaiting_failback.keys().any(|(_, awaiting)| awaiting == *region) => {
                 format!("{region} has recovered and awaits failback (gslbctl failback)")
             }
             _ if state.load_shedding.contains_key(*region) => {
                 format!("{region} is at its capacity or limits")
             }
-            _ => match state.weights.regions.get(*region).filter(|of| of.weight == 0) {
-                Some(of) if of.actor.is_empty() => {
-                    format!("the weight of {region} was set to 0 {}", self.ago(of.at_ms))
+            _ => match state.weights.regions.get(*region).filter(|set| set.weight == 0) {
+                Some(set) if set.actor.is_empty() => {
+                    format!("the weight of {region} was set to 0 {}", self.ago(set.at_ms))
                 }
-                Some(of) => {
-                    let (ago, by) = (self.ago(of.at_ms), &of.actor);
+                Some(set) => {
+                    let (ago, by) = (self.ago(set.at_ms), &set.actor);
                     format!("the weight of {region} was set to 0 {ago} by {by}")
                 }
                 None => format!("{region} is ramping up or down"),
@@ -300,12 +332,12 @@ impl Known<'_> {
     fn ago(&self, ms: u64) -> String {
         match self.now_ms.saturating_sub(ms) {
             0..1_000 => "just now".to_owned(),
-            ago => format!("{} ago", span_words(ago / 1_000)),
+            ago => format!("{} ago", format_span(ago / 1_000)),
         }
     }
 }
 
-pub(crate) fn name_words(names: &[&DnsName]) -> String {
+pub(crate) fn format_names(names: &[&DnsName]) -> String {
     // Omit the trailing dot, as users do when they type a name.
     let first = names.first().map_or_else(String::new, ToString::to_string);
     let first = first.strip_suffix('.').filter(|name| !name.is_empty()).unwrap_or(&first);
@@ -316,20 +348,20 @@ pub(crate) fn name_words(names: &[&DnsName]) -> String {
     }
 }
 
-fn listed(regions: &[&RegionId], word: &str) -> String {
+fn format_regions(regions: &[&RegionId], conjunction: &str) -> String {
     match regions {
         [] => String::new(),
         [one] => one.to_string(),
-        [first @ .., last] if first.len() < REGIONS => {
+        [first @ .., last] if first.len() < LISTED_REGIONS_MAX => {
             let first: Vec<&str> = first.iter().map(|id| id.as_str()).collect();
-            format!("{} {word} {last}", first.join(", "))
+            format!("{} {conjunction} {last}", first.join(", "))
         }
-        [first, rest @ ..] => format!("{first} {word} {} more regions", rest.len()),
+        [first, rest @ ..] => format!("{first} {conjunction} {} more regions", rest.len()),
     }
 }
 
-fn many(number: usize, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
+fn pluralize(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]
@@ -345,7 +377,7 @@ mod tests {
     const MINUTE: u64 = 60_000;
 
     /// Builds a state with two names, one of which prefers fra. The endpoints in `down` have been down since minute 1.
-    fn world(down: &[&str]) -> State {
+    fn state_with_down(down: &[&str]) -> State {
         let probed = TRAFFIC.replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
         let more = "[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n[[names]]\nname = \"api.g.example\"\npool = \"web\"\n";
         let mut state = declared(&format!("{probed}{more}"));
@@ -357,52 +389,55 @@ mod tests {
         state
     }
 
-    fn told(state: &State, warnings: &[&str]) -> String {
-        let warnings: Vec<String> = warnings.iter().map(|of| (*of).to_owned()).collect();
-        let now = AnswersNow::of(state);
-        let (regions, nodes) = (regions(&now, &[], &RegionLoads::new()), &[]);
-        let known = Known {
-            now: &now,
+    fn summary_of(state: &State, warnings: &[&str]) -> String {
+        let warnings: Vec<String> = warnings.iter().map(|warning| (*warning).to_owned()).collect();
+        let answers = CurrentAnswers::from_state(state);
+        let (regions, nodes) = (regions(&answers, &[], &RegionLoads::new()), &[]);
+        let inputs = SummaryInputs {
+            answers: &answers,
             now_ms: 6 * MINUTE,
             regions: &regions,
             down: &[],
             nodes,
             warnings: &warnings,
             codes: &[],
-            blind: None,
-            lost: None,
+            stale_reason: None,
+            lost_quorum: None,
         };
-        known.summary()
+        inputs.summary()
     }
 
     #[test]
-    fn one_sentence_says_what_clients_feel() {
-        assert_eq!(told(&world(&[]), &[]), "All well: 2 regions up, 0 nodes agree.");
-        let one = "No known effect on clients; 1 warning.";
-        assert_eq!(told(&world(&[]), &["a disk is full"]), one);
+    fn summary_describes_client_impact() {
         assert_eq!(
-            told(&world(&["web-fra-1"]), &["x"]),
+            summary_of(&state_with_down(&[]), &[]),
+            "All well: 2 regions up, 0 nodes agree."
+        );
+        let one = "No known effect on clients; 1 warning.";
+        assert_eq!(summary_of(&state_with_down(&[]), &["a disk is full"]), one);
+        assert_eq!(
+            summary_of(&state_with_down(&["web-fra-1"]), &["x"]),
             "Clients of api.g.example and 1 more name get iad instead of fra: fra has been down for 5 minutes."
         );
-        let all = told(&world(&["web-fra-1", "web-iad-1"]), &["x"]);
+        let all = summary_of(&state_with_down(&["web-fra-1", "web-iad-1"]), &["x"]);
         let expected = "No region is up for api.g.example and 1 more name: clients still get endpoints that are \
                         down.";
         assert_eq!(all, expected);
-        assert!(told(&State::default(), &[]).starts_with("Nothing is declared yet"));
+        assert!(summary_of(&State::default(), &[]).starts_with("Nothing is declared yet"));
     }
 
     #[test]
-    fn who_took_a_region_out_is_named_and_a_spare_region_is_missed_by_nobody() {
+    fn summary_names_drain_author_and_ignores_spare_region() {
         let drained = |region: &str| {
-            let state = world(&[]);
+            let state = state_with_down(&[]);
             let drain = SetOverride {
                 target: state.override_target(region).unwrap(),
                 kind: OverrideKind::Drain,
                 reason: "CHG-1".into(),
                 for_ms: Some(600 * MINUTE),
             };
-            let state = state.tried(Command::SetOverride(drain)).unwrap();
-            told(&state, &["x"])
+            let state = state.dry_run(Command::SetOverride(drain)).unwrap();
+            summary_of(&state, &["x"])
         };
         let fra = drained("fra");
         assert!(fra.starts_with("Clients of api.g.example and 1 more name get iad"), "{fra}");
@@ -415,18 +450,19 @@ mod tests {
     }
 
     #[test]
-    fn a_region_of_weight_0_and_one_that_sheds_load_are_named_for_what_they_are() {
-        let state = world(&[]).tried(set_weight("fra", 0)).unwrap();
-        let told_now = told(&state, &[]);
+    fn summary_explains_zero_weight_and_load_shedding() {
+        let state = state_with_down(&[]).dry_run(set_weight("fra", 0)).unwrap();
+        let summary = summary_of(&state, &[]);
         let expected = "Clients of api.g.example and 1 more name get iad instead of fra: \
                         the weight of fra was set to 0 6 minutes ago by ";
-        assert!(told_now.starts_with(expected), "{told_now}");
-        let mut state = world(&[]);
+        assert!(summary.starts_with(expected), "{summary}");
+        let mut state = state_with_down(&[]);
         Arc::make_mut(&mut state.load_shedding).insert("fra".parse().unwrap(), 700);
-        let told = told(&state, &["x"]);
+        let summary = summary_of(&state, &["x"]);
         assert!(
-            told.starts_with("Some clients of api.g.example") && told.contains("at its capacity"),
-            "{told}"
+            summary.starts_with("Some clients of api.g.example")
+                && summary.contains("at its capacity"),
+            "{summary}"
         );
     }
 }

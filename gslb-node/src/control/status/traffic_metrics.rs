@@ -10,21 +10,21 @@ use gslb_data_path::compile::shortage::{all_down_names, short_tiers};
 
 pub(crate) fn write(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
     let mut down: BTreeMap<Labels, f64> = BTreeMap::new();
-    for of in all_down_names(state) {
-        let gets = of.all_down_answer.word().to_owned();
-        let labels = vec![("pool", of.pool.to_string()), ("all_down", gets)];
-        *down.entry(labels).or_default() += of.names.len() as f64;
+    for group in all_down_names(state) {
+        let answer = group.all_down_answer.keyword().to_owned();
+        let labels = vec![("pool", group.pool.to_string()), ("all_down", answer)];
+        *down.entry(labels).or_default() += group.names.len() as f64;
     }
     let help = "Names whose pool has no region up, by the answer that clients get instead";
     out.gauges("all_down_names", help, down)?;
-    let left = state.awaiting_failback.keys().map(|(pool, region)| {
+    let awaiting_failback = state.awaiting_failback.keys().map(|(pool, region)| {
         let known = state.config.pools.get(pool);
         let is_up = known.is_some_and(|pool| state.region_in(pool, region).is_up());
         let labels = vec![("pool", pool.to_string()), ("region", region.to_string())];
         (labels, f64::from(is_up))
     });
     let help = "Regions under manual failback: 1 once recovered and awaiting gslbctl failback, 0 while still down";
-    out.gauges("region_left", help, left)?;
+    out.gauges("region_left", help, awaiting_failback)?;
     let tiers = short_tiers(state).into_iter().map(|tier| {
         let regions = tier.regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(",");
         let (policy, pool) = (tier.policy.to_string(), tier.pool.to_string());
@@ -39,7 +39,7 @@ pub(crate) fn write(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::probe::declared;
+    use crate::probe::parse_config;
     use crate::telemetry::{Metrics, Source};
     use gslb_model::EndpointId;
     use gslb_state::Health;
@@ -93,9 +93,9 @@ name = "c.g.example"
 pool = "web"
 "#;
 
-    struct Of(State);
+    struct StateSource(State);
 
-    impl Source for Of {
+    impl Source for StateSource {
         fn read(&self, out: &mut Exposition<'_>) -> fmt::Result {
             write(&self.0, out)
         }
@@ -103,17 +103,17 @@ pool = "web"
 
     /// Returns the metric lines while the endpoints in `down` are down. If `awaits_failback` is set, fra awaits manual
     /// failback.
-    fn told(down: &[&str], left: bool) -> Vec<String> {
-        let mut state = State { config: declared(DOCUMENT), ..State::default() };
-        let fallen =
+    fn metric_lines(down: &[&str], awaits_failback: bool) -> Vec<String> {
+        let mut state = State { config: parse_config(DOCUMENT), ..State::default() };
+        let failed =
             |id: &&str| (id.parse::<EndpointId>().unwrap(), Health { up: false, since_ms: 1 });
-        Arc::make_mut(&mut state.health).agreed.extend(down.iter().map(fallen));
-        if left {
+        Arc::make_mut(&mut state.health).agreed.extend(down.iter().map(failed));
+        if awaits_failback {
             let key = ("web".parse().unwrap(), "fra".parse().unwrap());
             Arc::make_mut(&mut state.awaiting_failback).insert(key, 1);
         }
         let metrics = Metrics::default();
-        metrics.attach(Box::new(Of(state)));
+        metrics.attach(Box::new(StateSource(state)));
         let names = ["gslb_all_down_names{", "gslb_region_left{", "gslb_tier_kept_ratio{"];
         let text = metrics.encode();
         let is_ours = |line: &&str| names.iter().any(|name| line.starts_with(name));
@@ -121,7 +121,7 @@ pool = "web"
     }
 
     #[test]
-    fn what_is_well_has_no_line_and_what_lacks_something_has_one() {
+    fn only_degraded_objects_have_metrics() {
         let left = |up| format!("gslb_region_left{{pool=\"web\",region=\"fra\"}} {up}.0");
         let tier = |kept| {
             format!("gslb_tier_kept_ratio{{policy=\"tiers\",pool=\"web\",tier=\"fra,iad\"}} {kept}")
@@ -129,12 +129,12 @@ pool = "web"
         let down = |gets, names| {
             format!("gslb_all_down_names{{pool=\"web\",all_down=\"{gets}\"}} {names}.0")
         };
-        assert_eq!(told(&[], false), [""; 0]);
-        assert_eq!(told(&["s1"], false), [""; 0]);
-        assert_eq!(told(&[], true), [left(1)]);
-        assert_eq!(told(&["f1", "f2"], true), [left(0), tier("0.5")]);
-        assert_eq!(told(&["i1"], false), [tier("0.75")]);
+        assert_eq!(metric_lines(&[], false), [""; 0]);
+        assert_eq!(metric_lines(&["s1"], false), [""; 0]);
+        assert_eq!(metric_lines(&[], true), [left(1)]);
+        assert_eq!(metric_lines(&["f1", "f2"], true), [left(0), tier("0.5")]);
+        assert_eq!(metric_lines(&["i1"], false), [tier("0.75")]);
         let all = ["f1", "f2", "i1", "i2", "s1"];
-        assert_eq!(told(&all, false), [down("all", 2), down("nodata", 1)]);
+        assert_eq!(metric_lines(&all, false), [down("all", 2), down("nodata", 1)]);
     }
 }

@@ -1,6 +1,6 @@
 //! API handlers that report this node's state, and wait until every node serves a revision.
 
-use crate::context::peers::ASK_WITHIN;
+use crate::context::peers::PEER_TIMEOUT;
 use crate::context::reports::Reports;
 use crate::context::{ApiError, Context, Params, Result};
 use axum::Json;
@@ -17,9 +17,9 @@ const HOLD_MS_MAX: u64 = 3_000;
 /// Maximum timeout that a caller may request, in ms.
 const WAIT_MS_MAX: u64 = 300_000;
 /// Interval at which the observers' reports are polled.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Delay between attempts to reach a node that did not respond.
-const PAUSE: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// `GET /v1/node`: returns the state of this node, either immediately or once it serves a given revision.
 pub(crate) async fn node(
@@ -42,26 +42,26 @@ pub(crate) async fn wait(
 ) -> Result<Json<WaitReply>> {
     let limit_ms = duration("timeout", &params.timeout)?;
     if limit_ms > WAIT_MS_MAX {
-        let what = format!("`timeout` is {}; the maximum is 5m", params.timeout);
-        return Err(ApiError::bad_request(what));
+        let message = format!("`timeout` is {}; the maximum is 5m", params.timeout);
+        return Err(ApiError::bad_request(message));
     }
     let start = Instant::now();
-    let until = start + Duration::from_millis(limit_ms);
+    let deadline = start + Duration::from_millis(limit_ms);
     let state = context.cluster.state();
-    let follow = state.nodes.iter().map(async |(id, record)| {
-        let end = follow(&context, *id, params.revision, until).await;
-        (record.name.clone(), end)
+    let waits = state.nodes.iter().map(async |(id, record)| {
+        let outcome = wait_for_node(&context, *id, params.revision, deadline).await;
+        (record.name.clone(), outcome)
     });
-    let ends = futures::future::join_all(follow).await;
+    let outcomes = futures::future::join_all(waits).await;
     let (mut serving, mut behind, mut silent) = (Vec::new(), Vec::new(), Vec::new());
-    let observed = follow_observers(&context, params.revision, until).await;
-    for (name, end) in ends.into_iter().chain(observed) {
-        match end {
-            End::Serves => serving.push(name),
-            End::Behind(served) => {
+    let observer_outcomes = wait_for_observers(&context, params.revision, deadline).await;
+    for (name, outcome) in outcomes.into_iter().chain(observer_outcomes) {
+        match outcome {
+            WaitOutcome::Serves => serving.push(name),
+            WaitOutcome::Behind(served) => {
                 behind.push(NodeBehind { name, served: served.map(|r| r.to_string()) });
             }
-            End::Silent => silent.push(name),
+            WaitOutcome::Silent => silent.push(name),
         }
     }
     let waited_ms = u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX);
@@ -70,24 +70,24 @@ pub(crate) async fn wait(
 }
 
 /// Waits until every reachable observer serves the revision, or until the deadline.
-async fn follow_observers(
+async fn wait_for_observers(
     context: &Context,
     revision: Revision,
-    until: Instant,
-) -> Vec<(String, End)> {
+    deadline: Instant,
+) -> Vec<(String, WaitOutcome)> {
     loop {
         let observers = context.observers(&context.cluster.state()).await;
-        let end = |status: &NodeStatus| match &status.report {
-            Some(report) if serves(context, report, revision) => End::Serves,
-            Some(report) if status.heard => End::Behind(Some(report.served)),
-            _ => End::Silent,
+        let outcome = |status: &NodeStatus| match &status.report {
+            Some(report) if serves(context, report, revision) => WaitOutcome::Serves,
+            Some(report) if status.heard => WaitOutcome::Behind(Some(report.served)),
+            _ => WaitOutcome::Silent,
         };
-        let ends: Vec<End> = observers.iter().map(end).collect();
-        let is_behind = ends.iter().any(|end| matches!(end, End::Behind(_)));
-        if !is_behind || Instant::now() + LOOK >= until {
-            return observers.into_iter().map(|status| status.node.name).zip(ends).collect();
+        let outcomes: Vec<WaitOutcome> = observers.iter().map(outcome).collect();
+        let is_behind = outcomes.iter().any(|outcome| matches!(outcome, WaitOutcome::Behind(_)));
+        if !is_behind || Instant::now() + POLL_INTERVAL >= deadline {
+            return observers.into_iter().map(|status| status.node.name).zip(outcomes).collect();
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -117,7 +117,7 @@ async fn until_served(context: &Context, revision: Revision) {
     }
 }
 
-enum End {
+enum WaitOutcome {
     Serves,
     /// The node responded within the last 5 s. Holds the revision that it served then.
     Behind(Option<Revision>),
@@ -126,29 +126,34 @@ enum End {
 }
 
 /// Waits until one node serves the revision or counts as silent, or until the deadline.
-async fn follow(context: &Context, id: u64, revision: Revision, until: Instant) -> End {
+async fn wait_for_node(
+    context: &Context,
+    id: u64,
+    revision: Revision,
+    deadline: Instant,
+) -> WaitOutcome {
     if id == context.node_id() {
-        return match timeout_at(until, until_served(context, revision)).await {
-            Ok(()) => End::Serves,
-            Err(_) => End::Behind(Some(context.served())),
+        return match timeout_at(deadline, until_served(context, revision)).await {
+            Ok(()) => WaitOutcome::Serves,
+            Err(_) => WaitOutcome::Behind(Some(context.served())),
         };
     }
     loop {
-        let left = until.saturating_duration_since(Instant::now());
-        let hold = left.min(Duration::from_millis(HOLD_MS_MAX));
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        let hold = remaining.min(Duration::from_millis(HOLD_MS_MAX));
         let path = format!("/v1/node?at_least={revision}&wait_ms={}", hold.as_millis());
-        let report = context.ask(id, &path, hold + ASK_WITHIN).await;
+        let report = context.fetch_report(id, &path, hold + PEER_TIMEOUT).await;
         if report.as_ref().is_some_and(|report| serves(context, report, revision)) {
-            return End::Serves;
+            return WaitOutcome::Serves;
         }
         if report.is_none() && context.heartbeats.is_silent(id) {
-            return End::Silent;
+            return WaitOutcome::Silent;
         }
-        if Instant::now() + PAUSE >= until {
-            return End::Behind(context.heartbeats.last(id).map(|s| s.report.served));
+        if Instant::now() + RETRY_DELAY >= deadline {
+            return WaitOutcome::Behind(context.heartbeats.last(id).map(|s| s.report.served));
         }
         if report.is_none() {
-            sleep(PAUSE).await;
+            sleep(RETRY_DELAY).await;
         }
     }
 }

@@ -11,19 +11,19 @@ fn user(name: &str) -> Option<Peer> {
     Some(Peer::User(name.to_owned()))
 }
 
-async fn add_token(lab: &TestNode, name: &str, role: &str) -> String {
+async fn add_token(node: &TestNode, name: &str, role: &str) -> String {
     let secret = token::generate(name).unwrap();
     let hash = hex(&token::sha256(&secret));
     let body = json!({ "name": name, "sha256": hash, "grant": { "role": role } });
-    lab.done("POST", "/v1/tokens", &body.to_string()).await;
+    node.request_ok("POST", "/v1/tokens", &body.to_string()).await;
     secret
 }
 
 const WEIGHT: &str = r#"{"region":"fra","weight":20,"reason":"CHG-1"}"#;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn every_route_but_liveness_refuses_a_caller_that_nobody_knows() {
-    let lab = TestNode::with_traffic().await;
+async fn all_routes_but_liveness_need_authentication() {
+    let node = TestNode::with_traffic().await;
     for (method, path) in [
         ("GET", "/v1/status"),
         ("GET", "/v1/config"),
@@ -46,118 +46,122 @@ async fn every_route_but_liveness_refuses_a_caller_that_nobody_knows() {
         ("DELETE", "/v1/overrides/fra"),
         ("GET", "/metrics"),
     ] {
-        let (status, error) = lab.ask_as(None, &[], method, path, "").await;
+        let (status, error) = node.request_as(None, &[], method, path, "").await;
         assert_eq!((status, text(&error["code"])), (401, "unauthorized"), "{path}");
         assert!(text(&error["message"]).contains("authorization: Bearer TOKEN"), "{error}");
     }
     // A certificate of the cluster whose name has no role is authenticated, but every request is forbidden.
-    let (status, error) = lab.ask_as(user("bo"), &[], "GET", "/v1/status", "").await;
+    let (status, error) = node.request_as(user("bo"), &[], "GET", "/v1/status", "").await;
     assert_eq!((status, text(&error["code"])), (403, "forbidden"));
     assert!(text(&error["message"]).contains("gslbctl user add bo --role viewer"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_role_decides_what_its_user_may_do() {
-    let lab = TestNode::with_traffic().await;
-    let give = async |grant: Value, expect: Value| {
+async fn role_limits_what_user_may_do() {
+    let node = TestNode::with_traffic().await;
+    let set_grant = async |grant: Value, expect: Value| {
         let body = json!({ "grant": grant, "expect": expect, "reason": "team" });
-        lab.ask("PUT", "/v1/users/bo", &body.to_string()).await
+        node.request("PUT", "/v1/users/bo", &body.to_string()).await
     };
-    let (status, _) = give(json!({ "role": "viewer" }), json!(0)).await;
+    let (status, _) = set_grant(json!({ "role": "viewer" }), json!(0)).await;
     assert_eq!(status, 200);
-    let ask = async |method: &'static str, path: &'static str, body: &'static str| {
-        let (status, reply) = lab.ask_as(user("bo"), &[], method, path, body).await;
+    let send = async |method: &'static str, path: &'static str, body: &'static str| {
+        let (status, reply) = node.request_as(user("bo"), &[], method, path, body).await;
         (status, reply)
     };
-    assert_eq!(ask("GET", "/v1/status", "").await.0, 200);
-    let (status, error) = ask("POST", "/v1/weights", WEIGHT).await;
+    assert_eq!(send("GET", "/v1/status", "").await.0, 200);
+    let (status, error) = send("POST", "/v1/weights", WEIGHT).await;
     assert_eq!((status, text(&error["code"])), (403, "forbidden"));
     assert!(text(&error["message"]).contains("needs the role operator"), "{error}");
-    assert_eq!(ask("PUT", "/v1/config?dry_run=true", "").await.0, 200, "a preview changes nothing");
-    assert_eq!(ask("PUT", "/v1/config", "").await.0, 403);
+    assert_eq!(
+        send("PUT", "/v1/config?dry_run=true", "").await.0,
+        200,
+        "a preview changes nothing"
+    );
+    assert_eq!(send("PUT", "/v1/config", "").await.0, 403);
 
-    let (status, error) = give(json!({ "role": "viewer" }), json!(0)).await;
+    let (status, error) = set_grant(json!({ "role": "viewer" }), json!(0)).await;
     assert_eq!((status, text(&error["code"])), (409, "conflict"));
-    give(json!({ "role": "operator", "regions": ["fra"] }), Value::Null).await;
-    assert_eq!(ask("POST", "/v1/weights", WEIGHT).await.0, 200);
-    let (status, error) = ask("POST", "/v1/weights", r#"{"region":"iad","weight":20}"#).await;
+    set_grant(json!({ "role": "operator", "regions": ["fra"] }), Value::Null).await;
+    assert_eq!(send("POST", "/v1/weights", WEIGHT).await.0, 200);
+    let (status, error) = send("POST", "/v1/weights", r#"{"region":"iad","weight":20}"#).await;
     assert_eq!((status, text(&error["code"])), (403, "forbidden"));
     assert!(text(&error["message"]).contains("region iad is outside of that"), "{error}");
-    assert_eq!(ask("DELETE", "/v1/nodes/n1", "").await.0, 403);
-    assert_eq!(ask("GET", "/v1/whoami", "").await.1["grant"]["regions"], json!(["fra"]));
+    assert_eq!(send("DELETE", "/v1/nodes/n1", "").await.0, 403);
+    assert_eq!(send("GET", "/v1/whoami", "").await.1["grant"]["regions"], json!(["fra"]));
 
-    assert_eq!(lab.ask("DELETE", "/v1/users/bo?reason=left", "").await.0, 200);
-    assert_eq!(ask("GET", "/v1/status", "").await.0, 403);
-    let (_, users) = lab.ask("GET", "/v1/users", "").await;
+    assert_eq!(node.request("DELETE", "/v1/users/bo?reason=left", "").await.0, 200);
+    assert_eq!(send("GET", "/v1/status", "").await.0, 403);
+    let (_, users) = node.request("GET", "/v1/users", "").await;
     assert_eq!(users["users"][0]["grant"], Value::Null);
     for (body, word) in [
         (r#"{"grant":{"role":"root"}}"#, "viewer, operator or admin"),
         (r#"{"grant":{"role":"operator","zones":["a..b"]}}"#, "`zones`"),
         (r#"{"grant":{"role":"operator","regions":["f ra"]}}"#, "`regions`"),
     ] {
-        let (status, error) = lab.ask("PUT", "/v1/users/cy", body).await;
+        let (status, error) = node.request("PUT", "/v1/users/cy", body).await;
         assert_eq!(status, 400, "{error}");
         assert!(text(&error["message"]).contains(word), "{error}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_removed_node_may_read_nothing_by_its_old_certificate() {
-    let lab = TestNode::start().await;
+async fn removed_node_certificate_is_rejected() {
+    let node = TestNode::start().await;
     let body = json!({ "name": "n2", "raft": "192.0.2.2:8054", "api": "192.0.2.2:8053" });
-    let added = lab.done("POST", "/v1/nodes", &body.to_string()).await;
+    let added = node.request_ok("POST", "/v1/nodes", &body.to_string()).await;
     let id = added["id"].as_u64().unwrap();
-    let ask = async || lab.ask_as(Some(Peer::Node(id)), &[], "GET", "/v1/node", "").await;
-    assert_eq!(ask().await.0, 200);
-    lab.done("DELETE", "/v1/nodes/n2", "").await;
-    let (status, error) = ask().await;
+    let send = async || node.request_as(Some(Peer::Node(id)), &[], "GET", "/v1/node", "").await;
+    assert_eq!(send().await.0, 200);
+    node.request_ok("DELETE", "/v1/nodes/n2", "").await;
+    let (status, error) = send().await;
     assert_eq!((status, text(&error["code"])), (403, "forbidden"), "{error}");
     assert!(text(&error["message"]).contains("was removed"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_token_is_let_in_until_it_is_removed_and_is_stored_as_a_hash_only() {
-    let lab = TestNode::with_traffic().await;
-    let secret = add_token(&lab, "ci", "operator").await;
+async fn token_works_until_removed_and_is_stored_hashed() {
+    let node = TestNode::with_traffic().await;
+    let secret = add_token(&node, "ci", "operator").await;
     let bearer = format!("Bearer {secret}");
-    let ask = async |value: &str, method: &'static str, path: &'static str, body: &'static str| {
+    let send = async |value: &str, method: &'static str, path: &'static str, body: &'static str| {
         let headers = [("authorization", value)];
-        let (status, reply) = lab.ask_as(None, &headers, method, path, body).await;
+        let (status, reply) = node.request_as(None, &headers, method, path, body).await;
         (status, reply)
     };
-    assert_eq!(ask(&bearer, "POST", "/v1/weights", WEIGHT).await.0, 200);
-    assert_eq!(ask(&bearer, "DELETE", "/v1/nodes/n1", "").await.0, 403);
-    assert_eq!(ask(&bearer, "GET", "/v1/whoami", "").await.1["proof"], "token");
+    assert_eq!(send(&bearer, "POST", "/v1/weights", WEIGHT).await.0, 200);
+    assert_eq!(send(&bearer, "DELETE", "/v1/nodes/n1", "").await.0, 403);
+    assert_eq!(send(&bearer, "GET", "/v1/whoami", "").await.1["proof"], "token");
     let wrong = format!("{}0", &bearer[..bearer.len() - 1]);
     let other = format!("{}1", &bearer[..bearer.len() - 1]);
     let bad = if wrong == bearer { other } else { wrong };
     for value in [bad.as_str(), "Bearer ", "Basic YTpi", "Bearer gslb_none_00", "x"] {
-        let (status, error) = ask(value, "GET", "/v1/status", "").await;
+        let (status, error) = send(value, "GET", "/v1/status", "").await;
         assert_eq!((status, text(&error["code"])), (401, "unauthorized"), "{value}");
     }
     // A valid client certificate does not make up for an invalid token.
     let headers = [("authorization", bad.as_str())];
     let ann = Some(Peer::Admin("ann".into()));
-    assert_eq!(lab.ask_as(ann, &headers, "GET", "/v1/status", "").await.0, 401);
-    let (_, tokens) = lab.ask("GET", "/v1/tokens", "").await;
-    let (_, audit) = lab.ask("GET", "/v1/audit", "").await;
-    let state = format!("{:?}", lab.cluster.state());
+    assert_eq!(node.request_as(ann, &headers, "GET", "/v1/status", "").await.0, 401);
+    let (_, tokens) = node.request("GET", "/v1/tokens", "").await;
+    let (_, audit) = node.request("GET", "/v1/audit", "").await;
+    let state = format!("{:?}", node.cluster.state());
     let (_, digits) = secret.rsplit_once('_').unwrap();
     let hash = hex(&token::sha256(&secret));
-    for told in [tokens.to_string(), audit.to_string()] {
-        assert!(!told.contains(digits) && !told.contains(&hash), "{told}");
+    for reply in [tokens.to_string(), audit.to_string()] {
+        assert!(!reply.contains(digits) && !reply.contains(&hash), "{reply}");
     }
     assert!(!state.contains(digits), "the state holds the hash, never the token");
-    assert_eq!(lab.ask("DELETE", "/v1/tokens/ci", "").await.0, 200);
-    assert_eq!(ask(&bearer, "GET", "/v1/status", "").await.0, 401);
+    assert_eq!(node.request("DELETE", "/v1/tokens/ci", "").await.0, 200);
+    assert_eq!(send(&bearer, "GET", "/v1/status", "").await.0, 401);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn the_trail_tells_each_change_and_holds_on_every_link() {
-    let lab = TestNode::with_traffic().await;
-    lab.ask("POST", "/v1/weights", WEIGHT).await;
-    lab.ask("POST", "/v1/weights", r#"{"region":"nrt","weight":20}"#).await;
-    let (_, audit) = lab.ask("GET", "/v1/audit?limit=1", "").await;
+async fn audit_trail_records_changes_and_detects_tampering() {
+    let node = TestNode::with_traffic().await;
+    node.request("POST", "/v1/weights", WEIGHT).await;
+    node.request("POST", "/v1/weights", r#"{"region":"nrt","weight":20}"#).await;
+    let (_, audit) = node.request("GET", "/v1/audit?limit=1", "").await;
     let entries = audit["entries"].as_array().unwrap();
     assert_eq!(entries.len(), 1);
     let last = &entries[0];
@@ -165,67 +169,68 @@ async fn the_trail_tells_each_change_and_holds_on_every_link() {
     assert_eq!((text(&last["actor"]), text(&last["role"])), ("ann", "admin"));
     assert_eq!(text(&last["before"]), "weight 100 as declared");
     assert_eq!(text(&last["after"]), "weight 20");
-    let (status, verdict) = lab.ask("GET", "/v1/audit/verify", "").await;
+    let (status, verdict) = node.request("GET", "/v1/audit/verify", "").await;
     assert_eq!((status, &verdict["broken"]), (200, &Value::Null), "{verdict}");
     assert_eq!((&verdict["records"], &verdict["in_state"]), (&json!(5), &json!(5)), "{verdict}");
-    let file = lab.dir.path().join("audit/00000001.jsonl");
-    let told = std::fs::read_to_string(&file).unwrap();
-    std::fs::write(&file, told.replace("CHG-1", "CHG-2")).unwrap();
-    let (_, verdict) = lab.ask("GET", "/v1/audit/verify", "").await;
+    let file = node.dir.path().join("audit/00000001.jsonl");
+    let contents = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(&file, contents.replace("CHG-1", "CHG-2")).unwrap();
+    let (_, verdict) = node.request("GET", "/v1/audit/verify", "").await;
     assert_eq!(verdict["broken"]["number"], 5, "{verdict}");
     for (bad, word) in [("since=2", "`since`"), ("last=2", "last")] {
-        let (status, error) = lab.ask("GET", &format!("/v1/audit?{bad}"), "").await;
+        let (status, error) = node.request("GET", &format!("/v1/audit?{bad}"), "").await;
         assert_eq!(status, 400, "{error}");
         assert!(text(&error["message"]).contains(word), "{error}");
     }
-    assert_eq!(lab.ask("GET", "/v1/audit?since=1h", "").await.1["entries"][4], *last);
+    assert_eq!(node.request("GET", "/v1/audit?since=1h", "").await.1["entries"][4], *last);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_body_that_is_too_large_or_too_deep_is_refused_before_it_is_read() {
-    let lab = TestNode::start().await;
+async fn oversized_or_deeply_nested_body_is_rejected() {
+    let node = TestNode::start().await;
     let message =
-        lab.refused("POST", "/v1/weights", &"[".repeat(1_000), (400, "bad_request")).await;
+        node.request_refused("POST", "/v1/weights", &"[".repeat(1_000), (400, "bad_request")).await;
     assert!(message.contains("more than 16 levels deep"), "{message}");
     let large = format!("{{\"reason\":\"{}\"}}", "x".repeat(64 << 10));
-    lab.refused("POST", "/v1/weights", &large, (413, "too_large")).await;
+    node.request_refused("POST", "/v1/weights", &large, (413, "too_large")).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn what_nodes_say_to_each_other_is_no_part_of_the_api() {
-    let lab = TestNode::start().await;
+async fn peer_routes_are_not_on_api_port() {
+    let node = TestNode::start().await;
     for path in ["/raft/v1/vote", "/raft/v1/append", "/cluster/v1/propose", "/cluster/v1/hello"] {
-        lab.refused("POST", path, "", (404, "not_found")).await;
+        node.request_refused("POST", path, "", (404, "not_found")).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn who_is_not_known_and_tries_too_often_is_told_when_to_come_back() {
-    let lab = TestNode::start().await;
+async fn failed_sign_ins_are_rate_limited() {
+    let node = TestNode::start().await;
     let mut answers = Vec::new();
     for _ in 0..40 {
-        let (status, error) = lab.ask_as(None, &[], "GET", "/v1/status", "").await;
+        let (status, error) = node.request_as(None, &[], "GET", "/v1/status", "").await;
         answers.push((status, text(&error["code"]).to_owned()));
     }
     assert_eq!(answers[0], (401, "unauthorized".to_owned()));
     assert_eq!(answers[39], (429, "too_many_requests".to_owned()));
     assert_eq!(
-        lab.ask("GET", "/v1/status", "").await.0,
+        node.request("GET", "/v1/status", "").await.0,
         200,
         "an authenticated caller is still served"
     );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn nobody_waits_for_all_previews_of_another() {
-    let lab = TestNode::with_traffic().await;
-    let bearer = format!("Bearer {}", add_token(&lab, "wall", "viewer").await);
-    let back = format!("/v1/history/{}/restore?dry_run=true", lab.cluster.state().config_index);
+async fn previews_of_one_caller_do_not_starve_others() {
+    let node = TestNode::with_traffic().await;
+    let bearer = format!("Bearer {}", add_token(&node, "wall", "viewer").await);
+    let restore_path =
+        format!("/v1/history/{}/restore?dry_run=true", node.cluster.state().config_index);
     let headers = [("authorization", &*bearer)];
-    let previews = (0..30).map(|_| lab.ask_as(None, &headers, "POST", &back, ""));
+    let previews = (0..30).map(|_| node.request_as(None, &headers, "POST", &restore_path, ""));
     let mut previews: FuturesUnordered<_> = previews.collect();
     // Use a dry run, so that only the wait behind other callers is measured and not the Raft commit.
-    let apply = lab.ask("PUT", "/v1/config?dry_run=true", TRAFFIC);
+    let apply = node.request("PUT", "/v1/config?dry_run=true", TRAFFIC);
     tokio::pin!(apply);
     let mut before = 0;
     let status = loop {
@@ -242,53 +247,59 @@ async fn nobody_waits_for_all_previews_of_another() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn every_list_tells_its_revision_and_age_and_may_be_read_after_the_newest_change() {
-    let lab = TestNode::with_traffic().await;
+async fn lists_report_revision_age_and_consistency() {
+    let node = TestNode::with_traffic().await;
     for list in ["users", "tokens", "audit", "invites", "nodes", "weights", "health", "status"] {
         for consistency in ["local", "linearizable"] {
             let path = format!("/v1/{list}?consistency={consistency}");
-            let (status, reply) = lab.ask("GET", &path, "").await;
+            let (status, reply) = node.request("GET", &path, "").await;
             assert_eq!((status, text(&reply["consistency"])), (200, consistency), "{path}");
             assert!(reply["age_ms"].is_u64(), "{path}: {reply}");
             assert!(text(&reply["revision"]).starts_with("0."), "{path}: {reply}");
         }
-        lab.refused("GET", &format!("/v1/{list}?consistency=new"), "", (400, "bad_request")).await;
+        node.request_refused(
+            "GET",
+            &format!("/v1/{list}?consistency=new"),
+            "",
+            (400, "bad_request"),
+        )
+        .await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn who_may_change_one_region_only_reads_no_secret_headers_of_probes() {
-    let lab = TestNode::start().await;
+async fn region_operator_cannot_obtain_secret_headers() {
+    let node = TestNode::start().await;
     let monitor = "[[monitors]]\nid = \"m\"\nkind = \"http\"\nhost = \"www.g.example\"\n\
                    headers = [\"authorization: Basic YTpi\"]\n[[pools]]\nmonitor = \"m\"\n";
     let before = TRAFFIC.replace("[[pools]]\n", monitor);
     let own = "endpoints = [\n  { id = \"own\", region = \"fra\", address = \"192.0.2.66\" },";
     let after = before.replace("endpoints = [", own);
-    assert_eq!(lab.ask("PUT", "/v1/config", &before).await.0, 200);
+    assert_eq!(node.request("PUT", "/v1/config", &before).await.0, 200);
     let grant = json!({ "grant": { "role": "operator", "regions": ["fra"] } });
-    assert_eq!(lab.ask("PUT", "/v1/users/bo", &grant.to_string()).await.0, 200);
-    let told = async |list: &str, path: &str| {
-        let reply = lab.done("GET", path, "").await;
+    assert_eq!(node.request("PUT", "/v1/users/bo", &grant.to_string()).await.0, 200);
+    let mentions_headers = async |list: &str, path: &str| {
+        let reply = node.request_ok("GET", path, "").await;
         reply[list].to_string().contains("secret headers of monitor m")
     };
-    assert!(!told("warnings", "/v1/status").await);
+    assert!(!mentions_headers("warnings", "/v1/status").await);
     for path in ["/v1/config?dry_run=true", "/v1/config"] {
-        let (status, reply) = lab.ask_as(user("bo"), &[], "PUT", path, &after).await;
+        let (status, reply) = node.request_as(user("bo"), &[], "PUT", path, &after).await;
         assert_eq!(status, 200, "{reply}");
         let notes = reply["notes"].to_string();
         assert!(notes.contains("probes of own will not send the secret headers"), "{notes}");
     }
-    assert!(told("warnings", "/v1/status").await);
-    let (_, reply) = lab.ask("PUT", "/v1/config", &after).await;
+    assert!(mentions_headers("warnings", "/v1/status").await);
+    let (_, reply) = node.request("PUT", "/v1/config", &after).await;
     let notes = reply["notes"].to_string();
     assert!(notes.contains("probes of own will send the secret headers"), "{notes}");
-    assert!(!told("warnings", "/v1/status").await);
+    assert!(!mentions_headers("warnings", "/v1/status").await);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_role_for_a_region_that_is_not_there_comes_with_the_nearest_name() {
-    let lab = TestNode::with_traffic().await;
+async fn grant_for_unknown_region_suggests_closest_name() {
+    let node = TestNode::with_traffic().await;
     let body = r#"{"grant":{"role":"operator","regions":["fraa"]}}"#;
-    let reply = lab.done("PUT", "/v1/users/bo", body).await;
+    let reply = node.request_ok("PUT", "/v1/users/bo", body).await;
     assert_eq!(reply["notes"], json!(["there is no region fraa; did you mean fra?"]), "{reply}");
 }

@@ -8,9 +8,9 @@ use std::sync::LazyLock;
 static DOCUMENT: LazyLock<Value> = LazyLock::new(|| serde_json::from_str(OPENAPI).unwrap());
 
 /// Panics if a reply does not match its schema in the OpenAPI document.
-pub(crate) fn hold(method: &str, path: &str, status: StatusCode, reply: &Value) {
+pub(crate) fn assert_matches_schema(method: &str, path: &str, status: StatusCode, reply: &Value) {
     let path = path.split('?').next().unwrap_or_default();
-    let is_same = |template: &str| {
+    let matches_template = |template: &str| {
         let (mut one, mut other) = (template.split('/'), path.split('/'));
         let same = one.by_ref().zip(other.by_ref()).all(|(a, b)| a.starts_with('{') || a == b);
         same && template.split('/').count() == path.split('/').count()
@@ -18,29 +18,29 @@ pub(crate) fn hold(method: &str, path: &str, status: StatusCode, reply: &Value) 
     let paths = DOCUMENT["paths"].as_object().unwrap();
     // An exact path takes precedence over a path template with parameters.
     let exact = paths.get_key_value(path);
-    let found = exact.or_else(|| paths.iter().find(|(template, _)| is_same(template)));
+    let found = exact.or_else(|| paths.iter().find(|(template, _)| matches_template(template)));
     let Some((_, operation)) = found else { return };
     let Some(operation) = operation.get(method.to_lowercase()) else { return };
-    let answer = if status.is_success() { "200" } else { "default" };
-    let schema = &operation["responses"][answer]["content"]["application/json"]["schema"];
+    let response_key = if status.is_success() { "200" } else { "default" };
+    let schema = &operation["responses"][response_key]["content"]["application/json"]["schema"];
     if !schema.is_null()
-        && let Err(why) = fits(reply, schema)
+        && let Err(reason) = validate(reply, schema)
     {
         panic!(
-            "{method} {path} returned {status} with a body that does not match the OpenAPI document: {why}\n{reply}"
+            "{method} {path} returned {status} with a body that does not match the OpenAPI document: {reason}\n{reply}"
         );
     }
 }
 
 /// Validates a value against a schema, and rejects undocumented fields. Supports only the schema features that the
 /// document uses.
-fn fits(value: &Value, schema: &Value) -> Result<(), String> {
+fn validate(value: &Value, schema: &Value) -> Result<(), String> {
     if let Some(name) = schema["$ref"].as_str() {
-        return fits(value, DOCUMENT.pointer(name.trim_start_matches('#')).unwrap());
+        return validate(value, DOCUMENT.pointer(name.trim_start_matches('#')).unwrap());
     }
     if let Some(all) = schema["anyOf"].as_array().or_else(|| schema["oneOf"].as_array()) {
-        let tried: Vec<_> = all.iter().map(|one| fits(value, one)).collect();
-        let failed = || tried.iter().filter_map(|one| one.clone().err()).collect::<Vec<_>>();
+        let tried: Vec<_> = all.iter().map(|variant| validate(value, variant)).collect();
+        let failed = || tried.iter().filter_map(|result| result.clone().err()).collect::<Vec<_>>();
         return if tried.iter().any(Result::is_ok) { Ok(()) } else { Err(failed().join("; ")) };
     }
     let kind = match value {
@@ -52,7 +52,8 @@ fn fits(value: &Value, schema: &Value) -> Result<(), String> {
         Value::Array(_) => "array",
         Value::Object(_) => "object",
     };
-    let is_allowed = |of: &Value| of == kind || (of == "number" && kind == "integer");
+    let is_allowed =
+        |schema_type: &Value| schema_type == kind || (schema_type == "number" && kind == "integer");
     let allowed = &schema["type"];
     if !(is_allowed(allowed) || allowed.as_array().is_some_and(|all| all.iter().any(is_allowed))) {
         return Err(format!("{value} is not of type {allowed}"));
@@ -63,16 +64,18 @@ fn fits(value: &Value, schema: &Value) -> Result<(), String> {
         return Err(format!("{value} is not one of {all:?}"));
     }
     for item in value.as_array().into_iter().flatten() {
-        fits(item, &schema["items"])?;
+        validate(item, &schema["items"])?;
     }
     let Some(fields) = value.as_object() else { return Ok(()) };
-    let none = serde_json::Map::new();
+    let empty = serde_json::Map::new();
     let (properties, others) =
-        (schema["properties"].as_object().unwrap_or(&none), &schema["additionalProperties"]);
+        (schema["properties"].as_object().unwrap_or(&empty), &schema["additionalProperties"]);
     for (name, field) in fields {
         match properties.get(name) {
-            Some(schema) => fits(field, schema).map_err(|why| format!("{name}: {why}"))?,
-            None if others.is_object() => fits(field, others)?,
+            Some(schema) => {
+                validate(field, schema).map_err(|reason| format!("{name}: {reason}"))?
+            }
+            None if others.is_object() => validate(field, others)?,
             None if properties.is_empty() => {}
             None => return Err(format!("the field {name} is not documented")),
         }
@@ -84,7 +87,7 @@ fn fits(value: &Value, schema: &Value) -> Result<(), String> {
 
 #[test]
 #[should_panic(expected = "the field color is not documented")]
-fn a_field_that_nobody_documented_is_found() {
+fn undocumented_field_is_detected() {
     let reply = serde_json::json!({"code": "x", "message": "y", "color": 1});
-    hold("GET", "/v1/status", StatusCode::BAD_REQUEST, &reply);
+    assert_matches_schema("GET", "/v1/status", StatusCode::BAD_REQUEST, &reply);
 }

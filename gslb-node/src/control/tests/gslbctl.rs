@@ -22,9 +22,9 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 /// Creates the `gslbctl` context of an admin of the test cluster, with the given server addresses.
-fn context(lab: &TestNode, servers: &[&str]) -> Context {
-    let authority = Authority::load(lab.dir.path()).unwrap();
-    let dir = lab.dir.path().join("ann");
+fn context(node: &TestNode, servers: &[&str]) -> Context {
+    let authority = Authority::load(node.dir.path()).unwrap();
+    let dir = node.dir.path().join("ann");
     authority.issue_admin("ann").unwrap().save(&dir).unwrap();
     let mut context = Context::create(&dir).unwrap();
     servers.iter().for_each(|server| context.add_server(server).unwrap());
@@ -33,23 +33,23 @@ fn context(lab: &TestNode, servers: &[&str]) -> Context {
 
 /// Serves the test node's routes, or `custom_routes` if given, on the node's API address.
 fn serve(
-    lab: &mut TestNode,
-    others: Option<Router>,
+    node: &mut TestNode,
+    custom_routes: Option<Router>,
 ) -> (String, watch::Sender<bool>, JoinHandle<()>) {
-    let listener = tokio::net::TcpListener::from_std(lab.listener.take().unwrap()).unwrap();
+    let listener = tokio::net::TcpListener::from_std(node.listener.take().unwrap()).unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let (stop, stopped) = watch::channel(false);
-    let routes = others.unwrap_or_else(|| lab.routes.clone());
-    let serving = serve_tls(listener, Arc::clone(&lab.identity), routes, stopped);
+    let routes = custom_routes.unwrap_or_else(|| node.routes.clone());
+    let serving = serve_tls(listener, Arc::clone(&node.identity), routes, stopped);
     (address, stop, tokio::spawn(serving))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn the_next_node_is_asked_and_the_listener_ends_cleanly() {
-    let mut lab = TestNode::with_traffic().await;
-    let (address, stop, serving) = serve(&mut lab, None);
+async fn client_fails_over_and_listener_stops_cleanly() {
+    let mut node = TestNode::with_traffic().await;
+    let (address, stop, serving) = serve(&mut node, None);
     // Nothing listens on port 1 of the loopback address.
-    let client = Client::new(&context(&lab, &["127.0.0.1:1", &address])).unwrap();
+    let client = Client::new(&context(&node, &["127.0.0.1:1", &address])).unwrap();
     let status: StatusReply = client.get("/v1/status", &()).await.unwrap();
     assert_eq!(status.cluster, "lab");
     let weight = ChangeRequest::Weight(WeightRequest {
@@ -76,9 +76,9 @@ async fn the_next_node_is_asked_and_the_listener_ends_cleanly() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_foreign_certificate_is_turned_away_and_the_reason_is_said() {
-    let mut lab = TestNode::start().await;
-    let (address, _stop, _) = serve(&mut lab, None);
+async fn foreign_certificate_is_rejected_with_reason() {
+    let mut node = TestNode::start().await;
+    let (address, _stop, _) = serve(&mut node, None);
     let other = tempfile::tempdir().unwrap();
     gslbctl::cluster::init(other.path(), "other", "eve").unwrap();
     let mut foreign = Context::load(&other.path().join(FILE_NAME)).unwrap();
@@ -89,12 +89,12 @@ async fn a_foreign_certificate_is_turned_away_and_the_reason_is_said() {
 }
 
 #[tokio::test]
-async fn a_connection_that_the_node_is_about_to_close_is_not_reused() {
-    let mut lab = TestNode::start().await;
-    let listener = tokio::net::TcpListener::from_std(lab.listener.take().unwrap()).unwrap();
+async fn connection_near_idle_timeout_is_not_reused() {
+    let mut node = TestNode::start().await;
+    let listener = tokio::net::TcpListener::from_std(node.listener.take().unwrap()).unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let client = Client::new(&context(&lab, &[&address])).unwrap();
-    let tls = tokio_rustls::TlsAcceptor::from(lab.identity.api_server_config());
+    let client = Client::new(&context(&node, &[&address])).unwrap();
+    let tls = tokio_rustls::TlsAcceptor::from(node.identity.api_server_config());
     let ((_stop, stopped), (count, connections)) = (watch::channel(false), watch::channel(0));
     let routes = Router::new().fallback(async || "ok");
     tokio::spawn(gslb_listener::serve(listener, routes, stopped, move |stream, _| {
@@ -106,7 +106,7 @@ async fn a_connection_that_the_node_is_about_to_close_is_not_reused() {
     tokio::time::pause();
     // Advance the time in steps, because a separate task returns the connection to the pool.
     for _ in 0..80 {
-        tokio::time::advance(gslb_listener::HEADER_WITHIN / 100).await;
+        tokio::time::advance(gslb_listener::HEADER_TIMEOUT / 100).await;
     }
     tokio::time::resume();
     client.get_text("/", &()).await.unwrap();
@@ -117,15 +117,15 @@ async fn a_connection_that_the_node_is_about_to_close_is_not_reused() {
 async fn status(context: &Context, screen: Option<(usize, usize)>) -> String {
     let (output, page) = Output::on_page(screen);
     let context = Some(context.path().to_owned());
-    let session = Session { context, output, typed: Vec::new(), restore: None };
+    let session = Session { context, output, args: Vec::new(), restore: None };
     let cli = gslbctl::cli::Cli::try_parse_from(["gslbctl", "status"]).unwrap();
     cli.command.run(&session).await.unwrap();
     page.take()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_status_with_2500_pools_fits_a_terminal_and_is_whole_in_a_pipe() {
-    let mut lab = TestNode::start().await;
+async fn status_with_2500_pools_fits_terminal_and_pipe() {
+    let mut node = TestNode::start().await;
     let mut traffic = "[[regions]]\nid = \"fra\"\n[[regions]]\nid = \"iad\"\n".to_owned();
     for pool in 0..2_500 {
         let id = format!("storefront-checkout-{pool}");
@@ -135,10 +135,10 @@ async fn a_status_with_2500_pools_fits_a_terminal_and_is_whole_in_a_pipe() {
              {{ id = \"i{pool}\", region = \"iad\", address = \"{iad}\" }},\n]\n"
         );
     }
-    let (code, reply) = lab.ask("PUT", "/v1/config", &traffic).await;
+    let (code, reply) = node.request("PUT", "/v1/config", &traffic).await;
     assert_eq!(code, 200, "{reply}");
-    let (address, _stop, _) = serve(&mut lab, None);
-    let context = context(&lab, &[&address]);
+    let (address, _stop, _) = serve(&mut node, None);
+    let context = context(&node, &[&address]);
     for (columns, lines) in [(80, 24), (120, 50)] {
         let text = status(&context, Some((columns, lines))).await;
         // On a busy machine, the output has extra lines that warn about a slow disk.
@@ -155,10 +155,10 @@ async fn a_status_with_2500_pools_fits_a_terminal_and_is_whole_in_a_pipe() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_busy_node_is_asked_again_with_the_same_number() {
-    let mut lab = TestNode::start().await;
-    let asked: Arc<Mutex<Vec<String>>> = Arc::default();
-    let seen = Arc::clone(&asked);
+async fn busy_node_is_retried_with_same_change_id() {
+    let mut node = TestNode::start().await;
+    let ids: Arc<Mutex<Vec<String>>> = Arc::default();
+    let seen = Arc::clone(&ids);
     let busy = move |headers: HeaderMap| async move {
         let id = ["gslb-client", "gslb-seq"].map(|name| headers[name].to_str().unwrap().to_owned());
         let mut seen = seen.lock().unwrap();
@@ -171,22 +171,22 @@ async fn a_busy_node_is_asked_again_with_the_same_number() {
         }
     };
     let routes = Router::new().route("/v1/weights", post(busy));
-    let (address, _stop, _) = serve(&mut lab, Some(routes));
-    let client = Client::new(&context(&lab, &[&address])).unwrap();
+    let (address, _stop, _) = serve(&mut node, Some(routes));
+    let client = Client::new(&context(&node, &[&address])).unwrap();
     let done: serde_json::Value = client.post("/v1/weights", &()).await.unwrap();
     assert_eq!(done["done"], true);
     let refused = client.post::<serde_json::Value>("/v1/weights", &()).await.unwrap_err();
     assert!(matches!(refused, CtlError::Refused { status: 429, .. }), "{refused}");
-    let asked = asked.lock().unwrap();
-    assert_eq!(asked.len(), 4, "a reply without Retry-After is not retried: {asked:?}");
-    assert!(asked[0] == asked[1] && asked[1] == asked[2] && asked[2] != asked[3], "{asked:?}");
+    let ids = ids.lock().unwrap();
+    assert_eq!(ids.len(), 4, "a reply without Retry-After is not retried: {ids:?}");
+    assert!(ids[0] == ids[1] && ids[1] == ids[2] && ids[2] != ids[3], "{ids:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_script_may_apply_as_often_as_it_likes() {
-    let mut lab = TestNode::start().await;
-    let (address, _stop, _) = serve(&mut lab, None);
-    let client = Client::new(&context(&lab, &[&address])).unwrap();
+async fn rapid_applies_all_succeed() {
+    let mut node = TestNode::start().await;
+    let (address, _stop, _) = serve(&mut node, None);
+    let client = Client::new(&context(&node, &[&address])).unwrap();
     // Send more applies than the rate limit allows in one burst, each with a different change.
     for weight in 1..=60 {
         let text = TRAFFIC.replace("id = \"iad\"\n", &format!("id = \"iad\"\nweight = {weight}\n"));
@@ -194,5 +194,5 @@ async fn a_script_may_apply_as_often_as_it_likes() {
         let applied: ConfigApplied = applied.unwrap_or_else(|error| panic!("{weight}: {error}"));
         assert_eq!(applied.changes.len(), if weight == 1 { 6 } else { 1 }, "{applied:?}");
     }
-    assert_eq!(lab.cluster.state().config.regions["iad"].weight, 60);
+    assert_eq!(node.cluster.state().config.regions["iad"].weight, 60);
 }

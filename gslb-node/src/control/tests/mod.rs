@@ -23,67 +23,67 @@ fn keys(value: &Value) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_dry_run_changes_nothing_and_an_export_applies_as_it_is() {
-    let lab = TestNode::start().await;
-    let (status, dry) = lab.ask("PUT", "/v1/config?dry_run=true", TRAFFIC).await;
+async fn dry_run_changes_nothing_and_export_round_trips() {
+    let node = TestNode::start().await;
+    let (status, dry) = node.request("PUT", "/v1/config?dry_run=true", TRAFFIC).await;
     assert_eq!((status, dry["changes"].as_array().unwrap().len()), (200, 6), "{dry}");
-    let (_, empty) = lab.ask("GET", "/v1/config", "").await;
+    let (_, empty) = node.request("GET", "/v1/config", "").await;
     assert_eq!(empty, "# exported from configuration 0.0\n");
-    lab.apply().await;
-    let (_, first) = lab.ask("GET", "/v1/config?consistency=linearizable", "").await;
-    let (_, again) = lab.ask("PUT", "/v1/config", text(&first)).await;
+    node.apply().await;
+    let (_, first) = node.request("GET", "/v1/config?consistency=linearizable", "").await;
+    let (_, again) = node.request("PUT", "/v1/config", text(&first)).await;
     assert_eq!(again["changes"], json!([]), "{again}");
-    let (_, last) = lab.ask("GET", "/v1/config", "").await;
+    let (_, last) = node.request("GET", "/v1/config", "").await;
     let [first, last] = [&first, &last].map(|export| text(export).split_once('\n').unwrap().1);
     assert_eq!(first, last);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn faults_are_named_and_a_stale_expectation_conflicts() {
-    let lab = TestNode::start().await;
+async fn invalid_config_and_stale_expect_are_rejected() {
+    let node = TestNode::start().await;
     let (status, error) =
-        lab.ask("PUT", "/v1/config", "[[regions]]\nid = \"fra\"\nweight = 5000\n").await;
+        node.request("PUT", "/v1/config", "[[regions]]\nid = \"fra\"\nweight = 5000\n").await;
     assert_eq!((status, &error["code"]), (422, &json!("invalid")));
     assert_eq!(error["faults"][0]["path"], "regions[fra].weight");
     assert_eq!(error["faults"][0]["line"], 3);
-    lab.apply().await;
+    node.apply().await;
     for path in ["/v1/config?expect=1", "/v1/config?expect=7.1", "/v1/config?expect=1&dry_run=true"]
     {
-        lab.refused("PUT", path, TRAFFIC, (409, "conflict")).await;
+        node.request_refused("PUT", path, TRAFFIC, (409, "conflict")).await;
     }
-    let (_, cluster) = lab.ask("GET", "/v1/status", "").await;
+    let (_, cluster) = node.request("GET", "/v1/status", "").await;
     let path = format!("/v1/config?expect={}", text(&cluster["config"]));
-    assert_eq!(lab.ask("PUT", &path, TRAFFIC).await.0, 200);
+    assert_eq!(node.request("PUT", &path, TRAFFIC).await.0, 200);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_code_of_no_country_is_refused_unless_it_is_agreed_already() {
-    let lab = TestNode::with_traffic().await;
+async fn unknown_country_code_rejected_unless_already_committed() {
+    let node = TestNode::with_traffic().await;
     let with = |codes: &[&str]| {
         let prefixes = codes.iter().zip(1..).map(|(code, n)| {
             format!("[[places]]\nprefix = \"10.{n}.0.0/16\"\ncountry = \"{code}\"\n")
         });
         format!("{TRAFFIC}{}", prefixes.collect::<String>())
     };
-    let (status, error) = lab.ask("PUT", "/v1/config", &with(&["UK"])).await;
+    let (status, error) = node.request("PUT", "/v1/config", &with(&["UK"])).await;
     assert_eq!(status, 422, "{error}");
-    let told = "UK is not an ISO 3166-1 code; did you mean GB?";
-    assert_eq!(error["faults"][0]["message"], told);
+    let message = "UK is not an ISO 3166-1 code; did you mean GB?";
+    assert_eq!(error["faults"][0]["message"], message);
     // Commit the invalid code directly, as an earlier version would have accepted it.
     let put = PutConfig::new(declared(&with(&["UK"])).config);
-    let done = lab.cluster.propose(Command::PutConfig(put), Origin::new("ann")).await.unwrap();
+    let done = node.cluster.propose(Command::PutConfig(put), Origin::new("ann")).await.unwrap();
     assert!(matches!(done, Reply::Done { .. }), "{done:?}");
-    let (status, error) = lab.ask("PUT", "/v1/config", &with(&["UK", "ZZ"])).await;
+    let (status, error) = node.request("PUT", "/v1/config", &with(&["UK", "ZZ"])).await;
     assert_eq!((status, error["faults"].as_array().unwrap().len()), (422, 1), "{error}");
-    let applied = lab.done("PUT", "/v1/config", &with(&["UK", "GB"])).await;
-    let note = format!("places[10.1.0.0/16].country: {told}");
+    let applied = node.request_ok("PUT", "/v1/config", &with(&["UK", "GB"])).await;
+    let note = format!("places[10.1.0.0/16].country: {message}");
     assert_eq!(applied["notes"], json!([note]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_change_of_settings_is_shown_first_and_made_by_the_same_route() {
-    let lab = TestNode::with_traffic().await;
-    for (change, told) in [
+async fn setting_changes_can_be_planned_and_applied() {
+    let node = TestNode::with_traffic().await;
+    for (change, summary) in [
         (
             json!({ "rule": { "name": "one", "rule": "at-least 1 of fra,iad", "reason": "CHG-1" } }),
             "rule add one: at-least 1 of fra,iad",
@@ -102,68 +102,69 @@ async fn a_change_of_settings_is_shown_first_and_made_by_the_same_route() {
         (json!({ "remove_rule": { "name": "one", "reason": "CHG-2" } }), "rule remove one"),
         (json!({ "remove_node": { "node": "n9" } }), "node remove 2"),
     ] {
-        let before = lab.cluster.state().revision();
-        let (status, plan) = lab.ask("POST", "/v1/plan", &change.to_string()).await;
-        assert_eq!((status, &plan["change"]), (200, &json!(told)), "{plan}");
+        let before = node.cluster.state().revision();
+        let (status, plan) = node.request("POST", "/v1/plan", &change.to_string()).await;
+        assert_eq!((status, &plan["change"]), (200, &json!(summary)), "{plan}");
         assert_ne!(plan["settings"]["now"], plan["settings"]["after"], "{plan}");
-        assert_eq!(lab.cluster.state().revision(), before, "{told} was only planned");
-        let (status, applied) = lab.ask("POST", "/v1/changes", &change.to_string()).await;
-        assert_eq!((status, &applied["change"]), (200, &json!(told)), "{applied}");
-        assert!(lab.cluster.state().revision() > before);
-        assert_eq!(applied["id"].as_u64(), (told == "node add n9").then_some(2), "{applied}");
+        assert_eq!(node.cluster.state().revision(), before, "{summary} was only planned");
+        let (status, applied) = node.request("POST", "/v1/changes", &change.to_string()).await;
+        assert_eq!((status, &applied["change"]), (200, &json!(summary)), "{applied}");
+        assert!(node.cluster.state().revision() > before);
+        assert_eq!(applied["id"].as_u64(), (summary == "node add n9").then_some(2), "{applied}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn requests_are_taken_as_they_are_meant() {
-    let lab = TestNode::start().await;
+async fn requests_are_parsed_leniently() {
+    let node = TestNode::start().await;
     let json: toml::Value = toml::from_str(TRAFFIC).unwrap();
     let json = serde_json::to_string(&json).unwrap();
-    let (status, dry) = lab.ask("PUT", "/v1/config?dry_run=True", &json).await;
+    let (status, dry) = node.request("PUT", "/v1/config?dry_run=True", &json).await;
     assert_eq!((status, &dry["dry_run"]), (200, &json!(true)), "{dry}");
-    lab.done("PUT", "/v1/config", &json).await;
+    node.request_ok("PUT", "/v1/config", &json).await;
     let drain = json!({ "target": "FRA", "kind": "Drain", "reason": "x", "for": "1h 30 min", "permanent": "no" });
-    let (status, applied) = lab.ask("POST", "/v1/overrides", &drain.to_string()).await;
+    let (status, applied) = node.request("POST", "/v1/overrides", &drain.to_string()).await;
     assert_eq!((status, &applied["change"]), (200, &json!("drain region fra")), "{applied}");
-    let set = &lab.cluster.state().overrides;
-    let ends = set.values().map(|of| of.expires_ms.unwrap() - of.since_ms).collect::<Vec<_>>();
+    let set = &node.cluster.state().overrides;
+    let ends =
+        set.values().map(|entry| entry.expires_ms.unwrap() - entry.since_ms).collect::<Vec<_>>();
     assert_eq!(ends, [5_400_000]);
-    lab.done("DELETE", "/v1/overrides/Fra", "").await;
+    node.request_ok("DELETE", "/v1/overrides/Fra", "").await;
     let weight = json!({ "region": "fra", "weight": "1.000" }).to_string();
-    let (status, error) = lab.ask("POST", "/v1/weights", &weight).await;
+    let (status, error) = node.request("POST", "/v1/weights", &weight).await;
     assert!(status == 400 && text(&error["message"]).contains("could mean 1 or 1000"), "{error}");
-    for (target, told) in
+    for (target, message) in
         [("web", "is a pool"), ("n1", "is a node"), ("x", "no region or endpoint x")]
     {
         let path = format!("/v1/overrides/{target}");
-        let (status, error) = lab.ask("DELETE", &path, "").await;
-        assert!(status == 404 && text(&error["message"]).contains(told), "{error}");
+        let (status, error) = node.request("DELETE", &path, "").await;
+        assert!(status == 404 && text(&error["message"]).contains(message), "{error}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_plan_tells_what_a_change_would_move_and_changes_nothing() {
-    let lab = TestNode::with_traffic().await;
+async fn plan_forecasts_traffic_without_changing_it() {
+    let node = TestNode::with_traffic().await;
     let drain = json!({ "target": "fra", "kind": "drain", "reason": "x", "for": "1h" });
-    let ask = json!({ "override": drain }).to_string();
-    let plan = lab.done("POST", "/v1/plan", &ask).await;
+    let request = json!({ "override": drain }).to_string();
+    let plan = node.request_ok("POST", "/v1/plan", &request).await;
     assert_eq!(
         plan["forecast"]["regions"],
         json!({ "fra": { "now": 30.0, "after": 0.0 }, "iad": { "now": 0.0, "after": 30.0 } })
     );
     assert_eq!((&plan["nodes"], &plan["missing"]), (&json!(["n1"]), &json!([])));
-    assert_eq!(lab.ask("GET", "/v1/overrides", "").await.1, json!([]), "nothing was changed");
+    assert_eq!(node.request("GET", "/v1/overrides", "").await.1, json!([]), "nothing was changed");
     let weight = json!({ "weight": { "region": "nowhere", "weight": 3 } }).to_string();
-    lab.refused("POST", "/v1/plan", &weight, (404, "not_found")).await;
-    lab.refused("POST", "/v1/plan", "{\"reboot\":{}}", (400, "bad_request")).await;
+    node.request_refused("POST", "/v1/plan", &weight, (404, "not_found")).await;
+    node.request_refused("POST", "/v1/plan", "{\"reboot\":{}}", (400, "bad_request")).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn what_is_set_at_run_time_is_changed_only_if_it_is_as_it_was_seen() {
-    let lab = TestNode::with_traffic().await;
+async fn expect_guards_runtime_changes() {
+    let node = TestNode::with_traffic().await;
     let weigh = async |expect: &str| {
         let body = json!({ "region": "fra", "weight": 20, "expect": expect }).to_string();
-        lab.ask("POST", "/v1/weights", &body).await
+        node.request("POST", "/v1/weights", &body).await
     };
     assert_eq!(weigh("none").await.0, 200);
     let (status, error) = weigh("none").await;
@@ -171,7 +172,7 @@ async fn what_is_set_at_run_time_is_changed_only_if_it_is_as_it_was_seen() {
     assert!(text(&error["message"]).contains("runtime weight of fra last changed at"), "{error}");
     let (status, error) = weigh("yesterday").await;
     assert_eq!((status, &error["code"]), (400, &json!("bad_request")), "{error}");
-    let (_, weights) = lab.ask("GET", "/v1/weights?consistency=linearizable", "").await;
+    let (_, weights) = node.request("GET", "/v1/weights?consistency=linearizable", "").await;
     assert_eq!(weights["consistency"], "linearizable");
     let line = &weights["weights"][0];
     assert_eq!((&line["region"], &line["weight"]), (&json!("fra"), &json!(20)), "{weights}");
@@ -179,30 +180,30 @@ async fn what_is_set_at_run_time_is_changed_only_if_it_is_as_it_was_seen() {
     assert_eq!(weigh(text(&line["changed"])).await.0, 409, "it changed meanwhile");
     let drain =
         json!({ "target": "fra", "kind": "drain", "reason": "x", "for": "1h", "expect": "none" });
-    assert_eq!(lab.ask("POST", "/v1/overrides", &drain.to_string()).await.0, 200);
-    let (_, lines) = lab.ask("GET", "/v1/overrides", "").await;
+    assert_eq!(node.request("POST", "/v1/overrides", &drain.to_string()).await.0, 200);
+    let (_, lines) = node.request("GET", "/v1/overrides", "").await;
     let at = |revision: &str| format!("/v1/overrides/fra?expect={revision}");
-    assert_eq!(lab.ask("DELETE", &at("0.1"), "").await.0, 409);
-    assert_eq!(lab.ask("DELETE", &at(text(&lines[0]["changed"])), "").await.0, 200);
+    assert_eq!(node.request("DELETE", &at("0.1"), "").await.0, 409);
+    assert_eq!(node.request("DELETE", &at(text(&lines[0]["changed"])), "").await.0, 200);
     let rule = async |expect: &str| {
         let body = json!({ "rule": "at-least 1 of fra,iad", "reason": "x", "expect": expect });
-        lab.ask("PUT", "/v1/rules/one", &body.to_string()).await.0
+        node.request("PUT", "/v1/rules/one", &body.to_string()).await.0
     };
     assert_eq!([rule("none").await, rule("none").await], [200, 409]);
-    let (_, rules) = lab.ask("GET", "/v1/rules", "").await;
+    let (_, rules) = node.request("GET", "/v1/rules", "").await;
     let one = |rule: &&Value| rule["name"] == "one";
     let one = rules["rules"].as_array().unwrap().iter().find(one).unwrap();
     let at = |revision: &str| format!("/v1/rules/one?reason=x&expect={revision}");
-    assert_eq!(lab.ask("DELETE", &at("0.1"), "").await.0, 409);
-    assert_eq!(lab.ask("DELETE", &at(text(&one["changed"])), "").await.0, 200);
+    assert_eq!(node.request("DELETE", &at("0.1"), "").await.0, 409);
+    assert_eq!(node.request("DELETE", &at(text(&one["changed"])), "").await.0, 200);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn only_an_operator_changes_things_and_only_what_is_known() {
-    let lab = TestNode::with_traffic().await;
+async fn changes_need_operator_and_valid_request() {
+    let node = TestNode::with_traffic().await;
     let body = r#"{"region":"fra","weight":20,"reason":"test"}"#;
     for (peer, code) in [(None, 401), (Some(Peer::Node(2)), 403)] {
-        assert_eq!(lab.ask_as(peer, &[], "POST", "/v1/weights", body).await.0, code);
+        assert_eq!(node.request_as(peer, &[], "POST", "/v1/weights", body).await.0, code);
     }
     for (body, status, code) in [
         (r#"{"region":"fra","wait":20}"#, 400, "bad_request"),
@@ -210,84 +211,85 @@ async fn only_an_operator_changes_things_and_only_what_is_known() {
         (r#"{"region":"nrt","weight":20}"#, 404, "not_found"),
         (r#"{"region":"fra","weight":1001}"#, 422, "invalid"),
     ] {
-        let (got, error) = lab.ask("POST", "/v1/weights", body).await;
+        let (got, error) = node.request("POST", "/v1/weights", body).await;
         assert_eq!((got, text(&error["code"])), (status, code), "{body}");
     }
-    lab.refused("GET", "/v1/nothing", "", (404, "not_found")).await;
-    lab.refused("PATCH", "/v1/status", "", (405, "method_not_allowed")).await;
+    node.request_refused("GET", "/v1/nothing", "", (404, "not_found")).await;
+    node.request_refused("PATCH", "/v1/status", "", (405, "method_not_allowed")).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_runtime_weight_shows_beside_the_files_until_it_is_cleared() {
-    let lab = TestNode::with_traffic().await;
+async fn runtime_weight_is_shown_until_cleared() {
+    let node = TestNode::with_traffic().await;
     let body = r#"{"region":"fra","weight":20,"reason":"test"}"#;
-    let (_, applied) = lab.ask("POST", "/v1/weights", body).await;
+    let (_, applied) = node.request("POST", "/v1/weights", body).await;
     assert_eq!(applied["change"], "set-weight fra 20");
-    let (_, status) = lab.ask("GET", "/v1/status", "").await;
+    let (_, status) = node.request("GET", "/v1/status", "").await;
     let fra = &status["regions"][0];
     assert_eq!((&fra["weight"], &fra["declared"]), (&json!(20), &json!(100)));
     assert_eq!(fra["runtime"]["actor"], "ann");
-    let (_, export) = lab.ask("GET", "/v1/config", "").await;
+    let (_, export) = node.request("GET", "/v1/config", "").await;
     assert!(
         text(&export).contains("\n# region fra has the runtime weight 20 (by ann)"),
         "{export}"
     );
-    let (_, dry) = lab.ask("PUT", "/v1/config?dry_run=true", text(&export)).await;
+    let (_, dry) = node.request("PUT", "/v1/config?dry_run=true", text(&export)).await;
     assert!(
         text(&dry["notes"][0]).contains("to clear it: gslbctl set-weight fra --clear"),
         "{dry}"
     );
-    let (_, cleared) = lab.ask("POST", "/v1/weights", r#"{"region":"fra","weight":null}"#).await;
+    let (_, cleared) =
+        node.request("POST", "/v1/weights", r#"{"region":"fra","weight":null}"#).await;
     assert_eq!(cleared["change"], "set-weight fra --clear");
-    assert!(!text(&lab.ask("GET", "/v1/config", "").await.1).contains("runtime weight"));
+    assert!(!text(&node.request("GET", "/v1/config", "").await.1).contains("runtime weight"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_retry_does_not_apply_twice() {
-    let lab = TestNode::with_traffic().await;
+async fn retry_does_not_apply_twice() {
+    let node = TestNode::with_traffic().await;
     let body = r#"{"region":"fra","weight":20}"#;
     let ann = || Some(Peer::Admin("ann".into()));
     let headers = [("gslb-client", "00ab"), ("gslb-seq", "1")];
-    let (_, first) = lab.ask_as(ann(), &headers, "POST", "/v1/weights", body).await;
-    let (_, second) = lab.ask_as(ann(), &headers, "POST", "/v1/weights", body).await;
+    let (_, first) = node.request_as(ann(), &headers, "POST", "/v1/weights", body).await;
+    let (_, second) = node.request_as(ann(), &headers, "POST", "/v1/weights", body).await;
     assert_eq!(first["revision"], second["revision"]);
-    let (_, audit) = lab.ask("GET", "/v1/audit", "").await;
+    let (_, audit) = node.request("GET", "/v1/audit", "").await;
     let made: Vec<&Value> = audit["entries"].as_array().unwrap().iter().collect();
     let weights = made.iter().filter(|e| e["change"] == "set-weight fra 20").count();
     assert_eq!(weights, 1, "{audit}");
     let half = [("gslb-client", "00ab")];
-    assert_eq!(lab.ask_as(ann(), &half, "POST", "/v1/weights", body).await.0, 400);
+    assert_eq!(node.request_as(ann(), &half, "POST", "/v1/weights", body).await.0, 400);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn only_the_very_same_request_of_the_same_caller_is_a_repeat() {
-    let lab = TestNode::with_traffic().await;
+async fn only_identical_request_is_a_repeat() {
+    let node = TestNode::with_traffic().await;
     let body = |weight: u8| format!(r#"{{"region":"fra","weight":{weight}}}"#);
     // Sequence numbers arrive out of order or are reused, and a second user has the same client ID.
-    let asked = [("ann", "8", 20), ("ann", "7", 21), ("ann", "8", 22), ("bo", "8", 20)];
+    let requests = [("ann", "8", 20), ("ann", "7", 21), ("ann", "8", 22), ("bo", "8", 20)];
     let mut revisions = std::collections::BTreeSet::new();
-    for (name, seq, weight) in asked {
+    for (name, seq, weight) in requests {
         let headers = [("gslb-client", "00ab"), ("gslb-seq", seq)];
         let peer = Some(Peer::Admin(name.into()));
         let (status, reply) =
-            lab.ask_as(peer, &headers, "POST", "/v1/weights", &body(weight)).await;
+            node.request_as(peer, &headers, "POST", "/v1/weights", &body(weight)).await;
         assert_eq!(status, 200, "{reply}");
         assert!(revisions.insert(reply["revision"].to_string()), "{name} {seq}: {reply}");
-        let (_, weights) = lab.ask("GET", "/v1/weights", "").await;
+        let (_, weights) = node.request("GET", "/v1/weights", "").await;
         assert_eq!(weights["weights"][0]["weight"], weight, "{weights}");
     }
     // A late repeat does not revert newer changes.
     let headers = [("gslb-client", "00ab"), ("gslb-seq", "7")];
     let ann = Some(Peer::Admin("ann".into()));
-    let (_, late) = lab.ask_as(ann, &headers, "POST", "/v1/weights", &body(21)).await;
+    let (_, late) = node.request_as(ann, &headers, "POST", "/v1/weights", &body(21)).await;
     assert!(revisions.contains(&late["revision"].to_string()), "{late}");
-    let (_, weights) = lab.ask("GET", "/v1/weights", "").await;
+    let (_, weights) = node.request("GET", "/v1/weights", "").await;
     assert_eq!(weights["weights"][0]["weight"], 20, "{weights}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn an_override_has_an_end_or_says_that_it_has_none() {
-    let lab = TestNode::with_traffic().await;
+async fn override_needs_duration_or_permanent() {
+    let node = TestNode::with_traffic().await;
     for (body, status) in [
         (r#"{"target":"fra","kind":"drain","reason":"x"}"#, 400),
         (r#"{"target":"fra","kind":"drain","reason":"x","for":"1h","permanent":true}"#, 400),
@@ -296,42 +298,46 @@ async fn an_override_has_an_end_or_says_that_it_has_none() {
         (r#"{"target":"nrt","kind":"drain","reason":"x","for":"1h"}"#, 404),
         (r#"{"target":"web-fra-1","kind":"force_down","reason":"x","for":"1h"}"#, 200),
     ] {
-        let (got, error) = lab.ask("POST", "/v1/overrides", body).await;
+        let (got, error) = node.request("POST", "/v1/overrides", body).await;
         assert_eq!(got, status, "{body}: {error}");
     }
-    let (_, health) = lab.ask("GET", "/v1/health", "").await;
+    let (_, health) = node.request("GET", "/v1/health", "").await;
     assert_eq!(health["endpoints"][0]["state"], "forced down");
     assert_eq!(health["endpoints"][0]["why"], "override");
-    let (_, overrides) = lab.ask("GET", "/v1/overrides", "").await;
+    let (_, overrides) = node.request("GET", "/v1/overrides", "").await;
     assert_eq!(overrides[0]["owner"], "ann");
-    let (_, status) = lab.ask("GET", "/v1/status", "").await;
+    let (_, status) = node.request("GET", "/v1/status", "").await;
     assert_eq!(status["regions"][0]["state"], "forced down", "the region has no other endpoint");
-    assert_eq!(lab.ask("DELETE", "/v1/overrides/web-fra-1?reason=done", "").await.0, 200);
-    assert_eq!(lab.ask("DELETE", "/v1/overrides/web-fra-1", "").await.1["change"], "no changes");
+    assert_eq!(node.request("DELETE", "/v1/overrides/web-fra-1?reason=done", "").await.0, 200);
+    assert_eq!(
+        node.request("DELETE", "/v1/overrides/web-fra-1", "").await.1["change"],
+        "no changes"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_wait_ends_when_the_revision_is_served_and_names_who_is_missing() {
-    let lab = TestNode::with_traffic().await;
+async fn wait_reports_serving_silent_and_lagging_nodes() {
+    let node = TestNode::with_traffic().await;
     // A node that was added but never started.
     let record =
         NodeRecord { name: "n2".into(), raft: "127.0.0.1:1".into(), api: "127.0.0.1:1".into() };
-    lab.cluster.add_node(None, record, Origin::new("ann")).await.unwrap();
-    let (_, changed) = lab.ask("POST", "/v1/weights", r#"{"region":"fra","weight":20}"#).await;
+    node.cluster.add_node(None, record, Origin::new("ann")).await.unwrap();
+    let (_, changed) = node.request("POST", "/v1/weights", r#"{"region":"fra","weight":20}"#).await;
     let revision = text(&changed["revision"]);
-    let (_, reply) = lab.ask("GET", &format!("/v1/wait?revision={revision}&timeout=10s"), "").await;
+    let (_, reply) =
+        node.request("GET", &format!("/v1/wait?revision={revision}&timeout=10s"), "").await;
     assert_eq!((&reply["done"], &reply["serving"]), (&json!(true), &json!(["n1"])), "{reply}");
     assert_eq!(reply["silent"], json!(["n2"]), "{reply}");
-    let (_, reply) = lab.ask("GET", "/v1/wait?revision=0.999999&timeout=10ms", "").await;
+    let (_, reply) = node.request("GET", "/v1/wait?revision=0.999999&timeout=10ms", "").await;
     assert_eq!(
         (&reply["done"], &reply["behind"][0]["name"]),
         (&json!(false), &json!("n1")),
         "{reply}"
     );
     for bad in ["revision=7", "revision=0.7&timeout=ten", "revision=0.7&timeout=6m", "timeout=1s"] {
-        assert_eq!(lab.ask("GET", &format!("/v1/wait?{bad}"), "").await.0, 400, "{bad}");
+        assert_eq!(node.request("GET", &format!("/v1/wait?{bad}"), "").await.0, 400, "{bad}");
     }
-    let (_, status) = lab.ask("GET", "/v1/status", "").await;
+    let (_, status) = node.request("GET", "/v1/status", "").await;
     assert_eq!(status["nodes"][1]["heard"], false);
     assert!(
         text(&status["warnings"][0]).starts_with("node n2 was added but has not joined"),
@@ -340,42 +346,42 @@ async fn a_wait_ends_when_the_revision_is_served_and_names_who_is_missing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn an_explanation_says_why_each_region_stands_where_it_does() {
-    let lab = TestNode::with_traffic().await;
+async fn explain_gives_reason_for_each_region() {
+    let node = TestNode::with_traffic().await;
     let path = "/v1/explain?name=www.g.example&client=203.0.113.7";
-    let (_, told) = lab.ask("GET", path, "").await;
-    assert_eq!((text(&told["kind"]), text(&told["type"])), ("steered", "A"), "{told}");
-    assert_eq!(told["summary"], "this client is sent to fra");
-    assert_eq!(told["reasons"][0]["filter"], "failover");
-    let first = &told["reasons"][0]["regions"][0];
+    let (_, reply) = node.request("GET", path, "").await;
+    assert_eq!((text(&reply["kind"]), text(&reply["type"])), ("steered", "A"), "{reply}");
+    assert_eq!(reply["summary"], "this client is sent to fra");
+    assert_eq!(reply["reasons"][0]["filter"], "failover");
+    let first = &reply["reasons"][0]["regions"][0];
     assert_eq!((&first["region"], &first["kept"]), (&json!("fra"), &json!(true)));
     assert_eq!(first["why"], "number 1 of the declared order");
     assert_eq!(
-        told["reasons"][1]["regions"][1]["why"],
+        reply["reasons"][1]["regions"][1]["why"],
         "the client's position is unknown: all tie"
     );
-    let (_, aaaa) = lab.ask("GET", &format!("{path}&type=AAAA"), "").await;
+    let (_, aaaa) = node.request("GET", &format!("{path}&type=AAAA"), "").await;
     assert!(text(&aaaa["summary"]).starts_with("NODATA"), "{aaaa}");
-    let (_, fixed) = lab.ask("GET", "/v1/explain?name=ns1.g.example&client=::1", "").await;
+    let (_, fixed) = node.request("GET", "/v1/explain?name=ns1.g.example&client=::1", "").await;
     assert_eq!(fixed["records"], json!(["ns1.g.example. 300 A 192.0.2.1"]));
-    let (_, outside) = lab.ask("GET", "/v1/explain?name=example.org&client=::1", "").await;
+    let (_, outside) = node.request("GET", "/v1/explain?name=example.org&client=::1", "").await;
     assert_eq!(outside["kind"], "outside");
     for german in ["DE", "de", "Germany"] {
         let path = format!("/v1/explain?name=www.g.example&client={german}");
-        let (_, told) = lab.ask("GET", &path, "").await;
-        let client = text(&told["client"]).parse().unwrap();
-        let place = geo::PlaceTable::builtin().place_of(client).0.country;
-        assert_eq!(place, Some("DE".parse().unwrap()), "{told}");
+        let (_, reply) = node.request("GET", &path, "").await;
+        let client = text(&reply["client"]).parse().unwrap();
+        let country = geo::PlaceTable::builtin().place_of(client).0.country;
+        assert_eq!(country, Some("DE".parse().unwrap()), "{reply}");
     }
-    let (status, _) = lab.ask("GET", "/v1/explain?name=www.g.example&client=here", "").await;
+    let (status, _) = node.request("GET", "/v1/explain?name=www.g.example&client=here", "").await;
     assert_eq!(status, 400);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn an_endpoint_is_found_by_region_pool_and_state_and_a_wrong_name_is_no_empty_answer() {
-    let lab = TestNode::with_traffic().await;
+async fn health_filters_by_region_pool_and_state() {
+    let node = TestNode::with_traffic().await;
     let drain = json!({ "target": "fra", "kind": "drain", "reason": "x", "for": "1h" });
-    assert_eq!(lab.ask("POST", "/v1/overrides", &drain.to_string()).await.0, 200);
+    assert_eq!(node.request("POST", "/v1/overrides", &drain.to_string()).await.0, 200);
     for (query, expected) in [
         ("", &["web-fra-1", "web-iad-1"][..]),
         ("region=%20FRA", &["web-fra-1"]),
@@ -384,52 +390,56 @@ async fn an_endpoint_is_found_by_region_pool_and_state_and_a_wrong_name_is_no_em
         ("state=Forced-Down,up", &["web-iad-1"]),
         ("state=down", &[]),
     ] {
-        let health = lab.done("GET", &format!("/v1/health?{query}"), "").await;
+        let health = node.request_ok("GET", &format!("/v1/health?{query}"), "").await;
         let endpoints = health["endpoints"].as_array().unwrap();
-        let found: Vec<&str> = endpoints.iter().map(|of| text(&of["id"])).collect();
+        let found: Vec<&str> = endpoints.iter().map(|endpoint| text(&endpoint["id"])).collect();
         assert_eq!(found, expected, "{query}");
     }
-    for (query, status, why) in [
+    for (query, status, reason) in [
         ("region=nrt", 404, "there is no region nrt: known are fra, iad"),
         ("pool=api", 404, "there is no pool api: known are web"),
         ("state=dead", 400, "expected one of up, failing, down, unknown, drained, forced down"),
     ] {
-        let (got, error) = lab.ask("GET", &format!("/v1/health?{query}"), "").await;
-        assert!(got == status && text(&error["message"]).contains(why), "{error}");
+        let (got, error) = node.request("GET", &format!("/v1/health?{query}"), "").await;
+        assert!(got == status && text(&error["message"]).contains(reason), "{error}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn what_load_balancers_and_prometheus_ask_needs_no_certificate() {
-    let lab = TestNode::start().await;
-    let ask = async |path: &'static str| lab.ask_as(None, &[], "GET", path, "").await;
-    assert_eq!(ask("/livez").await, (200.try_into().unwrap(), json!("ok\n")));
-    assert_eq!(ask("/metrics").await.0, 401, "only the plain listener on loopback serves metrics without authentication");
-    assert!(text(&lab.ask("GET", "/metrics", "").await.1).ends_with("# EOF\n"));
-    let (status, ready) = ask("/readyz").await;
+async fn liveness_routes_need_no_certificate() {
+    let node = TestNode::start().await;
+    let get = async |path: &'static str| node.request_as(None, &[], "GET", path, "").await;
+    assert_eq!(get("/livez").await, (200.try_into().unwrap(), json!("ok\n")));
+    assert_eq!(
+        get("/metrics").await.0,
+        401,
+        "only the plain listener on loopback serves metrics without authentication"
+    );
+    assert!(text(&node.request("GET", "/metrics", "").await.1).ends_with("# EOF\n"));
+    let (status, ready) = get("/readyz").await;
     assert_eq!(status, 200);
     let marks: Vec<&str> = text(&ready).lines().filter_map(|line| line.split(' ').next()).collect();
     assert_eq!(marks, ["[+]node", "[+]state", "[+]serving", "[+]leader", "[+]sync"], "{ready}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn changes_wait_until_the_node_answers_dns_and_load_balancers_are_told() {
-    let lab = TestNode::start().await;
-    lab.control.features.dns.close();
+async fn changes_and_readiness_wait_for_dns() {
+    let node = TestNode::start().await;
+    node.control.features.dns.close();
     let opens = async {
-        let (status, ready) = lab.ask("GET", "/readyz", "").await;
+        let (status, ready) = node.request("GET", "/readyz", "").await;
         assert_eq!((status, text(&ready).contains("[-]dns not open yet")), (503, true));
-        assert!(lab.cluster.state().config.zones.is_empty(), "the change waits");
-        lab.control.features.dns.open().unwrap();
+        assert!(node.cluster.state().config.zones.is_empty(), "the change waits");
+        node.control.features.dns.open().unwrap();
     };
-    tokio::join!(lab.apply(), opens);
-    assert_eq!(lab.ask("GET", "/readyz", "").await.0, 200);
+    tokio::join!(node.apply(), opens);
+    assert_eq!(node.request("GET", "/readyz", "").await.0, 200);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn the_shapes_of_v1_keep_their_fields() {
-    let lab = TestNode::with_traffic().await;
-    let (_, status) = lab.ask("GET", "/v1/status", "").await;
+async fn v1_replies_keep_their_fields() {
+    let node = TestNode::with_traffic().await;
+    let (_, status) = node.request("GET", "/v1/status", "").await;
     let expected = "age_ms asked clients cluster codes config consistency down drills generation \
                     leader nodes now_ms overrides regions revision summary time_ms warnings";
     assert_eq!(keys(&status), expected);
@@ -438,21 +448,21 @@ async fn the_shapes_of_v1_keep_their_fields() {
     let expected = "answers audit_missing backup_failed budget building certificate clocks_apart_s disk dns \
                     halted id is_stranger leader name places quorum_age_ms reads_generation revision \
                     role sealed served space stray term uptime_ms version ways";
-    let (_, node) = lab.ask("GET", "/v1/node", "").await;
-    assert_eq!(keys(&node), expected);
+    let (_, report) = node.request("GET", "/v1/node", "").await;
+    assert_eq!(keys(&report), expected);
     assert_eq!(keys(&status["nodes"][0]["report"]), expected);
     let expected = "answers_last_minute answers_per_second capacity declared id kept_per_mille \
                     overridden pools runtime share_percent state used_percent weight";
     assert_eq!(keys(&status["regions"][0]), expected);
-    let (_, nodes) = lab.ask("GET", "/v1/nodes", "").await;
+    let (_, nodes) = node.request("GET", "/v1/nodes", "").await;
     assert_eq!(keys(&nodes["nodes"][0]), "api id leads member name raft seat");
     assert_eq!(nodes["nodes"][0]["member"], "voter");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_role_that_leaves_too_few_voters_is_refused_and_wanted_roles_are_listed() {
-    let lab = TestNode::start().await;
-    for (path, body, status, why) in [
+async fn node_roles_are_validated_and_listed() {
+    let node = TestNode::start().await;
+    for (path, body, status, reason) in [
         ("/v1/nodes/n1/seat", r#"{"standby": true}"#, 409, "n1 is the last voter"),
         ("/v1/nodes/n1/seat", r#"{"drained": true}"#, 409, "no voter could become leader"),
         ("/v1/nodes/n1/seat", r#"{"replaced_by": "n7"}"#, 404, "there is no node n7"),
@@ -460,19 +470,19 @@ async fn a_role_that_leaves_too_few_voters_is_refused_and_wanted_roles_are_liste
         ("/v1/nodes/n9/seat", r#"{"standby": true}"#, 404, "there is no node n9"),
         ("/v1/autopilot", r#"{"on": true, "dead_after": "1ms"}"#, 422, "1s to 24h"),
     ] {
-        let (got, answer) = lab.ask("POST", path, body).await;
-        assert_eq!(got, status, "{path} {body}: {answer}");
-        assert!(text(&answer["message"]).contains(why), "{answer}");
+        let (got, reply) = node.request("POST", path, body).await;
+        assert_eq!(got, status, "{path} {body}: {reply}");
+        assert!(text(&reply["message"]).contains(reason), "{reply}");
     }
-    let (status, answer) = lab.ask("DELETE", "/v1/nodes/1", "").await;
-    assert_eq!(status, 409, "{answer}");
-    let node = r#"{"name": "n2", "raft": "127.0.0.1:9", "api": "127.0.0.1:9"}"#;
-    assert_eq!(lab.ask("POST", "/v1/nodes", node).await.0, 200);
+    let (status, reply) = node.request("DELETE", "/v1/nodes/1", "").await;
+    assert_eq!(status, 409, "{reply}");
+    let new_node = r#"{"name": "n2", "raft": "127.0.0.1:9", "api": "127.0.0.1:9"}"#;
+    assert_eq!(node.request("POST", "/v1/nodes", new_node).await.0, 200);
     let body = r#"{"standby": true, "reason": "spare"}"#;
-    assert_eq!(lab.ask("POST", "/v1/nodes/n2/seat", body).await.0, 200);
-    let (_, nodes) = lab.ask("GET", "/v1/nodes", "").await;
+    assert_eq!(node.request("POST", "/v1/nodes/n2/seat", body).await.0, 200);
+    let (_, nodes) = node.request("GET", "/v1/nodes", "").await;
     let seat = json!({"standby": true, "drained": false, "replaced_by": null});
     assert_eq!(nodes["nodes"][1]["seat"], seat);
     let off = r#"{"on": false}"#;
-    assert_eq!(lab.ask("POST", "/v1/autopilot", off).await.0, 200);
+    assert_eq!(node.request("POST", "/v1/autopilot", off).await.0, 200);
 }

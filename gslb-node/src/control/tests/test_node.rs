@@ -1,7 +1,7 @@
 //! A real single-node cluster for tests, with Raft on loopback, the API routes and a DNS listener without zones.
 
 use super::documented;
-use crate::compiling::Compiling;
+use crate::compiling::SharedCompiler;
 use crate::config::{BudgetConfig, WhenStale};
 use crate::context::Context;
 use crate::context::peers::Heartbeats;
@@ -12,8 +12,8 @@ use crate::dns::server::Dns;
 use crate::dnssec::signatures::Signatures;
 use crate::fallback::Fallback;
 use crate::features::Features;
-use crate::geoip::files::PlaceFiles;
-use crate::geoip::rollout::PlaceRollout;
+use crate::geoip::files::GeoipFiles;
+use crate::geoip::rollout::GeoipRollout;
 use crate::node::wiring::Wiring;
 use crate::query_log::QueryLogs;
 use crate::serving::{Lanes, Sources};
@@ -32,7 +32,7 @@ use gslb_model::document;
 use gslb_serve::ServeConfig;
 use gslb_slowdown::scaled;
 use gslb_state::command::SetWeight;
-use gslb_state::{Command, Generation, Revision, State as Agreed};
+use gslb_state::{Command, Generation, Revision, State};
 use serde_json::Value;
 use std::net::TcpListener;
 use std::path::Path;
@@ -44,7 +44,7 @@ use tokio::time::{Instant, timeout};
 use tower::ServiceExt;
 
 /// Timeout for each step of a test, long enough for a busy machine.
-const SOON: Duration = Duration::from_secs(30);
+const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Minimal traffic file with one zone, pool, policy and steered name, two regions and one static name.
 pub(crate) const TRAFFIC: &str = r#"
@@ -120,48 +120,48 @@ impl TestNode {
         let cluster = start.await.unwrap().unwrap();
         let mut status = cluster.status_changes();
         let leads = status.wait_for(|status| status.role == Role::Leader);
-        timeout(scaled(SOON), leads).await.unwrap().unwrap();
+        timeout(scaled(STEP_TIMEOUT), leads).await.unwrap().unwrap();
         let mut state = cluster.watch();
-        let is_settled = |state: &Arc<Agreed>| {
+        let is_settled = |state: &Arc<State>| {
             state.nodes.contains_key(&1) && state.generation == Generation::NEWEST
         };
         let recorded = state.wait_for(is_settled);
-        timeout(scaled(SOON), recorded).await.unwrap().unwrap();
+        timeout(scaled(STEP_TIMEOUT), recorded).await.unwrap().unwrap();
         let features = features(dir.path(), &cluster, &identity);
         features.dns.open().unwrap();
-        tokio::spawn(features.audit.keep_trail());
+        tokio::spawn(features.audit.write_trail());
         let control = Control::new(features);
         assert!(slot.set(control.clone()).is_ok());
         let routes = operator_routes(control.clone());
         Self { dir, identity, cluster, control, routes, listener: Some(listener) }
     }
 
-    pub(crate) async fn ask(&self, method: &str, path: &str, body: &str) -> (u16, Value) {
-        self.ask_as(Some(Peer::Admin("ann".into())), &[], method, path, body).await
+    pub(crate) async fn request(&self, method: &str, path: &str, body: &str) -> (u16, Value) {
+        self.request_as(Some(Peer::Admin("ann".into())), &[], method, path, body).await
     }
 
     /// Sends a request that must succeed, and returns the reply.
-    pub(crate) async fn done(&self, method: &str, path: &str, body: &str) -> Value {
-        let (status, reply) = self.ask(method, path, body).await;
+    pub(crate) async fn request_ok(&self, method: &str, path: &str, body: &str) -> Value {
+        let (status, reply) = self.request(method, path, body).await;
         assert_eq!(status, 200, "{method} {path}: {reply}");
         reply
     }
 
     /// Sends a request that must fail with the given status and error code, and returns the error message.
-    pub(crate) async fn refused(
+    pub(crate) async fn request_refused(
         &self,
         method: &str,
         path: &str,
         body: &str,
         expected: (u16, &str),
     ) -> String {
-        let (status, error) = self.ask(method, path, body).await;
+        let (status, error) = self.request(method, path, body).await;
         assert_eq!((status, text(&error["code"])), expected, "{method} {path}: {error}");
         text(&error["message"]).to_owned()
     }
 
     /// Sends a request as `peer` with the given headers. A response body that is not JSON is returned as a JSON string.
-    pub(crate) async fn ask_as(
+    pub(crate) async fn request_as(
         &self,
         peer: Option<Peer>,
         headers: &[(&'static str, &str)],
@@ -177,18 +177,20 @@ impl TestNode {
         if let Some(peer) = peer {
             request.extensions_mut().insert(peer);
         }
-        let answer =
-            timeout(scaled(SOON), self.routes.clone().oneshot(request)).await.unwrap().unwrap();
+        let answer = timeout(scaled(STEP_TIMEOUT), self.routes.clone().oneshot(request))
+            .await
+            .unwrap()
+            .unwrap();
         let status = answer.status();
         let bytes = axum::body::to_bytes(answer.into_body(), 64 << 20).await.unwrap();
         let text = String::from_utf8(bytes.to_vec()).unwrap();
         let reply = serde_json::from_str(&text).unwrap_or(Value::String(text));
-        documented::hold(method, path, status, &reply);
+        documented::assert_matches_schema(method, path, status, &reply);
         (status.as_u16(), reply)
     }
 
     pub(crate) async fn apply(&self) {
-        self.done("PUT", "/v1/config", TRAFFIC).await;
+        self.request_ok("PUT", "/v1/config", TRAFFIC).await;
     }
 
     /// Starts a node and applies [`TRAFFIC`].
@@ -204,10 +206,10 @@ pub(crate) fn text(value: &Value) -> &str {
 }
 
 /// Returns a state that contains only the configuration of a traffic file.
-pub(crate) fn declared(text: &str) -> Agreed {
+pub(crate) fn declared(text: &str) -> State {
     let config = document::read(text, None, &|_| Err(String::new()));
-    let config = Arc::new(config.unwrap_or_else(|faults| panic!("{faults}")));
-    Agreed { config, ..Agreed::default() }
+    let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));
+    State { config, ..State::default() }
 }
 
 pub(crate) fn set_weight(region: &str, weight: u16) -> Command {
@@ -232,11 +234,11 @@ fn served(cluster: &Cluster) -> watch::Receiver<Revision> {
 fn features(data: &Path, cluster: &Cluster, identity: &Arc<Identity>) -> Arc<Features> {
     let budget = BudgetConfig { memory_bytes: Some(u64::MAX), cpu: Duration::from_secs(60) };
     let (metrics, sampler) = (Metrics::default(), Sampler::with_sample(demand()));
-    let (compiling, fallback) = (Compiling::new(0), Fallback::open(data));
-    let (files, signatures) = (PlaceFiles::new(&[], &metrics), Signatures::load(data, identity));
+    let (compiling, fallback) = (SharedCompiler::new(0), Fallback::open(data));
+    let (files, signatures) = (GeoipFiles::new(&[], &metrics), Signatures::load(data, identity));
     let trials =
         Trials::new(budget, &compiling, &files.tables, &signatures.store, &signatures.keys);
-    let rollout = PlaceRollout::new(&files, cluster, &compiling, &fallback, data);
+    let rollout = GeoipRollout::new(&files, cluster, &compiling, &fallback, data);
     let (states, tables, own) =
         (cluster.watch(), files.tables.subscribe(), watch::Sender::default());
     let sources = Sources { states, tables, own: own.subscribe(), fallback };
@@ -273,11 +275,11 @@ fn features(data: &Path, cluster: &Cluster, identity: &Arc<Identity>) -> Arc<Fea
 /// Returns a sample of three queries for the steered name, each of which represents ten queries.
 fn demand() -> Sample {
     let name = Steered::key_of(b"\x03www\x01g\x07example\x00");
-    let seen = |client: &str| {
-        let client = ClientPrefix::of(client.parse().unwrap());
+    let query_from = |client: &str| {
+        let client = ClientPrefix::from_address(client.parse().unwrap());
         SampledQuery { name, client, qtype: 1 }
     };
     let mut sample = Sample::default();
-    sample.add(1, 30, &[seen("10.1.0.1"), seen("10.1.2.3"), seen("10.9.9.9")]);
+    sample.add(1, 30, &[query_from("10.1.0.1"), query_from("10.1.2.3"), query_from("10.9.9.9")]);
     sample
 }

@@ -7,66 +7,70 @@ use serde_json::json;
 /// Traffic file that removes the name for which the test node has query demand.
 const OTHER: &str = "[[regions]]\nid = \"fra\"\n";
 
-async fn revision(lab: &TestNode, path: &str, body: &str) -> String {
+async fn revision(node: &TestNode, path: &str, body: &str) -> String {
     let method = if path.starts_with("/v1/config") { "PUT" } else { "POST" };
-    let reply = lab.done(method, path, body).await;
+    let reply = node.request_ok(method, path, body).await;
     text(&reply["revision"]).to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn what_clients_ask_for_is_removed_only_by_who_was_told_or_overrules_safety() {
-    let lab = TestNode::with_traffic().await;
-    let (_, dry) = lab.ask("PUT", "/v1/config?dry_run=true", OTHER).await;
+async fn removing_queried_names_needs_confirmation() {
+    let node = TestNode::with_traffic().await;
+    let (_, dry) = node.request("PUT", "/v1/config?dry_run=true", OTHER).await;
     let lost = json!({ "name": "www.g.example.", "queries": 30.0 });
     assert_eq!((&dry["removal"]["names"], &dry["removal"]["queried"]), (&json!(3), &json!([lost])));
     assert!(dry["notes"].to_string().contains("safety rule max-removal refuses this"), "{dry}");
-    let message = lab.refused("PUT", "/v1/config", OTHER, (409, "safety_rule")).await;
+    let message = node.request_refused("PUT", "/v1/config", OTHER, (409, "safety_rule")).await;
     for part in ["3 of 3 names", "30 queries a second", "zone g.example.", "--confirm-removal 3"] {
         assert!(message.contains(part), "{part}: {message}");
     }
     for path in ["/v1/config?confirmed=true", "/v1/config?override_safety=true&reason=x"] {
-        revision(&lab, path, OTHER).await;
-        lab.apply().await;
+        revision(&node, path, OTHER).await;
+        node.apply().await;
     }
     // Without the safety rule, the removal needs no confirmation.
-    lab.done("DELETE", "/v1/rules/max-removal?reason=x", "").await;
-    revision(&lab, "/v1/config", OTHER).await;
+    node.request_ok("DELETE", "/v1/rules/max-removal?reason=x", "").await;
+    revision(&node, "/v1/config", OTHER).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn an_apply_is_listed_compared_taken_back_and_restored() {
-    let lab = TestNode::start().await;
-    let first = revision(&lab, "/v1/config?reason=CHG-1", TRAFFIC).await;
+async fn apply_is_listed_compared_undone_and_restored() {
+    let node = TestNode::start().await;
+    let first = revision(&node, "/v1/config?reason=CHG-1", TRAFFIC).await;
     let exported = async || {
-        let (_, export) = lab.ask("GET", "/v1/config", "").await;
+        let (_, export) = node.request("GET", "/v1/config", "").await;
         // Skip the first line, which contains the revision.
         text(&export).split_once('\n').unwrap().1.to_owned()
     };
     let export = exported().await;
-    let second = revision(&lab, "/v1/config?confirmed=true", OTHER).await;
-    let (_, diff) = lab.ask("GET", &format!("/v1/history/diff?from={first}&to={second}"), "").await;
+    let second = revision(&node, "/v1/config?confirmed=true", OTHER).await;
+    let (_, diff) =
+        node.request("GET", &format!("/v1/history/diff?from={first}&to={second}"), "").await;
     let paths: Vec<&str> =
-        diff["changes"].as_array().unwrap().iter().map(|of| text(&of["path"])).collect();
+        diff["changes"].as_array().unwrap().iter().map(|change| text(&change["path"])).collect();
     assert_eq!(paths[..2], ["zones[g.example.]", "regions[fra]"], "{diff}");
-    let (_, dry) = lab.ask("POST", "/v1/history/newest/undo?dry_run=true", "").await;
+    let (_, dry) = node.request("POST", "/v1/history/newest/undo?dry_run=true", "").await;
     assert_eq!((&dry["dry_run"], dry["changes"].as_array().unwrap().len()), (&json!(true), 6));
     assert!(text(&dry["notes"][0]).starts_with("this undoes what ann applied at"), "{dry}");
     let viewer = Some(Peer::User("bo".to_owned()));
     let role = json!({ "grant": { "role": "viewer" } }).to_string();
-    lab.done("PUT", "/v1/users/bo", &role).await;
-    let (status, _) = lab.ask_as(viewer, &[], "POST", "/v1/history/newest/undo", "").await;
+    node.request_ok("PUT", "/v1/users/bo", &role).await;
+    let (status, _) = node.request_as(viewer, &[], "POST", "/v1/history/newest/undo", "").await;
     assert_eq!(status, 403);
-    let back = revision(&lab, "/v1/history/newest/undo?reason=INC-7", "").await;
+    let back = revision(&node, "/v1/history/newest/undo?reason=INC-7", "").await;
     assert_eq!(exported().await, export);
-    let (_, history) = lab.ask("GET", "/v1/history", "").await;
-    let told = |n: usize, key: &str| text(&history["applied"][n][key]).to_owned();
-    assert_eq!([told(0, "revision"), told(0, "command")], [back.clone(), format!("undo {second}")]);
-    assert_eq!([told(1, "undone"), told(2, "reason")], [back, "CHG-1".to_owned()]);
+    let (_, history) = node.request("GET", "/v1/history", "").await;
+    let field = |n: usize, key: &str| text(&history["applied"][n][key]).to_owned();
+    assert_eq!(
+        [field(0, "revision"), field(0, "command")],
+        [back.clone(), format!("undo {second}")]
+    );
+    assert_eq!([field(1, "undone"), field(2, "reason")], [back, "CHG-1".to_owned()]);
     let restored = format!("/v1/history/{second}/restore");
-    lab.refused("POST", &restored, "", (409, "safety_rule")).await;
-    revision(&lab, &format!("{restored}?confirmed=true"), "").await;
+    node.request_refused("POST", &restored, "", (409, "safety_rule")).await;
+    revision(&node, &format!("{restored}?confirmed=true"), "").await;
     let index = first.split_once('.').unwrap().1;
-    revision(&lab, &format!("/v1/history/{index}/restore"), "").await;
+    revision(&node, &format!("/v1/history/{index}/restore"), "").await;
     assert_eq!(exported().await, export);
     let undone = format!("/v1/history/{second}/undo");
     for (path, status) in [
@@ -76,34 +80,39 @@ async fn an_apply_is_listed_compared_taken_back_and_restored() {
         (undone.as_str(), 409),
         ("/v1/history/newest/undo?expect=1", 409),
     ] {
-        assert_eq!(lab.ask("POST", path, "").await.0, status, "{path}");
+        assert_eq!(node.request("POST", path, "").await.0, status, "{path}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_file_that_takes_back_what_somebody_else_changed_says_so() {
-    let lab = TestNode::start().await;
-    let exported = revision(&lab, "/v1/config", TRAFFIC).await;
+async fn preview_reports_reverted_changes_of_others() {
+    let node = TestNode::start().await;
+    let exported = revision(&node, "/v1/config", TRAFFIC).await;
     let weights = |fra: u16, iad: u16| {
-        let of = |id: &str, weight| {
+        let replacement = |id: &str, weight| {
             (format!("id = \"{id}\"\n"), format!("id = \"{id}\"\nweight = {weight}\n"))
         };
-        let [(a, b), (c, d)] = [of("fra", fra), of("iad", iad)];
+        let [(a, b), (c, d)] = [replacement("fra", fra), replacement("iad", iad)];
         TRAFFIC.replacen(&a, &b, 1).replacen(&c, &d, 1)
     };
     let bo = || Some(Peer::Admin("bo".to_owned()));
     let path = "/v1/config?reason=CHG-7";
-    let (status, told) = lab.ask_as(bo(), &[], "PUT", path, &weights(40, 100)).await;
-    assert_eq!(status, 200, "{told}");
+    let (status, reply) = node.request_as(bo(), &[], "PUT", path, &weights(40, 100)).await;
+    assert_eq!(status, 200, "{reply}");
     let path = format!("/v1/config?dry_run=true&exported={exported}");
     let taken_back = async |peer, file: &str| {
-        let (_, dry) = lab.ask_as(peer, &[], "PUT", &path, file).await;
-        let of = dry.get("takes_back").and_then(|of| of.get(0)).cloned().unwrap_or_default();
-        [&of["path"], &of["actor"], &of["reason"]].map(|of| of.as_str().unwrap_or("").to_owned())
+        let (_, dry) = node.request_as(peer, &[], "PUT", &path, file).await;
+        let first = dry.get("takes_back").and_then(|list| list.get(0)).cloned().unwrap_or_default();
+        [&first["path"], &first["actor"], &first["reason"]]
+            .map(|value| value.as_str().unwrap_or("").to_owned())
     };
     let ann = || Some(Peer::Admin("ann".to_owned()));
     let file = weights(100, 50);
     assert_eq!(taken_back(ann(), &file).await, ["regions[fra]", "bo", "CHG-7"]);
     assert_eq!(taken_back(bo(), &file).await, ["", "", ""], "bo made the change");
-    assert_eq!(taken_back(ann(), &weights(40, 50)).await, ["", "", ""], "the file contains the same change");
+    assert_eq!(
+        taken_back(ann(), &weights(40, 50)).await,
+        ["", "", ""],
+        "the file contains the same change"
+    );
 }

@@ -10,7 +10,7 @@ mod pools;
 use super::changes::safety_rule;
 use super::status::own_report::feed_line;
 use super::status::regions;
-use crate::context::consistency::is_lost;
+use crate::context::consistency::has_lost_quorum;
 use crate::features::Features;
 use crate::members::Members;
 use crate::{
@@ -21,10 +21,10 @@ use gslb_api::{NodeStatus, RegionStatus, StayingNames, WarningCode};
 use gslb_consensus::raft::RaftStatus;
 use gslb_state::{Revision, State};
 
-pub(crate) struct Seen<'a> {
+pub(crate) struct ClusterView<'a> {
     pub(crate) state: &'a State,
     /// Revision of the replicated state when the nodes were polled.
-    pub(crate) at: Revision,
+    pub(crate) revision: Revision,
     pub(crate) now_ms: u64,
     pub(crate) regions: &'a [RegionStatus],
     pub(crate) members: &'a [NodeStatus],
@@ -34,7 +34,7 @@ pub(crate) struct Seen<'a> {
     pub(crate) stays: &'a [StayingNames],
 }
 
-impl Seen<'_> {
+impl ClusterView<'_> {
     /// Returns whether this node has lost the quorum or was removed, and all warnings with their codes, the most severe
     /// first.
     pub(crate) fn warnings(
@@ -42,12 +42,12 @@ impl Seen<'_> {
         features: &Features,
         raft: &RaftStatus,
     ) -> (bool, Vec<(WarningCode, String)>) {
-        let &Self { state, at, now_ms, regions, nodes, .. } = self;
-        let (alarms, is_lost) = self.member_alarms(features, raft);
+        let &Self { state, revision: at, now_ms, regions, nodes, .. } = self;
+        let (alarms, is_stale) = self.member_alarms(features, raft);
         // If the state is stale, node alarms come first, because all other warnings may be outdated. Otherwise warnings
         // that affect clients come first.
-        let (first, later) = if is_lost { (alarms, Vec::new()) } else { (Vec::new(), alarms) };
-        let told = [
+        let (first, later) = if is_stale { (alarms, Vec::new()) } else { (Vec::new(), alarms) };
+        let groups = [
             (WarningCode::Node, first),
             (WarningCode::AllDown, pools::all_down_warnings(state)),
             (WarningCode::BuildFailed, serving::warnings::failed_build_warnings(nodes)),
@@ -59,9 +59,9 @@ impl Seen<'_> {
             ),
             (WarningCode::VerdictsFrozen, health::warnings::frozen_alarms(state)),
             (WarningCode::RegionOut, regions::region_warnings(regions)),
-            (WarningCode::NamesStay, StayingNames::in_words(self.stays)),
+            (WarningCode::NamesStay, StayingNames::describe(self.stays)),
             (WarningCode::FamilyOut, pools::family_warnings(state)),
-            (WarningCode::RegionLeft, pools::left_warnings(state, now_ms)),
+            (WarningCode::RegionLeft, pools::failback_warnings(state, now_ms)),
             (WarningCode::TierShort, pools::tier_warnings(state)),
             (WarningCode::Capacity, capacity::warnings::capacity_warnings(regions)),
             (WarningCode::RateLimited, dns::warnings::rate_limit_warnings(nodes)),
@@ -90,33 +90,33 @@ impl Seen<'_> {
                 certificates::warnings::certificate_warnings(nodes, state, now_ms),
             ),
         ];
-        let each = told
+        let coded = groups
             .into_iter()
             .flat_map(|(code, texts)| texts.into_iter().map(move |text| (code.clone(), text)));
-        (is_lost, each.collect())
+        (is_stale, coded.collect())
     }
 
     /// Returns the alarms about members, and whether this node's state is stale because it has lost the quorum or was
     /// removed.
     fn member_alarms(&self, features: &Features, raft: &RaftStatus) -> (Vec<String>, bool) {
         if features.context.cluster.is_observer() {
-            return (cut_off(features).into_iter().collect(), false);
+            return (disconnected_warning(features).into_iter().collect(), false);
         }
         if features.context.was_removed() {
             return (vec![members::quorum::REMOVED.to_owned()], true);
         }
         let (timers, when_stale) = (features.context.cluster.timers(), features.context.when_stale);
         let members = Members { nodes: self.members, raft, timers, when_stale };
-        (members.alarms(self.at, self.state.generation), is_lost(raft))
+        (members.alarms(self.revision, self.state.generation), has_lost_quorum(raft))
     }
 }
 
 /// Returns a warning if this node is an observer without an upstream node.
-fn cut_off(features: &Features) -> Option<String> {
+fn disconnected_warning(features: &Features) -> Option<String> {
     let feed = feed_line(features).filter(|feed| feed.upstream.is_none())?;
-    let why = feed.failed.map_or_else(String::new, |why| format!(" Last attempt: {why}."));
+    let reason = feed.failed.map_or_else(String::new, |reason| format!(" Last attempt: {reason}."));
     Some(format!(
-        "this observer is not connected to any node and answers from revision {}.{why} Check that a \
+        "this observer is not connected to any node and answers from revision {}.{reason} Check that a \
          node in its [observe] from is running and reachable",
         features.context.served()
     ))

@@ -1,20 +1,20 @@
 //! Warnings about pools that lack an address family, a region or a failover tier, or that await a failback.
 
-use crate::context::words::span_words;
-use crate::control::status::summary::name_words;
+use crate::context::words::format_span;
+use crate::control::status::summary::format_names;
 use gslb_data_path::compile::shortage::{ShortTier, all_down_names, short_tiers};
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Endpoint, Pool, RegionId, Target};
-use gslb_state::{EndpointState, State, State as Agreed};
+use gslb_state::{EndpointState, State};
 
 /// Returns warnings for regions that are up in a pool although none of their IPv4 endpoints, or none of their IPv6
 /// endpoints, is up. Queries for that address family are routed to other regions.
 pub(crate) fn family_warnings(state: &State) -> Vec<String> {
     let pools = state.config.pools.values();
-    pools.flat_map(|pool| of_pool(state, pool)).collect()
+    pools.flat_map(|pool| pool_family_warnings(state, pool)).collect()
 }
 
-fn of_pool(state: &State, pool: &Pool) -> Vec<String> {
+fn pool_family_warnings(state: &State, pool: &Pool) -> Vec<String> {
     let is_up = |endpoint: &Endpoint| state.endpoint_state(pool, endpoint).0 == EndpointState::Up;
     let up: Vec<&RegionId> = state
         .regions_in(pool)
@@ -22,7 +22,7 @@ fn of_pool(state: &State, pool: &Pool) -> Vec<String> {
         .filter(|(_, region)| region.is_up())
         .map(|(id, _)| id)
         .collect();
-    let mut told = Vec::new();
+    let mut warnings = Vec::new();
     for (family, rtype, is_v4) in [("IPv4", "A", true), ("IPv6", "AAAA", false)] {
         let (served, lacking): (Vec<&RegionId>, Vec<&RegionId>) =
             up.iter().copied().partition(|region| endpoints(pool, region, is_v4).any(is_up));
@@ -35,13 +35,13 @@ fn of_pool(state: &State, pool: &Pool) -> Vec<String> {
             if endpoints(pool, region, is_v4).next().is_none() {
                 continue;
             }
-            told.push(format!(
+            warnings.push(format!(
                 "region {region} of pool {} has no {family} endpoint that is up: {rtype} answers {instead}",
                 pool.id
             ));
         }
     }
-    told
+    warnings
 }
 
 fn endpoints<'p>(
@@ -49,54 +49,54 @@ fn endpoints<'p>(
     region: &'p RegionId,
     is_v4: bool,
 ) -> impl Iterator<Item = &'p Endpoint> {
-    let is_of_it = move |endpoint: &&Endpoint| match endpoint.target {
+    let is_match = move |endpoint: &&Endpoint| match endpoint.target {
         Target::Address(address) => address.is_ipv4() == is_v4 && endpoint.region == *region,
         Target::Alias(_) => false,
     };
-    pool.endpoints.iter().filter(is_of_it)
+    pool.endpoints.iter().filter(is_match)
 }
 
 pub(crate) fn all_down_warnings(state: &State) -> Vec<String> {
-    let told = all_down_names(state).into_iter().map(|down| {
-        let by = down.policy.map_or_else(
+    let warnings = all_down_names(state).into_iter().map(|down| {
+        let policy_text = down.policy.map_or_else(
             || "no policy: all_down = \"all\"".to_owned(),
-            |policy| format!("policy {}: all_down = {:?}", policy.id, policy.all_down.word()),
+            |policy| format!("policy {}: all_down = {:?}", policy.id, policy.all_down.keyword()),
         );
-        let names = name_words(&down.names.iter().map(|name| &name.name).collect::<Vec<_>>());
-        let (pool, gets) = (down.pool, down.all_down_answer.told());
-        format!("no region of pool {pool} is up; for {names} {gets} ({by})")
+        let names = format_names(&down.names.iter().map(|name| &name.name).collect::<Vec<_>>());
+        let (pool, answer) = (down.pool, down.all_down_answer.description());
+        format!("no region of pool {pool} is up; for {names} {answer} ({policy_text})")
     });
-    told.collect()
+    warnings.collect()
 }
 
 /// Returns warnings for failover tiers that pass some or all of their traffic to the next tier although some of their
 /// endpoints are up.
 pub(crate) fn tier_warnings(state: &State) -> Vec<String> {
-    let told = short_tiers(state).into_iter().map(|tier| {
+    let warnings = short_tiers(state).into_iter().map(|tier| {
         let ids = tier.regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", ");
-        let gives = f64::from(WHOLE - tier.kept) / 10.0;
+        let spilled_percent = f64::from(WHOLE - tier.kept) / 10.0;
         let ShortTier { policy, pool, up, needs, .. } = tier;
         format!(
             "failover tier {ids} of policy {policy} has {up} endpoints up in pool {pool} and needs {needs}: \
-             {gives:.1} % of its traffic goes to the next tier"
+             {spilled_percent:.1} % of its traffic goes to the next tier"
         )
     });
-    told.collect()
+    warnings.collect()
 }
 
-pub(crate) fn left_warnings(state: &Agreed, now_ms: u64) -> Vec<String> {
-    let told = state.awaiting_failback.iter().filter_map(|((pool, region), since_ms)| {
+pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<String> {
+    let warnings = state.awaiting_failback.iter().filter_map(|((pool, region), since_ms)| {
         let is_up = state.region_in(state.config.pools.get(pool)?, region).is_up();
-        let since = span_words(now_ms.saturating_sub(*since_ms) / 1_000);
-        let left = format!("region {region} of pool {pool} failed over {since} ago");
+        let since = format_span(now_ms.saturating_sub(*since_ms) / 1_000);
+        let prefix = format!("region {region} of pool {pool} failed over {since} ago");
         Some(match is_up {
             true => format!(
-                "{left} and has recovered; to fail back: gslbctl failback {region} --pool {pool} --reason \"...\""
+                "{prefix} and has recovered; to fail back: gslbctl failback {region} --pool {pool} --reason \"...\""
             ),
-            false => format!("{left} and is still down; after it recovers, fail back with gslbctl failback"),
+            false => format!("{prefix} and is still down; after it recovers, fail back with gslbctl failback"),
         })
     });
-    told.collect()
+    warnings.collect()
 }
 
 #[cfg(test)]
@@ -107,20 +107,23 @@ mod tests {
     use std::sync::Arc;
 
     #[test]
-    fn a_family_that_is_down_in_a_region_that_is_up_is_told() {
+    fn address_family_outage_warns() {
         let text = "[[regions]]\nid = \"fra\"\n[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n[[pools]]\nid = \"web\"\n\
                     monitor = \"m\"\nendpoints = [\n{ id = \"a\", region = \"fra\", address = \"192.0.2.1\" },\n\
                     { id = \"b\", region = \"fra\", address = \"2001:db8::1\" },\n]\n";
         let mut state = declared(text);
         assert_eq!(family_warnings(&state), Vec::<String>::new());
-        let fall = |state: &mut State, id: &str| {
+        let fail = |state: &mut State, id: &str| {
             let down = Health { up: false, since_ms: 1 };
             Arc::make_mut(&mut state.health).agreed.insert(id.parse().unwrap(), down);
         };
-        fall(&mut state, "b");
-        let told = family_warnings(&state);
-        assert!(told.len() == 1 && told[0].contains("no IPv6 endpoint that is up"), "{told:?}");
-        fall(&mut state, "a");
+        fail(&mut state, "b");
+        let warnings = family_warnings(&state);
+        assert!(
+            warnings.len() == 1 && warnings[0].contains("no IPv6 endpoint that is up"),
+            "{warnings:?}"
+        );
+        fail(&mut state, "a");
         assert_eq!(family_warnings(&state), Vec::<String>::new(), "the region is down");
     }
 }

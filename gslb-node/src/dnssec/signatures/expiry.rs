@@ -12,10 +12,10 @@ use tokio::time::sleep;
 use super::feed::SignatureFeed;
 
 /// Interval between checks for expiry.
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Publishes the expiry time of the served signatures to the data path.
-pub(crate) struct SignaturesEnd {
+pub(crate) struct SignatureExpiry {
     /// The earliest expiration by the voters' clocks, in seconds since the Unix epoch. `None` if no zone is signed.
     expiration_s: Option<u64>,
     clock: WallClock,
@@ -23,7 +23,7 @@ pub(crate) struct SignaturesEnd {
     publication: Arc<Publication>,
 }
 
-impl SignaturesEnd {
+impl SignatureExpiry {
     /// Publishes and starts tracking the expiry of the signatures that were made with `keys`.
     pub(crate) fn new(
         keys: &ZoneKeys,
@@ -33,7 +33,7 @@ impl SignaturesEnd {
     ) -> Self {
         let expiration_s = keys.values().flatten().map(|key| key.expiration.into()).min();
         let this = Self { expiration_s, clock, feed, publication: Arc::clone(publication) };
-        this.tell();
+        this.publish();
         this
     }
 
@@ -41,9 +41,9 @@ impl SignaturesEnd {
     /// upstream node.
     pub(crate) async fn reached(&self) {
         loop {
-            sleep(LOOK).await;
-            self.tell();
-            if self.feed.is_none() && has_passed(&self.publication) {
+            sleep(POLL_INTERVAL).await;
+            self.publish();
+            if self.feed.is_none() && has_expired(&self.publication) {
                 return;
             }
         }
@@ -51,14 +51,14 @@ impl SignaturesEnd {
 
     /// Publishes the expiry time by the local clock. The time changes when clocks are compared, and when an observer
     /// hears from its upstream node.
-    fn tell(&self) {
+    fn publish(&self) {
         let own_s = |at_s: u64| self.clock.own_ms(at_s.saturating_mul(1_000)) / 1_000;
-        let good_s = self.feed.as_ref().map_or(0, SignatureFeed::good_until_s);
+        let good_s = self.feed.as_ref().map_or(0, SignatureFeed::valid_until_s);
         self.publication.set_signatures_end(self.expiration_s.map_or(u64::MAX, own_s).max(good_s));
     }
 }
 
 /// Returns whether the served signatures have expired.
-pub(crate) fn has_passed(publication: &Publication) -> bool {
+pub(crate) fn has_expired(publication: &Publication) -> bool {
     publication.signatures_ended(clock::unix_ms() / 1_000)
 }

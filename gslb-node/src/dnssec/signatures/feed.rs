@@ -7,7 +7,7 @@
 
 use bytes::Bytes;
 use gslb_clock as clock;
-use gslb_consensus::follow::{SIGNATURE_BYTES, SignatureStore, Signed};
+use gslb_consensus::follow::{SIGNATURE_BYTES, SignatureStore, SignedDataHash};
 use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::{Sign, ZoneKeys, signing};
 use gslb_model::DnsName;
@@ -22,23 +22,23 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::sleep;
 
-use super::validity::GOOD_FOR_S;
-use crate::compiling::{Compiling, LocalInputs, aside};
+use super::validity::REMAINING_VALIDITY_MIN_S;
+use crate::compiling::{LocalInputs, SharedCompiler, run_low_priority};
 use crate::dnssec::keyring;
 
 /// Interval at which an observer fetches the list of signed zones.
-const LOOK: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Retry interval and number of attempts for signatures that the upstream node has not created yet.
-const AGAIN: (Duration, usize) = (Duration::from_millis(100), 30);
+const RETRY: (Duration, usize) = (Duration::from_millis(100), 30);
 /// Number of signatures in one fetch above which the upstream node is assumed to be signing a large change rather than
 /// DNS updates.
-const ARRIVING: u64 = 200;
+const LARGE_CHANGE_SIGNATURES: u64 = 200;
 
 /// A signed zone as it is sent to observers. A zone without a key cannot be served.
-type FedZone = (DnsName, Option<FedKey>);
+type FeedZone = (DnsName, Option<FeedKey>);
 
 #[derive(Serialize, Deserialize)]
-struct FedKey {
+struct FeedKey {
     dnskey: Vec<u8>,
     /// The second key during a rollover: its DNSKEY, whether it signs all RRsets, and whether it is published.
     second: Option<(Vec<u8>, bool, bool)>,
@@ -52,69 +52,75 @@ struct FedKey {
 }
 
 /// Encodes the signed zones and their public keys for observers.
-pub(crate) fn told(keys: &ZoneKeys) -> Bytes {
-    let second = |of: &signing::SecondKey| (of.key.dnskey.to_vec(), of.signs_all, of.is_published);
-    let key = |key: &signing::ZoneKey| FedKey {
+pub(crate) fn encode_zones(keys: &ZoneKeys) -> Bytes {
+    let second = |second: &signing::SecondKey| {
+        (second.key.dnskey.to_vec(), second.signs_all, second.is_published)
+    };
+    let key = |key: &signing::ZoneKey| FeedKey {
         dnskey: key.dnskey.to_vec(),
         second: key.second.as_ref().map(second),
-        for_records: key.for_records.as_ref().map(|key| key.dnskey.to_vec()),
-        published: key.published.as_ref().map(|key| key.to_vec()),
+        for_records: key.zsk.as_ref().map(|key| key.dnskey.to_vec()),
+        published: key.published_zsk.as_ref().map(|key| key.to_vec()),
         inception: key.inception,
         expiration: key.expiration,
         cds: key.cds,
-        hashes_names: key.hashes_names,
+        hashes_names: key.uses_nsec3,
     };
-    let zones: Vec<FedZone> =
-        keys.iter().map(|(zone, of)| (zone.clone(), of.as_ref().map(key))).collect();
+    let zones: Vec<FeedZone> =
+        keys.iter().map(|(zone, zone_key)| (zone.clone(), zone_key.as_ref().map(key))).collect();
     postcard::to_stdvec(&zones).unwrap_or_default().into()
 }
 
 /// Decodes the signed zones that this observer has received. The keys of any other zone are not known yet.
-fn fed(store: &SignatureStore) -> BTreeMap<DnsName, Option<FedKey>> {
-    let told = store.zones().borrow().clone();
-    let zones: Vec<FedZone> = postcard::from_bytes(&told).unwrap_or_default();
+fn received_zones(store: &SignatureStore) -> BTreeMap<DnsName, Option<FeedKey>> {
+    let encoded = store.zones().borrow().clone();
+    let zones: Vec<FeedZone> = postcard::from_bytes(&encoded).unwrap_or_default();
     zones.into_iter().collect()
 }
 
 /// Returns the inception time of the stored signatures for each zone.
 pub(crate) fn inceptions(store: &SignatureStore) -> impl Iterator<Item = u32> {
-    fed(store).into_values().flatten().map(|key| key.inception)
+    received_zones(store).into_values().flatten().map(|key| key.inception)
 }
 
 /// Builds the keys of the signed zones in `state`. `signer` returns the source of a zone's signatures.
-fn keys(
+fn build_keys(
     state: &State,
-    mut fed: BTreeMap<DnsName, Option<FedKey>>,
+    mut received: BTreeMap<DnsName, Option<FeedKey>>,
     signer: impl Fn(&DnsName) -> Arc<dyn Sign>,
 ) -> ZoneKeys {
     let other = |zone: &DnsName, dnskey: Vec<u8>| signing::OtherKey {
         dnskey: dnskey.into(),
         signer: signer(zone),
     };
-    let key = |zone: &DnsName, key: FedKey| signing::ZoneKey {
+    let key = |zone: &DnsName, key: FeedKey| signing::ZoneKey {
         dnskey: key.dnskey.into(),
         inception: key.inception,
         expiration: key.expiration,
         cds: key.cds,
-        hashes_names: key.hashes_names,
+        uses_nsec3: key.hashes_names,
         signer: signer(zone),
         second: key.second.map(|(dnskey, signs_all, is_published)| signing::SecondKey {
             key: other(zone, dnskey),
             signs_all,
             is_published,
         }),
-        for_records: key.for_records.map(|dnskey| other(zone, dnskey)),
-        published: key.published.map(Into::into),
+        zsk: key.for_records.map(|dnskey| other(zone, dnskey)),
+        published_zsk: key.published.map(Into::into),
     };
     let zones = state.dnssec.keys();
-    zones.map(|zone| (zone.clone(), fed.remove(zone).flatten().map(|of| key(zone, of)))).collect()
+    zones
+        .map(|zone| {
+            (zone.clone(), received.remove(zone).flatten().map(|feed_key| key(zone, feed_key)))
+        })
+        .collect()
 }
 
 /// A signer that returns fetched signatures and records the missing signatures.
 #[derive(Debug)]
 pub(crate) struct FedSigner {
     store: Arc<SignatureStore>,
-    missing: Mutex<BTreeSet<Signed>>,
+    missing: Mutex<BTreeSet<SignedDataHash>>,
     /// The value returned for a missing signature, so that compilation can continue. The compiled result must not be
     /// served.
     placeholder: Option<Arc<[u8]>>,
@@ -131,14 +137,14 @@ impl FedSigner {
         Arc::new(Self { store: Arc::clone(store), missing: Mutex::default(), placeholder })
     }
 
-    fn missing(&self) -> BTreeSet<Signed> {
+    fn take_missing(&self) -> BTreeSet<SignedDataHash> {
         take(&mut *self.missing.lock().ignore_poison())
     }
 }
 
 impl Sign for FedSigner {
     fn sign(&self, data: &[u8]) -> Option<Arc<[u8]>> {
-        let name = SignatureStore::name(data);
+        let name = SignatureStore::hash_of(data);
         if let Some(signature) = self.store.get(&name) {
             return Some(signature);
         }
@@ -156,37 +162,42 @@ pub(crate) struct SignatureFeed {
     strict: Arc<FedSigner>,
     /// Time of the last list of signed zones from the upstream node, in seconds since the Unix epoch by the local
     /// clock.
-    heard_s: Arc<AtomicU64>,
+    last_fetch_s: Arc<AtomicU64>,
 }
 
 impl SignatureFeed {
     pub(crate) fn new(cluster: &Cluster, store: &Arc<SignatureStore>) -> Self {
         let strict = FedSigner::strict(store);
-        Self { cluster: cluster.clone(), store: Arc::clone(store), strict, heard_s: Arc::default() }
+        Self {
+            cluster: cluster.clone(),
+            store: Arc::clone(store),
+            strict,
+            last_fetch_s: Arc::default(),
+        }
     }
 
     /// Returns the time until which the upstream node's signatures are known to be valid, in seconds since the Unix
     /// epoch. It is relative to the local clock, because an observer's clock may be wrong and is never compared with
     /// other clocks.
-    pub(crate) fn good_until_s(&self) -> u64 {
-        self.heard_s.load(Ordering::Relaxed).saturating_add(GOOD_FOR_S)
+    pub(crate) fn valid_until_s(&self) -> u64 {
+        self.last_fetch_s.load(Ordering::Relaxed).saturating_add(REMAINING_VALIDITY_MIN_S)
     }
 
     /// Periodically fetches the list of signed zones, until the node stops.
-    pub(crate) async fn follow_zones(self) {
+    pub(crate) async fn poll_zones(self) {
         loop {
-            self.cluster.is_fed().await;
-            self.ask_zones().await;
-            sleep(LOOK).await;
+            self.cluster.wait_until_fed().await;
+            self.fetch_zones().await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    async fn ask_zones(&self) {
+    async fn fetch_zones(&self) {
         match self.cluster.fetch_signed_zones().await {
             // An empty reply means that the upstream node has not compiled a state yet.
             Ok(zones) if !zones.is_empty() => {
                 self.store.set_zones(zones);
-                self.heard_s.store(clock::unix_ms() / 1_000, Ordering::Relaxed);
+                self.last_fetch_s.store(clock::unix_ms() / 1_000, Ordering::Relaxed);
             }
             Ok(_) => {}
             Err(error) => tracing::debug!(error, "cannot fetch the list of signed zones"),
@@ -200,15 +211,15 @@ impl SignatureFeed {
     /// signatures are missing, `state` is therefore replaced with the result of `newest`.
     pub(crate) async fn prepare(
         &self,
-        compiling: &Compiling,
+        compiling: &SharedCompiler,
         state: &mut Arc<State>,
         newest: &(impl Fn() -> Arc<State> + Sync),
-        parts: LocalInputs<'_>,
+        inputs: LocalInputs<'_>,
         served: &ZoneKeys,
     ) -> ZoneKeys {
         let is_new = |zone: &DnsName| !matches!(served.get(zone), Some(None));
         // Do not retry while this node is cut off from the cluster.
-        let tries = if parts.own.is_empty() { AGAIN.1 } else { 1 };
+        let tries = if inputs.own.is_empty() { RETRY.1 } else { 1 };
         let (mut missing, mut tries_left) = (BTreeMap::new(), tries);
         while tries_left > 0 {
             let newest = newest();
@@ -220,21 +231,21 @@ impl SignatureFeed {
                 return ZoneKeys::new();
             }
             let (revision, fetched) = (state.revision(), self.store.changes());
-            missing = self.fetch_missing(compiling, state, parts).await;
+            missing = self.fetch_missing(compiling, state, inputs).await;
             if !missing.keys().any(is_new) {
                 break;
             }
             // The upstream node may need minutes for a large zone, so keep waiting while signatures arrive.
-            let is_arriving = self.store.changes() - fetched > ARRIVING;
+            let is_arriving = self.store.changes() - fetched > LARGE_CHANGE_SIGNATURES;
             tracing::debug!(%revision, is_arriving, "waiting for signatures");
             tries_left = if is_arriving && tries > 1 { tries } else { tries_left - 1 };
-            sleep(AGAIN.0).await;
+            sleep(RETRY.0).await;
         }
         let strict = |_: &DnsName| Arc::clone(&self.strict) as Arc<dyn Sign>;
-        let mut keys = keys(state, fed(&self.store), strict);
-        for (zone, why) in missing {
+        let mut keys = build_keys(state, received_zones(&self.store), strict);
+        for (zone, reason) in missing {
             if is_new(&zone) {
-                tracing::warn!(%zone, why, "cannot fetch the signatures of a zone");
+                tracing::warn!(%zone, reason, "cannot fetch the signatures of a zone");
             }
             keys.insert(zone, None);
         }
@@ -244,44 +255,48 @@ impl SignatureFeed {
     /// Fetches the signatures that `state` needs. Returns the zones that still lack signatures, each with the reason.
     async fn fetch_missing(
         &self,
-        compiling: &Compiling,
+        compiling: &SharedCompiler,
         state: &Arc<State>,
         LocalInputs { own, table }: LocalInputs<'_>,
     ) -> BTreeMap<DnsName, String> {
-        let mut known = fed(&self.store);
+        let mut known = received_zones(&self.store);
         if state.dnssec.keys().any(|zone| !known.contains_key(zone)) {
-            self.ask_zones().await;
-            known = fed(&self.store);
+            self.fetch_zones().await;
+            known = received_zones(&self.store);
         }
-        let of_zone = |zone: &DnsName| (zone.clone(), FedSigner::collecting(&self.store));
-        let signers: BTreeMap<_, _> = state.dnssec.keys().map(of_zone).collect();
+        let zone_signer = |zone: &DnsName| (zone.clone(), FedSigner::collecting(&self.store));
+        let signers: BTreeMap<_, _> = state.dnssec.keys().map(zone_signer).collect();
         let unknown = state.dnssec.keys().filter(|zone| !known.contains_key(*zone));
-        let mut missing: BTreeMap<_, _> =
-            unknown.map(|zone| (zone.clone(), "its keys have not been received yet".to_owned())).collect();
-        let none = FedSigner::strict(&self.store);
-        let keys = keys(state, known, |zone| {
-            Arc::clone(signers.get(zone).unwrap_or(&none)) as Arc<dyn Sign>
+        let mut missing: BTreeMap<_, _> = unknown
+            .map(|zone| (zone.clone(), "its keys have not been received yet".to_owned()))
+            .collect();
+        let fallback = FedSigner::strict(&self.store);
+        let keys = build_keys(state, known, |zone| {
+            Arc::clone(signers.get(zone).unwrap_or(&fallback)) as Arc<dyn Sign>
         });
         // A store that is still sized for the previous state would evict the new signatures as they arrive.
-        self.store.need(keyring::needed(state, &keys));
+        self.store.set_needed(keyring::signatures_needed(state, &keys));
         let (compiling, state) = (compiling.clone(), Arc::clone(state));
         let (own, table) = (own.clone(), Arc::clone(table));
-        let tried = aside(move || {
+        let tried = run_low_priority(move || {
             compiling.try_keys(Arc::new(keys), &state, LocalInputs { own: &own, table: &table });
         });
         let tried = tried.await;
         let needed: BTreeMap<_, _> =
-            signers.into_iter().map(|(zone, signer)| (zone, signer.missing())).collect();
+            signers.into_iter().map(|(zone, signer)| (zone, signer.take_missing())).collect();
         let all = needed.values().flatten().copied().collect();
         let fetched = match tried {
             Ok(()) => self.fetch(&all).await.map(drop),
-            Err(why) => Err(why),
+            Err(reason) => Err(reason),
         };
         for (zone, needed) in needed {
-            let count = needed.iter().filter(|one| self.store.get(one).is_none()).count();
+            let count = needed.iter().filter(|name| self.store.get(name).is_none()).count();
             if count > 0 {
-                let why = fetched.clone().err();
-                missing.insert(zone, why.unwrap_or_else(|| format!("{count} signatures are not available yet")));
+                let reason = fetched.clone().err();
+                missing.insert(
+                    zone,
+                    reason.unwrap_or_else(|| format!("{count} signatures are not available yet")),
+                );
             }
         }
         missing
@@ -290,24 +305,27 @@ impl SignatureFeed {
     /// Prefetches the signatures of failover answers, as far as the upstream node has them.
     pub(crate) async fn fetch_ahead(
         &self,
-        compiling: Compiling,
+        compiling: SharedCompiler,
         state: Arc<State>,
         is_cancelled: Arc<AtomicBool>,
     ) {
         let signer = FedSigner::collecting(&self.store);
-        let keys = keys(&state, fed(&self.store), |_| Arc::clone(&signer) as Arc<dyn Sign>);
-        let signed = aside(move || compiling.sign_ahead(Arc::new(keys), &state, &is_cancelled));
+        let keys = build_keys(&state, received_zones(&self.store), |_| {
+            Arc::clone(&signer) as Arc<dyn Sign>
+        });
+        let signed =
+            run_low_priority(move || compiling.sign_ahead(Arc::new(keys), &state, &is_cancelled));
         if let Err(error) = signed.await {
             tracing::warn!(error, "cannot find out which signatures may be needed");
         }
-        if let Err(error) = self.fetch(&signer.missing()).await {
+        if let Err(error) = self.fetch(&signer.take_missing()).await {
             tracing::debug!(error, "cannot prefetch signatures");
         }
     }
 
     /// Fetches the signatures that the active serving set was missing, and returns how many of them are available now.
     pub(crate) async fn fetch_wanted(&self) -> usize {
-        let wanted = self.strict.missing();
+        let wanted = self.strict.take_missing();
         if let Err(error) = self.fetch(&wanted).await {
             tracing::debug!(error, "cannot fetch the signatures of changed answers");
         }
@@ -315,13 +333,13 @@ impl SignatureFeed {
     }
 
     /// Fetches the `missing` signatures into the store, and returns how many were received.
-    async fn fetch(&self, missing: &BTreeSet<Signed>) -> Result<usize, String> {
+    async fn fetch(&self, missing: &BTreeSet<SignedDataHash>) -> Result<usize, String> {
         /// Maximum number of signatures per request.
-        const MOST: usize = 50_000;
+        const BATCH_MAX: usize = 50_000;
         let mut count = 0;
-        for part in missing.iter().collect::<Vec<_>>().chunks(MOST) {
+        for part in missing.iter().collect::<Vec<_>>().chunks(BATCH_MAX) {
             let signed = part.iter().flat_map(|signed| signed.iter().copied()).collect();
-            count += self.store.take_in(&self.cluster.fetch_signatures(signed).await?);
+            count += self.store.import(&self.cluster.fetch_signatures(signed).await?);
         }
         Ok(count)
     }

@@ -24,8 +24,8 @@ pub(crate) fn load(path: &Path, store: &SignatureStore) {
     let parts = parts.and_then(|(_, rest)| rest.split_first_chunk());
     let Some((length, rest)) = parts else { return };
     if let Some((zones, signatures)) = rest.split_at_checked(u32::from_be_bytes(*length) as usize) {
-        store.need(signatures.len() / 96);
-        store.take_in(signatures);
+        store.set_needed(signatures.len() / 96);
+        store.import(signatures);
         store.set_zones(Bytes::copy_from_slice(zones));
     }
 }
@@ -42,11 +42,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_signed_is_there_after_a_start() {
-        let folder = tempfile::tempdir().unwrap();
-        let (path, store) = (path(folder.path()), SignatureStore::default());
+    fn signatures_survive_restart() {
+        let dir = tempfile::tempdir().unwrap();
+        let (path, store) = (path(dir.path()), SignatureStore::default());
         store.set_zones(Bytes::from_static(b"zones"));
-        let name = SignatureStore::name(b"records");
+        let name = SignatureStore::hash_of(b"records");
         store.put(name, &[7; 64].as_slice().into());
         save(&path, &store).unwrap();
         let other = SignatureStore::default();

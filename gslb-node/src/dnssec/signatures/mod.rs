@@ -23,13 +23,13 @@ use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::keyring::Keyring;
-use crate::compiling::{Compiling, aside};
+use crate::compiling::{SharedCompiler, run_low_priority};
 use feed::SignatureFeed;
 use gslb_identity::Identity;
 
 /// Pause after writing the file, per stored signature. It limits the write load, because every zone update adds
 /// signatures.
-const REST: Duration = Duration::from_micros(150);
+const PAUSE_PER_SIGNATURE: Duration = Duration::from_micros(150);
 
 /// The signature store with its file and, on an observer, its feed. Clones share their state.
 #[derive(Clone)]
@@ -38,7 +38,7 @@ pub(crate) struct Signatures {
     pub(crate) keys: Keyring,
     file: PathBuf,
     /// The store's change counter at the last write of the file.
-    kept: Arc<AtomicU64>,
+    saved_changes: Arc<AtomicU64>,
     /// Notified when the store may have signatures that are not in the file yet.
     signed: Arc<Notify>,
     /// The source of signatures on an observer, which cannot sign. `None` on a member.
@@ -51,11 +51,18 @@ impl Signatures {
         let (file, store) = (file::path(data), Arc::default());
         file::load(&file, &store);
         let keys = Keyring::new(identity, &store);
-        Self { store, keys, file, kept: Arc::default(), signed: Arc::default(), feed: None }
+        Self {
+            store,
+            keys,
+            file,
+            saved_changes: Arc::default(),
+            signed: Arc::default(),
+            feed: None,
+        }
     }
 
     /// Adds a feed that fetches missing signatures through `cluster`. Members pass `None`.
-    pub(crate) fn fed_by(self, cluster: Option<&Cluster>) -> Self {
+    pub(crate) fn with_feed(self, cluster: Option<&Cluster>) -> Self {
         let feed = cluster.map(|cluster| SignatureFeed::new(cluster, &self.store));
         Self { feed, ..self }
     }
@@ -63,7 +70,7 @@ impl Signatures {
     /// Pre-signs failover answers in the background, and then saves all signatures.
     pub(crate) async fn sign_ahead(
         self,
-        compiling: Compiling,
+        compiling: SharedCompiler,
         keys: Arc<ZoneKeys>,
         state: Arc<State>,
         is_cancelled: Arc<AtomicBool>,
@@ -73,7 +80,9 @@ impl Signatures {
                 feed.fetch_ahead(compiling, state, is_cancelled).await;
                 Ok(())
             }
-            None => aside(move || compiling.sign_ahead(keys, &state, &is_cancelled)).await,
+            None => {
+                run_low_priority(move || compiling.sign_ahead(keys, &state, &is_cancelled)).await
+            }
         };
         if let Err(error) = signed {
             tracing::warn!(error, "cannot pre-sign failover answers");
@@ -82,22 +91,26 @@ impl Signatures {
     }
 
     /// Writes the file whenever there are new signatures, until the node stops.
-    pub(crate) async fn keep_in_file(self) {
+    pub(crate) async fn persist(self) {
         loop {
             self.signed.notified().await;
-            let own = self.clone();
-            if let Err(error) =
-                aside(move || own.keep().map_err(|why| why.to_string())).await.flatten()
+            let signatures = self.clone();
+            if let Err(error) = run_low_priority(move || {
+                signatures.save_if_changed().map_err(|reason| reason.to_string())
+            })
+            .await
+            .flatten()
             {
                 tracing::warn!(error, "cannot save the signatures");
             }
-            sleep(REST * u32::try_from(self.store.count()).unwrap_or(u32::MAX)).await;
+            sleep(PAUSE_PER_SIGNATURE * u32::try_from(self.store.count()).unwrap_or(u32::MAX))
+                .await;
         }
     }
 
-    fn keep(&self) -> std::io::Result<()> {
+    fn save_if_changed(&self) -> std::io::Result<()> {
         let changes = self.store.changes();
-        if self.kept.swap(changes, Ordering::Relaxed) == changes {
+        if self.saved_changes.swap(changes, Ordering::Relaxed) == changes {
             return Ok(());
         }
         file::save(&self.file, &self.store)

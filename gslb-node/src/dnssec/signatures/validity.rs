@@ -7,11 +7,11 @@ const DAY_S: u64 = 86_400;
 /// Interval at which signatures are renewed, in seconds.
 const PERIOD_S: u64 = 3 * DAY_S;
 /// How long signatures are valid from the start of a period, in seconds.
-const LIFE_S: u64 = 14 * DAY_S;
+const LIFETIME_S: u64 = 14 * DAY_S;
 /// How far the inception is backdated to allow for clock skew at resolvers, in seconds.
-const EARLY_S: u64 = 3_600;
+const BACKDATE_S: u64 = 3_600;
 /// The minimum remaining validity of a signature that a node serves, in seconds.
-pub(crate) const GOOD_FOR_S: u64 = LIFE_S - PERIOD_S - DAY_S;
+pub(crate) const REMAINING_VALIDITY_MIN_S: u64 = LIFETIME_S - PERIOD_S - DAY_S;
 /// The largest clock error that signatures cover, enough for a clock set to the wrong year. It is limited because
 /// signatures can be replayed while they are valid.
 const CLOCK_ERROR_MAX_S: u64 = 400 * DAY_S;
@@ -37,8 +37,8 @@ impl SigningTime {
         let period = |at_s: u64| ((at_s + jitter) / PERIOD_S * PERIOD_S).saturating_sub(jitter);
         let seconds = |at_s: u64| u32::try_from(at_s).unwrap_or(u32::MAX);
         (
-            seconds(period(now_s.min(other_s)).saturating_sub(EARLY_S)),
-            seconds(period(now_s.max(other_s)) + LIFE_S),
+            seconds(period(now_s.min(other_s)).saturating_sub(BACKDATE_S)),
+            seconds(period(now_s.max(other_s)) + LIFETIME_S),
         )
     }
 }
@@ -46,7 +46,7 @@ impl SigningTime {
 /// Estimates the confirmed time at which signatures with these inceptions were made, to within one period. Returns 0 if
 /// there are no signatures.
 pub(crate) fn confirmed_s(inceptions: impl Iterator<Item = u32>) -> u64 {
-    inceptions.max().map_or(0, |latest| u64::from(latest) + EARLY_S)
+    inceptions.max().map_or(0, |latest| u64::from(latest) + BACKDATE_S)
 }
 
 #[cfg(test)]
@@ -61,14 +61,14 @@ mod tests {
     }
 
     #[test]
-    fn signatures_are_valid_by_both_times_up_to_the_limit() {
+    fn validity_covers_current_and_confirmed_time() {
         for apart_s in [0, 1, DAY_S, 40 * DAY_S, CLOCK_ERROR_MAX_S] {
             let later_s = NOW_S + apart_s;
             assert_eq!(validities(NOW_S, later_s), validities(later_s, NOW_S));
             for (inception, expiration) in validities(later_s, NOW_S) {
-                assert!(u64::from(inception) + EARLY_S <= NOW_S, "{apart_s}");
-                assert!(u64::from(expiration) >= later_s + GOOD_FOR_S, "{apart_s}");
-                assert!(u64::from(expiration) <= later_s + LIFE_S, "{apart_s}");
+                assert!(u64::from(inception) + BACKDATE_S <= NOW_S, "{apart_s}");
+                assert!(u64::from(expiration) >= later_s + REMAINING_VALIDITY_MIN_S, "{apart_s}");
+                assert!(u64::from(expiration) <= later_s + LIFETIME_S, "{apart_s}");
             }
         }
         let beyond_s = NOW_S + CLOCK_ERROR_MAX_S + 1;
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_restarts_alone_can_use_its_stored_signatures() {
+    fn isolated_restart_reuses_stored_signatures() {
         let stored = validities(NOW_S, NOW_S);
         let confirmed_s = confirmed_s(stored.iter().map(|(inception, _)| *inception));
         assert_eq!(validities(NOW_S, confirmed_s), stored);

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::balancer::out;
+use super::balancer::out_of_service;
 use crate::probe::failure::Failure;
 use crate::probe::observation::Passed;
 
@@ -35,30 +35,30 @@ impl AgentProbe {
             }
         }
         let text = String::from_utf8_lossy(&read);
-        agent(text.lines().next().unwrap_or_default())
+        parse_status(text.lines().next().unwrap_or_default())
     }
 }
 
 /// Parses an agent's status line (see `agent-check` in HAProxy's configuration manual). Text after `#` is a comment.
-fn agent(line: &str) -> Result<Passed, Failure> {
+fn parse_status(line: &str) -> Result<Passed, Failure> {
     let words = line.split('#').next().unwrap_or_default();
     let mut level = None;
     for word in words.split([' ', '\t', ',', '\r']).filter(|word| !word.is_empty()) {
         let lower = word.to_ascii_lowercase();
         match lower.as_str() {
-            "drain" | "maint" => return Err(out(line, false)),
-            "down" | "fail" | "failed" | "stopped" => return Err(out(line, true)),
+            "drain" | "maint" => return Err(out_of_service(line, false)),
+            "down" | "fail" | "failed" | "stopped" => return Err(out_of_service(line, true)),
             "up" | "ready" => level = level.or(Some(100)),
             _ if lower.starts_with("maxconn:") => {}
             percent => match percent.strip_suffix('%').and_then(|part| part.parse::<u16>().ok()) {
-                Some(0) => return Err(out(line, false)),
+                Some(0) => return Err(out_of_service(line, false)),
                 Some(part) => level = Some(part.min(100) as u8),
                 None => return Err(format!("{word:?} is no word of an agent").into()),
             },
         }
     }
     match level {
-        Some(_) => Ok(Passed { level, ..Passed::because(line) }),
+        Some(_) => Ok(Passed { level, ..Passed::with_reason(line) }),
         None => Err("the agent said nothing".into()),
     }
 }
@@ -67,7 +67,7 @@ fn agent(line: &str) -> Result<Passed, Failure> {
 mod tests {
     use super::*;
 
-    fn told(result: Result<Passed, Failure>) -> String {
+    fn describe(result: Result<Passed, Failure>) -> String {
         match result {
             Ok(Passed { reason, level, .. }) => format!("{:?} {reason}", level.unwrap_or(100)),
             Err(Failure { reason, evidence }) => format!("{evidence:?} {reason}"),
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn agents_speak_as_those_of_haproxy() {
+    fn parses_haproxy_agent_replies() {
         for (line, expected) in [
             ("up 75%", "75 up 75%"),
             ("75%", "75 75%"),
@@ -89,7 +89,7 @@ mod tests {
             ("", "Doubtful the agent said nothing"),
             ("HTTP/1.1", "Doubtful \"HTTP/1.1\" is no word of an agent"),
         ] {
-            assert_eq!(told(agent(line)), expected, "{line}");
+            assert_eq!(describe(parse_status(line)), expected, "{line}");
         }
     }
 }

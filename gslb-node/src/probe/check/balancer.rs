@@ -3,11 +3,11 @@
 
 use gslb_api::BalancerLoad;
 use gslb_clock as clock;
-use gslb_model::monitor::{BalancerCheck, Program};
+use gslb_model::monitor::{BalancerCheck, BalancerKind};
 use serde_json::Value;
 use std::net::SocketAddr;
 
-use super::counted::{Counted, EarlierLooks};
+use super::counted::{BalancerCounters, CounterHistory};
 use super::http::HttpProbe;
 use crate::probe::failure::{Evidence, Failure};
 use crate::probe::observation::Passed;
@@ -15,18 +15,18 @@ use crate::probe::tls::TlsSettings;
 
 pub(super) struct BalancerProbe {
     http: HttpProbe,
-    program: Program,
+    program: BalancerKind,
     backend: Option<String>,
-    looks: EarlierLooks,
+    history: CounterHistory,
 }
 
 /// The values parsed from a load balancer's statistics page.
 #[derive(Default)]
-struct Page {
+struct Stats {
     /// Number of servers that are up, and total number of servers. `None` if the page does not list servers.
     servers: Option<(usize, usize)>,
     load: BalancerLoad,
-    counted: Counted,
+    counters: BalancerCounters,
 }
 
 impl BalancerProbe {
@@ -35,9 +35,9 @@ impl BalancerProbe {
         address: SocketAddr,
         tls: &TlsSettings,
     ) -> Result<Self, String> {
-        let http = HttpProbe::new(&check.http, address, tls)?.reading_all();
+        let http = HttpProbe::new(&check.http, address, tls)?.with_full_body();
         let (program, backend) = (check.program, check.backend.clone());
-        Ok(Self { http, program, backend, looks: EarlierLooks::default() })
+        Ok(Self { http, program, backend, history: CounterHistory::default() })
     }
 
     pub(super) async fn check(&self) -> Result<Passed, Failure> {
@@ -45,37 +45,37 @@ impl BalancerProbe {
         let page = String::from_utf8_lossy(&page);
         let backend = self.backend.as_deref();
         let page = match self.program {
-            Program::Haproxy => haproxy(&page, backend),
-            Program::Nginx if page.trim_start().starts_with(['{', '[']) => {
+            BalancerKind::Haproxy => haproxy(&page, backend),
+            BalancerKind::Nginx if page.trim_start().starts_with(['{', '[']) => {
                 nginx_api(&page, backend)
             }
-            Program::Nginx => nginx_status(&page),
-            Program::Envoy if page.contains("envoy_") => envoy_stats(&page, backend),
-            Program::Envoy => match page.trim() {
+            BalancerKind::Nginx => nginx_status(&page),
+            BalancerKind::Envoy if page.contains("envoy_") => envoy_stats(&page, backend),
+            BalancerKind::Envoy => match page.trim() {
                 // Envoy is ready, but this page has no load data.
                 "LIVE" => {
                     let load = Some(BalancerLoad::default());
-                    return Ok(Passed { load, ..Passed::because("LIVE") });
+                    return Ok(Passed { load, ..Passed::with_reason("LIVE") });
                 }
-                state => Err(out(format!("Envoy is not LIVE: {state}"), false)),
+                state => Err(out_of_service(format!("Envoy is not LIVE: {state}"), false)),
             },
         };
         let mut page = page?;
-        self.looks.rates(clock::now(), page.counted, &mut page.load);
-        page.judge()
+        self.history.update_rates(clock::now(), page.counters, &mut page.load);
+        page.evaluate()
     }
 }
 
 /// Builds the failure for a balancer that must get no new clients. `is_down` is false if an operator took it out of
 /// service. That is weaker evidence, because stopping all balancers at once is probably a mistake.
-pub(super) fn out(why: impl Into<String>, is_down: bool) -> Failure {
+pub(super) fn out_of_service(reason: impl Into<String>, is_down: bool) -> Failure {
     let evidence = if is_down { Evidence::Refusal } else { Evidence::Doubtful };
-    Failure { reason: why.into(), evidence }
+    Failure { reason: reason.into(), evidence }
 }
 
-impl Page {
-    fn judge(self) -> Result<Passed, Failure> {
-        let count = |of: usize| u64::try_from(of).ok();
+impl Stats {
+    fn evaluate(self) -> Result<Passed, Failure> {
+        let count = |number: usize| u64::try_from(number).ok();
         let load = Some(BalancerLoad {
             servers_up: self.servers.and_then(|(up, _)| count(up)),
             servers: self.servers.and_then(|(_, all)| count(all)),
@@ -83,35 +83,39 @@ impl Page {
         });
         let connections = self.load.connections.map(|count| format!("{count} connections"));
         let Some((up, all)) = self.servers else {
-            return Ok(Passed { load, ..Passed::because(connections.unwrap_or_default()) });
+            return Ok(Passed { load, ..Passed::with_reason(connections.unwrap_or_default()) });
         };
-        let told = format!("{up} of {all} servers up");
+        let summary = format!("{up} of {all} servers up");
         if up == 0 {
-            return Err(out(told, true));
+            return Err(out_of_service(summary, true));
         }
         let percent = u8::try_from(up * 100 / all.max(1)).unwrap_or(100).max(1);
-        let told = connections.map_or(told.clone(), |connections| format!("{told}, {connections}"));
-        Ok(Passed { level: Some(percent), load, ..Passed::because(told) })
+        let summary =
+            connections.map_or(summary.clone(), |connections| format!("{summary}, {connections}"));
+        Ok(Passed { level: Some(percent), load, ..Passed::with_reason(summary) })
     }
 }
 
 /// Parses HAProxy's CSV statistics (management guide, section 9.1).
-fn haproxy(page: &str, backend: Option<&str>) -> Result<Page, Failure> {
+fn haproxy(page: &str, backend: Option<&str>) -> Result<Stats, Failure> {
     let text = page.trim_start().trim_start_matches("# ");
     let mut reader = csv::ReaderBuilder::new().flexible(true).from_reader(text.as_bytes());
     let unreadable =
         || Failure::from("these are no statistics of HAProxy as CSV: is `path` right?");
     let headers = reader.headers().map_err(|_| unreadable())?.clone();
-    let column = |name: &str| headers.iter().position(|of| of == name).ok_or_else(unreadable);
+    let column =
+        |name: &str| headers.iter().position(|header| header == name).ok_or_else(unreadable);
     let (proxy, server, status) = (column("pxname")?, column("svname")?, column("status")?);
     let sessions = column("scur")?;
     // These columns are optional: older versions lack them, and TCP proxies leave them empty.
-    let optional = |name: &str| headers.iter().position(|of| of == name).unwrap_or(usize::MAX);
+    let optional =
+        |name: &str| headers.iter().position(|header| header == name).unwrap_or(usize::MAX);
     let [queued, time, errors] = ["qcur", "rtime", "hrsp_5xx"].map(optional);
-    let replies =
-        ["1xx", "2xx", "3xx", "4xx", "5xx", "other"].map(|of| optional(&format!("hrsp_{of}")));
+    let replies = ["1xx", "2xx", "3xx", "4xx", "5xx", "other"]
+        .map(|class| optional(&format!("hrsp_{class}")));
     let (mut up, mut stopped, mut all) = (0, 0, 0);
-    let (mut connections, mut queue, mut times, mut counted) = (0, 0, 0, Counted::default());
+    let (mut connections, mut queue, mut times, mut counters) =
+        (0, 0, 0, BalancerCounters::default());
     for row in reader.records().map_while(Result::ok) {
         let cell = |at: usize| row.get(at).unwrap_or_default();
         if backend.is_some_and(|wanted| wanted != cell(proxy)) {
@@ -124,8 +128,8 @@ fn haproxy(page: &str, backend: Option<&str>) -> Result<Page, Failure> {
                 connections += number(sessions);
                 queue += number(queued);
                 let requests = replies.into_iter().map(number).sum::<u64>();
-                counted.requests += requests;
-                counted.errors += number(errors);
+                counters.requests += requests;
+                counters.errors += number(errors);
                 // `rtime` is the backend's average over its last 1,024 requests. Weight it by the backend's request
                 // count.
                 times += number(time) * requests;
@@ -135,32 +139,34 @@ fn haproxy(page: &str, backend: Option<&str>) -> Result<Page, Failure> {
                 // A server in `UP 1/3` is failing checks but still gets clients. Servers in `DRAIN` or `MAINT` get no
                 // clients.
                 up += usize::from(cell(status).starts_with("UP") || cell(status) == "no check");
-                stopped +=
-                    usize::from(["DRAIN", "MAINT"].iter().any(|of| cell(status).starts_with(of)));
+                stopped += usize::from(
+                    ["DRAIN", "MAINT"].iter().any(|prefix| cell(status).starts_with(prefix)),
+                );
             }
         }
     }
     match (all, backend) {
         (0, Some(backend)) => Err(format!("HAProxy has no backend {backend} with servers").into()),
         (0, None) => Err("HAProxy has no backend with servers".into()),
-        _ if up == 0 && stopped > 0 => {
-            Err(out(format!("{stopped} of {all} servers in MAINT or DRAIN, none up"), false))
-        }
-        _ => Ok(Page {
+        _ if up == 0 && stopped > 0 => Err(out_of_service(
+            format!("{stopped} of {all} servers in MAINT or DRAIN, none up"),
+            false,
+        )),
+        _ => Ok(Stats {
             servers: Some((up, all)),
             load: BalancerLoad {
                 connections: Some(connections),
                 queue: Some(queue),
-                response_ms: times.checked_div(counted.requests),
+                response_ms: times.checked_div(counters.requests),
                 ..BalancerLoad::default()
             },
-            counted,
+            counters,
         }),
     }
 }
 
 /// Parses the `stub_status` page of nginx, which has no information about upstream servers.
-fn nginx_status(page: &str) -> Result<Page, Failure> {
+fn nginx_status(page: &str) -> Result<Stats, Failure> {
     let count = page.trim_start().strip_prefix("Active connections:");
     let count = count.and_then(|rest| rest.split_whitespace().next()?.parse::<u64>().ok());
     if count.is_none() {
@@ -169,37 +175,38 @@ fn nginx_status(page: &str) -> Result<Page, Failure> {
     // The request count is the third number in the line below "accepts handled requests".
     let mut numbers =
         page.lines().skip(1).filter_map(|line| line.split_whitespace().nth(2)?.parse().ok());
-    let counted = Counted { requests: numbers.next().unwrap_or(0), ..Counted::default() };
+    let counters =
+        BalancerCounters { requests: numbers.next().unwrap_or(0), ..BalancerCounters::default() };
     let load = BalancerLoad { connections: count, ..BalancerLoad::default() };
-    Ok(Page { load, counted, ..Page::default() })
+    Ok(Stats { load, counters, ..Stats::default() })
 }
 
 /// Parses one upstream, or all upstreams, from the NGINX Plus API.
-fn nginx_api(page: &str, backend: Option<&str>) -> Result<Page, Failure> {
+fn nginx_api(page: &str, backend: Option<&str>) -> Result<Stats, Failure> {
     let value: Value = serde_json::from_str(page).map_err(|error| error.to_string())?;
-    let one = |of: &Value| of.get("peers").and_then(Value::as_array).cloned();
-    let peers: Vec<Value> = match (one(&value), backend, &value) {
+    let peers_of = |upstream: &Value| upstream.get("peers").and_then(Value::as_array).cloned();
+    let peers: Vec<Value> = match (peers_of(&value), backend, &value) {
         (Some(peers), ..) => peers,
-        (None, Some(name), _) => value.get(name).and_then(one).unwrap_or_default(),
-        (None, None, Value::Object(all)) => all.values().filter_map(one).flatten().collect(),
+        (None, Some(name), _) => value.get(name).and_then(peers_of).unwrap_or_default(),
+        (None, None, Value::Object(all)) => all.values().filter_map(peers_of).flatten().collect(),
         _ => Vec::new(),
     };
     if peers.is_empty() {
         return Err("the API of NGINX tells of no such upstream: is `path` right?".into());
     }
     let up = peers.iter().filter(|peer| peer.get("state").is_some_and(|state| state == "up"));
-    let sum = |of: fn(&Value) -> Option<u64>| peers.iter().filter_map(of).sum::<u64>();
+    let sum = |field: fn(&Value) -> Option<u64>| peers.iter().filter_map(field).sum::<u64>();
     let requests = sum(|peer| peer.get("requests")?.as_u64());
     let times =
         sum(|peer| Some(peer.get("requests")?.as_u64()? * peer.get("response_time")?.as_u64()?));
-    Ok(Page {
+    Ok(Stats {
         servers: Some((up.count(), peers.len())),
         load: BalancerLoad {
             connections: Some(sum(|peer| peer.get("active")?.as_u64())),
             response_ms: times.checked_div(requests).filter(|ms| *ms > 0),
             ..BalancerLoad::default()
         },
-        counted: Counted {
+        counters: BalancerCounters {
             requests,
             errors: sum(|peer| peer.get("responses")?.get("5xx")?.as_u64()),
             time_ms: 0,
@@ -208,28 +215,30 @@ fn nginx_api(page: &str, backend: Option<&str>) -> Result<Page, Failure> {
 }
 
 /// Parses Envoy's statistics in Prometheus format.
-fn envoy_stats(page: &str, cluster: Option<&str>) -> Result<Page, Failure> {
-    let of = |cluster: &str| format!("envoy_cluster_name=\"{cluster}\"");
+fn envoy_stats(page: &str, cluster: Option<&str>) -> Result<Stats, Failure> {
+    let cluster_label = |cluster: &str| format!("envoy_cluster_name=\"{cluster}\"");
     let sum_of = |metric: &str, label: &str| -> u64 {
         let lines = page.lines().filter_map(|line| line.strip_prefix(metric)?.strip_prefix('{'));
         let lines = lines.filter(|line| line.contains(label));
-        let lines = lines.filter(|line| cluster.is_none_or(|name| line.contains(&of(name))));
+        let lines =
+            lines.filter(|line| cluster.is_none_or(|name| line.contains(&cluster_label(name))));
         lines.filter_map(|line| line.rsplit_once(' ')?.1.parse::<f64>().ok()).sum::<f64>() as u64
     };
     let sum = |metric: &str| sum_of(metric, "");
-    let servers = ["healthy", "total"].map(|of| sum(&format!("envoy_cluster_membership_{of}")));
+    let servers =
+        ["healthy", "total"].map(|suffix| sum(&format!("envoy_cluster_membership_{suffix}")));
     let [up, all] = servers.map(|count| usize::try_from(count).unwrap_or(usize::MAX));
     if all == 0 {
         return Err("Envoy tells of no such cluster with members".into());
     }
-    Ok(Page {
+    Ok(Stats {
         servers: Some((up, all)),
         load: BalancerLoad {
             connections: Some(sum("envoy_cluster_upstream_cx_active")),
             queue: Some(sum("envoy_cluster_upstream_rq_pending_active")),
             ..BalancerLoad::default()
         },
-        counted: Counted {
+        counters: BalancerCounters {
             requests: sum("envoy_cluster_upstream_rq_completed"),
             errors: sum_of("envoy_cluster_upstream_rq_xx", "envoy_response_code_class=\"5\""),
             time_ms: sum("envoy_cluster_upstream_rq_time_sum"),
@@ -253,44 +262,47 @@ api,a1,0,0,0,4,,9,0,0,,0,,0,0,0,0,MAINT,1,1,0,
 api,BACKEND,0,0,0,9,200,9,0,0,0,0,,0,0,0,0,DOWN,0,0,0,
 ";
 
-    fn told(page: Result<Page, Failure>) -> String {
-        match page.and_then(Page::judge) {
+    fn describe(page: Result<Stats, Failure>) -> String {
+        match page.and_then(Stats::evaluate) {
             Ok(Passed { reason, level, .. }) => format!("{:?} {reason}", level.unwrap_or(100)),
             Err(Failure { reason, evidence }) => format!("{evidence:?} {reason}"),
         }
     }
 
     #[test]
-    fn statistics_tell_which_part_of_the_servers_is_up() {
-        assert_eq!(told(haproxy(HAPROXY, Some("shop"))), "50 2 of 4 servers up, 7 connections");
+    fn stats_pages_report_share_of_servers_up() {
+        assert_eq!(describe(haproxy(HAPROXY, Some("shop"))), "50 2 of 4 servers up, 7 connections");
         assert_eq!(
-            told(haproxy(HAPROXY, Some("api"))),
+            describe(haproxy(HAPROXY, Some("api"))),
             "Doubtful 1 of 1 servers in MAINT or DRAIN, none up"
         );
-        assert_eq!(told(haproxy(HAPROXY, None)), "40 2 of 5 servers up, 7 connections");
-        assert!(told(haproxy(HAPROXY, Some("x"))).contains("no backend x"));
-        assert!(told(haproxy("<html>", None)).contains("is `path` right?"));
+        assert_eq!(describe(haproxy(HAPROXY, None)), "40 2 of 5 servers up, 7 connections");
+        assert!(describe(haproxy(HAPROXY, Some("x"))).contains("no backend x"));
+        assert!(describe(haproxy("<html>", None)).contains("is `path` right?"));
         let status = "Active connections: 291 \nserver accepts handled requests\n 1 1 1 \n";
-        assert_eq!(told(nginx_status(status)), "100 291 connections");
-        assert!(told(nginx_status("<html>")).contains("stub_status"));
+        assert_eq!(describe(nginx_status(status)), "100 291 connections");
+        assert!(describe(nginx_status("<html>")).contains("stub_status"));
         let peers = r#"{"peers":[{"state":"up","active":3},{"state":"draining","active":1}]}"#;
-        assert_eq!(told(nginx_api(peers, None)), "50 1 of 2 servers up, 4 connections");
+        assert_eq!(describe(nginx_api(peers, None)), "50 1 of 2 servers up, 4 connections");
         let all = format!("{{\"web\":{peers},\"api\":{{\"peers\":[{{\"state\":\"down\"}}]}}}}");
-        assert_eq!(told(nginx_api(&all, Some("api"))), "Refusal 0 of 1 servers up");
-        assert!(told(nginx_api(&all, Some("x"))).contains("no such upstream"));
+        assert_eq!(describe(nginx_api(&all, Some("api"))), "Refusal 0 of 1 servers up");
+        assert!(describe(nginx_api(&all, Some("x"))).contains("no such upstream"));
         let envoy = "# TYPE envoy_cluster_membership_total gauge\n\
                      envoy_cluster_membership_total{envoy_cluster_name=\"web\"} 3\n\
                      envoy_cluster_membership_total{envoy_cluster_name=\"api\"} 1\n\
                      envoy_cluster_membership_healthy{envoy_cluster_name=\"web\"} 1\n\
                      envoy_cluster_upstream_cx_active{envoy_cluster_name=\"web\"} 12\n";
-        assert_eq!(told(envoy_stats(envoy, Some("web"))), "33 1 of 3 servers up, 12 connections");
-        assert!(told(envoy_stats(envoy, Some("x"))).contains("no such cluster"));
+        assert_eq!(
+            describe(envoy_stats(envoy, Some("web"))),
+            "33 1 of 3 servers up, 12 connections"
+        );
+        assert!(describe(envoy_stats(envoy, Some("x"))).contains("no such cluster"));
     }
     #[test]
-    fn pages_tell_how_much_there_is_to_do() {
-        let load = |page: Result<Page, Failure>| {
-            let Page { load, counted, .. } = page.unwrap();
-            let Counted { requests, errors, time_ms } = counted;
+    fn stats_pages_report_load() {
+        let load = |page: Result<Stats, Failure>| {
+            let Stats { load, counters: counted, .. } = page.unwrap();
+            let BalancerCounters { requests, errors, time_ms } = counted;
             (load.connections, load.queue, load.response_ms, [requests, errors, time_ms])
         };
         let haproxy_page = "# pxname,svname,qcur,scur,status,hrsp_1xx,hrsp_2xx,hrsp_3xx,hrsp_4xx,hrsp_5xx,\

@@ -6,13 +6,13 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// Rates are averaged over a window of one to two times this duration, because a short sample is too noisy.
-const HALF: Duration = Duration::from_secs(20);
+const MIN_WINDOW: Duration = Duration::from_secs(20);
 /// Minimum number of requests in the window for a meaningful error rate and response time.
-const ENOUGH: u64 = 20;
+const MIN_REQUESTS: u64 = 20;
 
 /// A load balancer's cumulative counters since it started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Counted {
+pub(super) struct BalancerCounters {
     pub(super) requests: u64,
     /// Number of requests that ended with a server error.
     pub(super) errors: u64,
@@ -20,7 +20,7 @@ pub(super) struct Counted {
     pub(super) time_ms: u64,
 }
 
-impl Counted {
+impl BalancerCounters {
     /// Returns the increase since an earlier sample, or `None` if a restart has reset the counters.
     fn since(self, earlier: Self) -> Option<Self> {
         Some(Self {
@@ -34,25 +34,30 @@ impl Counted {
 /// Two earlier samples of the counters. Rates are computed against the older sample, which the newer one periodically
 /// replaces.
 #[derive(Default)]
-pub(super) struct EarlierLooks(Mutex<Option<[(Instant, Counted); 2]>>);
+pub(super) struct CounterHistory(Mutex<Option<[(Instant, BalancerCounters); 2]>>);
 
-impl EarlierLooks {
+impl CounterHistory {
     /// Records a sample of the counters, and fills in the request rate, error rate and response time of `load`.
-    pub(super) fn rates(&self, at: Instant, counted: Counted, load: &mut BalancerLoad) {
-        let now = (at, counted);
-        let mut looks = self.0.lock().ignore_poison();
-        let [old, new] = looks.get_or_insert([now; 2]);
-        if now.0.saturating_duration_since(new.0) >= HALF {
+    pub(super) fn update_rates(
+        &self,
+        at: Instant,
+        counters: BalancerCounters,
+        load: &mut BalancerLoad,
+    ) {
+        let now = (at, counters);
+        let mut samples = self.0.lock().ignore_poison();
+        let [old, new] = samples.get_or_insert([now; 2]);
+        if now.0.saturating_duration_since(new.0) >= MIN_WINDOW {
             (*old, *new) = (*new, now);
         }
-        let Some(Counted { requests, errors, time_ms }) = counted.since(old.1) else {
-            *looks = Some([now; 2]);
+        let Some(BalancerCounters { requests, errors, time_ms }) = counters.since(old.1) else {
+            *samples = Some([now; 2]);
             load.response_ms = None;
             return;
         };
         let took = now.0.saturating_duration_since(old.0).as_secs();
         load.requests_per_second = requests.checked_div(took);
-        if requests >= ENOUGH {
+        if requests >= MIN_REQUESTS {
             load.errors_permille = u16::try_from(errors * 1_000 / requests).ok();
             load.response_ms = load.response_ms.or((time_ms > 0).then_some(time_ms / requests));
         } else {
@@ -67,18 +72,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rates_are_of_the_last_half_minute_and_begin_anew_with_the_program() {
-        let (looks, begin) = (EarlierLooks::default(), Instant::now());
+    fn rates_use_recent_window_and_reset_on_restart() {
+        let (history, begin) = (CounterHistory::default(), Instant::now());
         let rates = |at_s, requests, errors| {
             let mut load = BalancerLoad::default();
-            let counted = Counted { requests, errors, time_ms: requests * 7 };
-            looks.rates(begin + Duration::from_secs(at_s), counted, &mut load);
+            let counters = BalancerCounters { requests, errors, time_ms: requests * 7 };
+            history.update_rates(begin + Duration::from_secs(at_s), counters, &mut load);
             (load.requests_per_second, load.errors_permille, load.response_ms)
         };
         assert_eq!(rates(0, 1_000, 900), (None, None, None), "the first sample has no baseline");
         assert_eq!(rates(10, 1_100, 902), (Some(10), Some(20), Some(7)));
         assert_eq!(rates(20, 1_110, 902), (Some(5), Some(18), Some(7)));
-        assert_eq!(rates(40, 1_110, 902), (Some(0), None, None), "old samples have left the window");
+        assert_eq!(
+            rates(40, 1_110, 902),
+            (Some(0), None, None),
+            "old samples have left the window"
+        );
         assert_eq!(rates(50, 30, 30), (None, None, None), "a restart reset the counters");
     }
 }

@@ -4,7 +4,7 @@ use gslb_dns_client::transport;
 use gslb_identity::crypto::random;
 use gslb_model::DnsName;
 use gslb_model::monitor::DnsCheck;
-use gslb_model::zone::is_meant;
+use gslb_model::zone::rdata_matches;
 use hickory_proto::ProtoError;
 use hickory_proto::op::{Message, MessageType, OpCode, Query};
 use hickory_proto::rr::{Name, Record, RecordType};
@@ -39,27 +39,28 @@ impl DnsProbe {
             let answer = self.over_udp(&bytes, &query).await?;
             // If the answer is truncated, retry over TCP, as a resolver does (RFC 7766 5).
             if !answer.metadata.truncation {
-                return Ok(self.judge(&answer)?);
+                return Ok(self.evaluate(&answer)?);
             }
         }
-        Ok(self.judge(&self.over_tcp(&bytes, &query).await?)?)
+        Ok(self.evaluate(&self.over_tcp(&bytes, &query).await?)?)
     }
 
-    fn judge(&self, answer: &Message) -> Result<Passed, String> {
+    fn evaluate(&self, answer: &Message) -> Result<Passed, String> {
         let number = u16::from(answer.metadata.response_code);
         let known = DnsCheck::RCODES.iter().find(|(known, _)| u16::from(*known) == number);
         let code = known.map_or_else(|| format!("RCODE {number}"), |(_, word)| (*word).to_owned());
         if number != u16::from(self.check.rcode) {
-            return Err(format!("{code}, not {}", self.check.rcode_word()));
+            return Err(format!("{code}, not {}", self.check.rcode_name()));
         }
-        let Some(expect) = &self.check.expect else { return Ok(Passed::because(code)) };
-        let holds = |record: &Record| {
+        let Some(expect) = &self.check.expect else { return Ok(Passed::with_reason(code)) };
+        let is_expected = |record: &Record| {
             record.record_type() == self.query.query_type()
                 && (record.data.to_string() == *expect
-                    || data(record).is_ok_and(|data| is_meant(expect, self.check.rtype, &data)))
+                    || rdata(record)
+                        .is_ok_and(|data| rdata_matches(expect, self.check.rtype, &data)))
         };
-        if answer.answers.iter().any(holds) {
-            Ok(Passed::because(format!("{code}, {expect}")))
+        if answer.answers.iter().any(is_expected) {
+            Ok(Passed::with_reason(format!("{code}, {expect}")))
         } else {
             let count = answer.answers.len();
             Err(format!("{code}, but none of {count} answers is {expect}"))
@@ -68,16 +69,18 @@ impl DnsProbe {
 
     async fn over_udp(&self, bytes: &[u8], query: &Message) -> std::io::Result<Message> {
         // Ignore responses that do not match the query. They are stray or forged (RFC 5452 9.1).
-        let accept =
-            |answer: &[u8]| Message::from_vec(answer).ok().filter(|answer| fits(answer, query));
+        let accept = |answer: &[u8]| {
+            Message::from_vec(answer).ok().filter(|answer| matches_query(answer, query))
+        };
         transport::over_udp(self.address, bytes, 4 << 10, accept).await
     }
 
     async fn over_tcp(&self, bytes: &[u8], query: &Message) -> std::io::Result<Message> {
-        let broken = |what: String| std::io::Error::new(std::io::ErrorKind::InvalidData, what);
+        let broken =
+            |message: String| std::io::Error::new(std::io::ErrorKind::InvalidData, message);
         let buffer = transport::over_tcp(self.address, bytes).await?;
         let answer = Message::from_vec(&buffer).map_err(|error| broken(error.to_string()))?;
-        if fits(&answer, query) {
+        if matches_query(&answer, query) {
             Ok(answer)
         } else {
             Err(broken("the answer does not match the question".to_owned()))
@@ -85,14 +88,14 @@ impl DnsProbe {
     }
 }
 
-pub async fn ask_soa(server: SocketAddr, zone: &DnsName, over_tcp: bool) -> Result<(), String> {
+pub async fn query_soa(server: SocketAddr, zone: &DnsName, over_tcp: bool) -> Result<(), String> {
     let (port, query, rtype) = (server.port(), zone.clone(), u16::from(RecordType::SOA));
     let check = DnsCheck { port, query, rtype, rcode: 0, expect: None, over_tcp };
     DnsProbe::new(&check, server)?.check().await.map(|_| ()).map_err(|failure| failure.reason)
 }
 
 /// Returns a record's RDATA in wire format, without name compression.
-fn data(record: &Record) -> Result<Vec<u8>, ProtoError> {
+fn rdata(record: &Record) -> Result<Vec<u8>, ProtoError> {
     let mut data = Vec::new();
     let mut encoder = BinEncoder::new(&mut data);
     encoder.set_name_encoding(NameEncoding::Uncompressed);
@@ -100,7 +103,7 @@ fn data(record: &Record) -> Result<Vec<u8>, ProtoError> {
     Ok(data)
 }
 
-fn fits(answer: &Message, query: &Message) -> bool {
+fn matches_query(answer: &Message, query: &Message) -> bool {
     answer.metadata.id == query.metadata.id
         && answer.metadata.message_type == MessageType::Response
         && answer.queries == query.queries

@@ -52,7 +52,7 @@ async fn over_udp(check: Check, code: ResponseCode, address: Option<&str>) -> Ob
 }
 
 #[tokio::test]
-async fn the_rcode_and_the_data_of_an_answer_are_held_against_what_is_asked_for() {
+async fn rcode_and_answer_data_must_match() {
     let address = Some("192.0.2.7");
     for (check, code, sent, passes, reason) in [
         (check(0, None, false), ResponseCode::NoError, address, true, "NOERROR"),
@@ -75,7 +75,7 @@ async fn the_rcode_and_the_data_of_an_answer_are_held_against_what_is_asked_for(
 }
 
 #[tokio::test]
-async fn an_answer_that_was_cut_is_asked_for_again_over_tcp() {
+async fn truncated_answer_is_retried_over_tcp() {
     let tcp = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = tcp.local_addr().unwrap();
     let udp = UdpSocket::bind(address).await.unwrap();
@@ -102,7 +102,7 @@ async fn answer_over_tcp(listener: &TcpListener) {
 }
 
 #[tokio::test]
-async fn a_query_goes_over_tcp_where_that_is_asked_for() {
+async fn query_uses_tcp_when_configured() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let prober = prober(listener.local_addr().unwrap(), check(0, Some("192.0.2.7"), true));
     let (observation, ()) = tokio::join!(prober.probe(), answer_over_tcp(&listener));

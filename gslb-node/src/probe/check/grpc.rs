@@ -11,7 +11,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use std::net::SocketAddr;
 
 use super::http::drive;
-use super::line::{Line, Opened, Speaks, authority};
+use super::line::{Alpn, Connector, Opened, authority};
 use super::prober::READ_MAX;
 use crate::probe::failure::Failure;
 use crate::probe::observation::Passed;
@@ -21,7 +21,7 @@ use crate::probe::tls::TlsSettings;
 const SERVING: u64 = 1;
 
 pub(super) struct GrpcProbe {
-    line: Line,
+    connector: Connector,
     uri: String,
     /// The encoded request body: the gRPC frame header and the protobuf message.
     message: Bytes,
@@ -34,11 +34,11 @@ impl GrpcProbe {
         tls: &TlsSettings,
     ) -> Result<Self, String> {
         let options = check.tls.as_ref().map(|options| (options, check.host.as_deref()));
-        let line = Line::new(address, options, Speaks::Http2, tls)?;
+        let connector = Connector::new(address, options, Alpn::Http2, tls)?;
         let scheme = if check.tls.is_some() { "https" } else { "http" };
         let host = check.host.clone().unwrap_or_else(|| authority(address));
         let uri = format!("{scheme}://{host}/grpc.health.v1.Health/Check");
-        Ok(Self { line, uri, message: frame(&check.service)? })
+        Ok(Self { connector, uri, message: frame(&check.service)? })
     }
 
     pub(super) async fn check(&self) -> Result<Passed, Failure> {
@@ -47,8 +47,8 @@ impl GrpcProbe {
             .header(TE, "trailers")
             .body(Full::new(self.message.clone()))
             .map_err(|error| error.to_string())?;
-        let Opened { stream, warning } = self.line.open().await?;
-        let failed = |error: hyper::Error| Failure::of(&error);
+        let Opened { stream, warning } = self.connector.open().await?;
+        let failed = |error: hyper::Error| Failure::from_error(&error);
         let builder = http2::Builder::new(TokioExecutor::new());
         let (mut sender, connection) =
             builder.handshake(TokioIo::new(stream)).await.map_err(failed)?;
@@ -57,7 +57,7 @@ impl GrpcProbe {
             read(response).await
         };
         match drive(connection, exchange).await? {
-            SERVING => Ok(Passed { warning, ..Passed::because("SERVING") }),
+            SERVING => Ok(Passed { warning, ..Passed::with_reason("SERVING") }),
             2 => Err("NOT_SERVING".into()),
             3 => Err("SERVICE_UNKNOWN".into()),
             other => Err(format!("the health status is {other}, not SERVING").into()),
@@ -91,7 +91,7 @@ async fn read(response: Response<Incoming>) -> Result<u64, Failure> {
     let mut incoming = response.into_body();
     let mut body = Vec::new();
     while let Some(frame) = incoming.frame().await {
-        let frame = frame.map_err(|error| Failure::of(&error))?;
+        let frame = frame.map_err(|error| Failure::from_error(&error))?;
         if let Some(trailers) = frame.trailers_ref() {
             grpc_status(trailers)?;
         } else if let Some(data) = frame.data_ref() {
@@ -101,7 +101,7 @@ async fn read(response: Response<Incoming>) -> Result<u64, Failure> {
             body.extend_from_slice(data);
         }
     }
-    serving(&body).ok_or_else(|| "the answer is not a HealthCheckResponse".into())
+    decode_status(&body).ok_or_else(|| "the answer is not a HealthCheckResponse".into())
 }
 
 /// Returns an error if the `grpc-status` in the headers or trailers reports a failed call.
@@ -118,7 +118,7 @@ fn grpc_status(fields: &HeaderMap) -> Result<(), String> {
 }
 
 /// Decodes the serving status, which is protobuf field 1, from a response body. A missing field means 0 (UNKNOWN).
-fn serving(body: &[u8]) -> Option<u64> {
+fn decode_status(body: &[u8]) -> Option<u64> {
     let (&[compressed, a, b, c, d], message) = body.split_first_chunk::<5>()?;
     let length = u32::from_be_bytes([a, b, c, d]) as usize;
     let mut rest = message.get(..length).filter(|_| compressed == 0)?;
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn requests_are_framed_and_answers_read_field_by_field() {
+    fn encodes_requests_and_decodes_responses() {
         assert_eq!(frame("").unwrap().as_ref(), [0, 0, 0, 0, 0]);
         assert_eq!(frame("ab").unwrap().as_ref(), [0, 0, 0, 0, 4, 0x0a, 2, b'a', b'b']);
         let long = frame(&"x".repeat(200)).unwrap();
@@ -151,7 +151,7 @@ mod tests {
             (&[0, 0, 0, 0, 1, 8], None),
             (&[], None),
         ] {
-            assert_eq!(serving(body), status, "{body:?}");
+            assert_eq!(decode_status(body), status, "{body:?}");
         }
     }
 }

@@ -29,9 +29,9 @@ async fn probe(check: Check, body: &'static [u8], trailers: &[(&str, &str)]) -> 
         let service = service_fn(move |request: Request<Incoming>| {
             let fields = fields.clone();
             async move {
-                let asked = request.into_body().collect().await.unwrap().to_bytes();
+                let received = request.into_body().collect().await.unwrap().to_bytes();
                 // If the test gives no body, echo the request body.
-                let body = if body.is_empty() { asked } else { Bytes::from_static(body) };
+                let body = if body.is_empty() { received } else { Bytes::from_static(body) };
                 let body = Full::new(body).with_trailers(async move { Some(Ok(fields)) });
                 Ok::<_, Infallible>(Response::new(body))
             }
@@ -50,7 +50,7 @@ fn grpc(service: &str) -> Check {
 }
 
 #[tokio::test]
-async fn the_health_service_is_asked_and_understood() {
+async fn grpc_health_responses_are_evaluated() {
     for (body, trailers, ok, reason) in [
         (&[0, 0, 0, 0, 2, 8, 1], [("grpc-status", "0")], true, "SERVING"),
         (&[0, 0, 0, 0, 2, 8, 2], [("grpc-status", "0")], false, "NOT_SERVING"),
@@ -65,7 +65,7 @@ async fn the_health_service_is_asked_and_understood() {
 }
 
 #[tokio::test]
-async fn http_2_is_spoken_where_a_monitor_asks_for_it() {
+async fn http2_is_used_when_configured() {
     let body = Some(BodyMatch::Text("fine".to_owned()));
     let check = HttpCheck { version: HttpVersion::Http2, body, ..get(Some("www.gslb.example")) };
     let observation = probe(Check::Http(check.clone()), b"all fine", &[]).await;

@@ -18,7 +18,7 @@ use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::pin::pin;
 
-use super::line::{Line, Opened, Speaks, authority};
+use super::line::{Alpn, Connector, Opened, authority};
 use super::prober::READ_MAX;
 use crate::probe::failure::Failure;
 use crate::probe::observation::Passed;
@@ -31,10 +31,11 @@ const HEADERS_MAX: usize = 1_000;
 /// Maximum size of a statistics page, in bytes. HAProxy writes about 500 bytes per server.
 const PAGE_MAX: usize = 8 << 20;
 /// Characters that users may type in a path but that must be percent-encoded in a request (RFC 3986 2.1).
-const TYPED: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`').add(b'^');
+const MUST_ENCODE: &AsciiSet =
+    &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`').add(b'^');
 
 pub(super) struct HttpProbe {
-    line: Line,
+    connector: Connector,
     check: HttpCheck,
     /// The value of the Host header, which is also used as the authority in URLs.
     host: String,
@@ -46,7 +47,7 @@ pub(super) struct HttpProbe {
 }
 
 /// An HTTP response, with as much of its body as was read.
-struct Got {
+struct Fetched {
     status: u16,
     location: Option<String>,
     body: Vec<u8>,
@@ -59,14 +60,14 @@ impl HttpProbe {
         address: SocketAddr,
         tls: &TlsSettings,
     ) -> Result<Self, String> {
-        let speaks = match check.version {
-            HttpVersion::Http1 => Speaks::Http1,
-            HttpVersion::Http2 => Speaks::Http2,
+        let alpn = match check.version {
+            HttpVersion::Http1 => Alpn::Http1,
+            HttpVersion::Http2 => Alpn::Http2,
         };
         let options = check.tls.as_ref().map(|options| (options, check.host.as_deref()));
-        let line = Line::new(address, options, speaks, tls)?;
+        let connector = Connector::new(address, options, alpn, tls)?;
         let header = |(name, value): &(String, String)| {
-            let bad = |why: String| format!("header field {name}: {why}");
+            let bad = |reason: String| format!("header field {name}: {reason}");
             let name: HeaderName = name.parse().map_err(|_| bad("no name".to_owned()))?;
             let value = HeaderValue::from_str(value).map_err(|error| bad(error.to_string()))?;
             Ok::<_, String>((name, value))
@@ -75,20 +76,20 @@ impl HttpProbe {
         let body = check.body.as_ref().map(|body| body.regex()).transpose()?;
         let port = address.port();
         // Omit the default port from the Host header, as other clients do.
-        let usual = if check.tls.is_some() { ":443" } else { ":80" };
+        let default_port = if check.tls.is_some() { ":443" } else { ":80" };
         let own = authority(address);
-        let own = own.strip_suffix(usual).map_or(own.clone(), str::to_owned);
+        let own = own.strip_suffix(default_port).map_or(own.clone(), str::to_owned);
         let host = check.host.clone().unwrap_or(own);
-        Ok(Self { line, check: check.clone(), host, port, headers, body, read_max: READ_MAX })
+        Ok(Self { connector, check: check.clone(), host, port, headers, body, read_max: READ_MAX })
     }
 
     /// Returns this probe, changed to read whole response bodies up to the size limit of a statistics page.
-    pub(super) fn reading_all(self) -> Self {
+    pub(super) fn with_full_body(self) -> Self {
         Self { body: Regex::new("").ok(), read_max: PAGE_MAX, ..self }
     }
 
     pub(super) async fn check(&self) -> Result<Passed, Failure> {
-        Ok(self.judge(self.fetch().await?)?)
+        Ok(self.evaluate(self.fetch().await?)?)
     }
 
     /// Fetches the page and returns its body. Fails unless the status is an accepted one.
@@ -96,48 +97,49 @@ impl HttpProbe {
         Ok(self.fetch().await?.body)
     }
 
-    async fn fetch(&self) -> Result<Got, Failure> {
+    async fn fetch(&self) -> Result<Fetched, Failure> {
         let mut path = self.check.path.clone();
         let mut redirects = self.check.redirects;
         loop {
-            let got = self.ask(&path).await?;
-            let status = got.status;
+            let fetched = self.send(&path).await?;
+            let status = fetched.status;
             let fits = |range: &StatusRange| (range.first..=range.last).contains(&status);
             if self.check.status.iter().any(fits) {
-                return Ok(got);
+                return Ok(fetched);
             }
-            match got.location.clone() {
+            match fetched.location.clone() {
                 Some(location) if redirects > 0 && (300..400).contains(&status) => {
-                    path = self.follow(&path, &location).ok_or_else(|| {
+                    path = self.redirect_path(&path, &location).ok_or_else(|| {
                         format!("HTTP {status}: the redirect to another server is not followed")
                     })?;
                     redirects -= 1;
                 }
-                Some(location) if self.leads_to_https(&path, &location) => return Ok(got),
+                Some(location) if self.is_https_upgrade(&path, &location) => return Ok(fetched),
                 _ => return Err(Failure::status(status, format!("HTTP {status}"))),
             }
         }
     }
 
     /// Checks that a response with an accepted status has the required body content.
-    fn judge(&self, got: Got) -> Result<Passed, String> {
-        let reason = format!("HTTP {}", got.status);
+    fn evaluate(&self, fetched: Fetched) -> Result<Passed, String> {
+        let reason = format!("HTTP {}", fetched.status);
         match &self.body {
-            Some(body) if !holds(&got.body, body) => {
+            Some(body) if !body_matches(&fetched.body, body) => {
                 Err(format!("{reason}, but the body does not match"))
             }
-            _ => Ok(Passed { warning: got.warning, ..Passed::because(reason) }),
+            _ => Ok(Passed { warning: fetched.warning, ..Passed::with_reason(reason) }),
         }
     }
 
     /// Resolves a redirect from `path`. Returns the new path, or `None` if the redirect leaves the host, scheme or
     /// port. A target must never be able to choose the address that is probed.
-    fn follow(&self, path: &str, location: &str) -> Option<String> {
+    fn redirect_path(&self, path: &str, location: &str) -> Option<String> {
         let from = Url::parse(&format!("{}://{}{path}", self.scheme(), self.host)).ok()?;
         let to = from.join(location).ok()?;
         // A server behind a proxy may redirect to the default port or to the port that it listens on, so accept both.
-        let usual = Url::parse(&format!("{}://x", self.scheme())).ok()?.port_or_known_default();
-        let ports = [from.port_or_known_default(), usual, Some(self.port)];
+        let default_port =
+            Url::parse(&format!("{}://x", self.scheme())).ok()?.port_or_known_default();
+        let ports = [from.port_or_known_default(), default_port, Some(self.port)];
         let is_same = to.scheme() == from.scheme()
             && to.host() == from.host()
             && ports.contains(&to.port_or_known_default());
@@ -147,14 +149,14 @@ impl HttpProbe {
 
     /// Returns whether a redirect from `path` upgrades the same host to HTTPS, which most healthy sites do. This only
     /// counts as a pass if the monitor has the default status range and no body match.
-    fn leads_to_https(&self, path: &str, location: &str) -> bool {
-        let is_usual = self.check.status == [StatusRange { first: 200, last: 299 }];
+    fn is_https_upgrade(&self, path: &str, location: &str) -> bool {
+        let has_default_status = self.check.status == [StatusRange { first: 200, last: 299 }];
         let from = Url::parse(&format!("{}://{}{path}", self.scheme(), self.host)).ok();
         let to = from.as_ref().and_then(|from| from.join(location).ok());
         let is_same = from.zip(to).is_some_and(|(from, to)| {
             from.scheme() == "http" && to.scheme() == "https" && to.host() == from.host()
         });
-        is_same && is_usual && self.body.is_none()
+        is_same && has_default_status && self.body.is_none()
     }
 
     fn scheme(&self) -> &'static str {
@@ -163,8 +165,11 @@ impl HttpProbe {
 
     fn request(&self, path: &str) -> Result<Request<Full<Bytes>>, String> {
         let is_sendable = path.parse::<PathAndQuery>().is_ok();
-        let path =
-            &if is_sendable { Cow::from(path) } else { utf8_percent_encode(path, TYPED).into() };
+        let path = &if is_sendable {
+            Cow::from(path)
+        } else {
+            utf8_percent_encode(path, MUST_ENCODE).into()
+        };
         let is_http2 = self.check.version == HttpVersion::Http2;
         let uri = if is_http2 {
             format!("{}://{}{path}", self.scheme(), self.host)
@@ -192,11 +197,11 @@ impl HttpProbe {
     }
 
     /// Sends one request over a new connection.
-    async fn ask(&self, path: &str) -> Result<Got, Failure> {
+    async fn send(&self, path: &str) -> Result<Fetched, Failure> {
         let request = self.request(path)?;
-        let Opened { stream, warning } = self.line.open().await?;
+        let Opened { stream, warning } = self.connector.open().await?;
         let io = TokioIo::new(stream);
-        let failed = |error: hyper::Error| Failure::of(&error);
+        let failed = |error: hyper::Error| Failure::from_error(&error);
         match self.check.version {
             HttpVersion::Http1 => {
                 let mut builder = http1::Builder::new();
@@ -223,36 +228,36 @@ impl HttpProbe {
         &self,
         response: impl Future<Output = hyper::Result<Response<Incoming>>>,
         warning: Option<String>,
-    ) -> Result<Got, Failure> {
-        let response = response.await.map_err(|error| Failure::of(&error))?;
+    ) -> Result<Fetched, Failure> {
+        let response = response.await.map_err(|error| Failure::from_error(&error))?;
         let status = response.status().as_u16();
         let location = response.headers().get(LOCATION);
         let location = location.and_then(|value| value.to_str().ok()).map(str::to_owned);
-        let mut got = Got { status, location, body: Vec::new(), warning };
-        let Some(wanted) = &self.body else { return Ok(got) };
-        let (mut incoming, body) = (response.into_body(), &mut got.body);
+        let mut fetched = Fetched { status, location, body: Vec::new(), warning };
+        let Some(wanted) = &self.body else { return Ok(fetched) };
+        let (mut incoming, body) = (response.into_body(), &mut fetched.body);
         while body.len() < self.read_max
             && let Some(frame) = incoming.frame().await
         {
             match frame {
                 Ok(frame) => body.extend_from_slice(frame.data_ref().map_or(&[], |data| data)),
                 // Many servers end a body by closing the connection abruptly. Accept that if the body already matches.
-                Err(_) if holds(body, wanted) => break,
+                Err(_) if body_matches(body, wanted) => break,
                 Err(error) => {
-                    let Failure { reason, evidence } = Failure::of(&error);
+                    let Failure { reason, evidence } = Failure::from_error(&error);
                     let reason = format!("HTTP {status}, then {reason}");
                     return Err(Failure { reason, evidence });
                 }
             }
         }
         body.truncate(self.read_max);
-        Ok(got)
+        Ok(fetched)
     }
 }
 
 /// Returns whether a body matches `wanted`, either as it is or decoded from Windows-1252.
-fn holds(page: &[u8], wanted: &Regex) -> bool {
-    wanted.is_match(page) || wanted.is_match(&Encoding::Windows1252.letters(page))
+fn body_matches(page: &[u8], wanted: &Regex) -> bool {
+    wanted.is_match(page) || wanted.is_match(&Encoding::Windows1252.convert_to_utf8(page))
 }
 
 /// Polls an HTTP exchange together with its connection, until the exchange completes.
@@ -269,7 +274,7 @@ pub(super) async fn drive<T>(
             Ok(()) => exchange.await,
             // The connection failed, but the data received before the error may be enough to complete the exchange.
             Err(error) => {
-                exchange.as_mut().now_or_never().unwrap_or_else(|| Err(Failure::of(&error)))
+                exchange.as_mut().now_or_never().unwrap_or_else(|| Err(Failure::from_error(&error)))
             }
         },
     }

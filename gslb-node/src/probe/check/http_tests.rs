@@ -23,7 +23,7 @@ pub(super) fn target(address: SocketAddr, check: Check) -> Target {
         address,
         host: None,
         monitor: Arc::new(monitor),
-        rests: false,
+        is_paused: false,
     }
 }
 
@@ -77,7 +77,7 @@ async fn probe(check: HttpCheck, answer: &[u8]) -> (Observation, String) {
 }
 
 #[tokio::test]
-async fn a_request_goes_to_the_address_with_the_hosts_own_name() {
+async fn request_has_configured_host_and_headers() {
     let answer = b"HTTP/1.1 204 No Content\r\n\r\n";
     let mut check = get(Some("www.gslb.example"));
     check.headers = [("x-probe", "a b"), ("user-agent", "own")]
@@ -108,7 +108,7 @@ async fn other_statuses_and_redirects_fail() {
 }
 
 #[tokio::test]
-async fn a_site_that_wants_https_is_well_and_a_request_may_have_a_body() {
+async fn https_redirect_passes_and_post_sends_body() {
     let redirect = |to: &str| {
         format!("HTTP/1.1 301 Moved\r\nlocation: {to}\r\ncontent-length: 0\r\n\r\n").into_bytes()
     };
@@ -125,9 +125,10 @@ async fn a_site_that_wants_https_is_well_and_a_request_may_have_a_body() {
 }
 
 #[tokio::test]
-async fn redirects_are_followed_as_often_as_asked_and_never_elsewhere() {
-    let to = |place: &str| {
-        format!("HTTP/1.1 301 Moved\r\nlocation: {place}\r\ncontent-length: 0\r\n\r\n").into_bytes()
+async fn redirects_are_limited_and_stay_on_host() {
+    let to = |location: &str| {
+        format!("HTTP/1.1 301 Moved\r\nlocation: {location}\r\ncontent-length: 0\r\n\r\n")
+            .into_bytes()
     };
     let done = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n".to_vec();
     let check = |redirects| HttpCheck { redirects, ..get(Some("www.gslb.example")) };
@@ -152,15 +153,15 @@ async fn redirects_are_followed_as_often_as_asked_and_never_elsewhere() {
         "ftp://www.gslb.example/",
         "http://[",
     ];
-    for place in elsewhere {
-        let (observation, _) = probes(check(5), &[to(place)]).await;
-        let told = observation.reason.contains("redirect to another server");
-        assert!(!observation.ok && told, "{place}: {}", observation.reason);
+    for location in elsewhere {
+        let (observation, _) = probes(check(5), &[to(location)]).await;
+        let is_rejected = observation.reason.contains("redirect to another server");
+        assert!(!observation.ok && is_rejected, "{location}: {}", observation.reason);
     }
 }
 
 #[tokio::test]
-async fn the_status_is_enough_however_a_body_ends_unless_it_is_looked_into() {
+async fn incomplete_body_matters_only_for_body_match() {
     let head = b"HTTP/1.1 200 OK\r\ncontent-length: 999999999\r\n\r\n".to_vec();
     let mut long = head.clone();
     long.resize(long.len() + (256 << 10), b'x');
@@ -178,7 +179,7 @@ async fn the_status_is_enough_however_a_body_ends_unless_it_is_looked_into() {
 }
 
 #[tokio::test]
-async fn a_page_that_never_ends_passes_by_its_status() {
+async fn endless_body_passes_on_status() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let prober = prober(listener.local_addr().unwrap(), Check::Http(get(None)));
     let serve = async {
@@ -191,7 +192,7 @@ async fn a_page_that_never_ends_passes_by_its_status() {
 }
 
 #[tokio::test]
-async fn a_body_must_hold_what_is_asked_for_within_the_first_64_kib() {
+async fn body_must_match_within_first_64_kib() {
     let answer = |body: &[u8]| {
         let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", body.len());
         [head.as_bytes(), body].concat()
@@ -217,7 +218,7 @@ async fn a_body_must_hold_what_is_asked_for_within_the_first_64_kib() {
 }
 
 #[tokio::test]
-async fn what_passes_fails_when_it_is_inverted() {
+async fn invert_swaps_pass_and_failure() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let tcp = Check::Tcp(TcpCheck { port: 1, send: None, expect: None, steps: Vec::new() });
     let mut target = target(listener.local_addr().unwrap(), tcp);
@@ -230,7 +231,7 @@ async fn what_passes_fails_when_it_is_inverted() {
 }
 
 #[tokio::test]
-async fn a_port_that_nobody_listens_at_is_refused() {
+async fn closed_port_fails_as_refused() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let tcp = || Check::Tcp(TcpCheck { port: 1, send: None, expect: None, steps: Vec::new() });
@@ -243,7 +244,7 @@ async fn a_port_that_nobody_listens_at_is_refused() {
 }
 
 #[tokio::test]
-async fn a_silent_server_fails_at_the_timeout() {
+async fn silent_server_times_out() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut target = target(listener.local_addr().unwrap(), Check::Http(get(None)));
     Arc::make_mut(&mut target.monitor).timeout_ms = 20;
@@ -253,19 +254,19 @@ async fn a_silent_server_fails_at_the_timeout() {
 }
 
 #[tokio::test]
-async fn no_packet_goes_to_an_address_that_is_not_allowed() {
+async fn forbidden_address_is_never_contacted() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let target = target(listener.local_addr().unwrap(), Check::Http(get(None)));
     let refused = Err(Allowed::Metadata);
-    let prober = Prober::permitted(&target, &TlsSettings::default(), refused);
+    let prober = Prober::with_permission(&target, &TlsSettings::default(), refused);
     let observation = prober.probe().await;
-    let said = "127.0.0.1 is a metadata address, which probes may not use";
-    assert_eq!((observation.ok, observation.reason.as_str()), (false, said));
+    let expected = "127.0.0.1 is a metadata address, which probes may not use";
+    assert_eq!((observation.ok, observation.reason.as_str()), (false, expected));
     assert!(listener.accept().now_or_never().is_none(), "the probe must not connect");
 }
 
 #[tokio::test]
-async fn a_path_is_sent_as_it_is_typed_but_for_what_no_request_can_hold() {
+async fn path_is_percent_encoded_only_when_necessary() {
     let ok = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n";
     for (typed, sent) in [
         ("/health?q={\"deep\":true}", "/health?q={%22deep%22:true}"),
@@ -280,7 +281,7 @@ async fn a_path_is_sent_as_it_is_typed_but_for_what_no_request_can_hold() {
 }
 
 #[tokio::test]
-async fn an_unusual_head_does_not_hide_the_status() {
+async fn malformed_headers_are_tolerated() {
     let many = "x-a: 1\r\n".repeat(150);
     for head in ["My Header: 2\r\n", "Content-Length : 2\r\n", "x: a\r\n  b\r\n", &many] {
         let answer = format!("HTTP/1.1 200 OK\r\n{head}\r\nok");
@@ -290,7 +291,7 @@ async fn an_unusual_head_does_not_hide_the_status() {
 }
 
 #[tokio::test]
-async fn a_text_is_found_whatever_the_encoding_of_the_page() {
+async fn body_matches_in_utf8_and_windows_1252() {
     let body = BodyMatch::Text("Gr\u{fc}\u{df}e".to_owned());
     for page in ["Gr\u{fc}\u{df}e".as_bytes(), b"Gr\xfc\xdfe"] {
         let answer = [&b"HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\n"[..], page].concat();

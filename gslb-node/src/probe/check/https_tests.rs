@@ -23,7 +23,7 @@ const NAME: &str = "www.gslb.example";
 
 /// Creates a CA and a server certificate for [`NAME`] that it signs. Returns the CA as PEM, and the server's TLS
 /// configuration. `ends_s` is the certificate's optional expiry time, in seconds since the Unix epoch.
-fn authority(ends_s: Option<u64>) -> (String, Arc<ServerConfig>) {
+fn ca_and_server(ends_s: Option<u64>) -> (String, Arc<ServerConfig>) {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
@@ -82,16 +82,16 @@ fn trusting(ca: Option<String>) -> TlsOptions {
 }
 
 #[tokio::test]
-async fn a_server_is_trusted_by_the_monitors_own_authority_and_for_its_name() {
-    let (pem, server) = authority(None);
+async fn monitor_ca_verifies_server() {
+    let (pem, server) = ca_and_server(None);
     let observation = probe(server, NAME, trusting(Some(pem))).await;
     assert_eq!((observation.ok, observation.reason.as_str()), (true, "HTTP 200"));
 }
 
 #[tokio::test]
-async fn a_server_that_asks_for_a_certificate_gets_that_of_the_node() {
-    let folder = tempfile::tempdir().unwrap();
-    let [certificate, key] = ["probes.pem", "probes.key"].map(|name| folder.path().join(name));
+async fn client_certificate_is_sent_on_request() {
+    let dir = tempfile::tempdir().unwrap();
+    let [certificate, key] = ["probes.pem", "probes.key"].map(|name| dir.path().join(name));
     let own = KeyPair::generate().unwrap();
     let shown = CertificateParams::new(["node".to_owned()]).unwrap().self_signed(&own).unwrap();
     std::fs::write(&certificate, shown.pem()).unwrap();
@@ -118,15 +118,15 @@ async fn a_server_that_asks_for_a_certificate_gets_that_of_the_node() {
         let check =
             Check::Http(HttpCheck { tls: Some(trusting(Some(leaf.pem()))), ..get(Some(NAME)) });
         let settings = TlsSettings::new(own);
-        let of = |address| Prober::new(&target(address, check), &settings);
-        let observation = served(Arc::clone(&server), of).await;
+        let make_prober = |address| Prober::new(&target(address, check), &settings);
+        let observation = served(Arc::clone(&server), make_prober).await;
         assert_eq!(observation.ok, expected, "{observation:?}");
     }
 }
 
 #[tokio::test]
-async fn another_name_another_authority_or_none_that_is_trusted_fails() {
-    let ((pem, server), (foreign, _)) = (authority(None), authority(None));
+async fn wrong_name_or_untrusted_ca_fails() {
+    let ((pem, server), (foreign, _)) = (ca_and_server(None), ca_and_server(None));
     for (host, ca) in [("api.gslb.example", Some(pem)), (NAME, Some(foreign)), (NAME, None)] {
         let observation = probe(server.clone(), host, trusting(ca)).await;
         assert!(!observation.ok, "{host}: {}", observation.reason);
@@ -135,7 +135,7 @@ async fn another_name_another_authority_or_none_that_is_trusted_fails() {
 }
 
 #[tokio::test]
-async fn a_server_is_trusted_by_its_own_certificate_until_that_ends() {
+async fn pinned_certificate_is_trusted_until_expiry() {
     // Mimic `openssl req -x509 -subj /CN=...`, which creates a CA certificate without a subject alternative name.
     let own = |ends_s: u64| {
         let mut params = CertificateParams::default();
@@ -157,27 +157,27 @@ async fn a_server_is_trusted_by_its_own_certificate_until_that_ends() {
 }
 
 #[tokio::test]
-async fn the_server_name_may_be_another_than_the_host() {
-    let (pem, server) = authority(None);
+async fn server_name_can_differ_from_host() {
+    let (pem, server) = ca_and_server(None);
     let tls = TlsOptions { server_name: Some(NAME.to_owned()), ..trusting(Some(pem)) };
     assert!(probe(server, "10.0.0.1:8443", tls).await.ok);
 }
 
 #[tokio::test]
-async fn a_server_is_taken_unseen_only_if_the_monitor_says_so() {
-    let (_, server) = authority(None);
+async fn verify_false_accepts_any_certificate() {
+    let (_, server) = ca_and_server(None);
     let tls = TlsOptions { verify: false, ..TlsOptions::default() };
     let observation = probe(server, "other.example", tls).await;
     assert_eq!((observation.ok, observation.reason.as_str()), (true, "HTTP 200"));
 }
 
 #[tokio::test]
-async fn a_certificate_that_has_ended_fails_and_one_that_ends_soon_is_warned_of() {
+async fn expired_certificate_fails_and_expiring_one_warns() {
     let now_s = gslb_clock::unix_ms() / 1_000;
-    let (pem, server) = authority(Some(now_s - 10));
+    let (pem, server) = ca_and_server(Some(now_s - 10));
     let observation = probe(server, NAME, trusting(Some(pem))).await;
     assert!(!observation.ok && observation.reason.contains("expired"), "{observation:?}");
-    let (pem, server) = authority(Some(now_s + 3 * 86_400 + 60));
+    let (pem, server) = ca_and_server(Some(now_s + 3 * 86_400 + 60));
     let check = Check::Tls(TlsCheck {
         port: 443,
         tls: TlsOptions { server_name: Some(NAME.to_owned()), ..trusting(Some(pem)) },
@@ -189,8 +189,8 @@ async fn a_certificate_that_has_ended_fails_and_one_that_ends_soon_is_warned_of(
 }
 
 #[tokio::test]
-async fn mail_servers_are_asked_for_tls_in_their_own_words() {
-    let (pem, server) = authority(None);
+async fn smtp_starttls_is_negotiated() {
+    let (pem, server) = ca_and_server(None);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let check = |pem: &str| {
         let tls =
@@ -201,7 +201,7 @@ async fn mail_servers_are_asked_for_tls_in_their_own_words() {
     for (answer, is_well) in [("220 go ahead\r\n", true), ("454 not now\r\n", false)] {
         let serve = async {
             let (mut stream, _) = listener.accept().await.unwrap();
-            let mut told = String::new();
+            let mut commands = String::new();
             for line in
                 ["220-mx.example\r\n220 ESMTP\r\n", "250-mx.example\r\n250 STARTTLS\r\n", answer]
             {
@@ -209,14 +209,14 @@ async fn mail_servers_are_asked_for_tls_in_their_own_words() {
                 if line != answer {
                     let mut part = [0; 64];
                     let length = stream.read(&mut part).await.unwrap();
-                    told.push_str(std::str::from_utf8(&part[..length]).unwrap());
+                    commands.push_str(std::str::from_utf8(&part[..length]).unwrap());
                 }
             }
             let _ = TlsAcceptor::from(Arc::clone(&server)).accept(stream).await;
-            told
+            commands
         };
-        let (observation, told) = tokio::join!(prober.probe(), serve);
-        assert_eq!(told, "EHLO gslb\r\nSTARTTLS\r\n");
+        let (observation, commands) = tokio::join!(prober.probe(), serve);
+        assert_eq!(commands, "EHLO gslb\r\nSTARTTLS\r\n");
         assert_eq!(observation.ok, is_well, "{observation:?}");
         assert!(is_well || observation.reason == "no TLS: 454 not now", "{observation:?}");
     }

@@ -36,7 +36,7 @@ impl IcmpProbe {
         let mut nonce = [0; 8];
         random(&mut nonce).map_err(|error| error.to_string())?;
         self.echo(&socket, &nonce).await?;
-        Ok(Passed::because("echo"))
+        Ok(Passed::with_reason("echo"))
     }
 
     /// Opens a socket that sends echo requests to the target and only receives their replies.
@@ -73,13 +73,13 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn loopback_answers_an_echo_or_the_refusal_says_what_to_do() {
+    async fn loopback_echo_passes_or_error_names_sysctl() {
         for address in ["127.0.0.1", "::1"] {
             match IcmpProbe::new(address.parse().unwrap()).check().await {
                 Ok(passed) => assert_eq!(passed.reason, "echo"),
-                Err(why) => {
-                    assert!(why.reason.contains("ping_group_range"), "{address}: {why:?}");
-                    assert_eq!(why.evidence, Evidence::NotTried);
+                Err(failure) => {
+                    assert!(failure.reason.contains("ping_group_range"), "{address}: {failure:?}");
+                    assert_eq!(failure.evidence, Evidence::NotTried);
                 }
             }
         }

@@ -22,21 +22,21 @@ const DAY_MS: u64 = 86_400_000;
 
 /// The application protocol that is offered in the TLS handshake (ALPN).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(in crate::probe) enum Speaks {
+pub(in crate::probe) enum Alpn {
     /// No application protocol is offered.
-    Anything,
+    Unspecified,
     Http1,
     Http2,
     Dns,
 }
 
-pub(super) struct Line {
+pub(super) struct Connector {
     address: SocketAddr,
-    tls: Option<Secured>,
+    tls: Option<TlsParams>,
     starttls: Option<StartTls>,
 }
 
-struct Secured {
+struct TlsParams {
     settings: Arc<ClientConfig>,
     name: ServerName<'static>,
     expiry_days: u16,
@@ -52,12 +52,12 @@ pub(super) struct Opened {
     pub(super) warning: Option<String>,
 }
 
-impl Line {
+impl Connector {
     /// Creates a connector for `address`. With TLS, the server name defaults to the check's host.
     pub(super) fn new(
         address: SocketAddr,
         tls: Option<(&TlsOptions, Option<&str>)>,
-        speaks: Speaks,
+        alpn: Alpn,
         settings: &TlsSettings,
     ) -> Result<Self, String> {
         let Some((options, host)) = tls else {
@@ -69,14 +69,14 @@ impl Line {
                 .map_err(|error| format!("server name {host}: {error}"))?,
             None => ServerName::from(address.ip()),
         };
-        let settings = settings.of(options, speaks)?;
+        let settings = settings.client_config(options, alpn)?;
         let expiry_days = options.expiry_days;
-        let tls = Some(Secured { settings, name, expiry_days });
+        let tls = Some(TlsParams { settings, name, expiry_days });
         Ok(Self { address, tls, starttls: None })
     }
 
     /// Returns this connector, changed to negotiate STARTTLS before the handshake if `starttls` is set.
-    pub(super) fn after(self, starttls: Option<StartTls>) -> Self {
+    pub(super) fn with_starttls(self, starttls: Option<StartTls>) -> Self {
         Self { starttls, ..self }
     }
 
@@ -88,20 +88,20 @@ impl Line {
             return Ok(Opened { stream: Box::new(stream), warning: None });
         };
         if let Some(protocol) = self.starttls {
-            ask_for_tls(&mut stream, protocol).await?;
+            negotiate_starttls(&mut stream, protocol).await?;
         }
         let connector = TlsConnector::from(Arc::clone(&tls.settings));
         let stream = connector.connect(tls.name.clone(), stream).await;
         let stream = stream.map_err(|error| handshake_failure(&error))?;
         let leaf = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
-        let warning =
-            leaf.and_then(|leaf| expiry(leaf, clock::unix_ms(), u64::from(tls.expiry_days)));
+        let warning = leaf
+            .and_then(|leaf| expiry_warning(leaf, clock::unix_ms(), u64::from(tls.expiry_days)));
         Ok(Opened { stream: Box::new(stream), warning })
     }
 }
 
 /// Negotiates STARTTLS for SMTP, IMAP, POP3 or FTP (RFC 3207, RFC 2595, RFC 4217).
-async fn ask_for_tls(stream: &mut TcpStream, protocol: StartTls) -> Result<(), Failure> {
+async fn negotiate_starttls(stream: &mut TcpStream, protocol: StartTls) -> Result<(), Failure> {
     // Each step is the expected prefix of the server's reply, and the command to send next.
     let steps: &[(&str, &str)] = match protocol {
         StartTls::Smtp => &[("220 ", "EHLO gslb\r\n"), ("250 ", "STARTTLS\r\n"), ("220 ", "")],
@@ -110,7 +110,7 @@ async fn ask_for_tls(stream: &mut TcpStream, protocol: StartTls) -> Result<(), F
         StartTls::Ftp => &[("220 ", "AUTH TLS\r\n"), ("234 ", "")],
     };
     let mut reader = BufReader::new(stream);
-    for ((wanted, told), number) in steps.iter().zip(0..) {
+    for ((wanted, command), number) in steps.iter().zip(0..) {
         let mut line = String::new();
         // A reply can have several lines. Its last line starts with the expected prefix.
         while !line.starts_with(wanted) {
@@ -123,13 +123,13 @@ async fn ask_for_tls(stream: &mut TcpStream, protocol: StartTls) -> Result<(), F
                 return Err(format!("no TLS: {}", line.trim_end()).into());
             }
         }
-        reader.get_mut().write_all(told.as_bytes()).await?;
+        reader.get_mut().write_all(command.as_bytes()).await?;
     }
     Ok(())
 }
 
 /// Returns a warning if the certificate expires within `days` days.
-fn expiry(leaf: &CertificateDer<'_>, now_ms: u64, days: u64) -> Option<String> {
+fn expiry_warning(leaf: &CertificateDer<'_>, now_ms: u64, days: u64) -> Option<String> {
     let (_, certificate) = X509Certificate::from_der(leaf).ok()?;
     let ends_ms = u64::try_from(certificate.validity().not_after.timestamp()).ok()? * 1_000;
     let left = ends_ms.checked_sub(now_ms)?;
@@ -160,7 +160,7 @@ pub(super) fn authority(address: SocketAddr) -> String {
 
 /// Describes a failed TLS handshake, with advice for the common causes.
 fn handshake_failure(error: &io::Error) -> Failure {
-    let failure = Failure::of(error);
+    let failure = Failure::from_error(error);
     let (reason, evidence) = match error
         .get_ref()
         .and_then(|cause| cause.downcast_ref::<TlsError>())
@@ -193,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_name_of_a_host_comes_without_its_port() {
+    fn host_name_strips_port() {
         for (host, name) in [
             ("www.example", "www.example"),
             ("www.example:81", "www.example"),
@@ -205,18 +205,18 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_that_ends_soon_is_told() {
+    fn warns_about_expiring_certificate() {
         let key = rcgen::KeyPair::generate().unwrap();
         let mut params = rcgen::CertificateParams::new(["x.example".to_owned()]).unwrap();
         params.not_after = rcgen::date_time_ymd(2030, 1, 11);
         let leaf = params.self_signed(&key).unwrap();
         let ends_ms = 1_894_320_000_000;
-        let told = |before_ms: u64| expiry(leaf.der(), ends_ms - before_ms, 14);
-        assert_eq!(told(15 * DAY_MS), None);
-        assert_eq!(told(13 * DAY_MS).unwrap(), "its certificate expires in 13 days");
-        assert_eq!(told(DAY_MS / 2).unwrap(), "its certificate expires within a day");
-        assert_eq!(expiry(leaf.der(), ends_ms - 1, 0), None);
+        let warning = |before_ms: u64| expiry_warning(leaf.der(), ends_ms - before_ms, 14);
+        assert_eq!(warning(15 * DAY_MS), None);
+        assert_eq!(warning(13 * DAY_MS).unwrap(), "its certificate expires in 13 days");
+        assert_eq!(warning(DAY_MS / 2).unwrap(), "its certificate expires within a day");
+        assert_eq!(expiry_warning(leaf.der(), ends_ms - 1, 0), None);
         // An expired certificate causes no warning, because the handshake rejects it.
-        assert_eq!(expiry(leaf.der(), ends_ms + 1, 14), None);
+        assert_eq!(expiry_warning(leaf.der(), ends_ms + 1, 14), None);
     }
 }

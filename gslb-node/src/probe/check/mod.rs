@@ -31,6 +31,6 @@ mod http_tests;
 #[cfg(test)]
 mod https_tests;
 
-pub use dns::ask_soa;
-pub(super) use line::Speaks;
+pub use dns::query_soa;
+pub(super) use line::Alpn;
 pub use prober::{Checker, Prober};

@@ -14,7 +14,7 @@ use super::dns::DnsProbe;
 use super::grpc::GrpcProbe;
 use super::http::HttpProbe;
 use super::icmp::IcmpProbe;
-use super::line::{Line, Speaks};
+use super::line::{Alpn, Connector};
 use super::tcp::TcpProbe;
 use crate::probe::failure::{Evidence, Failure};
 use crate::probe::observation::{Observation, Passed};
@@ -32,14 +32,14 @@ pub type Checker =
 /// Probes one target. No connection is reused between probes.
 pub struct Prober {
     kind: Kind,
-    limit: Duration,
+    timeout: Duration,
     invert: bool,
 }
 
 enum Kind {
     Http(Box<HttpProbe>),
     Tcp(TcpProbe),
-    Tls(Line),
+    Tls(Connector),
     Dns(Box<DnsProbe>),
     Grpc(Box<GrpcProbe>),
     Icmp(IcmpProbe),
@@ -53,45 +53,45 @@ enum Kind {
 impl Prober {
     pub fn new(target: &Target, tls: &TlsSettings) -> Self {
         // Validation of the configuration also rejects forbidden addresses. Check again in case one got past it.
-        Self::permitted(target, tls, target.monitor.may_probe(target.address.ip()))
+        Self::with_permission(target, tls, target.monitor.may_probe(target.address.ip()))
     }
 
     /// Like `new`, but the caller passes in whether probes may use the target's address.
-    pub(super) fn permitted(
+    pub(super) fn with_permission(
         target: &Target,
         tls: &TlsSettings,
         permitted: Result<(), Allowed>,
     ) -> Self {
         let ip = target.address.ip();
         let kind = match permitted {
-            Ok(()) => Kind::of(target, tls).unwrap_or_else(Kind::Broken),
+            Ok(()) => Kind::from_target(target, tls).unwrap_or_else(Kind::Broken),
             Err(kind) => {
                 Kind::Broken(format!("{ip} is a {kind} address, which probes may not use"))
             }
         };
-        Self { kind, limit: target.timeout(), invert: target.monitor.invert }
+        Self { kind, timeout: target.timeout(), invert: target.monitor.invert }
     }
 
     /// Creates a prober that always fails with the given reason.
-    pub(in crate::probe) fn broken(target: &Target, why: String) -> Self {
-        Self { kind: Kind::Broken(why), limit: target.timeout(), invert: false }
+    pub(in crate::probe) fn broken(target: &Target, reason: String) -> Self {
+        Self { kind: Kind::Broken(reason), timeout: target.timeout(), invert: false }
     }
 
     /// Creates a prober that calls `checker` instead of using the network.
     pub fn simulated(target: &Target, checker: &Checker) -> Self {
         let kind = Kind::Simulated(Arc::clone(checker), Box::new(target.clone()));
-        Self { kind, limit: target.timeout(), invert: target.monitor.invert }
+        Self { kind, timeout: target.timeout(), invert: target.monitor.invert }
     }
 
     pub async fn probe(&self) -> Observation {
         let start = clock::now();
-        let done = timeout(self.limit, self.kind.check()).await;
+        let done = timeout(self.timeout, self.kind.check()).await;
         let took = clock::now().saturating_duration_since(start);
         let observation = match done {
             Ok(Ok(passed)) => Observation::passed(passed, took),
             Ok(Err(failure)) => Observation::failed(failure, took),
             Err(_) => {
-                let limit = format_ms(u64::try_from(self.limit.as_millis()).unwrap_or(u64::MAX));
+                let limit = format_ms(u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX));
                 let reason = format!("no answer within {limit}");
                 Observation::failed(Failure { reason, evidence: Evidence::Silence }, took)
             }
@@ -105,14 +105,15 @@ impl Prober {
 }
 
 impl Kind {
-    fn of(target: &Target, tls: &TlsSettings) -> Result<Self, String> {
+    fn from_target(target: &Target, tls: &TlsSettings) -> Result<Self, String> {
         let address = target.address;
         Ok(match &target.monitor.check {
             Check::Http(http) => Self::Http(Box::new(HttpProbe::new(http, address, tls)?)),
             Check::Tcp(tcp) => Self::Tcp(TcpProbe::new(tcp, address, target.timeout())?),
             Check::Tls(check) => {
-                let line = Line::new(address, Some((&check.tls, None)), Speaks::Anything, tls)?;
-                Self::Tls(line.after(check.starttls))
+                let line =
+                    Connector::new(address, Some((&check.tls, None)), Alpn::Unspecified, tls)?;
+                Self::Tls(line.with_starttls(check.starttls))
             }
             Check::Dns(dns) => Self::Dns(Box::new(DnsProbe::new(dns, address)?)),
             Check::Grpc(grpc) => Self::Grpc(Box::new(GrpcProbe::new(grpc, address, tls)?)),
@@ -122,7 +123,10 @@ impl Kind {
             }
             Check::Agent(check) => Self::Agent(AgentProbe::new(check, address)),
             Check::Push | Check::Calculated(_) => {
-                return Err(format!("a {} monitor sends no probes", target.monitor.check.word()));
+                return Err(format!(
+                    "a {} monitor sends no probes",
+                    target.monitor.check.keyword()
+                ));
             }
         })
     }
@@ -133,7 +137,7 @@ impl Kind {
             Self::Tcp(tcp) => tcp.check().await,
             Self::Tls(line) => {
                 let opened = line.open().await?;
-                Ok(Passed { warning: opened.warning, ..Passed::because("TLS handshake") })
+                Ok(Passed { warning: opened.warning, ..Passed::with_reason("TLS handshake") })
             }
             Self::Dns(dns) => dns.check().await,
             Self::Grpc(grpc) => grpc.check().await,
@@ -141,7 +145,7 @@ impl Kind {
             Self::Balancer(balancer) => balancer.check().await,
             Self::Agent(agent) => agent.check().await,
             Self::Simulated(checker, target) => checker(target).await,
-            Self::Broken(why) => Err(why.clone().into()),
+            Self::Broken(reason) => Err(reason.clone().into()),
         }
     }
 }

@@ -12,10 +12,10 @@ use super::prober::READ_MAX;
 use crate::probe::failure::Failure;
 use crate::probe::observation::Passed;
 
-const PART: usize = 4 << 10;
+const READ_CHUNK: usize = 4 << 10;
 
 /// First client commands of protocols in which the server sends a greeting first: SMTP, LMTP, FTP and POP3.
-const GREETED: [&str; 5] = ["EHLO", "HELO", "LHLO", "USER", "CAPA"];
+const COMMANDS_AFTER_GREETING: [&str; 5] = ["EHLO", "HELO", "LHLO", "USER", "CAPA"];
 
 /// Prefixes that only occur in server greetings, not in replies to commands: SMTP, FTP and IMAP.
 const GREETINGS: [&str; 2] = ["220", "* OK"];
@@ -26,7 +26,7 @@ pub(super) struct TcpProbe {
     limit: Duration,
     send: Option<String>,
     /// Whether the server probably sends a greeting, and rejects clients that do not wait for it.
-    is_greeted: bool,
+    expects_greeting: bool,
     expect: Option<Regex>,
     steps: Vec<(Option<String>, Option<Regex>)>,
 }
@@ -38,19 +38,19 @@ impl TcpProbe {
         limit: Duration,
     ) -> Result<Self, String> {
         let first = check.send.as_ref().and_then(|text| text.split_whitespace().next());
-        let is_greeted = first
-            .is_some_and(|word| GREETED.iter().any(|of| of.eq_ignore_ascii_case(word)))
-            || check
-                .expect
-                .as_ref()
-                .is_some_and(|text| GREETINGS.iter().any(|of| text.starts_with(of)));
+        let expects_greeting = first.is_some_and(|word| {
+            COMMANDS_AFTER_GREETING.iter().any(|command| command.eq_ignore_ascii_case(word))
+        }) || check
+            .expect
+            .as_ref()
+            .is_some_and(|text| GREETINGS.iter().any(|greeting| text.starts_with(greeting)));
         let regex = |text: &Option<String>| {
             text.clone().map(|text| BodyMatch::Text(text).regex()).transpose()
         };
         let expect = regex(&check.expect)?;
         let step = |step: &TcpStep| Ok::<_, String>((step.send.clone(), regex(&step.expect)?));
         let steps = check.steps.iter().map(step).collect::<Result<_, _>>()?;
-        Ok(Self { address, limit, send: check.send.clone(), is_greeted, expect, steps })
+        Ok(Self { address, limit, send: check.send.clone(), expects_greeting, expect, steps })
     }
 
     pub(super) async fn check(&self) -> Result<Passed, Failure> {
@@ -59,7 +59,7 @@ impl TcpProbe {
         let mut stream = TcpStream::connect(self.address).await?;
         let mut read = Vec::new();
         if let Some(text) = &self.send {
-            if self.is_greeted {
+            if self.expects_greeting {
                 // Not every server greets, so the other half of the remaining time is left for its reply.
                 let wait = until.saturating_duration_since(Instant::now()) / 2;
                 let _ = timeout(wait, read_greeting(&mut stream, &mut read)).await;
@@ -75,8 +75,9 @@ impl TcpProbe {
             }
             wait_for(expect.as_ref(), &mut stream, &mut read, until).await?;
         }
-        let is_answered = self.expect.is_some() || self.steps.iter().any(|(_, of)| of.is_some());
-        Ok(Passed::because(match is_answered {
+        let is_answered =
+            self.expect.is_some() || self.steps.iter().any(|(_, expect)| expect.is_some());
+        Ok(Passed::with_reason(match is_answered {
             true => "connected, expected text received",
             false => "connected",
         }))
@@ -109,10 +110,10 @@ async fn wait_for(
 
 async fn read_more(stream: &mut TcpStream, read: &mut Vec<u8>) -> Result<(), Failure> {
     if read.len() >= READ_MAX {
-        let what = format!("the expected text did not arrive within {} KiB", READ_MAX >> 10);
-        return Err(what.into());
+        let message = format!("the expected text did not arrive within {} KiB", READ_MAX >> 10);
+        return Err(message.into());
     }
-    let mut part = [0; PART];
+    let mut part = [0; READ_CHUNK];
     let length = stream.read(&mut part).await?;
     if length == 0 {
         return Err("the connection was closed before the expected text arrived".into());
@@ -165,7 +166,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn steps_follow_each_other_and_old_answers_do_not_count() {
+    async fn steps_run_in_order_and_ignore_earlier_replies() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let step = |send: Option<&str>, expect: &str| TcpStep {
             send: send.map(str::to_owned),
@@ -174,9 +175,9 @@ mod tests {
         let steps = vec![step(None, "220 "), step(Some("EHLO probe\r\n"), "250 ")];
         let check = TcpCheck { port: 1, send: None, expect: None, steps };
         let tcp = TcpProbe::new(&check, listener.local_addr().unwrap(), scaled(LIMIT)).unwrap();
-        let (done, said) = tokio::join!(tcp.check(), smtp(listener));
+        let (done, received) = tokio::join!(tcp.check(), smtp(listener));
         assert_eq!(done.unwrap().reason, "connected, expected text received");
-        assert_eq!(said, "EHLO probe\r\n");
+        assert_eq!(received, "EHLO probe\r\n");
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let steps = vec![step(None, "220 "), step(Some("NOOP\r\n"), "220 ")];
         let tcp = TcpProbe::new(
@@ -190,7 +191,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_without_a_complete_greeting_gets_the_command_within_the_timeout() {
+    async fn command_is_sent_without_complete_greeting() {
         let limit = scaled(Duration::from_secs(2));
         let probe = async |greeting: &str, expect: Option<&str>| {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -211,18 +212,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn words_are_sent_and_others_are_expected() {
-        let (done, said) = probe(Some("EHLO probe\r\n"), Some("\r\n250 at")).await;
+    async fn sends_text_and_matches_reply() {
+        let (done, received) = probe(Some("EHLO probe\r\n"), Some("\r\n250 at")).await;
         assert_eq!(done.unwrap().reason, "connected, expected text received");
-        assert_eq!(said, "EHLO probe\r\n");
+        assert_eq!(received, "EHLO probe\r\n");
         let (done, _) = probe(Some("EHLO probe\r\n"), Some("354")).await;
         assert!(done.unwrap_err().reason.contains("connection was closed before"));
         // The expected text may be just the greeting.
-        let (done, said) = probe(Some("QUIT\r\n"), Some("220 ")).await;
-        assert_eq!((done.is_ok(), said.as_str()), (true, "QUIT\r\n"));
+        let (done, received) = probe(Some("QUIT\r\n"), Some("220 ")).await;
+        assert_eq!((done.is_ok(), received.as_str()), (true, "QUIT\r\n"));
         // For other protocols, the probe sends at once without waiting for a greeting.
-        let (done, said) = probe(Some("PING\r\n"), None).await;
+        let (done, received) = probe(Some("PING\r\n"), None).await;
         assert_eq!(done.unwrap().reason, "connected");
-        assert_eq!(said, "554 synchronization error");
+        assert_eq!(received, "554 synchronization error");
     }
 }

@@ -13,9 +13,9 @@ use gslb_model::RecordRef;
 use tokio::sync::mpsc::Sender;
 
 /// Target size of a message, in bytes. A message is only larger if a single record is.
-const FULL: usize = 16 << 10;
+const MESSAGE_BYTES_MAX: usize = 16 << 10;
 /// A compression pointer to the zone apex, which is the name in the question that each message repeats.
-const APEX: [u8; 2] = [0xc0, LENGTH as u8];
+const APEX_POINTER: [u8; 2] = [0xc0, LENGTH as u8];
 
 pub(crate) struct Messages<'a> {
     context: &'a Context,
@@ -25,7 +25,7 @@ pub(crate) struct Messages<'a> {
     head: Vec<u8>,
     has_edns: bool,
     /// The MAC of the previous message.
-    last: Option<Vec<u8>>,
+    previous_mac: Option<Vec<u8>>,
 }
 
 impl<'a> Messages<'a> {
@@ -36,7 +36,14 @@ impl<'a> Messages<'a> {
         signed: Option<&'a Authenticated>,
         sender: &'a Sender<Vec<u8>>,
     ) -> Self {
-        Self { context, signed, sender, head: reply(request, rcode::NOERROR), has_edns, last: None }
+        Self {
+            context,
+            signed,
+            sender,
+            head: reply(request, rcode::NOERROR),
+            has_edns,
+            previous_mac: None,
+        }
     }
 
     pub(crate) async fn refuse(&mut self, code: u16) {
@@ -47,7 +54,9 @@ impl<'a> Messages<'a> {
     pub(crate) async fn send<'r>(&mut self, all: impl Iterator<Item = RecordRef<'r>>) -> bool {
         let (mut message, mut count, mut apex) = (self.head.clone(), 0, None);
         for record in all {
-            if count > 0 && message.len() + record.owner.len() + record.rdata.len() > FULL {
+            if count > 0
+                && message.len() + record.owner.len() + record.rdata.len() > MESSAGE_BYTES_MAX
+            {
                 let full = std::mem::replace(&mut message, self.head.clone());
                 if !self.send_one(full, rcode::NOERROR, std::mem::take(&mut count)).await {
                     return false;
@@ -55,7 +64,7 @@ impl<'a> Messages<'a> {
             }
             let within = record.owner.strip_suffix(*apex.get_or_insert(record.owner));
             message.extend(within.unwrap_or_default());
-            let owner = if within.is_some() { &APEX } else { record.owner };
+            let owner = if within.is_some() { &APEX_POINTER } else { record.owner };
             records::put(&mut message, RecordRef { owner, ..record });
             count += 1;
         }
@@ -71,7 +80,7 @@ impl<'a> Messages<'a> {
             message.resize(at + opt.length(), 0);
             opt.write(message.get_mut(at..).unwrap_or_default());
         }
-        self.last = self.signed.map(|signed| match &self.last {
+        self.previous_mac = self.signed.map(|signed| match &self.previous_mac {
             None => signed.sign(&mut message),
             Some(last) => signed.sign_next(&mut message, now_s(self.context), last),
         });

@@ -24,13 +24,13 @@ use std::time::Duration;
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-const ANSWER: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of attempts per NOTIFY. The pauses double from one second, for about eight minutes in total.
-const TRIES: u32 = 10;
+const ATTEMPTS_MAX: u32 = 10;
 /// Number of rounds without any response after which `status` warns that the secondary does not answer.
 const ROUNDS_UNTIL_WARNING: u32 = 3;
 /// Maximum number of concurrent NOTIFY messages to one secondary.
-const AT_ONCE: usize = 16;
+const CONCURRENT_NOTIFIES: usize = 16;
 /// Pause after each round, so that closely spaced changes are notified together.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -56,7 +56,7 @@ pub(crate) async fn notify_secondaries(zones: Arc<Zones>, own: Vec<IpAddr>) {
             async { states.wait_for(|state| state.secondaries != secondaries).await.is_ok() };
         tokio::select! {
             () = follow => {}
-            goes_on = changed => if !goes_on { return },
+            is_running = changed => if !is_running { return },
         }
     }
 }
@@ -82,7 +82,7 @@ struct Target<'a> {
 
 /// The zones whose NOTIFY has not been answered.
 #[derive(Default)]
-struct Open {
+struct PendingNotifies {
     schedule: Schedule,
     /// Number of unanswered attempts for each zone.
     tries: BTreeMap<DnsName, u32>,
@@ -93,7 +93,7 @@ impl Target<'_> {
         let (mut states, mut served) =
             (self.zones.context.cluster.watch(), self.zones.context.served.clone());
         let mut known = Arc::<SharedMap<DnsName, u32>>::default();
-        let (mut open, mut silent_rounds) = (Open::default(), 0);
+        let (mut pending_zones, mut silent_rounds) = (PendingNotifies::default(), 0);
         loop {
             let state = Arc::clone(&states.borrow_and_update());
             if served.wait_for(|served| served.index >= state.index).await.is_err() {
@@ -101,13 +101,13 @@ impl Target<'_> {
             }
             for serial in known.differing(&state.serials) {
                 if serial.new.is_some() && self.secondary.has(serial.key) {
-                    open.schedule.set(serial.key, Instant::now());
-                    open.tries.remove(serial.key);
+                    pending_zones.schedule.set(serial.key, Instant::now());
+                    pending_zones.tries.remove(serial.key);
                 }
             }
             known = Arc::clone(&state.serials);
-            self.send_due(&state, &mut open, &mut silent_rounds).await;
-            let next = open.schedule.next_due();
+            self.send_due(&state, &mut pending_zones, &mut silent_rounds).await;
+            let next = pending_zones.schedule.next_due();
             tokio::select! {
                 changed = states.changed() => if changed.is_err() { return },
                 () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {}
@@ -115,15 +115,20 @@ impl Target<'_> {
         }
     }
 
-    async fn send_due(&self, state: &State, open: &mut Open, silent_rounds: &mut u32) {
+    async fn send_due(
+        &self,
+        state: &State,
+        pending_zones: &mut PendingNotifies,
+        silent_rounds: &mut u32,
+    ) {
         let mut due = Vec::new();
-        while due.len() < AT_ONCE
-            && let Some(apex) = open.schedule.pop_due(Instant::now())
+        while due.len() < CONCURRENT_NOTIFIES
+            && let Some(apex) = pending_zones.schedule.pop_due(Instant::now())
         {
             if state.zone(&apex).is_some() {
                 due.push(apex);
             } else {
-                open.tries.remove(&apex);
+                pending_zones.tries.remove(&apex);
             }
         }
         if due.is_empty() {
@@ -133,7 +138,7 @@ impl Target<'_> {
             .secondary
             .key
             .as_ref()
-            .and_then(|key| Signer::named(&self.zones.context, key).ok());
+            .and_then(|key| Signer::for_key(&self.zones.context, key).ok());
         let sent = join_all(due.iter().map(|apex| self.send(apex, signer.as_ref()))).await;
         let target = (self.name.to_owned(), self.address);
         match sent.first() {
@@ -149,11 +154,11 @@ impl Target<'_> {
             }
         }
         for (apex, sent) in due.into_iter().zip(sent) {
-            let tries = open.tries.remove(&apex).unwrap_or(0) + 1;
-            if sent.is_err() && tries < TRIES {
+            let tries = pending_zones.tries.remove(&apex).unwrap_or(0) + 1;
+            if sent.is_err() && tries < ATTEMPTS_MAX {
                 let due = Instant::now() + Duration::from_secs(1 << (tries - 1));
-                open.schedule.set(&apex, due);
-                open.tries.insert(apex, tries);
+                pending_zones.schedule.set(&apex, due);
+                pending_zones.tries.insert(apex, tries);
             }
         }
         sleep(PAUSE).await;
@@ -180,8 +185,8 @@ impl Target<'_> {
                 }
             }
         };
-        if let Err(why) = timeout(ANSWER, answered).await?? {
-            tracing::debug!(secondary = self.name, zone = %apex, why, "NOTIFY was not accepted");
+        if let Err(reason) = timeout(RESPONSE_TIMEOUT, answered).await?? {
+            tracing::debug!(secondary = self.name, zone = %apex, reason, "NOTIFY was not accepted");
         }
         Ok(())
     }

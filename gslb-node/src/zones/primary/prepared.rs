@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// An address that no GeoIP database contains.
-const UNKNOWN: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+const UNKNOWN_CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
 /// How long the prepared data is reused for later revisions. It must expire because GeoIP data and signing periods
 /// change without a new revision.
@@ -45,18 +45,18 @@ impl Zones {
 impl Prepared {
     /// Compiles the steered answers for all secondaries, as if all endpoints were healthy. Blocks while it compiles.
     pub(crate) fn new(zones: &Zones, state: &Arc<State>) -> Result<Self, String> {
-        let (published, keys) = zones.serving.compile_aside(&state.if_all_healthy())?;
-        let (config, places) = (state.served_config(), zones.geoip.table());
+        let (published, keys) = zones.serving.compile_detached(&state.if_all_healthy())?;
+        let (config, geoip) = (state.served_config(), zones.geoip.table());
         let records = |client: Client| {
             let address = match client {
-                Client::Unknown => UNKNOWN,
-                Client::In(country) => client_in(&places, country).unwrap_or(UNKNOWN),
+                Client::Unknown => UNKNOWN_CLIENT,
+                Client::In(country) => client_in(&geoip, country).unwrap_or(UNKNOWN_CLIENT),
                 Client::At(address) => address,
             };
             (client, published.steered_records(&config, address))
         };
         let clients: BTreeSet<Client> =
-            state.secondaries.values().filter_map(|of| of.steered).collect();
+            state.secondaries.values().filter_map(|secondary| secondary.steered).collect();
         let steered = clients.into_iter().map(records).collect();
         Ok(Self { made: Instant::now(), state: Arc::clone(state), config, keys, steered })
     }
@@ -64,9 +64,9 @@ impl Prepared {
     fn is_valid_for(&self, state: &State) -> bool {
         let is_reusable = || {
             self.made.elapsed() < REUSE_FOR
-                && Arc::ptr_eq(&self.state.single_records, &state.single_records)
+                && Arc::ptr_eq(&self.state.dynamic_records, &state.dynamic_records)
                 && Arc::ptr_eq(&self.state.transfer_digests, &state.transfer_digests)
-                && !has_other_transfers(&self.state, state)
+                && !transfers_may_differ(&self.state, state)
         };
         self.state.revision() == state.revision() || is_reusable()
     }
@@ -86,14 +86,16 @@ impl Prepared {
         let key = self.keys.get(apex).map(|key| key.as_ref().ok_or("its key cannot be opened"));
         let none = Records::default();
         let steered = self.steered(apex, secondary).unwrap_or(&none);
-        ZoneCopy::new(zone, serial, steered, key.transpose()?).map_err(|fault| fault.to_string())
+        ZoneCopy::new(zone, serial, steered, key.transpose()?).map_err(|error| error.to_string())
     }
 
     /// Returns a digest of the steered answers and keys in the transfers of a zone, or `None` if there are none.
     /// Ordinary records are omitted, because changing them raises the serial anyway.
     pub(crate) fn digest(&self, apex: &DnsName) -> Option<[u8; 32]> {
         let mut bytes = Vec::new();
-        for (name, secondary) in self.state.secondaries.iter().filter(|(_, of)| of.has(apex)) {
+        for (name, secondary) in
+            self.state.secondaries.iter().filter(|(_, secondary)| secondary.has(apex))
+        {
             if let Some(records) = self.steered(apex, secondary) {
                 bytes.extend(name.as_bytes());
                 bytes.extend(sha256(records.packed()));
@@ -111,7 +113,7 @@ impl Prepared {
 }
 
 /// Returns whether the steered answers or the keys in transfers may differ between two states.
-pub(crate) fn has_other_transfers(old: &State, new: &State) -> bool {
+pub(crate) fn transfers_may_differ(old: &State, new: &State) -> bool {
     !(Arc::ptr_eq(&old.config, &new.config)
         && Arc::ptr_eq(&old.weights, &new.weights)
         && Arc::ptr_eq(&old.overrides, &new.overrides)
@@ -120,12 +122,12 @@ pub(crate) fn has_other_transfers(old: &State, new: &State) -> bool {
         && Arc::ptr_eq(&old.places, &new.places)
         && Arc::ptr_eq(&old.dnssec, &new.dnssec)
         && Arc::ptr_eq(&old.secondaries, &new.secondaries)
-        && !has_other_secondary_zones(old, new))
+        && !secondary_zones_differ(old, new))
 }
 
 /// Returns whether a secondary zone was added or removed, or whether the records of a secondary zone with steered names
 /// or signatures changed. The digests of all other zones do not depend on their records.
-fn has_other_secondary_zones(old: &State, new: &State) -> bool {
+fn secondary_zones_differ(old: &State, new: &State) -> bool {
     old.secondary_zones.differing(&new.secondary_zones).any(|changed| {
         let (Some(was), Some(is)) = (changed.old, changed.new) else { return true };
         let is_steered = new.config.steered_names_in(changed.key).next().is_some();

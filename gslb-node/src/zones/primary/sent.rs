@@ -20,28 +20,28 @@ const OVERHEAD: usize = 1 << 10;
 
 /// The recipient of a transfer: a secondary server at one address, for one zone.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Taker {
+pub(crate) struct Recipient {
     pub(crate) secondary: String,
     pub(crate) zone: DnsName,
     pub(crate) address: IpAddr,
 }
 
 #[derive(Default)]
-pub(crate) struct Sent {
-    all: BTreeMap<Taker, Last>,
+pub(crate) struct SentCopies {
+    all: BTreeMap<Recipient, LastTransfer>,
     /// The keys of `all`, ordered by the time of their last transfer.
-    by_age: BTreeSet<(u64, Taker)>,
+    by_age: BTreeSet<(u64, Recipient)>,
     bytes: usize,
 }
 
-struct Last {
+struct LastTransfer {
     copy: Arc<ZoneCopy>,
     /// The base of the last IXFR. The server still has this copy if that transfer was interrupted near its end.
     before: Option<Arc<ZoneCopy>>,
     at_ms: u64,
 }
 
-impl Last {
+impl LastTransfer {
     fn copies(&self) -> impl Iterator<Item = &Arc<ZoneCopy>> {
         [&self.copy].into_iter().chain(&self.before)
     }
@@ -51,46 +51,46 @@ impl Last {
     }
 }
 
-impl Sent {
-    fn remove(&mut self, taker: &Taker) -> Option<Last> {
-        let last = self.all.remove(taker)?;
-        self.by_age.remove(&(last.at_ms, taker.clone()));
+impl SentCopies {
+    fn remove(&mut self, recipient: &Recipient) -> Option<LastTransfer> {
+        let last = self.all.remove(recipient)?;
+        self.by_age.remove(&(last.at_ms, recipient.clone()));
         self.bytes -= last.bytes();
         Some(last)
     }
 }
 
 impl Zones {
-    pub(crate) fn sent_copy(&self, taker: &Taker, serial: u32) -> Option<Arc<ZoneCopy>> {
+    pub(crate) fn sent_copy(&self, recipient: &Recipient, serial: u32) -> Option<Arc<ZoneCopy>> {
         let sent = lock(&self.sent);
-        sent.all.get(taker)?.copies().find(|copy| copy.serial == serial).cloned()
+        sent.all.get(recipient)?.copies().find(|copy| copy.serial == serial).cloned()
     }
 
     /// Records that `copy` was sent to a server. `before` is the copy that the server had previously.
     pub(crate) fn note_sent(
         &self,
-        taker: Taker,
+        recipient: Recipient,
         copy: Arc<ZoneCopy>,
         before: Option<Arc<ZoneCopy>>,
     ) {
-        let last = Last { copy, before, at_ms: gslb_clock::unix_ms() };
+        let last = LastTransfer { copy, before, at_ms: gslb_clock::unix_ms() };
         let mut sent = lock(&self.sent);
-        sent.remove(&taker);
+        sent.remove(&recipient);
         while sent.bytes + last.bytes() > BYTES_MAX
             && let Some((_, oldest)) = sent.by_age.pop_first()
         {
             sent.remove(&oldest);
         }
         sent.bytes += last.bytes();
-        sent.by_age.insert((last.at_ms, taker.clone()));
-        sent.all.insert(taker, last);
+        sent.by_age.insert((last.at_ms, recipient.clone()));
+        sent.all.insert(recipient, last);
     }
 
     pub(crate) fn transfers_sent(&self) -> Vec<TransferLine> {
-        let line = |(taker, last): (&Taker, &Last)| TransferLine {
-            secondary: taker.secondary.clone(),
-            zone: taker.zone.to_string(),
-            address: taker.address,
+        let line = |(recipient, last): (&Recipient, &LastTransfer)| TransferLine {
+            secondary: recipient.secondary.clone(),
+            zone: recipient.zone.to_string(),
+            address: recipient.address,
             serial: last.copy.serial,
             node: self.context.identity.name.clone(),
             at_ms: last.at_ms,

@@ -1,6 +1,6 @@
 //! Raises the serial of a zone when the steered answers or signatures that secondary servers receive have changed.
 
-use crate::zones::{Prepared, Zones, has_other_transfers};
+use crate::zones::{Prepared, Zones, transfers_may_differ};
 use gslb_state::secondaries::RaiseSerials;
 use gslb_state::{Command, State};
 use std::collections::BTreeMap;
@@ -11,11 +11,11 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// Interval between checks while the state does not change. Signatures are renewed, and GeoIP data is loaded, without a
 /// state change.
-const LOOK_ANYWAY: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// Minimum pause between checks, because each check compiles the steered names.
 const PAUSE: Duration = Duration::from_millis(200);
 
-pub(crate) async fn follow(zones: &Arc<Zones>) {
+pub(crate) async fn run(zones: &Arc<Zones>) {
     let mut states = zones.context.cluster.watch();
     loop {
         let state = Arc::clone(&states.borrow_and_update());
@@ -23,8 +23,8 @@ pub(crate) async fn follow(zones: &Arc<Zones>) {
         let is_done = (state.secondaries.is_empty() && state.transfer_digests.is_empty())
             || raise(zones, &state).await;
         sleep(PAUSE.max(began.elapsed())).await;
-        let changed = states.wait_for(|now| !is_done || has_other_transfers(&state, now));
-        if matches!(timeout(LOOK_ANYWAY, changed).await, Ok(Err(_))) {
+        let changed = states.wait_for(|now| !is_done || transfers_may_differ(&state, now));
+        if matches!(timeout(POLL_INTERVAL, changed).await, Ok(Err(_))) {
             return;
         }
     }

@@ -2,7 +2,7 @@
 
 use super::messages::Messages;
 use crate::zones::signature::Authenticated;
-use crate::zones::{Taker, Zones};
+use crate::zones::{Recipient, Zones};
 use gslb_data_path::compile::ZoneCopy;
 use gslb_data_path::wire::code::{class, rcode, rtype};
 use gslb_data_path::wire::records::Reader;
@@ -20,9 +20,9 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout, timeout_at};
 
 /// How long a transfer waits for a free slot while other transfers run.
-const QUEUE: Duration = Duration::from_secs(20);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a transfer waits for the leader to raise the serial after steered answers have changed.
-const NEW_SERIAL: Duration = Duration::from_secs(3);
+const NEW_SERIAL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// An unparsed transfer request.
 pub(crate) struct Request {
@@ -32,7 +32,7 @@ pub(crate) struct Request {
 }
 
 /// The parsed contents of a transfer request.
-struct Wanted {
+struct TransferQuery {
     apex: DnsName,
     /// The serial that the client has, for an IXFR. `None` for an AXFR.
     since: Option<u32>,
@@ -49,47 +49,58 @@ pub(crate) async fn answer(
     sender: Sender<Vec<u8>>,
 ) {
     let message = &request.message;
-    let signed = Tsig::of(message).map(|_| Authenticated::new(&zones.context, message)).transpose();
+    let signed =
+        Tsig::find(message).map(|_| Authenticated::new(&zones.context, message)).transpose();
     let signed = match signed {
         Ok(signed) => signed,
         Err(refused) => return drop(sender.send(refused).await),
     };
-    let wanted = Wanted::read(message);
-    let has_edns = wanted.as_ref().is_some_and(|wanted| wanted.has_edns);
+    let query = TransferQuery::read(message);
+    let has_edns = query.as_ref().is_some_and(|query| query.has_edns);
     let mut messages = Messages::new(&zones.context, message, has_edns, signed.as_ref(), &sender);
-    let Some(wanted) = wanted else { return messages.refuse(rcode::FORMERR).await };
+    let Some(query) = query else { return messages.refuse(rcode::FORMERR).await };
     let transfer =
-        Transfer { zones, state: zones.context.cluster.state(), request: &request, wanted };
-    if let Err((code, why)) = transfer.send(signed.as_ref(), running, &mut messages).await {
+        Transfer { zones, state: zones.context.cluster.state(), request: &request, query };
+    if let Err((code, reason)) = transfer.send(signed.as_ref(), running, &mut messages).await {
         // Log unsigned requests only at debug level, because anyone can send any number of them.
-        let (zone, source) = (&transfer.wanted.apex, request.source);
+        let (zone, source) = (&transfer.query.apex, request.source);
         match signed.is_some() || code == rcode::SERVFAIL {
-            true => tracing::info!(%zone, %source, why, "zone transfer refused"),
-            false => tracing::debug!(%zone, %source, why, "zone transfer refused"),
+            true => tracing::info!(%zone, %source, reason, "zone transfer refused"),
+            false => tracing::debug!(%zone, %source, reason, "zone transfer refused"),
         }
         messages.refuse(code).await;
     }
 }
 
-impl Wanted {
+impl TransferQuery {
     fn read(message: &[u8]) -> Option<Self> {
         let mut reader = Reader::new(message)?;
         let [1, 0, authorities, additionals] = reader.counts else { return None };
-        let question = reader.question().filter(|of| of.class == class::IN)?;
+        let question = reader.question().filter(|question| question.class == class::IN)?;
         let since = match (question.rtype, authorities) {
             (rtype::AXFR, 0) => None,
             // An IXFR request has the client's SOA record in its authority section (RFC 1995 3).
             (rtype::IXFR, 1) => {
-                let rdata = reader.record().filter(|of| of.rtype == rtype::SOA)?.data().ok()?;
+                let rdata =
+                    reader.record().filter(|record| record.rtype == rtype::SOA)?.data().ok()?;
                 Some(
-                    Soa::of(RecordRef { owner: &[0], rtype: rtype::SOA, ttl: 0, rdata: &rdata })?
-                        .serial,
+                    Soa::from_record(RecordRef {
+                        owner: &[0],
+                        rtype: rtype::SOA,
+                        ttl: 0,
+                        rdata: &rdata,
+                    })?
+                    .serial,
                 )
             }
             _ => return None,
         };
         let mut others = (0..additionals).map_while(|_| reader.record());
-        Some(Self { apex: question.name, since, has_edns: others.any(|of| of.rtype == rtype::OPT) })
+        Some(Self {
+            apex: question.name,
+            since,
+            has_edns: others.any(|record| record.rtype == rtype::OPT),
+        })
     }
 }
 
@@ -97,7 +108,7 @@ struct Transfer<'a> {
     zones: &'a Arc<Zones>,
     state: Arc<State>,
     request: &'a Request,
-    wanted: Wanted,
+    query: TransferQuery,
 }
 
 impl Transfer<'_> {
@@ -107,66 +118,70 @@ impl Transfer<'_> {
         running: &Semaphore,
         messages: &mut Messages<'_>,
     ) -> Result<(), Refusal> {
-        let apex = &self.wanted.apex;
-        let taker = self.taker(signed)?;
-        let failed = |why: &str| (rcode::SERVFAIL, why.to_owned());
+        let apex = &self.query.apex;
+        let recipient = self.authorize(signed)?;
+        let failed = |reason: &str| (rcode::SERVFAIL, reason.to_owned());
         let zone = self.state.zone(apex).ok_or_else(|| failed("the zone has no records"))?;
         let serial = self.state.serials.get(apex).copied().unwrap_or_default();
         // A lone SOA record shows a current client that it is up to date, and makes a UDP client retry over TCP (RFC
         // 1995 2).
-        let is_current = self.wanted.since.is_some_and(|since| !is_newer(serial, since));
+        let is_current = self.query.since.is_some_and(|since| !is_newer(serial, since));
         if is_current || self.request.protocol == Protocol::Udp {
             let soa = zone.soa_record().zip(zone.soa_rdata_with_serial(serial));
             let (soa, rdata) = soa.ok_or_else(|| failed("the zone has no SOA record"))?;
             messages.send([RecordRef { rdata: &rdata, ..soa }].into_iter()).await;
             return Ok(());
         }
-        let turn = timeout(QUEUE, running.acquire()).await;
+        let turn = timeout(QUEUE_TIMEOUT, running.acquire()).await;
         let _turn = turn.map_err(|_| failed("too many transfers are running"))?;
-        let copy = Arc::new(self.copy(taker.as_ref()).await.map_err(|why| failed(&why))?);
+        let copy = Arc::new(self.copy(recipient.as_ref()).await.map_err(|reason| failed(&reason))?);
         let serial = copy.serial;
-        let before = taker.as_ref().zip(self.wanted.since);
-        let before = before.and_then(|(taker, since)| self.zones.sent_copy(taker, since));
+        let before = recipient.as_ref().zip(self.query.since);
+        let before = before.and_then(|(recipient, since)| self.zones.sent_copy(recipient, since));
         let soa = [copy.soa.as_ref()];
-        let (form, is_whole) = match &before {
+        let (form, is_complete) = match &before {
             Some(old) => {
-                let gone = [old.soa.as_ref()].into_iter().chain(old.missing_in(&copy));
+                let removed = [old.soa.as_ref()].into_iter().chain(old.missing_in(&copy));
                 let new = soa.into_iter().chain(copy.missing_in(old));
-                ("IXFR", messages.send(soa.into_iter().chain(gone).chain(new).chain(soa)).await)
+                ("IXFR", messages.send(soa.into_iter().chain(removed).chain(new).chain(soa)).await)
             }
             None => ("AXFR", messages.send(soa.into_iter().chain(copy.records()).chain(soa)).await),
         };
         let source = self.request.source;
-        if !is_whole {
+        if !is_complete {
             tracing::warn!(zone = %apex, %source, form, "a zone transfer was interrupted");
-        } else if let Some(taker) = taker {
-            tracing::info!(zone = %apex, %source, secondary = taker.secondary, form, serial, "zone transferred");
-            self.zones.note_sent(taker, copy, before);
+        } else if let Some(recipient) = recipient {
+            tracing::info!(zone = %apex, %source, secondary = recipient.secondary, form, serial, "zone transferred");
+            self.zones.note_sent(recipient, copy, before);
         }
         Ok(())
     }
 
     /// Authorizes the request, and returns the secondary that sent it. Returns `None` for any other client whose key
     /// may read the zone.
-    fn taker(&self, signed: Option<&Authenticated>) -> Result<Option<Taker>, Refusal> {
-        let (apex, Request { source, protocol, .. }) = (&self.wanted.apex, self.request);
+    fn authorize(&self, signed: Option<&Authenticated>) -> Result<Option<Recipient>, Refusal> {
+        let (apex, Request { source, protocol, .. }) = (&self.query.apex, self.request);
         if !self.state.has_zone(apex) || self.state.is_catalog(apex) {
             return Err((rcode::NOTAUTH, "there is no such zone".to_owned()));
         }
         let key = signed.map(|signed| &signed.name);
-        let all =
-            self.state.secondaries.iter().filter(|(_, of)| of.has(apex) && of.sent(key, *source));
-        let may_read = signed.is_some_and(|of| of.key.may.reads && of.key.may.zones.contains(apex));
+        let all = self.state.secondaries.iter().filter(|(_, secondary)| {
+            secondary.has(apex) && secondary.matches_request(key, *source)
+        });
+        let may_read = signed
+            .is_some_and(|auth| auth.key.may.allows_transfer && auth.key.may.zones.contains(apex));
         // A match by key takes precedence over a match by address alone.
-        match all.min_by_key(|(_, of)| of.key.is_none()) {
-            Some((_, of)) if of.key.is_none() && may_read => Ok(None),
-            Some((name, of)) if of.needs_tls && *protocol != Protocol::Tls => Err((
+        match all.min_by_key(|(_, secondary)| secondary.key.is_none()) {
+            Some((_, secondary)) if secondary.key.is_none() && may_read => Ok(None),
+            Some((name, secondary)) if secondary.needs_tls && *protocol != Protocol::Tls => Err((
                 rcode::REFUSED,
                 format!("secondary {name} must use TLS 1.3 with ALPN \"dot\""),
             )),
-            Some((name, _)) => {
-                Ok(Some(Taker { secondary: name.clone(), zone: apex.clone(), address: *source }))
-            }
+            Some((name, _)) => Ok(Some(Recipient {
+                secondary: name.clone(),
+                zone: apex.clone(),
+                address: *source,
+            })),
             None if may_read => Ok(None),
             None => Err((
                 rcode::REFUSED,
@@ -175,11 +190,13 @@ impl Transfer<'_> {
         }
     }
 
-    async fn copy(&self, taker: Option<&Taker>) -> Result<ZoneCopy, String> {
-        let (zones, apex) = (self.zones.clone(), self.wanted.apex.clone());
-        let secondary = taker.and_then(|of| self.state.secondaries.get(&of.secondary)).cloned();
+    async fn copy(&self, recipient: Option<&Recipient>) -> Result<ZoneCopy, String> {
+        let (zones, apex) = (self.zones.clone(), self.query.apex.clone());
+        let secondary = recipient
+            .and_then(|recipient| self.state.secondaries.get(&recipient.secondary))
+            .cloned();
         let state = match secondary {
-            Some(_) => self.state_with_its_serial().await,
+            Some(_) => self.state_with_current_serial().await,
             None => Arc::clone(&self.state),
         };
         let copy = move || {
@@ -191,7 +208,8 @@ impl Transfer<'_> {
             // signatures.
             let serial = state.serials.get(&apex).copied().unwrap_or_default();
             let zone = Zone { name: apex, records: state.records_of_zone(zone) };
-            ZoneCopy::new(&zone, serial, &Records::default(), None).map_err(|of| of.to_string())
+            ZoneCopy::new(&zone, serial, &Records::default(), None)
+                .map_err(|error| error.to_string())
         };
         // Copying a large zone is slow, so keep it off the threads that Raft needs.
         spawn_blocking(copy).await.map_err(|error| error.to_string())?
@@ -199,19 +217,20 @@ impl Transfer<'_> {
 
     /// Waits briefly for a state whose serial covers the current steered answers. New answers sent under the old serial
     /// would stay on the secondary if the change were undone immediately.
-    async fn state_with_its_serial(&self) -> Arc<State> {
-        let (mut states, end) = (self.zones.context.cluster.watch(), Instant::now() + NEW_SERIAL);
+    async fn state_with_current_serial(&self) -> Arc<State> {
+        let (mut states, deadline) =
+            (self.zones.context.cluster.watch(), Instant::now() + NEW_SERIAL_TIMEOUT);
         loop {
             let state = Arc::clone(&states.borrow_and_update());
-            let (zones, of, apex) =
-                (self.zones.clone(), Arc::clone(&state), self.wanted.apex.clone());
+            let (zones, snapshot, apex) =
+                (self.zones.clone(), Arc::clone(&state), self.query.apex.clone());
             let is_behind = move || {
-                let known = of.transfer_digests.get(&apex);
-                zones.prepared(&of).is_ok_and(|now| now.digest(&apex).as_ref() != known)
+                let known = snapshot.transfer_digests.get(&apex);
+                zones.prepared(&snapshot).is_ok_and(|now| now.digest(&apex).as_ref() != known)
             };
             if !spawn_blocking(is_behind).await.unwrap_or_default()
-                || Instant::now() >= end
-                || !matches!(timeout_at(end, states.changed()).await, Ok(Ok(())))
+                || Instant::now() >= deadline
+                || !matches!(timeout_at(deadline, states.changed()).await, Ok(Ok(())))
             {
                 return state;
             }

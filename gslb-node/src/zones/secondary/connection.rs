@@ -12,9 +12,9 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
-const CONNECT: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for sending or receiving one message.
-const IDLE: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
@@ -34,15 +34,15 @@ impl Connection {
             let Some(options) = tls else { return Ok(Self(Box::new(tcp))) };
             let name = match options.server_name.clone() {
                 Some(name) => {
-                    ServerName::try_from(name).map_err(|why| format!("server_name: {why}"))?
+                    ServerName::try_from(name).map_err(|reason| format!("server_name: {reason}"))?
                 }
                 None => address.ip().into(),
             };
             let tls = TlsConnector::from(settings.for_transfers(options)?).connect(name, tcp).await;
             let tls = tls.map_err(|error| format!("TLS: {error}"))?;
-            let (_, agreed) = tls.get_ref();
-            if agreed.protocol_version() != Some(ProtocolVersion::TLSv1_3)
-                || agreed.alpn_protocol().is_none()
+            let (_, session) = tls.get_ref();
+            if session.protocol_version() != Some(ProtocolVersion::TLSv1_3)
+                || session.alpn_protocol().is_none()
             {
                 return Err(
                     "transfers need TLS 1.3 and the ALPN \"dot\" (RFC 9103 7.1, 7.2)".to_owned()
@@ -50,7 +50,7 @@ impl Connection {
             }
             Ok(Self(Box::new(tls)))
         };
-        timeout(CONNECT, open).await.map_err(|_| "cannot connect: timed out".to_owned())?
+        timeout(CONNECT_TIMEOUT, open).await.map_err(|_| "cannot connect: timed out".to_owned())?
     }
 
     pub(crate) async fn send(&mut self, message: &[u8]) -> Result<(), String> {
@@ -73,8 +73,8 @@ impl Connection {
 }
 
 async fn within_idle<T>(work: impl Future<Output = io::Result<T>>) -> Result<T, String> {
-    match timeout(IDLE, work).await {
+    match timeout(IDLE_TIMEOUT, work).await {
         Ok(done) => done.map_err(|_| "the connection broke before its answer was whole".to_owned()),
-        Err(_) => Err(format!("it said nothing for {} s", IDLE.as_secs())),
+        Err(_) => Err(format!("it said nothing for {} s", IDLE_TIMEOUT.as_secs())),
     }
 }

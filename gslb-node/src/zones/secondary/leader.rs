@@ -22,20 +22,20 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until};
 
-const AT_ONCE: usize = 16;
+const CONCURRENT_REFRESHES: usize = 16;
 /// Minimum interval between two refreshes of a zone, however many NOTIFY messages arrive.
-const PAUSE: Duration = Duration::from_millis(100);
+const REFRESH_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// Allowed range of the SOA refresh and retry timers, in seconds: one second to four weeks.
-const TIMER_S: (u32, u32) = (1, 28 * 86_400);
+const SOA_TIMER_RANGE_S: (u32, u32) = (1, 28 * 86_400);
 /// Maximum retry interval for a zone that has no SOA record yet, in seconds. The interval doubles up to this value.
 const RETRY_MAX_S: u32 = 300;
 /// Timeout for proposing a transfer. It is long because the leader compiles the zone before logging it.
-const PUT: Duration = Duration::from_secs(120);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(120);
 
 struct Timer {
     due: Instant,
     /// Whether a NOTIFY or a state change requested the refresh. Such zones go before zones that are merely due.
-    is_hurried: bool,
+    is_urgent: bool,
     /// Start time of the running refresh. `None` if no refresh is running.
     running: Option<Instant>,
     confirmed_ms: u64,
@@ -46,37 +46,37 @@ struct Timer {
 #[derive(Default)]
 struct Timers {
     by_zone: BTreeMap<DnsName, Timer>,
-    hurried: Schedule,
+    urgent: Schedule,
     regular: Schedule,
 }
 
-pub(crate) async fn follow(zones: &Zones) {
+pub(crate) async fn run(zones: &Zones) {
     let (mut states, tls) = (zones.context.cluster.watch(), TlsSettings::default());
     let (mut timers, mut running) = (Timers::default(), FuturesUnordered::new());
-    let mut seen = Arc::<State>::default();
+    let mut previous = Arc::<State>::default();
     loop {
         let state = Arc::clone(&states.borrow_and_update());
-        timers.follow_state(&seen, &state);
-        seen = state;
+        timers.follow_state(&previous, &state);
+        previous = state;
         let now = Instant::now();
-        while running.len() < AT_ONCE
+        while running.len() < CONCURRENT_REFRESHES
             && let Some((apex, timer)) = timers.start_due(now)
         {
-            let is_hurried = std::mem::take(&mut timer.is_hurried);
-            running.push(keep_up(zones, apex, timer.confirmed_ms, is_hurried, &tls));
+            let is_urgent = std::mem::take(&mut timer.is_urgent);
+            running.push(refresh_and_commit(zones, apex, timer.confirmed_ms, is_urgent, &tls));
         }
-        let next = timers.next_due().filter(|_| running.len() < AT_ONCE);
+        let next = timers.next_due().filter(|_| running.len() < CONCURRENT_REFRESHES);
         tokio::select! {
             changed = states.changed() => if changed.is_err() { return },
             () = sleep_until(next.unwrap_or(now)), if next.is_some() => {}
             notified = zones.notified.take() => for apex in notified {
-                timers.update(&apex, Timer::hurry);
+                timers.update(&apex, Timer::expedite);
             },
             Some((apex, confirmed_ms)) = running.next() => {
                 // The zone may have been removed during the refresh. Its timer is then removed when the next state is
                 // processed.
                 let zone = zones.context.cluster.state().secondary_zones.get(&apex).cloned().unwrap_or_default();
-                timers.update(&apex, |timer| timer.set(&zone, confirmed_ms, zones.context.cluster.voters_ms()));
+                timers.update(&apex, |timer| timer.reschedule(&zone, confirmed_ms, zones.context.cluster.voters_ms()));
             }
         }
     }
@@ -90,7 +90,7 @@ impl Timers {
             match (old, new) {
                 (_, None) => {
                     self.by_zone.remove(key);
-                    self.hurried.remove(key);
+                    self.urgent.remove(key);
                     self.regular.remove(key);
                 }
                 (None, Some(_)) => {
@@ -98,8 +98,8 @@ impl Timers {
                     self.regular.set(key, timer.due);
                     self.by_zone.insert(key.clone(), timer);
                 }
-                (Some(old), Some(new)) if new.wants_all && old.index != new.index => {
-                    self.update(key, Timer::hurry);
+                (Some(old), Some(new)) if new.needs_full_transfer && old.index != new.index => {
+                    self.update(key, Timer::expedite);
                 }
                 (Some(_), Some(_)) => {}
             }
@@ -107,7 +107,7 @@ impl Timers {
         // Retry the failing zones when keys change, because a missing TSIG or DNSSEC key may now exist.
         if !(Arc::ptr_eq(&old.tsig_keys, &new.tsig_keys) && Arc::ptr_eq(&old.dnssec, &new.dnssec)) {
             let failing = new.secondary_zones.iter().filter(|(_, zone)| zone.failure.is_some());
-            failing.for_each(|(apex, _)| self.update(apex, Timer::hurry));
+            failing.for_each(|(apex, _)| self.update(apex, Timer::expedite));
         }
     }
 
@@ -115,44 +115,44 @@ impl Timers {
     fn update(&mut self, apex: &DnsName, change: impl FnOnce(&mut Timer)) {
         let Some(timer) = self.by_zone.get_mut(apex) else { return };
         change(timer);
-        self.hurried.remove(apex);
+        self.urgent.remove(apex);
         self.regular.remove(apex);
         if timer.running.is_none() {
-            let queue = if timer.is_hurried { &mut self.hurried } else { &mut self.regular };
+            let queue = if timer.is_urgent { &mut self.urgent } else { &mut self.regular };
             queue.set(apex, timer.due);
         }
     }
 
     /// Marks the most urgent zone that is due as running, and returns it.
     fn start_due(&mut self, now: Instant) -> Option<(DnsName, &mut Timer)> {
-        let apex = self.hurried.pop_due(now).or_else(|| self.regular.pop_due(now))?;
+        let apex = self.urgent.pop_due(now).or_else(|| self.regular.pop_due(now))?;
         let timer = self.by_zone.get_mut(&apex)?;
         timer.running = Some(now);
         Some((apex, timer))
     }
 
     fn next_due(&self) -> Option<Instant> {
-        self.hurried.next_due().into_iter().chain(self.regular.next_due()).min()
+        self.urgent.next_due().into_iter().chain(self.regular.next_due()).min()
     }
 }
 
 impl Timer {
     fn new() -> Self {
         let due = Instant::now();
-        Self { due, is_hurried: false, running: None, confirmed_ms: 0, failures: 0 }
+        Self { due, is_urgent: false, running: None, confirmed_ms: 0, failures: 0 }
     }
 
     /// Schedules a refresh immediately, or right after the running refresh.
-    fn hurry(&mut self) {
-        self.is_hurried = true;
+    fn expedite(&mut self) {
+        self.is_urgent = true;
         self.due = match self.running {
-            Some(began) => began + PAUSE,
+            Some(began) => began + REFRESH_INTERVAL_MIN,
             None => self.due.min(Instant::now()),
         };
     }
 
     /// Schedules the next refresh after a refresh has finished. `confirmed_ms` is `None` if the refresh failed.
-    fn set(&mut self, zone: &SecondaryZone, confirmed_ms: Option<u64>, now_ms: u64) {
+    fn reschedule(&mut self, zone: &SecondaryZone, confirmed_ms: Option<u64>, now_ms: u64) {
         self.failures = if confirmed_ms.is_some() { 0 } else { self.failures + 1 };
         self.confirmed_ms = confirmed_ms.unwrap_or(self.confirmed_ms);
         if self.running.take().is_some_and(|began| self.due > began) {
@@ -167,21 +167,21 @@ impl Timer {
 }
 
 fn pause_s(soa: Option<Soa>, failures: u32) -> u32 {
-    let (least, most) = TIMER_S;
+    let (min, max) = SOA_TIMER_RANGE_S;
     match soa {
-        Some(soa) if failures == 0 => soa.refresh.clamp(least, most),
-        Some(soa) => soa.retry.clamp(least, most),
+        Some(soa) if failures == 0 => soa.refresh.clamp(min, max),
+        Some(soa) => soa.retry.clamp(min, max),
         None => 2_u32.saturating_pow(failures.saturating_sub(1)).min(RETRY_MAX_S),
     }
 }
 
 /// Refreshes a zone that was last confirmed at `last_ms`, and commits any change of its data or status. Returns the
 /// time of the confirmation, or `None` on failure.
-async fn keep_up(
+async fn refresh_and_commit(
     zones: &Zones,
     apex: DnsName,
     last_ms: u64,
-    is_hurried: bool,
+    is_urgent: bool,
     tls: &TlsSettings,
 ) -> (DnsName, Option<u64>) {
     let state = zones.context.cluster.state();
@@ -189,17 +189,17 @@ async fn keep_up(
     // Without a NOTIFY or an operator's request, do not fetch a zone that was too large. It would only be refused
     // again.
     let is_held =
-        !is_hurried && zones.admission.refusals.is_recent(&Subject::Transfer(apex.clone()));
+        !is_urgent && zones.admission.refusals.is_recent(&Subject::Transfer(apex.clone()));
     let refreshed = match known.failure.clone().filter(|_| is_held) {
         Some(refusal) => Err(refusal),
-        None => refresh(&zones.context, &state, &apex, is_hurried, tls).await,
+        None => refresh(&zones.context, &state, &apex, is_urgent, tls).await,
     };
     let failure = match refreshed {
-        Ok(Some(zone)) => put(zones, known.clone(), zone).await.err(),
+        Ok(Some(zone)) => propose_transfer(zones, known.clone(), zone).await.err(),
         Ok(None) => None,
-        Err(why) => Some(why),
+        Err(reason) => Some(reason),
     };
-    let failure = failure.map(|why| why.chars().take(REASON_LEN_MAX).collect::<String>());
+    let failure = failure.map(|reason| reason.chars().take(REASON_LEN_MAX).collect::<String>());
     let (state, now_ms) = (zones.context.cluster.state(), zones.context.cluster.voters_ms());
     let confirmed_ms = failure.is_none().then_some(now_ms);
     let Some(known) = state.secondary_zones.get(&apex) else { return (apex, None) };
@@ -208,8 +208,8 @@ async fn keep_up(
         None => now_ms.saturating_sub(known.confirmed_ms) > (expires_ms - known.confirmed_ms) / 4,
     });
     if is_due || known.failure != failure {
-        if let Some(why) = &failure {
-            tracing::warn!(zone = %apex, why, "cannot refresh a secondary zone");
+        if let Some(reason) = &failure {
+            tracing::warn!(zone = %apex, reason, "cannot refresh a secondary zone");
         }
         let note = NoteRefresh {
             zone: apex.clone(),
@@ -221,23 +221,29 @@ async fn keep_up(
     (apex, confirmed_ms)
 }
 
-async fn put(zones: &Zones, known: SecondaryZone, zone: Zone) -> Result<(), String> {
+async fn propose_transfer(zones: &Zones, known: SecondaryZone, zone: Zone) -> Result<(), String> {
     let (apex, serial, records) =
         (zone.name.clone(), zone.soa().map(|soa| soa.serial), zone.records.len());
     let (state, now_ms) = (zones.context.cluster.state(), zones.context.cluster.voters_ms());
     // Validate the zone first, or each retry would stage the chunks of an invalid zone again.
-    let cut = move || {
+    let split_into_chunks = move || {
         if let Err(Reply::Refused { message, .. }) = state.check_transfer(&zone) {
             return Err(message);
         }
-        let (mut chunks, put) = PutTransfer::of(&known, &zone);
-        chunks.retain(|bytes| !state.staged.holds(&bytes.name(), now_ms));
+        let (mut chunks, put) = PutTransfer::with_chunks(&known, &zone);
+        chunks.retain(|bytes| !state.staged.is_fresh(&bytes.name(), now_ms));
         Ok((chunks, put))
     };
-    let (chunks, put) = spawn_blocking(cut).await.map_err(|error| error.to_string())??;
+    let (chunks, put) =
+        spawn_blocking(split_into_chunks).await.map_err(|error| error.to_string())??;
     let chunks = chunks.into_iter().map(|bytes| Command::StageChunk(StageChunk { bytes }));
     for command in chunks.chain([Command::PutTransfer(put)]) {
-        match zones.context.cluster.propose_within(command, Origin::new("leader"), PUT).await {
+        match zones
+            .context
+            .cluster
+            .propose_within(command, Origin::new("leader"), PROPOSE_TIMEOUT)
+            .await
+        {
             Ok(Reply::Done { .. }) => {}
             Ok(Reply::Refused { code, message, .. }) => {
                 let too_large = (code == RefusalCode::Limit).then_some(message.as_str());
@@ -261,29 +267,29 @@ mod tests {
 
     fn declaring(state: &State, zones: &[&str]) -> State {
         let zone = |name| format!("[[zones]]\nname = \"{name}\"\nprimaries = \"192.0.2.53\"\n");
-        let config = crate::probe::declared(&zones.iter().map(zone).collect::<String>());
-        state.tried(Command::PutConfig(PutConfig::new(config))).unwrap()
+        let config = crate::probe::parse_config(&zones.iter().map(zone).collect::<String>());
+        state.dry_run(Command::PutConfig(PutConfig::new(config))).unwrap()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn notified_zones_go_first_and_running_or_removed_zones_are_not_started() {
+    async fn notified_zones_start_first_and_only_once() {
         let empty = State { generation: Generation::NEWEST, ..State::default() };
         let state = declaring(&empty, &["a.example", "b.example", "c.example"]);
         let (mut timers, notified) = (Timers::default(), "c.example".parse().unwrap());
         timers.follow_state(&empty, &state);
-        timers.update(&notified, Timer::hurry);
+        timers.update(&notified, Timer::expedite);
         timers.follow_state(&state, &declaring(&state, &["a.example", "c.example"]));
         let now = Instant::now();
         let started = std::iter::from_fn(|| Some(timers.start_due(now)?.0.to_string()));
         assert_eq!(started.collect::<Vec<_>>(), ["c.example.", "a.example."]);
-        timers.update(&notified, Timer::hurry);
+        timers.update(&notified, Timer::expedite);
         assert_eq!(timers.next_due(), None);
-        timers.update(&notified, |timer| timer.set(&SecondaryZone::default(), Some(0), 0));
-        assert_eq!(timers.next_due(), Some(now + PAUSE));
+        timers.update(&notified, |timer| timer.reschedule(&SecondaryZone::default(), Some(0), 0));
+        assert_eq!(timers.next_due(), Some(now + REFRESH_INTERVAL_MIN));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn rfc1034_section_4_3_5_the_soa_record_says_when_a_zone_is_refreshed() {
+    async fn rfc1034_section_4_3_5_soa_timers_schedule_refreshes() {
         let text = "@ 1 SOA ns host 1 3600 600 86400 1\n@ 1 NS ns\n";
         let zone = Some(Arc::new(read(&"a.example.".parse().unwrap(), text).unwrap()));
         let (zone, none) = (SecondaryZone { zone, ..Default::default() }, SecondaryZone::default());
@@ -292,15 +298,19 @@ mod tests {
         let mut after = |zone: &SecondaryZone, confirmed_ms, now_s: u64, is_notified| {
             (timer.due, timer.running) = (now, Some(now));
             if is_notified {
-                timer.hurry();
+                timer.expedite();
             }
-            timer.set(zone, confirmed_ms, now_s * 1_000);
+            timer.reschedule(zone, confirmed_ms, now_s * 1_000);
             (timer.due - now).as_secs()
         };
         assert_eq!([(); 4].map(|()| after(&none, None, 0, false)), [1, 2, 4, 8]);
         assert_eq!(after(&zone, Some(0), 0, false), 3_600);
         assert_eq!(after(&zone, None, 3_600, false), 600);
-        assert_eq!(after(&zone, None, 86_380, false), 20, "the retry must not be later than the expiry");
+        assert_eq!(
+            after(&zone, None, 86_380, false),
+            20,
+            "the retry must not be later than the expiry"
+        );
         assert_eq!(after(&zone, Some(0), 0, true), 0, "RFC 1996 4.4");
     }
 }

@@ -17,16 +17,22 @@ use tokio::sync::Notify;
 /// Returns the response to a NOTIFY. Returns `None` if the leader is unreachable, so that the primary gets no response
 /// and retries (RFC 1996 3.6).
 pub(crate) async fn answer(zones: &Zones, message: &[u8], source: IpAddr) -> Option<Vec<u8>> {
-    let signed =
-        match Tsig::of(message).map(|_| Authenticated::new(&zones.context, message)).transpose() {
-            Ok(signed) => signed,
-            Err(refused) => return Some(refused),
-        };
-    let (flags, code) =
-        match zone_of(&zones.context, message, signed.as_ref().map(|of| &of.name), source) {
-            Ok(apex) => zones.tell_leader_of_notify(&apex).await.then_some((AA, rcode::NOERROR))?,
-            Err(code) => (0, code),
-        };
+    let signed = match Tsig::find(message)
+        .map(|_| Authenticated::new(&zones.context, message))
+        .transpose()
+    {
+        Ok(signed) => signed,
+        Err(refused) => return Some(refused),
+    };
+    let (flags, code) = match notified_zone(
+        &zones.context,
+        message,
+        signed.as_ref().map(|auth| &auth.name),
+        source,
+    ) {
+        Ok(apex) => zones.forward_notify_to_leader(&apex).await.then_some((AA, rcode::NOERROR))?,
+        Err(code) => (0, code),
+    };
     let mut answer = reply(message, code);
     let questions = u16::from(answer.len() > LENGTH);
     write_answer(&mut answer, flags, code, [questions, 0, 0, 0]);
@@ -38,7 +44,7 @@ pub(crate) async fn answer(zones: &Zones, message: &[u8], source: IpAddr) -> Opt
 
 /// Returns the zone to refresh, or the RCODE of the refusal. A serial in the message is ignored, because it is only a
 /// hint (RFC 1996 3.7).
-fn zone_of(
+fn notified_zone(
     context: &Context,
     message: &[u8],
     key: Option<&DnsName>,
@@ -77,7 +83,7 @@ impl Notified {
 
 impl Zones {
     /// Forwards a NOTIFY to the leader. Returns false if the leader is unreachable.
-    pub(crate) async fn tell_leader_of_notify(&self, apex: &DnsName) -> bool {
+    pub(crate) async fn forward_notify_to_leader(&self, apex: &DnsName) -> bool {
         let cluster = &self.context.cluster;
         match cluster.status().leader {
             Some(leader) if leader == self.context.node_id() => {
@@ -93,7 +99,9 @@ impl Zones {
 
     pub(crate) fn note_notify(&self, apex: &str) {
         let state = self.context.cluster.state();
-        if let Some(apex) = apex.parse().ok().filter(|of| state.secondary_zones.contains_key(of)) {
+        if let Some(apex) =
+            apex.parse().ok().filter(|zone| state.secondary_zones.contains_key(zone))
+        {
             lock(&self.notified.zones).insert(apex);
             self.notified.wake.notify_one();
         }

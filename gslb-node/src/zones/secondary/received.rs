@@ -1,16 +1,16 @@
 //! Assembles a zone from the messages of a transfer (RFC 5936 2.2, RFC 1995 4).
 
 use gslb_data_path::wire::code::{class, rtype};
-use gslb_data_path::wire::records::{Reader, is_no_data};
+use gslb_data_path::wire::records::{Reader, is_meta_type};
 use gslb_model::limits::{RECORD_TTL_MAX, RECORDS_MAX, TRANSFER_BYTES_MAX};
-use gslb_model::zone::{Records, RecordsBuilder, Soa, is_newer, type_word};
+use gslb_model::zone::{Records, RecordsBuilder, Soa, is_newer, type_mnemonic};
 use gslb_model::{DnsName, Record, RecordRef, Zone};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The record types of the primary's own DNSSEC signing. They are dropped, because they become invalid once steered
 /// names are overlaid on the zone.
-const OF_SIGNATURES: [u16; 4] = [rtype::RRSIG, rtype::NSEC, rtype::NSEC3, rtype::NSEC3PARAM];
+const DNSSEC_TYPES: [u16; 4] = [rtype::RRSIG, rtype::NSEC, rtype::NSEC3, rtype::NSEC3PARAM];
 
 /// ```text
 /// Start -SOA-> Second -other record-> Full -SOA-> Done
@@ -20,14 +20,14 @@ const OF_SIGNATURES: [u16; 4] = [rtype::RRSIG, rtype::NSEC, rtype::NSEC3, rtype:
 enum Stage {
     Start,
     Second,
-    Whole,
+    Full,
     Removing,
     /// Reading the records that an IXFR adds to reach this serial.
     Adding(u32),
     Done,
 }
 
-pub(crate) struct Received {
+pub(crate) struct ZoneAssembler {
     apex: DnsName,
     /// The version of the zone that an IXFR is based on. `None` for an AXFR.
     base: Option<Arc<Zone>>,
@@ -42,7 +42,7 @@ pub(crate) struct Received {
     pub(crate) has_signatures: bool,
 }
 
-impl Received {
+impl ZoneAssembler {
     pub(crate) fn new(apex: DnsName, base: Option<Arc<Zone>>) -> Self {
         let (records, changes) = Default::default();
         let stage = Stage::Start;
@@ -77,17 +77,17 @@ impl Received {
 
     fn add_record(&mut self, record: Record) -> Result<(), String> {
         let is_soa = record.rtype == rtype::SOA && record.owner == self.apex;
-        let serial = Soa::of(record.as_ref()).filter(|_| is_soa).map(|soa| soa.serial);
-        let own = self.base.as_ref().and_then(|zone| zone.soa()).map(|soa| soa.serial);
+        let serial = Soa::from_record(record.as_ref()).filter(|_| is_soa).map(|soa| soa.serial);
+        let base_serial = self.base.as_ref().and_then(|zone| zone.soa()).map(|soa| soa.serial);
         self.stage = match (self.stage, serial) {
-            (Stage::Start, Some(serial)) if own.is_none_or(|own| is_newer(serial, own)) => {
+            (Stage::Start, Some(serial)) if base_serial.is_none_or(|own| is_newer(serial, own)) => {
                 self.serial = serial;
                 self.records.push(record.as_ref())?;
                 Stage::Second
             }
             (Stage::Start, Some(_)) => return Err("it has no later serial to send".to_owned()),
-            (Stage::Second, Some(_)) if serial == own => Stage::Removing,
-            (Stage::Second | Stage::Whole, Some(serial)) if serial == self.serial => {
+            (Stage::Second, Some(_)) if serial == base_serial => Stage::Removing,
+            (Stage::Second | Stage::Full, Some(serial)) if serial == self.serial => {
                 self.base = None;
                 Stage::Done
             }
@@ -99,7 +99,7 @@ impl Received {
             }
             (stage, None) => {
                 self.add_data(record, stage)?;
-                if stage == Stage::Second { Stage::Whole } else { stage }
+                if stage == Stage::Second { Stage::Full } else { stage }
             }
         };
         Ok(())
@@ -108,11 +108,11 @@ impl Received {
     fn add_data(&mut self, record: Record, stage: Stage) -> Result<(), String> {
         self.has_signatures |= record.rtype == rtype::RRSIG && stage != Stage::Removing;
         // Ignore DNSSEC records and out-of-zone records. RFC 5936 3.3 does not specify how to handle the latter.
-        if OF_SIGNATURES.contains(&record.rtype) || !record.owner.is_in(&self.apex) {
+        if DNSSEC_TYPES.contains(&record.rtype) || !record.owner.is_in(&self.apex) {
             return Ok(());
         }
         self.count += 1;
-        if matches!(stage, Stage::Second | Stage::Whole) {
+        if matches!(stage, Stage::Second | Stage::Full) {
             return Ok(self.records.push(record.as_ref())?);
         }
         let Record { owner, rtype, ttl, rdata } = record;
@@ -132,14 +132,14 @@ impl Received {
 
     /// Builds the new zone. This is slow for a large zone.
     pub(crate) fn finish(mut self) -> Result<Zone, String> {
-        let mut gone = RecordsBuilder::default();
+        let mut removed = RecordsBuilder::default();
         let old_soa = self.base.as_ref().and_then(|zone| zone.soa_record());
         let old = self.changes.keys().filter_map(|key| self.in_base(key));
-        old_soa.into_iter().chain(old).try_for_each(|record| gone.push(record))?;
+        old_soa.into_iter().chain(old).try_for_each(|record| removed.push(record))?;
         let kept = self
             .base
             .as_ref()
-            .map_or_else(Records::default, |of| of.records.without(&gone.finish()));
+            .map_or_else(Records::default, |base| base.records.without(&removed.finish()));
         for ((owner, rtype, rdata), ttl) in &self.changes {
             if let Some(ttl) = *ttl {
                 self.records.push(RecordRef { owner: owner.wire(), rtype: *rtype, ttl, rdata })?;
@@ -157,14 +157,15 @@ pub(crate) fn answers(message: &[u8]) -> Result<Vec<Record>, String> {
     (0..questions).try_for_each(|_| reader.question().map(drop)).ok_or(MALFORMED)?;
     let record = |_| {
         let record = reader.record().ok_or(MALFORMED)?;
-        let is_data = record.class == class::IN && !is_no_data(record.rtype);
-        let rdata = match OF_SIGNATURES.contains(&record.rtype) {
+        let is_data = record.class == class::IN && !is_meta_type(record.rtype);
+        let rdata = match DNSSEC_TYPES.contains(&record.rtype) {
             true => Some(Vec::new()),
             false => record.data().ok().filter(|_| is_data),
         };
         let (owner, rtype) = (record.name, record.rtype);
-        let rdata = rdata
-            .ok_or_else(|| format!("its {} record of {owner} is malformed", type_word(rtype)))?;
+        let rdata = rdata.ok_or_else(|| {
+            format!("its {} record of {owner} is malformed", type_mnemonic(rtype))
+        })?;
         // A TTL with the highest bit set counts as zero (RFC 2181 8).
         let ttl = if record.ttl > RECORD_TTL_MAX { 0 } else { record.ttl };
         Ok(Record { owner, rtype, ttl, rdata })
@@ -177,7 +178,7 @@ impl crate::Fuzzing {
     ///
     /// Returns `None` if the transfer is rejected or incomplete.
     pub fn transfer(apex: DnsName, base: Option<Arc<Zone>>, messages: &[Vec<u8>]) -> Option<Zone> {
-        let mut received = Received::new(apex, base);
+        let mut received = ZoneAssembler::new(apex, base);
         for message in messages {
             received.add(message).ok()?;
             if received.is_done() {
@@ -193,7 +194,7 @@ mod tests {
     use super::*;
     use gslb_data_path::wire::header::write_answer;
     use gslb_data_path::wire::records::{put, request};
-    use gslb_model::zone::{data_of, write};
+    use gslb_model::zone::{parse_rdata, write};
     use proptest::prelude::*;
     use std::collections::BTreeSet;
 
@@ -213,7 +214,8 @@ mod tests {
             };
             put(
                 &mut message,
-                Record { owner, rtype, ttl: 60, rdata: data_of(rtype, &data).unwrap() }.as_ref(),
+                Record { owner, rtype, ttl: 60, rdata: parse_rdata(rtype, &data).unwrap() }
+                    .as_ref(),
             );
         }
         write_answer(&mut message, 0, 0, [1, words.split_whitespace().count() as u16, 0, 0]);
@@ -222,13 +224,13 @@ mod tests {
 
     /// Assembles a zone from messages in the notation of `message`, separated by `|`.
     fn receive(base: Option<&Zone>, words: &str) -> Result<Zone, String> {
-        let mut received = Received::new(apex(), base.cloned().map(Arc::new));
+        let mut received = ZoneAssembler::new(apex(), base.cloned().map(Arc::new));
         words.split('|').try_for_each(|words| received.add(&message(words)))?;
         if received.is_done() { received.finish() } else { Err("not done".to_owned()) }
     }
 
     #[test]
-    fn rfc1995_section_4_differences_and_whole_zones_lead_to_the_same() {
+    fn rfc1995_section_4_ixfr_and_axfr_give_same_zone() {
         let (old, new) = (receive(None, "1 a b 1").unwrap(), receive(None, "3 | b d | 3").unwrap());
         assert_eq!(write::write(&new).lines().count(), 3);
         for words in ["3 1 a 2 c 2 c 3 d 3", "3 | 1 a 3 d | 3", "3 b d b.example. d 3"] {
@@ -237,9 +239,9 @@ mod tests {
     }
 
     #[test]
-    fn rfc5936_section_2_2_what_is_not_a_whole_transfer_is_refused() {
+    fn rfc5936_section_2_2_malformed_transfer_is_refused() {
         let old = receive(None, "1 a b 1").unwrap();
-        for (words, why) in [
+        for (words, reason) in [
             ("a 3", "SOA records"),
             ("3 a 4", "SOA records"),
             ("3 a 3 b", "SOA records"),
@@ -251,7 +253,7 @@ mod tests {
             ("3 a", "not done"),
             ("3 1 a 3", "not done"),
         ] {
-            assert!(receive(Some(&old), words).unwrap_err().contains(why), "{words}");
+            assert!(receive(Some(&old), words).unwrap_err().contains(reason), "{words}");
         }
     }
 
@@ -259,12 +261,12 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1995), ..Default::default() })]
 
         #[test]
-        fn any_series_of_differences_leads_to_the_last_version(
+        fn any_ixfr_sequence_yields_last_version(
             versions in prop::collection::vec(prop::collection::btree_set("[a-f]", 0..6), 2..6),
         ) {
-            let words = |of: &mut dyn Iterator<Item = &String>| of.cloned().collect::<Vec<_>>().join(" ");
-            let whole = |serial: usize, of: &BTreeSet<String>| {
-                receive(None, &format!("{serial} {} {serial}", words(&mut of.iter()))).unwrap()
+            let words = |names: &mut dyn Iterator<Item = &String>| names.cloned().collect::<Vec<_>>().join(" ");
+            let whole = |serial: usize, names: &BTreeSet<String>| {
+                receive(None, &format!("{serial} {} {serial}", words(&mut names.iter()))).unwrap()
             };
             let last = versions.len() - 1;
             let steps = versions.iter().zip(&versions[1..]).enumerate().map(|(serial, (old, new))| {
@@ -275,7 +277,7 @@ mod tests {
         }
 
         #[test]
-        fn no_bytes_make_it_panic(changes in prop::collection::vec((0_usize..300, any::<u8>()), 1..6), length in 0_usize..400) {
+        fn corrupt_message_does_not_panic(changes in prop::collection::vec((0_usize..300, any::<u8>()), 1..6), length in 0_usize..400) {
             let old = receive(None, "1 a b 1").unwrap();
             let mut bytes = message("3 1 a 3 d 3");
             for (at, byte) in changes {
@@ -284,7 +286,7 @@ mod tests {
                 }
             }
             bytes.truncate(length);
-            let mut received = Received::new(apex(), Some(Arc::new(old)));
+            let mut received = ZoneAssembler::new(apex(), Some(Arc::new(old)));
             if received.add(&bytes).is_ok() && received.is_done() {
                 prop_assert!(received.finish().unwrap().soa().is_some());
             }

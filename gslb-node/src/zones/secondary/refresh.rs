@@ -2,7 +2,7 @@
 //! 1034 4.3.5).
 
 use super::connection::Connection;
-use super::received::{Received, answers};
+use super::received::{ZoneAssembler, answers};
 use crate::context::Context;
 use crate::probe::TlsSettings;
 use crate::tsig::keys::{Signer, now_s};
@@ -22,10 +22,10 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 /// Maximum duration of one transfer, regardless of its size.
-const TRANSFER: Duration = Duration::from_secs(1_800);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1_800);
 /// How long to wait for the other primaries once one has confirmed the serial. A primary that is down must not delay
 /// every zone.
-const OTHERS: Duration = Duration::from_secs(1);
+const OTHER_PRIMARIES_TIMEOUT: Duration = Duration::from_secs(1);
 
 struct Refresh<'a> {
     context: &'a Context,
@@ -47,31 +47,35 @@ pub(crate) async fn refresh(
     context: &Context,
     state: &State,
     apex: &DnsName,
-    expects_news: bool,
+    expects_change: bool,
     tls: &TlsSettings,
 ) -> Result<Option<Zone>, String> {
     let (Some(primaries), Some(known)) = (state.primaries(apex), state.secondary_zones.get(apex))
     else {
         return Ok(None);
     };
-    let signer = primaries.key.as_ref().map(|key| Signer::named(context, key)).transpose()?;
+    let signer = primaries.key.as_ref().map(|key| Signer::for_key(context, key)).transpose()?;
     let may_be_signed = primaries.is_catalog || state.dnssec.contains_key(apex);
     let refresh = &Refresh { context, apex, primaries, signer, tls, may_be_signed };
-    let base = known.zone.as_ref().filter(|_| !known.wants_all);
+    let base = known.zone.as_ref().filter(|_| !known.needs_full_transfer);
     let own = base.and_then(|zone| zone.soa()).map(|soa| soa.serial);
-    let ask = |at: &SocketAddr| {
+    let query_serial = |at: &SocketAddr| {
         let at = *at;
         async move { (at, refresh.serial(at).await) }
     };
-    let mut open = refresh.primaries.addresses.clone();
-    let mut asked: FuturesUnordered<_> = open.iter().map(ask).collect();
+    let mut unanswered = refresh.primaries.addresses.clone();
+    let mut queries: FuturesUnordered<_> = unanswered.iter().map(query_serial).collect();
     let (mut is_confirmed, mut is_behind, mut failures) = (false, false, Vec::new());
     loop {
-        let patience = if is_confirmed && !is_behind && !expects_news { OTHERS } else { TRANSFER };
-        let Ok(Some((at, serial))) = timeout(patience, asked.next()).await else { break };
-        open.retain(|other| *other != at);
-        let why = match (serial, own) {
-            (Err(why), _) => why,
+        let time_limit = if is_confirmed && !is_behind && !expects_change {
+            OTHER_PRIMARIES_TIMEOUT
+        } else {
+            TRANSFER_TIMEOUT
+        };
+        let Ok(Some((at, serial))) = timeout(time_limit, queries.next()).await else { break };
+        unanswered.retain(|other| *other != at);
+        let reason = match (serial, own) {
+            (Err(reason), _) => reason,
             (Ok(theirs), Some(own)) if theirs == own => {
                 is_confirmed = true;
                 continue;
@@ -79,25 +83,25 @@ pub(crate) async fn refresh(
             (Ok(theirs), Some(own)) if !is_newer(theirs, own) => format!(
                 "its serial {theirs} is older than {own}: raise it, or run gslbctl zone retransfer {apex}"
             ),
-            (Ok(_), _) => match refresh.take(at, base).await {
+            (Ok(_), _) => match refresh.fetch_zone(at, base).await {
                 Ok(zone) => return Ok(Some(zone)),
-                Err(why) => {
+                Err(reason) => {
                     is_behind = true;
                     // Query the remaining primaries again, because their earlier queries may have timed out during the
                     // transfer.
-                    asked = open.iter().map(ask).collect();
-                    why
+                    queries = unanswered.iter().map(query_serial).collect();
+                    reason
                 }
             },
         };
-        failures.push(format!("{at}: {why}"));
+        failures.push(format!("{at}: {reason}"));
     }
     failures.sort();
     if is_confirmed && !is_behind { Ok(None) } else { Err(failures.join("; ")) }
 }
 
 impl Refresh<'_> {
-    async fn ask(
+    async fn send_request(
         &self,
         at: SocketAddr,
         request: Vec<u8>,
@@ -110,21 +114,23 @@ impl Refresh<'_> {
 
     async fn serial(&self, at: SocketAddr) -> Result<u32, String> {
         let (mut connection, mut exchange) =
-            self.ask(at, request(0, 0, self.apex, rtype::SOA)).await?;
+            self.send_request(at, request(0, 0, self.apex, rtype::SOA)).await?;
         let answer = connection.receive().await?;
         exchange.check(&answer, now_s(self.context))?;
         let is_authoritative = answer.get(2).is_some_and(|flags| flags & AA != 0);
         let records = answers(&answer)?;
-        let soa = records.iter().find(|of| of.rtype == rtype::SOA && of.owner == *self.apex);
-        let soa = soa.filter(|_| is_authoritative).and_then(|record| Soa::of(record.as_ref()));
+        let soa =
+            records.iter().find(|record| record.rtype == rtype::SOA && record.owner == *self.apex);
+        let soa =
+            soa.filter(|_| is_authoritative).and_then(|record| Soa::from_record(record.as_ref()));
         Ok(soa.ok_or("it is not authoritative for the zone")?.serial)
     }
 
     /// Fetches the zone by IXFR from `base`, and falls back to AXFR (RFC 1995 2).
-    async fn take(&self, at: SocketAddr, base: Option<&Arc<Zone>>) -> Result<Zone, String> {
+    async fn fetch_zone(&self, at: SocketAddr, base: Option<&Arc<Zone>>) -> Result<Zone, String> {
         let mut received = self.transfer(at, base).await;
-        if let (Err(why), Some(_)) = (&received, base) {
-            tracing::info!(zone = %self.apex, primary = %at, why, "IXFR failed; trying AXFR");
+        if let (Err(reason), Some(_)) = (&received, base) {
+            tracing::info!(zone = %self.apex, primary = %at, reason, "IXFR failed; trying AXFR");
             received = self.transfer(at, None).await;
         }
         let received = received?;
@@ -138,17 +144,21 @@ impl Refresh<'_> {
         spawn_blocking(|| received.finish()).await.map_err(|error| error.to_string())?
     }
 
-    async fn transfer(&self, at: SocketAddr, base: Option<&Arc<Zone>>) -> Result<Received, String> {
+    async fn transfer(
+        &self,
+        at: SocketAddr,
+        base: Option<&Arc<Zone>>,
+    ) -> Result<ZoneAssembler, String> {
         let soa = base.and_then(|zone| zone.soa_record());
-        let mut asked =
+        let mut query =
             request(0, 0, self.apex, if soa.is_some() { rtype::IXFR } else { rtype::AXFR });
-        if let (Some(soa), Some(authorities)) = (soa, asked.get_mut(9)) {
+        if let (Some(soa), Some(authorities)) = (soa, query.get_mut(9)) {
             *authorities = 1;
-            put(&mut asked, soa);
+            put(&mut query, soa);
         }
         let receive = async {
-            let (mut connection, mut exchange) = self.ask(at, asked).await?;
-            let mut received = Received::new(self.apex.clone(), base.cloned());
+            let (mut connection, mut exchange) = self.send_request(at, query).await?;
+            let mut received = ZoneAssembler::new(self.apex.clone(), base.cloned());
             while !received.is_done() {
                 let message = connection.receive().await?;
                 exchange.check(&message, now_s(self.context))?;
@@ -159,7 +169,7 @@ impl Refresh<'_> {
             exchange.check_end().map(|()| received)
         };
         let too_long =
-            |_| format!("the transfer took more than {} minutes", TRANSFER.as_secs() / 60);
-        timeout(TRANSFER, receive).await.map_err(too_long)?
+            |_| format!("the transfer took more than {} minutes", TRANSFER_TIMEOUT.as_secs() / 60);
+        timeout(TRANSFER_TIMEOUT, receive).await.map_err(too_long)?
     }
 }

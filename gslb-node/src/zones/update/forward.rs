@@ -1,7 +1,7 @@
 //! Forwards updates from an observer, which has no TSIG keys, to a member. The update and the signed response are
 //! passed on unchanged (RFC 2136 6).
 
-use super::{Answered, agree};
+use super::{UpdateOutcome, process};
 use crate::context::{ApiError, Context, Result};
 use crate::zones::requests::reply;
 use axum::body::Bytes;
@@ -21,13 +21,13 @@ struct Forwarded {
 }
 
 /// Sends an update to the upstream node, which may itself be an observer.
-pub(crate) async fn to_member(context: &Context, message: &[u8], source: IpAddr) -> Answered {
+pub(crate) async fn to_member(context: &Context, message: &[u8], source: IpAddr) -> UpdateOutcome {
     let body = serde_json::to_vec(&Forwarded { message: message.to_vec(), source });
-    let told = context.cluster.post_upstream(PEER_PATH, body.unwrap_or_default()).await;
+    let response = context.cluster.post_upstream(PEER_PATH, body.unwrap_or_default()).await;
     let read = |body: Bytes| serde_json::from_slice(&body).map_err(|error| error.to_string());
-    told.and_then(read).unwrap_or_else(|why| {
-        tracing::info!(%source, why, "cannot forward a DNS update");
-        Answered { answer: reply(message, rcode::SERVFAIL), revision: None }
+    response.and_then(read).unwrap_or_else(|reason| {
+        tracing::info!(%source, reason, "cannot forward a DNS update");
+        UpdateOutcome { answer: reply(message, rcode::SERVFAIL), revision: None }
     })
 }
 
@@ -37,11 +37,11 @@ pub(crate) async fn from_observer(
     context: Arc<Context>,
     Extension(peer): Extension<Peer>,
     body: Bytes,
-) -> Result<Json<Answered>> {
+) -> Result<Json<UpdateOutcome>> {
     if !matches!(peer, Peer::Observer(id) if context.cluster.state().observers.contains_key(&id)) {
         return Err(ApiError::forbidden("only observers may use this path"));
     }
     let Forwarded { message, source } =
         serde_json::from_slice(&body).map_err(|error| ApiError::bad_request(error.to_string()))?;
-    Ok(Json(agree(&context, &message, source).await))
+    Ok(Json(process(&context, &message, source).await))
 }

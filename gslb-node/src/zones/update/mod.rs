@@ -28,14 +28,14 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 /// How long a response waits for this node to serve the update. The update is committed even if the wait times out.
-const SERVED_WITHIN: Duration = Duration::from_secs(10);
+const SERVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum length of the reason in a response, in bytes, so that the response fits into 512 bytes with names of typical
 /// length.
 const REASON_MAX: usize = 200;
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Answered {
+pub(crate) struct UpdateOutcome {
     pub(crate) answer: Vec<u8>,
     /// The revision at which the update was applied. `None` if it was refused.
     pub(crate) revision: Option<Revision>,
@@ -45,90 +45,92 @@ pub(crate) struct Answered {
 #[derive(Debug)]
 pub(crate) struct Refusal {
     pub(crate) code: u16,
-    pub(crate) why: String,
+    pub(crate) reason: String,
 }
 
 pub(crate) async fn answer(context: &Context, message: &[u8], source: SocketAddr) -> Vec<u8> {
-    let Answered { answer, revision } = agree(context, message, source.ip()).await;
+    let UpdateOutcome { answer, revision } = process(context, message, source.ip()).await;
     // Wait until the update is served. Clients such as Terraform query their records immediately, and treat missing
     // records as deleted.
     if let Some(revision) = revision {
         let mut served = context.served.clone();
-        let _ = timeout(SERVED_WITHIN, served.wait_for(|served| *served >= revision)).await;
+        let _ = timeout(SERVE_TIMEOUT, served.wait_for(|served| *served >= revision)).await;
     }
     answer
 }
 
-pub(crate) async fn agree(context: &Context, message: &[u8], source: IpAddr) -> Answered {
-    let refused = |answer| Answered { answer, revision: None };
-    let Ok(edns) = edns_of(message) else { return refused(unreadable(message)) };
-    if Tsig::of(message).is_none() {
-        let why = "an update needs the signature of a key (TSIG)";
-        return refused(reply_with(message, edns, rcode::REFUSED, why));
+pub(crate) async fn process(context: &Context, message: &[u8], source: IpAddr) -> UpdateOutcome {
+    let refused = |answer| UpdateOutcome { answer, revision: None };
+    let Ok(edns) = edns_of(message) else { return refused(format_error_response(message)) };
+    if Tsig::find(message).is_none() {
+        let reason = "an update needs the signature of a key (TSIG)";
+        return refused(reply_with(message, edns, rcode::REFUSED, reason));
     }
     if context.cluster.is_observer() {
         return forward::to_member(context, message, source).await;
     }
-    let asked = match Authenticated::new(context, message) {
-        Ok(asked) => asked,
+    let authenticated = match Authenticated::new(context, message) {
+        Ok(authenticated) => authenticated,
         Err(answer) => return refused(answer),
     };
     let done = match edns {
         Some(edns) if edns.version > 0 => Err(Refusal::new(rcode::BADVERS, "only EDNS 0 is known")),
-        _ => carry_out(context, &asked, message, source).await,
+        _ => commit(context, &authenticated, message, source).await,
     };
     let mut answer = match &done {
         Ok(_) => reply_with(message, edns, rcode::NOERROR, ""),
-        Err(Refusal { code, why }) => {
-            tracing::info!(key = %asked.name, %source, why, "DNS update refused");
-            reply_with(message, edns, *code, why)
+        Err(Refusal { code, reason }) => {
+            tracing::info!(key = %authenticated.name, %source, reason, "DNS update refused");
+            reply_with(message, edns, *code, reason)
         }
     };
-    asked.sign(&mut answer);
-    Answered { answer, revision: done.ok() }
+    authenticated.sign(&mut answer);
+    UpdateOutcome { answer, revision: done.ok() }
 }
 
 /// Checks the permissions of the key, and commits the update in `message`.
-async fn carry_out(
+async fn commit(
     context: &Context,
-    asked: &Authenticated,
+    authenticated: &Authenticated,
     message: &[u8],
     source: IpAddr,
 ) -> Result<Revision, Refusal> {
-    let (name, may) = (&asked.name, &asked.key.may);
+    let (name, may) = (&authenticated.name, &authenticated.key.may);
     let mut update = read(message, &context.cluster.state().config)?;
     // The key must cover the zone even without edits, because prerequisites alone would reveal the zone's contents.
     let forbidden = if may.zones.contains(&update.zone) {
-        let is_allowed = |edit: &&Edit| may.has(&update.zone, edit.name(), edit.rtype());
+        let is_allowed = |edit: &&Edit| may.permits(&update.zone, edit.name(), edit.rtype());
         update.edits.iter().find(|edit| !is_allowed(edit)).map(Edit::name)
     } else {
         Some(&update.zone)
     };
     if let Some(forbidden) = forbidden {
-        let why = format!("the key may not change this at {forbidden}: it is for {may}");
-        return Err(Refusal::new(rcode::REFUSED, why));
+        let reason = format!("the key may not change this at {forbidden}: it is for {may}");
+        return Err(Refusal::new(rcode::REFUSED, reason));
     }
     update.reason = format!("DNS update with key {name}");
     // Derive the client ID from the message, so that a retransmission is applied only once, whichever node receives it.
-    let digest = sha256(&asked.signed);
+    let digest = sha256(&authenticated.signed);
     let client = digest.first_chunk().map_or(0, |half| u128::from_be_bytes(*half));
     let caller = Caller { from: source.to_string(), ..Caller::default() };
     let origin = Origin { client, caller, ..Origin::new(format!("{KEY_ACTOR}{name}")) };
     match context.cluster.propose(Command::UpdateRecords(update), origin).await {
         Ok(Reply::Done { revision, .. }) => Ok(revision),
-        Ok(Reply::Refused { message, .. }) => Err(Refusal::new(code_of(&message), message)),
+        Ok(Reply::Refused { message, .. }) => {
+            Err(Refusal::new(rcode_for_refusal(&message), message))
+        }
         Err(error) => Err(Refusal::new(rcode::SERVFAIL, error.to_string())),
     }
 }
 
 impl Refusal {
-    pub(crate) fn new(code: u16, why: impl Into<String>) -> Self {
-        Self { code, why: why.into() }
+    pub(crate) fn new(code: u16, reason: impl Into<String>) -> Self {
+        Self { code, reason: reason.into() }
     }
 }
 
 /// Returns the RFC 2136 2.2 RCODE that a refusal message starts with, or REFUSED if it starts with none.
-fn code_of(message: &str) -> u16 {
+fn rcode_for_refusal(message: &str) -> u16 {
     match UpdateRcode::from_refusal(message) {
         Some(UpdateRcode::NxDomain) => rcode::NXDOMAIN,
         Some(UpdateRcode::YxDomain) => rcode::YXDOMAIN,
@@ -141,7 +143,7 @@ fn code_of(message: &str) -> u16 {
 
 /// Builds the FORMERR response to a malformed message. Sets TC for a long message, which may have been truncated by the
 /// receive buffer, so that the client retries over TCP.
-fn unreadable(message: &[u8]) -> Vec<u8> {
+fn format_error_response(message: &[u8]) -> Vec<u8> {
     let mut answer = reply(message, rcode::FORMERR);
     if let Some(flags) = answer.get_mut(2).filter(|_| message.len() > PAYLOAD.into()) {
         *flags |= TC;
@@ -151,18 +153,19 @@ fn unreadable(message: &[u8]) -> Vec<u8> {
 
 /// Builds the unsigned response. If the request had an OPT record, the response includes the reason as an Extended DNS
 /// Error (RFC 8914).
-fn reply_with(message: &[u8], edns: Option<Edns>, code: u16, why: &str) -> Vec<u8> {
+fn reply_with(message: &[u8], edns: Option<Edns>, code: u16, reason: &str) -> Vec<u8> {
     const OTHER: u16 = 0;
     const PROHIBITED: u16 = 18;
     let mut answer = reply(message, code);
     let (Some(edns), mut opt) = (edns, [0; 11]) else { return answer };
     OptReply { dnssec_ok: edns.dnssec_ok, ..OptReply::bare(code) }.write(&mut opt);
-    let why = why.get(..why.floor_char_boundary(REASON_MAX)).unwrap_or_default();
+    let reason = reason.get(..reason.floor_char_boundary(REASON_MAX)).unwrap_or_default();
     let mut options = Vec::new();
-    if !why.is_empty() {
+    if !reason.is_empty() {
         let error = if code == rcode::REFUSED { PROHIBITED } else { OTHER };
-        options.extend([option::EDE, 2 + why.len() as u16, error].map(u16::to_be_bytes).concat());
-        options.extend(why.as_bytes());
+        options
+            .extend([option::EDE, 2 + reason.len() as u16, error].map(u16::to_be_bytes).concat());
+        options.extend(reason.as_bytes());
     }
     let [head @ .., _, _] = opt;
     answer.extend([&head[..], &(options.len() as u16).to_be_bytes(), &options].concat());

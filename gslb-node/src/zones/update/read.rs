@@ -3,7 +3,7 @@
 use super::Refusal;
 use gslb_data_path::wire::code::{class, rcode, rtype};
 use gslb_data_path::wire::edns::Edns;
-use gslb_data_path::wire::records::{Question, Reader, Record, is_no_data};
+use gslb_data_path::wire::records::{Question, Reader, Record, is_meta_type};
 use gslb_model::{Config, DnsName};
 use gslb_state::records::{Condition, Edit, UpdateRecords};
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,18 +37,18 @@ pub(crate) fn read(message: &[u8], config: &Config) -> Result<UpdateRecords, Ref
     let no_zone = || Refusal::new(rcode::FORMERR, "expected one zone, with the type SOA");
     let mut reader = Reader::new(message).ok_or_else(no_zone)?;
     let [zones, conditions, edits, _] = reader.counts;
-    let head = reader.question().filter(|of| zones == 1 && of.rtype == rtype::SOA);
+    let head = reader.question().filter(|question| zones == 1 && question.rtype == rtype::SOA);
     let Question { name: zone, class: in_class, .. } = head.ok_or_else(no_zone)?;
     if in_class != class::IN || !config.zones.contains_key(&zone) {
         return Err(Refusal::new(rcode::NOTAUTH, format!("there is no zone {zone}")));
     }
     if config.zones.get(&zone).is_some_and(|zone| zone.is_secondary()) {
-        let why = format!("{zone} is a secondary zone: send updates to its primary");
-        return Err(Refusal::new(rcode::REFUSED, why));
+        let reason = format!("{zone} is a secondary zone: send updates to its primary");
+        return Err(Refusal::new(rcode::REFUSED, reason));
     }
     let conditions = read_conditions(&mut reader, &zone, conditions)?;
     let edits = (0..edits).map(|_| read_edit(&mut reader, &zone)).collect::<Result<_, _>>()?;
-    Ok(UpdateRecords { zone, conditions, edits, is_dynamic: true, reason: String::new() })
+    Ok(UpdateRecords { zone, conditions, edits, is_dns_update: true, reason: String::new() })
 }
 
 /// Parses the prerequisite section (RFC 2136 2.4).
@@ -64,7 +64,7 @@ fn read_conditions(
         let record = record_in(reader, zone)?;
         let Record { rtype, class, ttl, .. } = record;
         match class {
-            class::IN if ttl == 0 && !is_no_data(rtype) => {
+            class::IN if ttl == 0 && !is_meta_type(rtype) => {
                 let data = data(&record)?;
                 sets.entry((record.name, rtype)).or_default().insert(data);
             }
@@ -89,7 +89,7 @@ fn read_conditions(
 fn read_edit(reader: &mut Reader<'_>, zone: &DnsName) -> Result<Edit, Refusal> {
     let record = record_in(reader, zone)?;
     let (Record { rtype, class, ttl, .. }, name) = (&record, record.name.clone());
-    let (rtype, ttl, is_data) = (*rtype, *ttl, !is_no_data(*rtype));
+    let (rtype, ttl, is_data) = (*rtype, *ttl, !is_meta_type(*rtype));
     Ok(match *class {
         class::IN if is_data => Edit::Add { name, rtype, ttl, data: data(&record)? },
         class::ANY if is_bare(&record) && (is_data || rtype == rtype::ANY) => {
@@ -103,11 +103,11 @@ fn read_edit(reader: &mut Reader<'_>, zone: &DnsName) -> Result<Edit, Refusal> {
 }
 
 fn record_in<'m>(reader: &mut Reader<'m>, zone: &DnsName) -> Result<Record<'m>, Refusal> {
-    let cut = || Refusal::new(rcode::FORMERR, "a record cannot be read");
-    let record = reader.record().ok_or_else(cut)?;
+    let unreadable = || Refusal::new(rcode::FORMERR, "a record cannot be read");
+    let record = reader.record().ok_or_else(unreadable)?;
     if !record.name.is_in(zone) {
-        let why = format!("{} is not in the zone {zone}", record.name);
-        return Err(Refusal::new(rcode::NOTZONE, why));
+        let reason = format!("{} is not in the zone {zone}", record.name);
+        return Err(Refusal::new(rcode::NOTZONE, reason));
     }
     Ok(record)
 }
@@ -116,12 +116,12 @@ fn is_bare(record: &Record<'_>) -> bool {
     record.ttl == 0 && record.is_empty()
 }
 
-fn malformed(record: &Record<'_>, why: &str) -> Refusal {
-    Refusal::new(rcode::FORMERR, format!("a record of {}: {why}", record.name))
+fn malformed(record: &Record<'_>, reason: &str) -> Refusal {
+    Refusal::new(rcode::FORMERR, format!("a record of {}: {reason}", record.name))
 }
 
 fn data(record: &Record<'_>) -> Result<Vec<u8>, Refusal> {
-    record.data().map_err(|why| malformed(record, &why))
+    record.data().map_err(|reason| malformed(record, &reason))
 }
 
 impl crate::Fuzzing {
@@ -135,7 +135,7 @@ impl crate::Fuzzing {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use gslb_model::zone::data_of;
+    use gslb_model::zone::parse_rdata;
     use gslb_model::{RecordRef, Zone, zone};
     use hickory_proto::op::update_message;
     use hickory_proto::rr::rdata::{A, MX};
@@ -189,16 +189,16 @@ mod tests {
         assert_eq!(update.conditions, [condition]);
         let head = b"\0\0\x28\0\0\x01\0\0\0\x01\0\0\x01a\x07example\0\0\x06\0\x01";
         let outside = b"\x01x\0\0\x01\0\xff\0\0\0\0\0\0";
-        let told = read(&[&head[..], outside].concat());
-        assert_eq!(told.unwrap_err().code, rcode::NOTZONE);
+        let result = read(&[&head[..], outside].concat());
+        assert_eq!(result.unwrap_err().code, rcode::NOTZONE);
         let other = address("x.c.example.");
-        let told = read(&bytes(update_message::append(
+        let result = read(&bytes(update_message::append(
             other,
             "c.example.".parse().unwrap(),
             false,
             false,
         )));
-        assert_eq!(told.unwrap_err().code, rcode::NOTAUTH);
+        assert_eq!(result.unwrap_err().code, rcode::NOTAUTH);
         assert_eq!(read(&[0; 12]).unwrap_err().code, rcode::FORMERR);
     }
 
@@ -225,16 +225,16 @@ mod tests {
             let mut edits = Vec::new();
             for (label, (rtype, sent, text), ttl, form) in records {
                 let name = format!("{label}.a.example.").parse().unwrap();
-                let data = data_of(rtype, text).unwrap();
+                let data = parse_rdata(rtype, text).unwrap();
                 let remove = |name, rtype, data| Edit::Remove { name, rtype, data };
-                let (edit, of, class, ttl, sent) = match form {
+                let (edit, wire_type, class, ttl, sent) = match form {
                     0 => (Edit::Add { name, rtype, ttl, data }, rtype, class::IN, ttl, sent),
                     1 => (remove(name, Some(rtype), Some(data)), rtype, NONE, 0, sent),
                     2 => (remove(name, Some(rtype), None), rtype, class::ANY, 0, &[][..]),
                     _ => (remove(name, None, None), rtype::ANY, class::ANY, 0, &[][..]),
                 };
                 message.extend([&[label.len() as u8], label.as_bytes(), b"\xc0\x0c"].concat());
-                let fixed = [of, class, 0, ttl as u16, sent.len() as u16];
+                let fixed = [wire_type, class, 0, ttl as u16, sent.len() as u16];
                 message.extend(fixed.map(u16::to_be_bytes).concat().iter().chain(sent));
                 edits.push(edit);
             }
@@ -247,13 +247,13 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 1_000, rng_seed: RngSeed::Fixed(2_136), ..ProptestConfig::default() })]
 
         #[test]
-        fn what_is_sent_is_read((message, edits) in updates()) {
+        fn generated_update_parses_to_its_edits((message, edits) in updates()) {
             prop_assert_eq!(edns_of(&message).unwrap().unwrap().payload, 1_232);
             prop_assert_eq!(read(&message, &config()).unwrap().edits, edits);
         }
 
         #[test]
-        fn a_damaged_message_is_refused_or_gives_sound_records_of_its_zone(
+        fn corrupt_update_is_refused_or_well_formed(
             (mut message, _) in updates(),
             changes in prop::collection::vec(any::<(Index, u8)>(), 1..4),
             cut in prop::option::weighted(0.2, any::<Index>()),
@@ -268,7 +268,7 @@ mod tests {
                 if let Edit::Add { rtype, data, .. } = edit {
                     let record = RecordRef { owner: &[0], rtype, ttl: 0, rdata: &data };
                     let (_, text) = zone::write::presentation(record);
-                    prop_assert_eq!(data_of(rtype, &text), Ok(data));
+                    prop_assert_eq!(parse_rdata(rtype, &text), Ok(data));
                 }
             }
         }

@@ -96,7 +96,7 @@ $INCLUDE parts/shop shop
 ";
 
 #[test]
-fn an_imported_gdnsd_answers_as_gdnsd_does() {
+fn imported_config_answers_like_gdnsd() {
     let Some(()) = programs::need(&["gdnsd"]) else { return };
     let mut pair = Pair::new(&["fra", "fra2", "iad", "sin", "spare"]);
     let shop = format!(

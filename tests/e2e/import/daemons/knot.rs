@@ -115,7 +115,7 @@ drawn A 192.0.2.9
 ";
 
 #[test]
-fn an_imported_knot_answers_as_knot_does() {
+fn imported_config_answers_like_knot() {
     let Some(()) = programs::need(&["knotd", programs::KNOT_GEOIP]) else { return };
     let mut pair = Pair::new(&[]);
     let files = [
@@ -141,9 +141,9 @@ fn an_imported_knot_answers_as_knot_does() {
         pair.address
     );
     pair.cluster.operator.run(&compare, &[]);
-    let file = pair.cluster.folder().join("new/traffic.toml");
+    let file = pair.cluster.directory().join("new/traffic.toml");
     std::fs::write(&file, traffic.replace("192.0.2.4", "192.0.2.44")).unwrap();
     pair.cluster.operator.run("apply --wait -f", &[&file.display().to_string()]);
-    let said = pair.cluster.operator.attempt(&compare, &[]);
-    assert!(said.code == 1 && said.out.contains("192.0.2.44"), "{said:?}");
+    let output = pair.cluster.operator.attempt(&compare, &[]);
+    assert!(output.code == 1 && output.out.contains("192.0.2.44"), "{output:?}");
 }

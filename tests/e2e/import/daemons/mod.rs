@@ -20,7 +20,7 @@ const PORT: u16 = 5380;
 /// Indexes of the cities on six continents in the test GeoIP database. `VAGUE_LOCATIONS` has a country, an unknown
 /// location and a continent.
 const CITIES: std::ops::RangeInclusive<u8> = 1..=36;
-const VAGUE: [u8; 3] = [40, 42, 44];
+const VAGUE_LOCATIONS: [u8; 3] = [40, 42, 44];
 const FRANKFURT: u8 = 1;
 
 /// A third-party daemon, and a node that serves the imported configuration.
@@ -37,7 +37,7 @@ impl Pair {
     fn new(endpoints: &[&'static str]) -> Self {
         let places = ["city", "asn"].map(|kind| tree::data(&format!("place/lab/lab-{kind}.mmdb")));
         let mut cluster =
-            Cluster::init(&["n1"], &Setup { places: places.into(), ..Setup::default() });
+            Cluster::init(&["n1"], &Setup { geoip_files: places.into(), ..Setup::default() });
         // Make the node its own resolver, so that it looks up names of other zones nowhere else.
         let resolvers = format!("[dns]\nresolvers = [\"{}\"]\n", cluster.nodes[0].dns());
         cluster.nodes[0].edit_config(|text| text.replace("[dns]\n", &resolvers));
@@ -63,9 +63,9 @@ impl Pair {
         }
     }
 
-    fn filled(&self, text: &str) -> String {
+    fn fill_placeholders(&self, text: &str) -> String {
         let known = [
-            ("folder", self.cluster.folder().join("old").display().to_string()),
+            ("folder", self.cluster.directory().join("old").display().to_string()),
             ("lab", tree::data("place/lab").display().to_string()),
             ("listen", self.address.ip().to_string()),
             ("port", PORT.to_string()),
@@ -79,19 +79,19 @@ impl Pair {
     /// Writes the daemon's files, starts it, then imports its directory and applies the result. Returns the traffic
     /// file.
     fn start(&mut self, format: &str, files: &[(&str, &str)], command: &str) -> String {
-        let [old, new] = ["old", "new"].map(|name| self.cluster.folder().join(name));
+        let [old, new] = ["old", "new"].map(|name| self.cluster.directory().join(name));
         for (path, text) in files {
             std::fs::create_dir_all(old.join(path).parent().unwrap()).unwrap();
-            std::fs::write(old.join(path), self.filled(text)).unwrap();
+            std::fs::write(old.join(path), self.fill_placeholders(text)).unwrap();
         }
         let mut words = command.split(' ');
         let mut daemon = Command::new(programs::find(words.next().unwrap()).unwrap());
         // Clear the environment, because PowerDNS would send its probes through a proxy that is configured there.
-        daemon.env_clear().args(words.map(|word| self.filled(word)));
+        daemon.env_clear().args(words.map(|word| self.fill_placeholders(word)));
         self.daemon =
-            Some(Process::start(format, &mut daemon, &self.cluster.folder().join("daemon.log")));
+            Some(Process::start(format, &mut daemon, &self.cluster.directory().join("daemon.log")));
         let [old, out, file] =
-            [old, new.clone(), new.join("traffic.toml")].map(|of| of.display().to_string());
+            [old, new.clone(), new.join("traffic.toml")].map(|path| path.display().to_string());
         self.cluster.operator.run("import", &[format, &old, "--out", &out]);
         self.cluster.operator.run("apply --wait -f", &[&file]);
         Query::new("example.com.", "SOA").until(self.address, |answer| answer.authoritative);
@@ -105,26 +105,30 @@ impl Pair {
     /// Waits until both servers return `data` to a client at `location`, so that later comparisons see the intended
     /// health state.
     #[track_caller]
-    fn expect(&self, name: &str, place: u8, data: &[&str]) {
-        let mut data: Vec<String> = data.iter().map(|one| self.filled(one)).collect();
+    fn expect(&self, name: &str, location: u8, data: &[&str]) {
+        let mut data: Vec<String> = data.iter().map(|one| self.fill_placeholders(one)).collect();
         data.sort();
-        let query = query(name, "A").subnet(&format!("198.18.{place}.0/24"));
-        self.servers().iter().for_each(|server| drop(query.until(*server, |of| of.data() == data)));
+        let query = query(name, "A").subnet(&format!("198.18.{location}.0/24"));
+        self.servers()
+            .iter()
+            .for_each(|server| drop(query.until(*server, |answer| answer.data() == data)));
     }
 
     /// Asserts that both servers return the same records and TTLs to clients at every location.
     #[track_caller]
     fn same_everywhere(&self, names: &[&str], types: &[&str]) {
-        let places = || CITIES.chain(VAGUE);
-        let ipv4 = places().map(|n| format!("198.18.{n}.0/24"));
+        let locations = || CITIES.chain(VAGUE_LOCATIONS);
+        let ipv4 = locations().map(|n| format!("198.18.{n}.0/24"));
         let subnets: Vec<String> =
-            ipv4.chain(places().map(|n| format!("2001:db8:{n:x}::/56"))).collect();
+            ipv4.chain(locations().map(|n| format!("2001:db8:{n:x}::/56"))).collect();
         self.same_for(&subnets, names, types);
     }
 
     #[track_caller]
     fn same_for(&self, subnets: &[impl AsRef<str>], names: &[&str], types: &[&str]) {
-        for (name, rtype) in names.iter().flat_map(|name| types.iter().map(move |of| (name, of))) {
+        for (name, rtype) in
+            names.iter().flat_map(|name| types.iter().map(move |rtype| (name, rtype)))
+        {
             wait::until(&format!("the same {rtype} records of {name}"), || {
                 subnets.iter().map(AsRef::as_ref).try_for_each(|subnet| {
                     let [old, new] = self.servers().map(|server| {
@@ -158,7 +162,7 @@ impl Pair {
                 && old.keys().eq(new.keys())
                 && old.values().zip(new.values()).all(|(old, new)| old.abs_diff(*new) <= 88)
         };
-        wait::until_fits(
+        wait::until_matches(
             &format!("the same shares of {name}"),
             || self.servers().map(shares),
             are_close,
@@ -174,7 +178,7 @@ fn query(name: &str, rtype: &str) -> Query {
 impl Drop for Pair {
     fn drop(&mut self) {
         if let Some(daemon) = self.daemon.as_ref().filter(|_| std::thread::panicking()) {
-            let file = std::fs::read_to_string(self.cluster.folder().join("new/traffic.toml"));
+            let file = std::fs::read_to_string(self.cluster.directory().join("new/traffic.toml"));
             eprintln!("----- the daemon\n{}\n{}", daemon.log(), file.unwrap_or_default());
         }
     }

@@ -86,13 +86,15 @@ domains:
 ";
 
 #[test]
-fn an_imported_powerdns_answers_as_powerdns_does() {
+fn imported_config_answers_like_powerdns() {
     let Some(()) = programs::need(&["pdns_server", programs::POWERDNS_GEOIP]) else { return };
     let mut pair = Pair::new(&["fra", "fra2", "iad"]);
-    for (name, place) in [("paris", 3), ("chicago", 13), ("tokyo", 30)] {
+    for (name, location) in [("paris", 3), ("chicago", 13), ("tokyo", 30)] {
         // The test GeoIP database locates these addresses by their second octet.
-        let IpAddr::V4(own) = loopback::fresh() else { unreachable!("loopback addresses are in 127.0.0.0/8") };
-        pair.add_endpoint(name, [127, place, own.octets()[2], own.octets()[3]].into());
+        let IpAddr::V4(own) = loopback::fresh() else {
+            unreachable!("loopback addresses are in 127.0.0.0/8")
+        };
+        pair.add_endpoint(name, [127, location, own.octets()[2], own.octets()[3]].into());
     }
     let files = [
         ("pdns.conf", CONFIG),
@@ -104,11 +106,11 @@ fn an_imported_powerdns_answers_as_powerdns_does() {
     let cities: Vec<String> = CITIES.map(|n| format!("198.18.{n}.0/24")).collect();
     // Skip the cities for which PowerDNS, which measures on a flat map, picks another endpoint than the great-circle
     // distance does, at least while one endpoint is down.
-    let agreed = CITIES.filter(|n| ![9, 30, 32, 33, 34, 36].contains(n));
-    let agreed: Vec<String> = agreed.map(|n| format!("198.18.{n}.0/24")).collect();
+    let comparable = CITIES.filter(|n| ![9, 30, 32, 33, 34, 36].contains(n));
+    let comparable: Vec<String> = comparable.map(|n| format!("198.18.{n}.0/24")).collect();
     let same = |pair: &Pair| {
         pair.same_everywhere(&["www", "kept"], &["A"]);
-        pair.same_for(&agreed, &["near"], &["A"]);
+        pair.same_for(&comparable, &["near"], &["A"]);
         pair.same_for(&cities[..1], &["open"], &["A"]);
     };
 

@@ -11,7 +11,7 @@ mod signed_world;
 mod world;
 
 use super::fixtures::NOW_S;
-use gslb_data_path::answer::{Identity, Meta, Staleness, Verdict, Worker, answer};
+use gslb_data_path::answer::{Disposition, Identity, Meta, Staleness, Worker, answer};
 use gslb_data_path::compile::Published;
 use gslb_data_path::wire::code::{class, rtype};
 use gslb_data_path::wire::cookie::CookieSecrets;
@@ -46,7 +46,7 @@ fn meta(flags: u8) -> Meta {
         tcp: flags & TCP != 0,
         now_s: NOW_S,
         stale: if flags & STALE != 0 { Staleness::Marked } else { Staleness::Fresh },
-        signatures_ended: flags & SIGNATURES_EXPIRED != 0,
+        signatures_expired: flags & SIGNATURES_EXPIRED != 0,
     }
 }
 
@@ -63,8 +63,8 @@ pub(super) fn run(input: &[u8]) -> bool {
     let verdict = answer(&mut worker, serving_set, &mut buffer, query.len(), &meta);
 
     let is_query = query.len() >= header::LENGTH && query[2] & QR == 0;
-    assert_eq!(verdict != Verdict::Drop, is_query, "exactly the non-queries must be dropped");
-    let Verdict::Send(length) = verdict else {
+    assert_eq!(verdict != Disposition::Drop, is_query, "exactly the non-queries must be dropped");
+    let Disposition::Send(length) = verdict else {
         assert_eq!(&buffer[..query.len()], query, "the slow path needs the original query");
         return false;
     };

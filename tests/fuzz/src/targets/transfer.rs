@@ -57,7 +57,7 @@ fn check_signatures(messages: &[Vec<u8>], flags: u8) -> bool {
     }
     let is_signed = |index: usize| flags & (2 << (index % 7)) == 0;
     let respond = |request: &[u8]| {
-        let tsig = Tsig::of(request).expect("the request is signed");
+        let tsig = Tsig::find(request).expect("the request is signed");
         let (mut previous_mac, mut unsigned) = (tsig.mac.clone(), Vec::new());
         let mut responses = messages.to_vec();
         for (index, response) in responses.iter_mut().enumerate() {

@@ -6,7 +6,7 @@ use gslb_data_path::wire::records::{put, request};
 use gslb_data_path::wire::tsig::{Tsig, error};
 use gslb_data_path::wire::{header, name};
 use gslb_model::digest::hex;
-use gslb_model::zone::data_of;
+use gslb_model::zone::parse_rdata;
 use gslb_model::{Config, RecordRef};
 use gslb_node::Fuzzing;
 use gslb_state::records::Edit;
@@ -32,7 +32,7 @@ fn verify(message: &[u8]) -> Option<u16> {
 
 /// Replaces the MAC with the correct one, and returns whether the signature is then accepted.
 fn check_signature(input: &[u8]) -> bool {
-    let (Some(tsig), Some(_)) = (Tsig::of(input), verify(input)) else { return false };
+    let (Some(tsig), Some(_)) = (Tsig::find(input), verify(input)) else { return false };
     let record_start = tsig.without(input).len();
     let owner_length = name::encoded_length(&input[record_start..]).unwrap();
     // Ten bytes of fixed fields precede the algorithm name, and ten follow it (RFC 8945 4.2).
@@ -40,10 +40,12 @@ fn check_signature(input: &[u8]) -> bool {
     let mac_range = mac_start..mac_start + tsig.mac.len();
     assert_eq!(input[mac_range.clone()], tsig.mac);
     let mut message = input.to_vec();
-    message[mac_range].copy_from_slice(&mac(&tsig.signed(input))[..tsig.mac.len()]);
+    message[mac_range].copy_from_slice(&mac(&tsig.request_mac_input(input))[..tsig.mac.len()]);
 
     // A compressed key name can overlap the MAC, in which case no correct MAC can be computed.
-    let Some(repaired) = Tsig::of(&message).filter(|new| new.key == tsig.key) else { return false };
+    let Some(repaired) = Tsig::find(&message).filter(|new| new.key == tsig.key) else {
+        return false;
+    };
     let code = verify(&message).expect("only the MAC changed");
     assert_ne!(code, error::BADSIG);
     check_response(&repaired, code);
@@ -58,9 +60,9 @@ fn check_response(request_tsig: &Tsig, code: u16) {
     let signature = request_tsig.answer(&mut response, code, NOW_S, Some(&mac), 512);
     assert!(response.len() <= 512);
     if signature.is_some() {
-        let tsig = Tsig::of(&response).expect("the response is signed");
-        assert!(tsig.is_sound);
-        assert_eq!(tsig.mac, mac(&tsig.signed_answer(&response, &request_tsig.mac)));
+        let tsig = Tsig::find(&response).expect("the response is signed");
+        assert!(tsig.is_well_formed);
+        assert_eq!(tsig.mac, mac(&tsig.response_mac_input(&response, &request_tsig.mac)));
     }
 }
 
@@ -73,7 +75,7 @@ fn check_update(message: &[u8]) -> bool {
         assert!(edit.name().is_in(&update.zone));
         if let Edit::Add { rtype, data, .. } = edit {
             let generic = format!("\\# {} {}", data.len(), hex(data));
-            assert_eq!(data_of(*rtype, &generic).as_ref(), Ok(data));
+            assert_eq!(parse_rdata(*rtype, &generic).as_ref(), Ok(data));
         }
     }
     true

@@ -8,7 +8,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 /// Name prefixes of the files that contain licences and notices.
-const NAMES: [&str; 6] = ["LICENSE", "LICENCE", "COPYING", "COPYRIGHT", "NOTICE", "UNLICENSE"];
+const LICENCE_FILE_PREFIXES: [&str; 6] =
+    ["LICENSE", "LICENCE", "COPYING", "COPYRIGHT", "NOTICE", "UNLICENSE"];
 
 /// A phrase that identifies the full text of the Apache licence. The copyright file refers to that licence by name
 /// instead of repeating it.
@@ -26,18 +27,18 @@ MIT OR\nApache-2.0) and these libraries:\n";
 pub(crate) fn text() -> Result<String, String> {
     let read = |name: &str| {
         let path = tree::root().join(name);
-        std::fs::read_to_string(&path).map_err(|error| crate::fault(&path, &error))
+        std::fs::read_to_string(&path).map_err(|error| crate::io_error(&path, &error))
     };
     let rule = "-".repeat(80);
     let (own, notice) = (read("LICENSE-MIT")?, read("NOTICE")?);
     let mut text = format!("{HEAD}\n{own}\n{rule}\n{notice}\n{rule}\n{LIBRARIES}\n");
     // Group the libraries by licence text, because many have the same text.
     let mut texts: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    let folders = folders()?;
+    let source_dirs = source_directories()?;
     for (library, licence) in libraries()? {
         let _ = writeln!(text, "  {library}: {licence}");
-        let Some(folder) = folders.get(&library) else { continue };
-        for licence in licences(Path::new(folder)) {
+        let Some(directory) = source_dirs.get(&library) else { continue };
+        for licence in licences(Path::new(directory)) {
             texts.entry(licence).or_default().push(library.clone());
         }
     }
@@ -53,9 +54,9 @@ pub(crate) fn text() -> Result<String, String> {
 fn libraries() -> Result<BTreeMap<String, String>, String> {
     let mut cargo = programs::cargo();
     cargo.args(["tree", "--locked", "--package", "gslb-node", "--edges", "normal"]);
-    let told = run(cargo.args(["--prefix", "none", "--format", "{p}|{l}"]))?;
+    let output = run(cargo.args(["--prefix", "none", "--format", "{p}|{l}"]))?;
     // `cargo tree` marks a repeated library with `(*)`.
-    let lines = told.lines().filter_map(|line| line.trim_end_matches(" (*)").split_once('|'));
+    let lines = output.lines().filter_map(|line| line.trim_end_matches(" (*)").split_once('|'));
     // Skip the workspace's own crates, which have their path after the version.
     let others = lines.filter(|(library, _)| !library.contains("(/"));
     let words = |library: &str| library.split(' ').take(2).collect::<Vec<_>>().join(" ");
@@ -63,27 +64,27 @@ fn libraries() -> Result<BTreeMap<String, String>, String> {
 }
 
 /// Returns the source directory of each library.
-fn folders() -> Result<BTreeMap<String, String>, String> {
+fn source_directories() -> Result<BTreeMap<String, String>, String> {
     let mut cargo = programs::cargo();
     // Filter by platform, because the dependencies of other platforms may not have been downloaded.
     cargo.args(["metadata", "--locked", "--filter-platform", &programs::platform()]);
-    let told = run(cargo.args(["--format-version", "1"]))?;
-    let told: Value = serde_json::from_str(&told).map_err(|error| error.to_string())?;
-    let packages = told.get("packages").and_then(Value::as_array).into_iter().flatten();
-    let folder = |package: &Value| {
+    let output = run(cargo.args(["--format-version", "1"]))?;
+    let output: Value = serde_json::from_str(&output).map_err(|error| error.to_string())?;
+    let packages = output.get("packages").and_then(Value::as_array).into_iter().flatten();
+    let directory = |package: &Value| {
         let text = |key: &str| package.get(key)?.as_str();
         let library = format!("{} v{}", text("name")?, text("version")?);
         Some((library, text("manifest_path")?.strip_suffix("Cargo.toml")?.to_owned()))
     };
-    Ok(packages.filter_map(folder).collect())
+    Ok(packages.filter_map(directory).collect())
 }
 
 /// Returns the licence texts in a directory, except for the Apache licence.
-fn licences(folder: &Path) -> Vec<String> {
-    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+fn licences(directory: &Path) -> Vec<String> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let named = entries.filter(|entry| {
         let name = entry.file_name().to_string_lossy().to_uppercase();
-        NAMES.iter().any(|known| name.starts_with(known))
+        LICENCE_FILE_PREFIXES.iter().any(|known| name.starts_with(known))
     });
     let mut texts: Vec<String> =
         named.filter_map(|entry| std::fs::read_to_string(entry.path()).ok()).collect();

@@ -1,19 +1,19 @@
 //! Builds the Debian package with debhelper.
 
 use crate::layout::write;
-use crate::{fault, remove, run};
+use crate::{io_error, remove, run};
 use gslb_tests::tree;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Builds the Debian packages from a prepared directory. Writes them to its parent directory, and returns their paths.
 pub(crate) fn make(
-    folder: &Path,
+    directory: &Path,
     version: &str,
     revision: u32,
     date: &str,
 ) -> Result<Vec<PathBuf>, String> {
-    let debian = folder.join("debian");
+    let debian = directory.join("debian");
     run(Command::new("cp").arg("-r").arg(tree::root().join("deploy/debian")).arg(&debian))?;
     // Use `~`, so that a pre-release version sorts before the release.
     let version = format!("{}-{revision}", version.replace('-', "~"));
@@ -23,14 +23,14 @@ pub(crate) fn make(
     );
     write(&debian.join("changelog"), changelog.as_bytes())?;
     let mut build = Command::new("dpkg-buildpackage");
-    run(build.current_dir(folder).args(["--build=binary", "--no-sign"]))?;
+    run(build.current_dir(directory).args(["--build=binary", "--no-sign"]))?;
     remove(&debian)?;
-    let out = folder.parent().unwrap_or(folder);
-    let entries = std::fs::read_dir(out).map_err(|error| fault(out, &error))?;
-    let mut made: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
+    let out = directory.parent().unwrap_or(directory);
+    let entries = std::fs::read_dir(out).map_err(|error| io_error(out, &error))?;
+    let mut packages: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
     // On Ubuntu, the package with debug symbols has the extension `.ddeb`.
     let ours = |name: &str| name.contains(&format!("_{version}_")) && name.ends_with("deb");
-    made.retain(|path| path.file_name().is_some_and(|name| ours(&name.to_string_lossy())));
-    made.sort();
-    Ok(made)
+    packages.retain(|path| path.file_name().is_some_and(|name| ours(&name.to_string_lossy())));
+    packages.sort();
+    Ok(packages)
 }

@@ -5,7 +5,7 @@
 //! README.md          instructions for manual installation
 //! ```
 
-use crate::{copyright, fault, remove, run};
+use crate::{copyright, io_error, remove, run};
 use gslb_tests::tree;
 use std::path::Path;
 use std::process::Command;
@@ -25,7 +25,7 @@ const FILES: [(&str, &str); 10] = [
 ];
 
 /// Directories with the manual and its examples, and their paths below `share/doc/gslb`.
-const FOLDERS: [(&str, &str); 4] = [
+const DIRECTORIES: [(&str, &str); 4] = [
     ("docs", "docs"),
     ("deploy/examples", "examples"),
     ("deploy/monitoring", "examples/monitoring"),
@@ -40,31 +40,31 @@ const COMPLETIONS: [(&str, &str); 3] = [
 ];
 
 /// Creates the package's directory tree. `binary` is installed as `gslb-node`, with `gslbctl` as a symlink to it.
-pub(crate) fn lay_out(folder: &Path, program: &Path) -> Result<(), String> {
-    remove(folder)?;
+pub(crate) fn lay_out(directory: &Path, binary: &Path) -> Result<(), String> {
+    remove(directory)?;
     for (from, to) in FILES {
-        copy(&tree::root().join(from), &folder.join(to))?;
+        copy(&tree::root().join(from), &directory.join(to))?;
     }
-    for (from, to) in FOLDERS {
+    for (from, to) in DIRECTORIES {
         for file in tree::files(from, "") {
             // Keep the subdirectory, so that links between the manual's pages still work.
             let inside = file.strip_prefix(tree::root().join(from)).unwrap_or(&file);
-            copy(&file, &folder.join("share/doc/gslb").join(to).join(inside))?;
+            copy(&file, &directory.join("share/doc/gslb").join(to).join(inside))?;
         }
     }
-    write(&folder.join("share/doc/gslb/copyright"), copyright::text()?.as_bytes())?;
-    let node = folder.join("bin/gslb-node");
-    copy(program, &node)?;
-    let ctl = folder.join("bin/gslbctl");
-    std::os::unix::fs::symlink("gslb-node", &ctl).map_err(|error| fault(&ctl, &error))?;
-    let pages = folder.join("share/man/man1");
+    write(&directory.join("share/doc/gslb/copyright"), copyright::text()?.as_bytes())?;
+    let node = directory.join("bin/gslb-node");
+    copy(binary, &node)?;
+    let ctl = directory.join("bin/gslbctl");
+    std::os::unix::fs::symlink("gslb-node", &ctl).map_err(|error| io_error(&ctl, &error))?;
+    let pages = directory.join("share/man/man1");
     write(&pages.join("gslb-node.1"), run(Command::new(&node).arg("man"))?.as_bytes())?;
     run(Command::new(&ctl).arg("man").arg(&pages))?;
     for (shell, path) in COMPLETIONS {
         for program in [&node, &ctl] {
             let name = program.file_name().unwrap_or_default().to_string_lossy();
             let text = run(Command::new(program).args(["completions", shell]))?;
-            write(&folder.join(path.replace("{}", &name)), text.as_bytes())?;
+            write(&directory.join(path.replace("{}", &name)), text.as_bytes())?;
         }
     }
     Ok(())
@@ -73,20 +73,20 @@ pub(crate) fn lay_out(folder: &Path, program: &Path) -> Result<(), String> {
 /// Copies a file with its mode. In Markdown files, rewrites the paths of the examples to their installed locations.
 fn copy(from: &Path, to: &Path) -> Result<(), String> {
     if from.extension().is_some_and(|extension| extension == "md") {
-        let text = std::fs::read_to_string(from).map_err(|error| fault(from, &error))?;
-        let text = FOLDERS.iter().fold(text, |text, (from, to)| text.replace(from, to));
+        let text = std::fs::read_to_string(from).map_err(|error| io_error(from, &error))?;
+        let text = DIRECTORIES.iter().fold(text, |text, (from, to)| text.replace(from, to));
         return write(to, text.as_bytes());
     }
     make_parent(to)?;
-    std::fs::copy(from, to).map(|_| ()).map_err(|error| fault(from, &error))
+    std::fs::copy(from, to).map(|_| ()).map_err(|error| io_error(from, &error))
 }
 
 pub(crate) fn write(path: &Path, content: &[u8]) -> Result<(), String> {
     make_parent(path)?;
-    std::fs::write(path, content).map_err(|error| fault(path, &error))
+    std::fs::write(path, content).map_err(|error| io_error(path, &error))
 }
 
 fn make_parent(path: &Path) -> Result<(), String> {
     let parent = path.parent().unwrap_or(path);
-    std::fs::create_dir_all(parent).map_err(|error| fault(parent, &error))
+    std::fs::create_dir_all(parent).map_err(|error| io_error(parent, &error))
 }

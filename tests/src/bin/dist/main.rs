@@ -47,14 +47,14 @@ fn main() -> ExitCode {
 
 fn pack(arguments: &Arguments) -> Result<(), String> {
     if !arguments.no_deb
-        && let Some(why) = programs::missing(&["dpkg-buildpackage", "dh"])
+        && let Some(reason) = programs::missing(&["dpkg-buildpackage", "dh"])
     {
         return Err(format!(
-            "{why}\n  for the Debian package, as root: apt-get install debhelper\n  \
+            "{reason}\n  for the Debian package, as root: apt-get install debhelper\n  \
              for the tarball alone: cargo dist --no-deb"
         ));
     }
-    let target = target()?;
+    let target = target_directory()?;
     let program = match &arguments.program {
         Some(program) => absolute(program)?,
         None => build(&target)?,
@@ -63,25 +63,25 @@ fn pack(arguments: &Arguments) -> Result<(), String> {
     let version = version(&program)?;
     let date = date()?;
     let name = format!("gslb-{version}-{}-linux", std::env::consts::ARCH);
-    let folder = out.join(&name);
+    let directory = out.join(&name);
     println!("packaging {}", program.display());
-    layout::lay_out(&folder, &program)?;
-    let mut made = Vec::new();
+    layout::lay_out(&directory, &program)?;
+    let mut packages = Vec::new();
     if !arguments.no_deb {
         println!("building the Debian package (takes a minute or two)");
-        made = debian::make(&folder, &version, arguments.revision, &date)?;
+        packages = debian::make(&directory, &version, arguments.revision, &date)?;
     }
     println!("building the tarball");
-    run(Command::new("strip").arg(folder.join("bin/gslb-node")))?;
-    let tarball = folder.with_file_name(format!("{name}.tar.gz"));
+    run(Command::new("strip").arg(directory.join("bin/gslb-node")))?;
+    let tarball = directory.with_file_name(format!("{name}.tar.gz"));
     let mut tar = Command::new("tar");
     tar.arg("-C").arg(&out).arg("-czf").arg(&tarball).args(["--sort=name", "--mtime", &date]);
     run(tar.args(["--owner=0", "--group=0", "--numeric-owner", "--mode=u=rwX,go=rX"]).arg(&name))?;
-    remove(&folder)?;
-    made.push(tarball);
+    remove(&directory)?;
+    packages.push(tarball);
     println!();
-    for file in &made {
-        let bytes = file.metadata().map_err(|e| fault(file, &e))?.len();
+    for file in &packages {
+        let bytes = file.metadata().map_err(|e| io_error(file, &e))?.len();
         println!("{:>6.1} MB  {}", bytes as f64 / 1e6, file.display());
     }
     println!("\nSee docs/install.md for installation instructions.");
@@ -89,8 +89,9 @@ fn pack(arguments: &Arguments) -> Result<(), String> {
 }
 
 /// Returns the target directory in which cargo built this binary.
-fn target() -> Result<PathBuf, String> {
-    let this = std::env::current_exe().map_err(|e| format!("cannot determine the path of this binary: {e}"))?;
+fn target_directory() -> Result<PathBuf, String> {
+    let this = std::env::current_exe()
+        .map_err(|e| format!("cannot determine the path of this binary: {e}"))?;
     // This binary is at `TARGET/PROFILE/dist`.
     let target = this.ancestors().nth(2).ok_or("this binary is not in a target directory")?;
     Ok(target.to_owned())
@@ -113,9 +114,11 @@ fn build(target: &Path) -> Result<PathBuf, String> {
 
 /// Returns the version that a `gslb-node` binary reports.
 fn version(program: &Path) -> Result<String, String> {
-    let told = run(Command::new(program).arg("--version"))?;
-    let version = told.trim().strip_prefix("gslb-node ");
-    Ok(version.ok_or_else(|| format!("{} is not a gslb-node binary", program.display()))?.to_owned())
+    let output = run(Command::new(program).arg("--version"))?;
+    let version = output.trim().strip_prefix("gslb-node ");
+    Ok(version
+        .ok_or_else(|| format!("{} is not a gslb-node binary", program.display()))?
+        .to_owned())
 }
 
 /// Returns the date of the last commit. It is used for the changelog and for file times, so that packages are
@@ -142,17 +145,19 @@ fn run(command: &mut Command) -> Result<String, String> {
 }
 
 fn absolute(path: &Path) -> Result<PathBuf, String> {
-    std::path::absolute(path).map_err(|error| fault(path, &error))
+    std::path::absolute(path).map_err(|error| io_error(path, &error))
 }
 
 /// Removes a directory if it exists.
-fn remove(folder: &Path) -> Result<(), String> {
-    match std::fs::remove_dir_all(folder) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(fault(folder, &error)),
+fn remove(directory: &Path) -> Result<(), String> {
+    match std::fs::remove_dir_all(directory) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(io_error(directory, &error))
+        }
         _ => Ok(()),
     }
 }
 
-fn fault(path: &Path, error: &std::io::Error) -> String {
+fn io_error(path: &Path, error: &std::io::Error) -> String {
     format!("{}: {error}", path.display())
 }

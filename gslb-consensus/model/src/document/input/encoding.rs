@@ -4,11 +4,11 @@ use crate::encoding::decode;
 
 /// Base code point for bytes that are not valid UTF-8: byte `b` is decoded as this value plus `b`. Parsers can then
 /// ignore such bytes in comments and report them elsewhere. The range is the end of Unicode's private use area.
-const STRAY: u32 = 0x0010_FF00;
+const INVALID_BYTE_BASE: u32 = 0x0010_FF00;
 
 /// Decodes a file in UTF-8 or UTF-16, with or without a byte order mark, and normalizes its line endings. Removes the
 /// Markdown code fence around text copied from a chat.
-pub fn text_of(bytes: Vec<u8>) -> String {
+pub fn decode_text(bytes: Vec<u8>) -> String {
     let (text, _) = decode(&bytes);
     let text = utf8(text.into_owned());
     without_fence(if text.contains('\r') { text.replace("\r\n", "\n") } else { text })
@@ -19,7 +19,7 @@ fn utf8(bytes: Vec<u8>) -> String {
         let mut text = String::with_capacity(error.as_bytes().len() + 64);
         for chunk in error.as_bytes().utf8_chunks() {
             text.push_str(chunk.valid());
-            let strays = chunk.invalid().iter().map(|byte| STRAY + u32::from(*byte));
+            let strays = chunk.invalid().iter().map(|byte| INVALID_BYTE_BASE + u32::from(*byte));
             text.extend(strays.filter_map(char::from_u32));
         }
         text
@@ -41,16 +41,16 @@ fn without_fence(text: String) -> String {
 }
 
 /// Returns the offset and value of the first byte that was not valid UTF-8 in the original file.
-pub(super) fn first_stray(text: &str) -> Option<(usize, u8)> {
+pub(super) fn first_invalid_byte(text: &str) -> Option<(usize, u8)> {
     // Fast path: every placeholder for an invalid byte starts with 0xF4, which is rare otherwise.
     if !text.as_bytes().contains(&0xf4) {
         return None;
     }
-    text.char_indices().find_map(|(at, c)| stray(c).map(|byte| (at, byte)))
+    text.char_indices().find_map(|(at, c)| invalid_byte(c).map(|byte| (at, byte)))
 }
 
-fn stray(c: char) -> Option<u8> {
-    u32::from(c).checked_sub(STRAY).and_then(|byte| u8::try_from(byte).ok())
+fn invalid_byte(c: char) -> Option<u8> {
+    u32::from(c).checked_sub(INVALID_BYTE_BASE).and_then(|byte| u8::try_from(byte).ok())
 }
 
 #[cfg(test)]
@@ -60,7 +60,7 @@ mod tests {
     const CLEAN: &str = "# Büro\nid = \"fra\"\n";
 
     #[test]
-    fn a_file_reads_the_same_however_it_was_saved() {
+    fn all_encodings_decode_to_same_text() {
         let le = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
         let be = |text: &str| text.encode_utf16().flat_map(u16::to_be_bytes).collect::<Vec<u8>>();
         let windows = CLEAN.replace('\n', "\r\n");
@@ -74,22 +74,22 @@ mod tests {
             ("UTF-16LE without a mark", le(CLEAN)),
             ("UTF-16BE without a mark", be(CLEAN)),
         ] {
-            assert_eq!(text_of(bytes), CLEAN, "{how}");
+            assert_eq!(decode_text(bytes), CLEAN, "{how}");
         }
-        assert_eq!(text_of(Vec::new()), "");
+        assert_eq!(decode_text(Vec::new()), "");
     }
 
     #[test]
-    fn bytes_of_a_code_page_are_kept_and_found() {
-        let text = text_of(b"a \xe4\xfcb \xf4".to_vec());
-        assert_eq!(first_stray(&text), Some((2, 0xe4)));
-        assert_eq!(first_stray("Büro \u{10abcd}"), None);
+    fn invalid_utf8_bytes_are_reported() {
+        let text = decode_text(b"a \xe4\xfcb \xf4".to_vec());
+        assert_eq!(first_invalid_byte(&text), Some((2, 0xe4)));
+        assert_eq!(first_invalid_byte("Büro \u{10abcd}"), None);
     }
 
     #[test]
-    fn a_code_fence_is_no_part_of_the_text() {
-        assert_eq!(text_of(b"```toml\na = 1\n```\n".to_vec()), "\na = 1\n");
-        assert_eq!(text_of(b"\n```\na = 1\n".to_vec()), "\n\na = 1\n");
-        assert_eq!(text_of(b"a = '''\n```\n'''\n".to_vec()), "a = '''\n```\n'''\n");
+    fn markdown_code_fence_is_removed() {
+        assert_eq!(decode_text(b"```toml\na = 1\n```\n".to_vec()), "\na = 1\n");
+        assert_eq!(decode_text(b"\n```\na = 1\n".to_vec()), "\n\na = 1\n");
+        assert_eq!(decode_text(b"a = '''\n```\n'''\n".to_vec()), "a = '''\n```\n'''\n");
     }
 }

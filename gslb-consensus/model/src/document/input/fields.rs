@@ -1,8 +1,8 @@
 //! Reads a table field by field, and collects every error with its line and path.
 
-use super::reading::Reading;
+use super::reading::DocumentParser;
 use super::suggest::closest;
-use super::values::{choice, flag, whole};
+use super::values::{choice, flag, parse_integer};
 use crate::document::units::{format_ms, parse_ms};
 use crate::error::Fault;
 use crate::traffic::share::Share;
@@ -14,25 +14,25 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 pub struct Fields<'a, 't> {
-    reading: &'a Reading<'t>,
+    parser: &'a DocumentParser<'t>,
     table: &'a DeTable<'t>,
     at: Option<usize>,
     path: String,
     seen: RefCell<BTreeSet<&'static str>>,
-    broken: Cell<bool>,
+    has_errors: Cell<bool>,
 }
 
 impl<'a, 't> Fields<'a, 't> {
     /// Creates a reader for a table that starts at byte offset `at`, which is `None` for the root table.
     pub(super) fn new(
-        reading: &'a Reading<'t>,
+        parser: &'a DocumentParser<'t>,
         table: &'a DeTable<'t>,
         at: Option<usize>,
         path: String,
     ) -> Self {
         geo::checkpoint::step();
-        let (seen, broken) = Default::default();
-        Self { reading, table, at, path, seen, broken }
+        let (seen, has_errors) = Default::default();
+        Self { parser, table, at, path, seen, has_errors }
     }
 
     fn get(&self, key: &'static str) -> Option<&'a Spanned<DeValue<'t>>> {
@@ -49,39 +49,39 @@ impl<'a, 't> Fields<'a, 't> {
     }
 
     /// Records an error at `key`, or at the table itself if the field is missing.
-    pub fn fault(&self, key: &str, message: impl Into<String>) {
-        self.broken.set(true);
+    pub fn error(&self, key: &str, message: impl Into<String>) {
+        self.has_errors.set(true);
         let at = self.table.get(key).map(|v| v.span().start).or(self.at);
-        self.reading.fault(at, &self.path(key), message);
+        self.parser.error(at, &self.path(key), message);
     }
 
     /// Returns the parsed value, or records the error at `key` and returns `None`.
-    fn ok<T>(&self, key: &str, read: Result<T, impl Into<String>>) -> Option<T> {
-        read.map_err(|fault| self.fault(key, fault)).ok()
+    fn ok_or_report<T>(&self, key: &str, result: Result<T, impl Into<String>>) -> Option<T> {
+        result.map_err(|message| self.error(key, message)).ok()
     }
 
     /// Records an error at `key` that applies only to new traffic files. A committed configuration may still contain
     /// the value.
-    pub fn doubt(&self, key: &str, message: String) {
+    pub fn strict_error(&self, key: &str, message: String) {
         let at = self.table.get(key).map(|v| v.span().start).or(self.at);
-        self.reading.doubt(at, &self.path(key), message);
+        self.parser.strict_error(at, &self.path(key), message);
     }
 
     /// Records an error from a nested text, such as a zone file, that already has its own position.
-    pub fn foreign(&self, fault: Fault) {
-        self.broken.set(true);
-        self.reading.foreign(fault);
+    pub fn nested_error(&self, error: Fault) {
+        self.has_errors.set(true);
+        self.parser.nested_error(error);
     }
 
     pub fn line_of(&self, key: &str) -> Option<u32> {
-        self.table.get(key).map(|v| self.reading.line(v.span().start))
+        self.table.get(key).map(|v| self.parser.line(v.span().start))
     }
 
     /// Converts a line number within the string value of `key` to a line number in the document.
     pub fn line_within(&self, key: &str, line: u32) -> Option<u32> {
         let start = self.table.get(key)?.span().start;
-        let first = self.reading.line(start);
-        let rest = self.reading.rest(start);
+        let first = self.parser.line(start);
+        let rest = self.parser.rest(start);
         let Some(text) = ["\"\"\"", "'''"].iter().find_map(|quotes| rest.strip_prefix(quotes))
         else {
             // Only triple-quoted strings span several lines.
@@ -93,12 +93,12 @@ impl<'a, 't> Fields<'a, 't> {
     }
 
     pub fn file(&self) -> Option<String> {
-        self.reading.file()
+        self.parser.file()
     }
 
     /// Returns whether an error was recorded for this table.
-    pub fn is_broken(&self) -> bool {
-        self.broken.get()
+    pub fn has_errors(&self) -> bool {
+        self.has_errors.get()
     }
 
     pub fn has(&self, key: &'static str) -> bool {
@@ -106,7 +106,7 @@ impl<'a, 't> Fields<'a, 't> {
     }
 
     /// Marks fields as known, so that they are not reported as unknown even though they are not read.
-    pub fn also(&self, keys: &[&'static str]) {
+    pub fn mark_known(&self, keys: &[&'static str]) {
         self.seen.borrow_mut().extend(keys);
     }
 
@@ -114,11 +114,11 @@ impl<'a, 't> Fields<'a, 't> {
     pub fn text(&self, key: &'static str) -> Option<&'a str> {
         let value = self.get(key)?.get_ref();
         let found = || format!("expected a string, found {}", article(value.type_str()));
-        self.ok(key, as_text(value).ok_or_else(found))
+        self.ok_or_report(key, as_text(value).ok_or_else(found))
     }
 
     /// Reads a field that must be one of the `known` keywords, and returns the keyword's canonical spelling.
-    pub fn word(&self, key: &'static str, known: &[&'static str]) -> Option<&'static str> {
+    pub fn keyword(&self, key: &'static str, known: &[&'static str]) -> Option<&'static str> {
         let known: Vec<(&str, Option<&'static str>)> =
             known.iter().map(|word| (*word, Some(*word))).collect();
         self.choice(key, &known, None)
@@ -128,28 +128,28 @@ impl<'a, 't> Fields<'a, 't> {
     pub fn kind(&self, known: &[&'static str]) -> Option<&'static str> {
         if !self.has("kind") {
             let known: Vec<(&str, ())> = known.iter().map(|word| (*word, ())).collect();
-            self.fault("kind", choice("", &known).err().unwrap_or_default());
+            self.error("kind", choice("", &known).err().unwrap_or_default());
             return None;
         }
-        self.word("kind", known)
+        self.keyword("kind", known)
     }
 
     /// Reads a keyword field and returns the value that `known` maps it to, or `default`.
     pub fn choice<T: Clone>(&self, key: &'static str, known: &[(&str, T)], default: T) -> T {
         let Some(text) = self.text(key) else { return default };
-        self.ok(key, choice(text, known)).unwrap_or(default)
+        self.ok_or_report(key, choice(text, known)).unwrap_or(default)
     }
 
     /// Parses a string field. Returns `None` if the field is missing or invalid.
     pub fn parsed<T: FromStr<Err: Display>>(&self, key: &'static str) -> Option<T> {
         let text = self.text(key)?.trim();
-        self.ok(key, text.parse().map_err(|error| format!("{text:?}: {error}")))
+        self.ok_or_report(key, text.parse().map_err(|error| format!("{text:?}: {error}")))
     }
 
     /// Parses a required string field. Records an error if the field is missing.
     pub fn required<T: FromStr<Err: Display>>(&self, key: &'static str) -> Option<T> {
         if !self.has(key) {
-            self.fault(key, "this field is required");
+            self.error(key, "this field is required");
             return None;
         }
         self.parsed(key)
@@ -158,7 +158,7 @@ impl<'a, 't> Fields<'a, 't> {
     /// Reads an integer from `min` to `max`. Returns `default` if the field is missing or invalid.
     pub fn number(&self, key: &'static str, min: i64, max: i64, default: i64) -> i64 {
         let Some(value) = self.get(key) else { return default };
-        self.ok(key, number_within(value.get_ref(), min, max)).unwrap_or(default)
+        self.ok_or_report(key, number_within(value.get_ref(), min, max)).unwrap_or(default)
     }
 
     /// Reads a table of bounded integers, such as `{ fra = 3, iad = 1 }`. Returns an empty map if the field is missing.
@@ -172,27 +172,27 @@ impl<'a, 't> Fields<'a, 't> {
         for (name, value) in table.table {
             let name: &str = name.get_ref();
             match (name.parse(), number_within(value.get_ref(), min, max)) {
-                (Ok(of), Ok(number)) => drop(found.insert(of, number)),
-                (Err(error), _) => self.fault(key, format!("{name:?}: {error}")),
-                (_, Err(fault)) => table.fault(name, fault),
+                (Ok(id), Ok(number)) => drop(found.insert(id, number)),
+                (Err(error), _) => self.error(key, format!("{name:?}: {error}")),
+                (_, Err(message)) => table.error(name, message),
             }
         }
-        if table.is_broken() {
-            self.broken.set(true);
+        if table.has_errors() {
+            self.has_errors.set(true);
         }
         found
     }
 
     /// Reads either a count from 1 to `max` (returned as `Ok`) or a share such as `"50%"` or `0.5` (returned as `Err`).
     /// Returns `None` if the field is missing.
-    pub fn count_or_share(&self, key: &'static str, most: i64) -> Option<Result<i64, Share>> {
+    pub fn count_or_share(&self, key: &'static str, max: i64) -> Option<Result<i64, Share>> {
         let value = self.get(key)?.get_ref();
         let text = as_text(value).unwrap_or_default().trim();
-        let is_part = |text: String| text.parse().is_ok_and(|number: f64| number <= 1.0);
-        if text.contains('%') || text.contains(['.', ',']) && is_part(text.replace(',', ".")) {
+        let is_fraction = |text: String| text.parse().is_ok_and(|number: f64| number <= 1.0);
+        if text.contains('%') || text.contains(['.', ',']) && is_fraction(text.replace(',', ".")) {
             return self.parsed(key).map(Err);
         }
-        Some(Ok(self.number(key, 1, most, 1)))
+        Some(Ok(self.number(key, 1, max, 1)))
     }
 
     /// Reads an angle in degrees. Returns `None` if the field is missing or invalid.
@@ -200,14 +200,14 @@ impl<'a, 't> Fields<'a, 't> {
         let text = as_text(self.get(key)?.get_ref()).unwrap_or_default();
         // A comma must be a decimal separator, because an angle never reaches a thousand degrees.
         let number = text.trim().replace(',', ".").parse();
-        self.ok(key, number.map_err(|_| "expected degrees, such as 50.11"))
+        self.ok_or_report(key, number.map_err(|_| "expected degrees, such as 50.11"))
     }
 
     pub fn flag(&self, key: &'static str, default: bool) -> bool {
         let Some(value) = self.get(key) else { return default };
         let value = value.get_ref();
         let flag = value.as_bool().or_else(|| flag(as_text(value)?));
-        self.ok(key, flag.ok_or("expected true or false")).unwrap_or(default)
+        self.ok_or_report(key, flag.ok_or("expected true or false")).unwrap_or(default)
     }
 
     /// Reads a bounded number of seconds, optionally written with a unit such as `5m`. Returns `default` if the field
@@ -220,7 +220,7 @@ impl<'a, 't> Fields<'a, 't> {
         let ms = |s: i64| u64::try_from(s).unwrap_or(0) * 1_000;
         let found = self.duration_ms(key, ms(min), ms(max), ms(default));
         if !found.is_multiple_of(1_000) {
-            self.fault(key, "expected whole seconds");
+            self.error(key, "expected whole seconds");
         }
         i64::try_from(found / 1_000).unwrap_or(default)
     }
@@ -234,7 +234,7 @@ impl<'a, 't> Fields<'a, 't> {
                 Err(format!("{text:?} is not within {} to {}", format_ms(min), format_ms(max)))
             }
         };
-        self.ok(key, parse_ms(text).and_then(within)).unwrap_or(default)
+        self.ok_or_report(key, parse_ms(text).and_then(within)).unwrap_or(default)
     }
 
     /// Reads an array of tables, which is empty if the field is missing. `label` is the field, such as `id`, whose
@@ -242,13 +242,13 @@ impl<'a, 't> Fields<'a, 't> {
     pub fn tables(&self, key: &'static str, label: &str) -> Vec<Self> {
         let Some(value) = self.get(key) else { return Vec::new() };
         let Some(array) = value.get_ref().as_array() else {
-            self.fault(key, format!("expected an array of tables: write [[{}]]", self.path(key)));
+            self.error(key, format!("expected an array of tables: write [[{}]]", self.path(key)));
             return Vec::new();
         };
         let mut found = Vec::new();
         for (index, item) in array.iter().enumerate() {
             let Some(table) = item.get_ref().as_table() else {
-                self.fault(key, "expected a table");
+                self.error(key, "expected a table");
                 continue;
             };
             let name = table
@@ -256,15 +256,15 @@ impl<'a, 't> Fields<'a, 't> {
                 .and_then(|v| v.get_ref().as_str())
                 .map_or(index.to_string(), str::to_owned);
             let path = format!("{}[{name}]", self.path(key));
-            found.push(Self::new(self.reading, table, Some(item.span().start), path));
+            found.push(Self::new(self.parser, table, Some(item.span().start), path));
         }
         found
     }
 
     pub fn table(&self, key: &'static str) -> Option<Self> {
         let value = self.get(key)?;
-        let table = self.ok(key, value.get_ref().as_table().ok_or("expected a table"))?;
-        Some(Self::new(self.reading, table, Some(value.span().start), self.path(key)))
+        let table = self.ok_or_report(key, value.get_ref().as_table().ok_or("expected a table"))?;
+        Some(Self::new(self.parser, table, Some(value.span().start), self.path(key)))
     }
 
     /// Returns the entries of a table whose keys are chosen by the user.
@@ -276,7 +276,7 @@ impl<'a, 't> Fields<'a, 't> {
     pub(crate) fn entry_table(&self, key: &str) -> Option<Self> {
         let value = self.table.get(key)?;
         let table = value.get_ref().as_table()?;
-        Some(Self::new(self.reading, table, Some(value.span().start), self.path(key)))
+        Some(Self::new(self.parser, table, Some(value.span().start), self.path(key)))
     }
 
     /// Records an error for each key that `parse` maps to the same value as an earlier key, such as `fra` after `FRA`.
@@ -288,7 +288,7 @@ impl<'a, 't> Fields<'a, 't> {
             let key: &str = key.get_ref();
             let Some(parsed) = parse(key) else { continue };
             if let Some(earlier) = spellings.insert(parsed, key) {
-                self.fault(
+                self.error(
                     key,
                     format!("{key:?} is the same key as {earlier:?}: remove one of them"),
                 );
@@ -307,25 +307,27 @@ impl<'a, 't> Fields<'a, 't> {
         for item in items {
             match as_text(item.get_ref()).map(str::trim).map(|t| (t, t.parse())) {
                 Some((_, Ok(value))) => found.push(value),
-                Some((text, Err(error))) => self.fault(key, format!("{text:?}: {error}")),
-                None => self.fault(key, "expected an array of strings"),
+                Some((text, Err(error))) => self.error(key, format!("{text:?}: {error}")),
+                None => self.error(key, "expected an array of strings"),
             }
         }
         found
     }
 
     /// Finishes reading this table, and reports each field that was never read as unknown.
-    pub fn done(&self) {
+    pub fn finish(&self) {
         let seen = self.seen.borrow();
         for (key, _) in self.table {
             let name: &str = key.get_ref();
             if !seen.contains(name) {
                 let known: Vec<&str> = seen.iter().copied().collect();
-                let meant = closest(name, known.iter().copied());
-                let meant = meant.map_or_else(String::new, |key| format!("; did you mean {key}?"));
-                let what = format!("unknown field{meant}; allowed here: {}", known.join(", "));
-                self.broken.set(true);
-                self.reading.fault(Some(key.span().start), &self.path(name), what);
+                let suggestion = closest(name, known.iter().copied());
+                let suggestion =
+                    suggestion.map_or_else(String::new, |key| format!("; did you mean {key}?"));
+                let message =
+                    format!("unknown field{suggestion}; allowed here: {}", known.join(", "));
+                self.has_errors.set(true);
+                self.parser.error(Some(key.span().start), &self.path(name), message);
             }
         }
     }
@@ -338,13 +340,15 @@ fn number_within(value: &DeValue<'_>, min: i64, max: i64) -> Result<i64, String>
             i64::from_str_radix(number.as_str(), number.radix()).map_err(|_| String::new())
         }
         DeValue::Float(number) => whole_float(number.as_str()).ok_or_else(String::new),
-        other => other.as_str().map_or(Err(String::new()), whole),
+        other => other.as_str().map_or(Err(String::new()), parse_integer),
     };
     match number {
         Ok(number) if (min..=max).contains(&number) => Ok(number),
         Ok(number) => Err(format!("{number} is not within {min} to {max}")),
-        Err(why) if why.is_empty() => Err(format!("expected a whole number from {min} to {max}")),
-        Err(why) => Err(why),
+        Err(reason) if reason.is_empty() => {
+            Err(format!("expected a whole number from {min} to {max}"))
+        }
+        Err(reason) => Err(reason),
     }
 }
 

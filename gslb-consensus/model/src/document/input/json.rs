@@ -9,32 +9,32 @@ use toml::de::{DeArray, DeTable, DeValue};
 const DEPTH_MAX: usize = 16;
 
 /// A JSON error: the byte offset and the message.
-pub(super) type Wrong = (usize, String);
+pub(super) type JsonError = (usize, String);
 
 /// Parses a JSON text and returns its root table. A `null` value is treated as a missing field.
-pub(super) fn table(text: &str) -> Result<Spanned<DeTable<'_>>, Wrong> {
+pub(super) fn table(text: &str) -> Result<Spanned<DeTable<'_>>, JsonError> {
     // `serde_json` validates the syntax first, so the code below can assume valid JSON.
     serde_json::from_str::<IgnoredAny>(text).map_err(|error| {
         let line: usize = text.split_inclusive('\n').take(error.line() - 1).map(str::len).sum();
-        let what = error.to_string();
-        let what = what.split(" at line ").next().unwrap_or_default();
-        ((line + error.column()).saturating_sub(1), format!("this is not valid JSON: {what}"))
+        let message = error.to_string();
+        let message = message.split(" at line ").next().unwrap_or_default();
+        ((line + error.column()).saturating_sub(1), format!("this is not valid JSON: {message}"))
     })?;
-    let mut walk = Walk { text, at: 0 };
-    let start = walk.skip_space();
-    match walk.value(0)?.map(Spanned::into_inner) {
-        Some(DeValue::Table(table)) => Ok(Spanned::new(start..walk.at, table)),
+    let mut cursor = Cursor { text, at: 0 };
+    let start = cursor.skip_space();
+    match cursor.value(0)?.map(Spanned::into_inner) {
+        Some(DeValue::Table(table)) => Ok(Spanned::new(start..cursor.at, table)),
         _ => Err((start, "expected an object, { .. }".to_owned())),
     }
 }
 
 /// A position in a text that is known to be valid JSON.
-struct Walk<'t> {
+struct Cursor<'t> {
     text: &'t str,
     at: usize,
 }
 
-impl<'t> Walk<'t> {
+impl<'t> Cursor<'t> {
     fn rest(&self) -> &'t str {
         self.text.get(self.at..).unwrap_or_default()
     }
@@ -54,7 +54,7 @@ impl<'t> Walk<'t> {
         is_next
     }
 
-    fn value(&mut self, depth: usize) -> Result<Option<Spanned<DeValue<'t>>>, Wrong> {
+    fn value(&mut self, depth: usize) -> Result<Option<Spanned<DeValue<'t>>>, JsonError> {
         let start = self.skip_space();
         if depth > DEPTH_MAX {
             return Err((start, format!("nested more than {DEPTH_MAX} levels deep")));
@@ -78,7 +78,7 @@ impl<'t> Walk<'t> {
         Ok(Some(Spanned::new(start..self.at, value)))
     }
 
-    fn members(&mut self, depth: usize) -> Result<DeTable<'t>, Wrong> {
+    fn members(&mut self, depth: usize) -> Result<DeTable<'t>, JsonError> {
         let mut table = DeTable::new();
         self.take('{');
         while !self.take('}') {
@@ -98,7 +98,7 @@ impl<'t> Walk<'t> {
         Ok(table)
     }
 
-    fn items(&mut self, depth: usize) -> Result<DeArray<'t>, Wrong> {
+    fn items(&mut self, depth: usize) -> Result<DeArray<'t>, JsonError> {
         let mut array = DeArray::new();
         self.take('[');
         while !self.take(']') {
@@ -109,7 +109,7 @@ impl<'t> Walk<'t> {
         Ok(array)
     }
 
-    fn string(&mut self) -> Result<Cow<'t, str>, Wrong> {
+    fn string(&mut self) -> Result<Cow<'t, str>, JsonError> {
         let (start, rest) = (self.at, self.rest());
         let mut escaped = false;
         let end = rest.bytes().skip(1).position(|byte| {
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_come_with_their_kinds_and_positions() {
+    fn values_have_types_and_spans() {
         let text = "{ \"a\" : [1, -2.5e1, true, null, \"x\"],\n \"b\\n\": {\"c\": \"\\ud83d\\ude00 \\/\"} }\n";
         let table = table(text).unwrap();
         let table = table.get_ref();
@@ -147,17 +147,17 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_told_with_its_place() {
+    fn errors_report_byte_offset() {
         let deep = format!("{}1{}", "{\"a\":[".repeat(9), "]}".repeat(9));
-        for (text, at, what) in [
+        for (text, at, message) in [
             ("{\n \"a\": 1,\n}", 11, "this is not valid JSON: key must be a string"),
             ("{\"a\": 1, \"a\": 2}", 9, "\"a\" is given twice"),
             ("{\"a\": 1} x", 9, "trailing characters"),
             ("[1]", 0, "expected an object"),
             (deep.as_str(), 53, "more than 16"),
         ] {
-            let (found, told) = table(text).unwrap_err();
-            assert!(found == at && told.contains(what), "{text}: {found} {told}");
+            let (found, error) = table(text).unwrap_err();
+            assert!(found == at && error.contains(message), "{text}: {found} {error}");
         }
         let very_deep = "{\"a\":".repeat(100_000);
         assert!(table(&very_deep).is_err());

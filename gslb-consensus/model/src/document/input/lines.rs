@@ -4,7 +4,7 @@
 pub struct Lines(Vec<usize>);
 
 impl Lines {
-    pub fn of(text: &str) -> Self {
+    pub fn new(text: &str) -> Self {
         let after = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
         Self(std::iter::once(0).chain(after.map(|(at, _)| at + 1)).collect())
     }
@@ -20,9 +20,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_byte_has_the_line_that_it_stands_in() {
-        let lines = Lines::of("a\n\nbc\n");
+    fn offsets_map_to_line_numbers() {
+        let lines = Lines::new("a\n\nbc\n");
         assert_eq!([0, 1, 2, 3, 4, 5, 6, 99].map(|at| lines.number(at)), [1, 1, 2, 3, 3, 3, 4, 4]);
-        assert_eq!(Lines::of("").number(0), 1);
+        assert_eq!(Lines::new("").number(0), 1);
     }
 }

@@ -16,9 +16,9 @@ mod reading;
 mod suggest;
 mod values;
 
-pub use encoding::text_of;
+pub use encoding::decode_text;
 pub use fields::Fields;
 pub use lines::Lines;
-pub use reading::Reading;
+pub use reading::DocumentParser;
 pub use suggest::closest;
-pub use values::{Address, choice, flag, whole};
+pub use values::{Address, choice, flag, parse_integer};

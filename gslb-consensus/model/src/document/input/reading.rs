@@ -1,11 +1,11 @@
 //! The state of parsing one text, including the errors found so far.
 
-use super::encoding::first_stray;
+use super::encoding::first_invalid_byte;
 use super::fields::Fields;
 use super::json;
 use super::lines::Lines;
 use crate::error::{Fault, Faults};
-use crate::limits::FAULTS_MAX;
+use crate::limits::DIAGNOSTICS_MAX;
 use std::cell::{OnceCell, RefCell};
 use toml::Spanned;
 use toml::de::DeTable;
@@ -23,60 +23,61 @@ const LOOK_ALIKES: [(char, &str); 9] = [
     ('\u{2019}', "a curly quote"),
 ];
 
-pub struct Reading<'t> {
+pub struct DocumentParser<'t> {
     text: &'t str,
     file: Option<String>,
-    faults: RefCell<Vec<Fault>>,
-    doubts: RefCell<Vec<Fault>>,
+    errors: RefCell<Vec<Fault>>,
+    strict_errors: RefCell<Vec<Fault>>,
     lines: OnceCell<Lines>,
 }
 
-impl<'t> Reading<'t> {
+impl<'t> DocumentParser<'t> {
     /// Creates a parser for `text`. `file` is the file name for error messages, if known.
     pub fn new(text: &'t str, file: Option<&str>) -> Self {
         let file = file.map(str::to_owned);
-        let (faults, doubts, lines) = Default::default();
-        Self { text, file, faults, doubts, lines }
+        let (errors, strict_errors, lines) = Default::default();
+        Self { text, file, errors, strict_errors, lines }
     }
 
     /// Parses the text as TOML or JSON and returns the root table. Syntax errors are recorded, and parsing continues
     /// where possible.
     pub fn parse(&self) -> Spanned<DeTable<'t>> {
         geo::checkpoint::reserve(super::parse_memory::estimate(self.text));
-        let nothing = || Spanned::new(0..0, DeTable::new());
+        let empty_table = || Spanned::new(0..0, DeTable::new());
         let table = if self.text.trim_start().starts_with('{') {
-            json::table(self.text).unwrap_or_else(|(at, what)| {
-                self.fault(Some(at), "", what);
-                nothing()
+            json::table(self.text).unwrap_or_else(|(at, message)| {
+                self.error(Some(at), "", message);
+                empty_table()
             })
         } else {
             let (table, errors) = DeTable::parse_recoverable(self.text);
             if !errors.is_empty()
-                && let Some((at, what)) = other_format(self.text)
+                && let Some((at, message)) = detect_other_format(self.text)
             {
-                self.fault(Some(at), "", what);
-                return nothing();
+                self.error(Some(at), "", message);
+                return empty_table();
             }
-            errors.iter().for_each(|error| self.syntax(error));
+            errors.iter().for_each(|error| self.syntax_error(error));
             table
         };
-        let strays = strays(self.text, table.get_ref());
-        if strays.is_empty() {
+        let invalid_offsets = invalid_byte_offsets(self.text, table.get_ref());
+        if invalid_offsets.is_empty() {
             return table;
         }
-        for at in strays {
-            let byte = first_stray(self.text.get(at..).unwrap_or_default()).map_or(0, |(_, b)| b);
-            let what = format!(
+        for at in invalid_offsets {
+            let byte =
+                first_invalid_byte(self.text.get(at..).unwrap_or_default()).map_or(0, |(_, b)| b);
+            let message = format!(
                 "byte 0x{byte:02x} is not UTF-8: save the file as UTF-8 (it seems to be Latin-1 or a \
                  Windows code page)"
             );
-            self.fault(Some(at), "", what);
+            self.error(Some(at), "", message);
         }
-        nothing()
+        empty_table()
     }
 
     /// Records a TOML syntax error, unless the intended value is unambiguous.
-    fn syntax(&self, error: &toml::de::Error) {
+    fn syntax_error(&self, error: &toml::de::Error) {
         let at = error.span().map(|span| span.start);
         let (before, after) = self.text.split_at_checked(at.unwrap_or(0)).unwrap_or_default();
         let word = after.split(|c: char| !c.is_ascii_alphanumeric()).next().unwrap_or_default();
@@ -86,13 +87,14 @@ impl<'t> Reading<'t> {
         }
         let line_start = before.rfind('\n').map_or(0, |at| at + 1);
         let line = self.text.get(line_start..).and_then(|rest| rest.lines().next());
-        let mut what = error.message().to_owned();
-        let odd = line.into_iter().flat_map(str::chars);
+        let mut message = error.message().to_owned();
+        let chars = line.into_iter().flat_map(str::chars);
         let known = |c: char| LOOK_ALIKES.iter().find(|(known, _)| *known == c);
-        if let Some((c, name)) = odd.filter_map(known).next() {
-            what += &format!("; the line contains {name} (U+{:04X}): type it again", u32::from(*c));
+        if let Some((c, name)) = chars.filter_map(known).next() {
+            message +=
+                &format!("; the line contains {name} (U+{:04X}): type it again", u32::from(*c));
         }
-        self.fault(at, "", what);
+        self.error(at, "", message);
     }
 
     pub fn fields<'a>(&'a self, table: &'a Spanned<DeTable<'t>>) -> Fields<'a, 't> {
@@ -100,26 +102,26 @@ impl<'t> Reading<'t> {
     }
 
     /// Records an error at byte offset `at`.
-    pub fn fault(&self, at: Option<usize>, path: &str, message: impl Into<String>) {
-        if self.faults.borrow().len() < FAULTS_MAX {
-            self.faults.borrow_mut().push(self.at(at, path, message.into()));
+    pub fn error(&self, at: Option<usize>, path: &str, message: impl Into<String>) {
+        if self.errors.borrow().len() < DIAGNOSTICS_MAX {
+            self.errors.borrow_mut().push(self.diagnostic_at(at, path, message.into()));
         }
     }
 
     /// Records an error that applies only to new traffic files. A committed configuration may still contain the value.
-    pub(super) fn doubt(&self, at: Option<usize>, path: &str, message: String) {
-        self.doubts.borrow_mut().push(self.at(at, path, message));
+    pub(super) fn strict_error(&self, at: Option<usize>, path: &str, message: String) {
+        self.strict_errors.borrow_mut().push(self.diagnostic_at(at, path, message));
     }
 
-    fn at(&self, at: Option<usize>, path: &str, message: String) -> Fault {
+    fn diagnostic_at(&self, at: Option<usize>, path: &str, message: String) -> Fault {
         let (file, line) = (self.file.clone(), at.map(|at| self.line(at)));
         Fault { file, line, path: path.to_owned(), message }
     }
 
     /// Records an error that already has its position in another text, such as a zone file.
-    pub fn foreign(&self, fault: Fault) {
-        if self.faults.borrow().len() < FAULTS_MAX {
-            self.faults.borrow_mut().push(fault);
+    pub fn nested_error(&self, error: Fault) {
+        if self.errors.borrow().len() < DIAGNOSTICS_MAX {
+            self.errors.borrow_mut().push(error);
         }
     }
 
@@ -131,13 +133,13 @@ impl<'t> Reading<'t> {
     /// Returns the errors, and separately the errors that apply only to new traffic files. Both lists are sorted by
     /// line.
     pub(in crate::document) fn finish_both(&self) -> (Faults, Vec<Fault>) {
-        let sorted = |faults: &RefCell<Vec<Fault>>| {
-            let mut faults = faults.take();
-            faults.sort();
-            faults.dedup();
-            faults
+        let sorted = |errors: &RefCell<Vec<Fault>>| {
+            let mut errors = errors.take();
+            errors.sort();
+            errors.dedup();
+            errors
         };
-        (Faults(sorted(&self.faults)), sorted(&self.doubts))
+        (Faults(sorted(&self.errors)), sorted(&self.strict_errors))
     }
 
     pub(super) fn file(&self) -> Option<String> {
@@ -150,12 +152,12 @@ impl<'t> Reading<'t> {
 
     /// Returns the 1-based line number of byte offset `at`.
     pub(super) fn line(&self, at: usize) -> u32 {
-        self.lines.get_or_init(|| Lines::of(self.text)).number(at)
+        self.lines.get_or_init(|| Lines::new(self.text)).number(at)
     }
 }
 
 /// Detects YAML, a zone file or CSV from the first line with content. Returns the line's offset and an error message.
-fn other_format(text: &str) -> Option<(usize, &'static str)> {
+fn detect_other_format(text: &str) -> Option<(usize, &'static str)> {
     let mut lines = text.split_inclusive('\n').scan(0, |next, line| {
         let at = *next;
         *next += line.len();
@@ -177,40 +179,40 @@ fn other_format(text: &str) -> Option<(usize, &'static str)> {
             "this is YAML; expected TOML or JSON: convert it, for example with `yq -o json FILE`",
         ))
     } else if is_zone {
-        let what =
+        let message =
             "this is a zone file: declare it in a TOML file, as [[zones]] with `name` and `file`";
-        Some((at, what))
+        Some((at, message))
     } else if !line.contains('=') && !line.starts_with('[') && line.contains([',', ';', '\t']) {
-        let what = "this is a CSV table; expected TOML or JSON: write each row as a table, such as \
+        let message = "this is a CSV table; expected TOML or JSON: write each row as a table, such as \
                     [[regions]], with `key = value` lines";
-        Some((at, what))
+        Some((at, message))
     } else {
         None
     }
 }
 
 /// Returns the offsets of invalid UTF-8 bytes in keys and values. Invalid bytes in comments are harmless.
-fn strays(text: &str, table: &DeTable<'_>) -> Vec<usize> {
-    if first_stray(text).is_none() {
+fn invalid_byte_offsets(text: &str, table: &DeTable<'_>) -> Vec<usize> {
+    if first_invalid_byte(text).is_none() {
         return Vec::new();
     }
     let mut found = Vec::new();
-    let mut look = |span: std::ops::Range<usize>| {
-        let stray = text.get(span.clone()).and_then(first_stray);
+    let mut scan = |span: std::ops::Range<usize>| {
+        let stray = text.get(span.clone()).and_then(first_invalid_byte);
         found.extend(stray.map(|(at, _)| span.start + at));
     };
     for (key, value) in table {
-        look(key.span());
+        scan(key.span());
         // The span of a table with a header covers only the header, so visit the table's entries.
         let mut open = vec![value];
         while let Some(value) = open.pop() {
             match value.get_ref() {
                 toml::de::DeValue::Table(table) => {
-                    table.keys().for_each(|key| look(key.span()));
+                    table.keys().for_each(|key| scan(key.span()));
                     open.extend(table.values());
                 }
                 toml::de::DeValue::Array(array) => open.extend(array.iter()),
-                _ => look(value.span()),
+                _ => scan(value.span()),
             }
         }
     }

@@ -7,12 +7,12 @@ pub fn closest<'k>(typed: &str, known: impl IntoIterator<Item = &'k str>) -> Opt
     if length < 3 {
         return None;
     }
-    let alike = known.into_iter().filter_map(|word| {
+    let candidates = known.into_iter().filter_map(|word| {
         let lower = word.to_lowercase();
-        let mistakes = strsim::damerau_levenshtein(&typed, &lower);
-        (mistakes <= length.div_ceil(4) || lower.starts_with(&typed)).then_some((mistakes, word))
+        let distance = strsim::damerau_levenshtein(&typed, &lower);
+        (distance <= length.div_ceil(4) || lower.starts_with(&typed)).then_some((distance, word))
     });
-    alike.min().map(|(_, word)| word)
+    candidates.min().map(|(_, word)| word)
 }
 
 #[cfg(test)]
@@ -20,8 +20,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_misspelling_is_found_and_another_word_is_not() {
-        for (typed, meant) in [
+    fn suggests_only_similar_words() {
+        for (typed, expected) in [
             ("wieght", Some("weight")),
             ("Mumbay", Some("Mumbai")),
             ("far", Some("fra")),
@@ -31,7 +31,7 @@ mod tests {
             ("", None),
         ] {
             let known = ["weight", "id", "us", "fra", "Mumbai", "Frankfurt am Main", "Munich"];
-            assert_eq!(closest(typed, known), meant, "{typed}");
+            assert_eq!(closest(typed, known), expected, "{typed}");
         }
     }
 }

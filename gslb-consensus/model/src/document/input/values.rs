@@ -5,14 +5,16 @@ use std::str::FromStr;
 
 /// Looks up a keyword in `known`. Matching ignores case and treats `-`, `_` and a space as equal.
 pub fn choice<T: Clone>(text: &str, known: &[(&str, T)]) -> Result<T, String> {
-    let plain = |text: &str| text.trim().to_ascii_lowercase().replace(['-', ' '], "_");
-    let typed = plain(text);
-    let found = known.iter().find(|(word, _)| plain(word) == typed);
-    found.map(|(_, value)| value.clone()).ok_or_else(|| format!("expected {}", listed(known)))
+    let normalize = |text: &str| text.trim().to_ascii_lowercase().replace(['-', ' '], "_");
+    let typed = normalize(text);
+    let found = known.iter().find(|(word, _)| normalize(word) == typed);
+    found
+        .map(|(_, value)| value.clone())
+        .ok_or_else(|| format!("expected {}", format_choices(known)))
 }
 
 /// Formats the known keywords as `"a", "b" or "c"`.
-fn listed<T>(known: &[(&str, T)]) -> String {
+fn format_choices<T>(known: &[(&str, T)]) -> String {
     let words: Vec<String> = known.iter().map(|(word, _)| format!("{word:?}")).collect();
     match &words[..] {
         [] => String::new(),
@@ -32,7 +34,7 @@ pub fn flag(text: &str) -> Option<bool> {
 /// # Errors
 ///
 /// Returns a message if the text is ambiguous, and an empty string if it is simply not an integer.
-pub fn whole(text: &str) -> Result<i64, String> {
+pub fn parse_integer(text: &str) -> Result<i64, String> {
     let text = text.trim();
     let digits = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());
     let (sign, number) = match text.strip_prefix(['-', '+']) {
@@ -92,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_word_is_taken_in_any_letter_case() {
+    fn keywords_ignore_case_and_separators() {
         let known = [("last_good", 1), ("link-local", 2), ("all", 3)];
         for (text, value) in [("last_good", 1), ("Last-Good", 1), (" LINK_LOCAL ", 2), ("ALL", 3)] {
             assert_eq!(choice(text, &known), Ok(value), "{text}");
@@ -103,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn yes_and_no_are_known_by_their_usual_words() {
+    fn flags_accept_common_spellings() {
         for text in ["true", "TRUE", " yes", "On", "1"] {
             assert_eq!(flag(text), Some(true), "{text}");
         }
@@ -114,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn whole_numbers_are_read_as_they_are_written_and_never_guessed() {
+    fn integers_parse_unless_ambiguous() {
         for (text, value) in [
             ("100", 100),
             (" -10 ", -10),
@@ -126,23 +128,23 @@ mod tests {
             ("100,00", 100),
             ("0.000", 0),
         ] {
-            assert_eq!(whole(text), Ok(value), "{text}");
+            assert_eq!(parse_integer(text), Ok(value), "{text}");
         }
         for text in ["50.000", "50,000", "-1.234"] {
-            assert!(whole(text).unwrap_err().contains("could mean"), "{text}");
+            assert!(parse_integer(text).unwrap_err().contains("could mean"), "{text}");
         }
         for text in ["", "-", "1.5", "0.125", "5 0", "1 0000", "0x10", "ten", "--1", "1.2.3"] {
-            assert_eq!(whole(text), Err(String::new()), "{text}");
+            assert_eq!(parse_integer(text), Err(String::new()), "{text}");
         }
     }
 
     #[test]
-    fn an_address_may_have_spaces_and_brackets_around_it() {
+    fn address_allows_spaces_and_brackets() {
         for text in [" 198.51.100.11 ", "198.51.100.11", "[198.51.100.11]"] {
             assert_eq!(text.parse(), Ok(Address([198, 51, 100, 11].into())), "{text}");
         }
         assert_eq!("[2001:DB8::1]".parse::<Address>().unwrap().0.to_string(), "2001:db8::1");
-        for (text, why) in [
+        for (text, reason) in [
             ("198.51.100.11:443", "without a port"),
             ("[2001:db8::1]:443", "without a port"),
             ("198.51.100.0/24", "not a prefix"),
@@ -152,7 +154,7 @@ mod tests {
             ("", "expected an IP address"),
         ] {
             let error = text.parse::<Address>().unwrap_err();
-            assert!(error.contains(why), "{text}: {error}");
+            assert!(error.contains(reason), "{text}: {error}");
         }
     }
 }

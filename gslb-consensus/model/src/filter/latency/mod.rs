@@ -10,11 +10,11 @@
 mod read;
 
 use super::client::Client;
-use super::{About, Kind, by_cost};
+use super::{Kind, KindInfo, by_cost};
 use crate::document::Sources;
 use crate::document::input::Fields;
 use crate::id::RegionId;
-use crate::latency::{ByClients, Clients, Estimate, is_equal, usual_tenths};
+use crate::latency::{ByClients, Clients, Estimate, is_equal, typical_rtt_tenths};
 use crate::limits::EXPLORE_MAX;
 use crate::traffic::region::{PerRegion, Region};
 use geo::distance::{biased_km, km};
@@ -27,7 +27,7 @@ use std::fmt::Write as _;
 const RANKS: u8 = 2;
 
 /// Maximum RTT above the best region at which a second choice is still worth measuring, in tenths of a ms.
-const EXPLORED_TENTHS: u32 = 500;
+const EXPLORE_MARGIN_TENTHS: u32 = 500;
 
 const EXPLORE_DEFAULT: u8 = 1;
 
@@ -63,15 +63,15 @@ impl RoundTrip {
     fn tenths(self) -> u32 {
         match self {
             Self::Table(tenths, _) | Self::Distance(tenths, _) => tenths,
-            Self::Measured(of, _) => of.tenths,
+            Self::Measured(estimate, _) => estimate.tenths,
             Self::Unknown => u32::MAX,
         }
     }
 }
 
 pub(super) fn read(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Latency {
-    let most = EXPLORE_MAX.into();
-    let explore = fields.number("explore", 0, most, EXPLORE_DEFAULT.into()) as u8;
+    let max = EXPLORE_MAX.into();
+    let explore = fields.number("explore", 0, max, EXPLORE_DEFAULT.into()) as u8;
     Latency { table: read_table(fields, sources), explore }
 }
 
@@ -81,28 +81,29 @@ fn read_table(fields: &Fields<'_, '_>, sources: Sources<'_>) -> ByClients<u16> {
         (Some(file), None) => match sources(file) {
             Ok(bytes) => (Cow::Owned(bytes), Some(file)),
             Err(error) => {
-                fields.fault("file", format!("{file}: {error}"));
+                fields.error("file", format!("{file}: {error}"));
                 return ByClients::default();
             }
         },
         (None, Some(table)) => (Cow::Borrowed(table.as_bytes()), None),
         (None, None) => return ByClients::default(),
         (Some(_), Some(_)) => {
-            fields.fault("file", "a latency filter has either a `file` or a `table`");
+            fields.error("file", "a latency filter has either a `file` or a `table`");
             return ByClients::default();
         }
     };
-    read::read(&bytes).unwrap_or_else(|faults| {
-        for mut fault in faults.0 {
-            fault.path = fields.path("table");
+    read::read(&bytes).unwrap_or_else(|errors| {
+        for mut diagnostic in errors.0 {
+            diagnostic.path = fields.path("table");
             match file {
-                Some(file) => fault.file = Some(file.to_owned()),
+                Some(file) => diagnostic.file = Some(file.to_owned()),
                 None => {
-                    fault.file = fields.file();
-                    fault.line = fault.line.and_then(|line| fields.line_within("table", line));
+                    diagnostic.file = fields.file();
+                    diagnostic.line =
+                        diagnostic.line.and_then(|line| fields.line_within("table", line));
                 }
             }
-            fields.foreign(fault);
+            fields.nested_error(diagnostic);
         }
         ByClients::default()
     })
@@ -116,20 +117,21 @@ impl Latency {
 
     /// Calls `each` with the RTT from a client to each region.
     fn round_trips(&self, regions: &[&Region], client: &Client<'_>, each: impl FnMut(RoundTrip)) {
-        let table = self.table.known(client);
-        let measured = client.measured.map(|of| of.known(client));
+        let table = self.table.matching_rows(client);
+        let measured = client.measured.map(|measured| measured.for_client(client));
         let round_trip = |region: &&Region| {
-            let row = self.table.number(&region.id).and_then(|at| table.get(at).copied().flatten());
+            let row =
+                self.table.region_index(&region.id).and_then(|at| table.get(at).copied().flatten());
             if let Some(row) = row {
                 return RoundTrip::Table(row.value.into(), row.clients);
             }
             let km =
                 client.place.location.zip(region.location).map(|(here, there)| km(here, there));
-            let usual = km.map(usual_tenths);
-            match (measured.as_ref().and_then(|known| known.round_trip(region, usual)), km) {
-                (Some(estimate), _) => RoundTrip::Measured(estimate, usual),
+            let typical = km.map(typical_rtt_tenths);
+            match (measured.as_ref().and_then(|known| known.round_trip(region, typical)), km) {
+                (Some(estimate), _) => RoundTrip::Measured(estimate, typical),
                 (None, Some(km)) => {
-                    RoundTrip::Distance(usual_tenths(biased_km(km, region.bias)), km)
+                    RoundTrip::Distance(typical_rtt_tenths(biased_km(km, region.bias)), km)
                 }
                 (None, None) => RoundTrip::Unknown,
             }
@@ -138,7 +140,7 @@ impl Latency {
     }
 
     pub(super) fn explores(&self, client: &Client<'_>) -> bool {
-        self.explore > 0 && client.measured.is_some_and(|of| !of.reporting.is_empty())
+        self.explore > 0 && client.measured.is_some_and(|measured| !measured.reporting.is_empty())
     }
 
     /// Returns 1 for each region that should get some answers in order to be measured, and 0 for the others. A region
@@ -151,17 +153,20 @@ impl Latency {
         let measured = client.measured.filter(|_| self.explores(client))?;
         // Congestion can end unnoticed while no clients are sent there, so keep measuring a region whose distance
         // suggests a low RTT.
-        let hoped = |of: &RoundTrip| match of {
-            RoundTrip::Measured(of, usual) => of.tenths.min(usual.unwrap_or(u32::MAX)),
+        let best_case = |rtt: &RoundTrip| match rtt {
+            RoundTrip::Measured(estimate, typical) => {
+                estimate.tenths.min(typical.unwrap_or(u32::MAX))
+            }
             known => known.tenths(),
         };
         let (mut all, mut best) = (PerRegion::new(), u32::MAX);
         self.round_trips(regions, client, |rtt| {
             best = best.min(rtt.tenths());
-            all.push(hoped(&rtt));
+            all.push(best_case(&rtt));
         });
-        let is_near =
-            |tenths: u32| tenths != u32::MAX && tenths.saturating_sub(best) <= EXPLORED_TENTHS;
+        let is_near = |tenths: u32| {
+            tenths != u32::MAX && tenths.saturating_sub(best) <= EXPLORE_MARGIN_TENTHS
+        };
         let is_worth = |(region, tenths): (&&Region, &u32)| {
             u8::from(is_near(*tenths) && measured.reporting.contains(&region.id))
         };
@@ -186,8 +191,8 @@ impl Latency {
 }
 
 impl Kind for Latency {
-    fn about(&self) -> About {
-        About { word: "latency", is_by_place: true, needs_locations: true }
+    fn info(&self) -> KindInfo {
+        KindInfo { keyword: "latency", depends_on_location: true, needs_locations: true }
     }
 
     fn write(&self, out: &mut String) {

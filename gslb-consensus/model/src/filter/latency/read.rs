@@ -9,7 +9,7 @@ use crate::encoding::decode;
 use crate::error::{Fault, Faults};
 use crate::id::RegionId;
 use crate::latency::{ByClients, Clients, Row};
-use crate::limits::{FAULTS_MAX, LATENCY_ROWS_MAX};
+use crate::limits::{DIAGNOSTICS_MAX, LATENCY_ROWS_MAX};
 use csv::{ReaderBuilder, StringRecord, Trim};
 use std::collections::BTreeSet;
 
@@ -17,8 +17,9 @@ use std::collections::BTreeSet;
 const TENTHS_MAX: f64 = 60_000.0;
 
 /// Accepted column headings, in lower case and without punctuation.
-const REGION: [&str; 4] = ["region", "datacenter", "datacentre", "site"];
-const MS: [&str; 7] = ["ms", "latency", "latencyms", "rtt", "rttms", "milliseconds", "roundtrip"];
+const REGION_HEADINGS: [&str; 4] = ["region", "datacenter", "datacentre", "site"];
+const RTT_HEADINGS: [&str; 7] =
+    ["ms", "latency", "latencyms", "rtt", "rttms", "milliseconds", "roundtrip"];
 
 /// The column layout of an RTT table.
 enum Columns {
@@ -29,7 +30,7 @@ enum Columns {
 }
 
 /// A parsed row: clients, region, RTT in tenths of a ms, and line number.
-type Read = (Clients, RegionId, u16, u32);
+type ParsedRow = (Clients, RegionId, u16, u32);
 
 pub(super) fn read(bytes: &[u8]) -> Result<ByClients<u16>, Faults> {
     let (text, _) = decode(bytes);
@@ -37,13 +38,13 @@ pub(super) fn read(bytes: &[u8]) -> Result<ByClients<u16>, Faults> {
     let mut reader = ReaderBuilder::new();
     reader.has_headers(false).flexible(true).trim(Trim::All).comment(Some(b'#'));
     let mut reader = reader.delimiter(delimiter(&text)).from_reader(text.as_bytes());
-    let (mut faults, mut rows, mut columns) = (Faults::default(), Vec::new(), None);
+    let (mut errors, mut rows, mut columns) = (Faults::default(), Vec::new(), None);
     for record in reader.records() {
         let record = match record {
             Ok(record) => record,
             Err(error) => {
                 let line = error.position().map(csv::Position::line);
-                fault(&mut faults, line.unwrap_or(1), error.to_string());
+                add_error(&mut errors, line.unwrap_or(1), error.to_string());
                 break;
             }
         };
@@ -56,8 +57,8 @@ pub(super) fn read(bytes: &[u8]) -> Result<ByClients<u16>, Faults> {
             None => {
                 let (found, is_heading) = match heading(&record) {
                     Ok(found) => found,
-                    Err(what) => {
-                        fault(&mut faults, line, what);
+                    Err(message) => {
+                        add_error(&mut errors, line, message);
                         break;
                     }
                 };
@@ -70,27 +71,35 @@ pub(super) fn read(bytes: &[u8]) -> Result<ByClients<u16>, Faults> {
         };
         // Concatenated tables repeat the header row, which is not an error.
         let is_heading = || matches!(heading(&record), Ok((Columns::Long(..), true)));
-        if let Err(what) = row(&record, columns, line as u32, &mut rows)
+        if let Err(message) = row(&record, columns, line as u32, &mut rows)
             && !is_heading()
         {
-            fault(&mut faults, line, what);
+            add_error(&mut errors, line, message);
         }
         if rows.len() > LATENCY_ROWS_MAX {
-            fault(&mut faults, line, format!("a table can have at most {LATENCY_ROWS_MAX} rows"));
+            add_error(
+                &mut errors,
+                line,
+                format!("a table can have at most {LATENCY_ROWS_MAX} rows"),
+            );
         }
-        if faults.0.len() >= FAULTS_MAX || rows.len() > LATENCY_ROWS_MAX {
+        if errors.0.len() >= DIAGNOSTICS_MAX || rows.len() > LATENCY_ROWS_MAX {
             break;
         }
     }
-    if rows.is_empty() && faults.0.is_empty() {
-        fault(&mut faults, 1, "the table has no rows: it needs clients, region and ms".to_owned());
+    if rows.is_empty() && errors.0.is_empty() {
+        add_error(
+            &mut errors,
+            1,
+            "the table has no rows: it needs clients, region and ms".to_owned(),
+        );
     }
-    let table = table(rows, &mut faults);
-    faults.or(table)
+    let table = table(rows, &mut errors);
+    errors.or(table)
 }
 
-fn fault(faults: &mut Faults, line: u64, message: String) {
-    faults.0.push(Fault { line: u32::try_from(line).ok(), ..Fault::new("", message) });
+fn add_error(errors: &mut Faults, line: u64, message: String) {
+    errors.0.push(Fault { line: u32::try_from(line).ok(), ..Fault::new("", message) });
 }
 
 /// Detects the delimiter from the first line that contains a tab, semicolon or comma.
@@ -98,22 +107,24 @@ fn delimiter(text: &str) -> u8 {
     let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
     let first =
         lines.map(str::as_bytes).find(|line| line.iter().any(|byte| b",;\t".contains(byte)));
-    let count =
-        |sign: &u8| first.map_or(0, |line| line.iter().filter(|byte| *byte == sign).count());
+    let count = |separator: &u8| {
+        first.map_or(0, |line| line.iter().filter(|byte| *byte == separator).count())
+    };
     // Prefer tab and semicolon, because a comma can be a decimal separator in such files.
-    [b'\t', b';'].into_iter().find(|sign| count(sign) > 0).unwrap_or(b',')
+    [b'\t', b';'].into_iter().find(|separator| count(separator) > 0).unwrap_or(b',')
 }
 
 /// Determines the column layout from the first row. Also returns whether that row is a header.
 fn heading(record: &StringRecord) -> Result<(Columns, bool), String> {
-    let word = |cell: &str| {
+    let normalize = |cell: &str| {
         let letters = cell.chars().filter(|c| c.is_alphanumeric());
         letters.collect::<String>().to_lowercase()
     };
-    let find = |words: &[&str]| record.iter().position(|cell| words.contains(&word(cell).as_str()));
-    match (find(&REGION), find(&MS)) {
+    let find =
+        |words: &[&str]| record.iter().position(|cell| words.contains(&normalize(cell).as_str()));
+    match (find(&REGION_HEADINGS), find(&RTT_HEADINGS)) {
         (Some(region), Some(ms)) => return Ok((Columns::Long(region, ms), true)),
-        (None, None) if record.iter().skip(1).all(|cell| ms_of(cell).is_err()) => {}
+        (None, None) if record.iter().skip(1).all(|cell| parse_rtt(cell).is_err()) => {}
         _ => return Ok((Columns::Long(1, 2), false)),
     }
     let regions = record.iter().enumerate().skip(1).filter(|(_, cell)| !cell.is_empty());
@@ -128,7 +139,7 @@ fn row(
     record: &StringRecord,
     columns: &Columns,
     line: u32,
-    rows: &mut Vec<Read>,
+    rows: &mut Vec<ParsedRow>,
 ) -> Result<(), String> {
     let cell = |at: usize| record.get(at).unwrap_or_default();
     let clients = cell(0).parse()?;
@@ -138,12 +149,12 @@ fn row(
                 "" => return Err("the region is missing".to_owned()),
                 text => text.parse().map_err(|error| format!("{text:?}: {error}"))?,
             };
-            rows.push((clients, region, ms_of(cell(*ms))?, line));
+            rows.push((clients, region, parse_rtt(cell(*ms))?, line));
         }
         Columns::Wide(regions) => {
             // An empty cell means that the RTT to that region is unknown.
             for (at, region) in regions.iter().filter(|(at, _)| !cell(*at).is_empty()) {
-                rows.push((clients, region.clone(), ms_of(cell(*at))?, line));
+                rows.push((clients, region.clone(), parse_rtt(cell(*at))?, line));
             }
         }
     }
@@ -151,7 +162,7 @@ fn row(
 }
 
 /// Parses an RTT such as `12.5`, `12,5` or `12.5 ms`, and returns it in tenths of a ms.
-fn ms_of(text: &str) -> Result<u16, String> {
+fn parse_rtt(text: &str) -> Result<u16, String> {
     let lower = text.to_ascii_lowercase();
     let number = lower.strip_suffix("ms").unwrap_or(&lower).trim_end();
     let tenths = number.replace(',', ".").parse::<f64>().map(|ms| (ms * 10.0).round());
@@ -163,12 +174,12 @@ fn ms_of(text: &str) -> Result<u16, String> {
 }
 
 /// Builds the table from the parsed rows, and reports conflicting rows.
-fn table(mut rows: Vec<Read>, faults: &mut Faults) -> ByClients<u16> {
+fn table(mut rows: Vec<ParsedRow>, errors: &mut Faults) -> ByClients<u16> {
     let names: BTreeSet<&RegionId> = rows.iter().map(|(_, region, ..)| region).collect();
     let regions: Vec<RegionId> = names.into_iter().cloned().collect();
     if regions.len() > crate::limits::REGIONS_MAX {
-        fault(
-            faults,
+        add_error(
+            errors,
             1,
             format!("a table can name at most {} regions", crate::limits::REGIONS_MAX),
         );
@@ -180,11 +191,11 @@ fn table(mut rows: Vec<Read>, faults: &mut Faults) -> ByClients<u16> {
             && (clients, region) == (again, same)
             && first != other
         {
-            fault(faults, (*line).into(), format!("{clients} has two round trips to {region}"));
+            add_error(errors, (*line).into(), format!("{clients} has two round trips to {region}"));
         }
     }
     rows.dedup_by(|a, b| (&a.0, &a.1) == (&b.0, &b.1));
-    let row = |(clients, region, tenths, _): Read| {
+    let row = |(clients, region, tenths, _): ParsedRow| {
         let region = regions.binary_search(&region).unwrap_or_default() as u8;
         Row { clients, region, value: tenths }
     };

@@ -12,7 +12,7 @@ fn read(table: &[u8]) -> Result<Config, String> {
         "{REGIONS}[[policies]]\nid = \"p\"\nfilters = [{{ kind = \"latency\", file = \"rtt.csv\" }}]\n"
     );
     let read = read_new(&text, None, &|_| Ok(table.to_vec()));
-    read.map(|document| document.config).map_err(|faults| faults.to_string())
+    read.map(|document| document.config).map_err(|errors| errors.to_string())
 }
 
 /// Returns the ranks of fra, iad and sin, and the explanation of fra's rank.
@@ -26,7 +26,7 @@ const TABLE: &str = "clients,region,ms\n203.0.113.0/24,fra,80\nAS3320/DE,fra,14\
                      DE,iad,26\n*,sin,200\n";
 
 #[test]
-fn the_narrowest_row_counts_then_the_distance_and_what_is_about_as_fast_is_equal() {
+fn ranks_by_most_specific_row_then_distance() {
     let config = read(TABLE.as_bytes()).unwrap();
     let country = |code: &str| Place { country: code.parse().ok(), ..Place::default() };
     let german = country("DE");
@@ -41,14 +41,14 @@ fn the_narrowest_row_counts_then_the_distance_and_what_is_about_as_fast_is_equal
     assert_eq!(ranks(&config, client), (vec![1, 0, 2], "80 ms (table: 203.0.113.0/24)".to_owned()));
     // For Paris, only the `*` row for sin matches, so the other RTTs are estimated from the distance.
     let paris = Place { location: Point::from_degrees(48.86, 2.35), ..country("FR") };
-    let (order, why) = ranks(&config, (&paris).into());
-    assert_eq!((order, why), (vec![0, 1, 2], "about 19 ms (estimated from 478 km)".to_owned()));
-    let (order, why) = ranks(&config, (&country("FR")).into());
-    assert!(order == [1, 1, 0] && why.starts_with("unknown"), "{order:?} {why}");
+    let (order, reason) = ranks(&config, (&paris).into());
+    assert_eq!((order, reason), (vec![0, 1, 2], "about 19 ms (estimated from 478 km)".to_owned()));
+    let (order, reason) = ranks(&config, (&country("FR")).into());
+    assert!(order == [1, 1, 0] && reason.starts_with("unknown"), "{order:?} {reason}");
 }
 
 #[test]
-fn a_table_is_read_as_spreadsheets_save_it_and_written_as_it_is_read() {
+fn csv_variants_parse_and_round_trip() {
     let clean = read(TABLE.as_bytes()).unwrap();
     assert_eq!(clean.policies["p"].filters[0].networks().len(), 1);
     let written = write(&clean);
@@ -71,14 +71,14 @@ fn a_table_is_read_as_spreadsheets_save_it_and_written_as_it_is_read() {
         without.as_bytes(),
         joined.as_bytes(),
     ] {
-        let same = read(table).unwrap_or_else(|faults| panic!("{faults}"));
+        let same = read(table).unwrap_or_else(|errors| panic!("{errors}"));
         assert_eq!(same, clean, "{}", String::from_utf8_lossy(table));
     }
 }
 
 #[test]
-fn what_is_wrong_in_a_table_is_told_with_its_line() {
-    for (row, told) in [
+fn table_errors_report_their_line() {
+    for (row, expected) in [
         (
             "DE,fra,fast",
             "rtt.csv:9: policies[p].filters[latency].table: \"fast\": expected a round trip in ms",
@@ -94,8 +94,8 @@ fn what_is_wrong_in_a_table_is_told_with_its_line() {
         ("DE,nrt,19", "there is no region nrt"),
         ("DE,,19", "the region is missing"),
     ] {
-        let faults = read(format!("{TABLE}{row}\n").as_bytes()).unwrap_err();
-        assert!(faults.contains(told), "{row}: {faults}");
+        let errors = read(format!("{TABLE}{row}\n").as_bytes()).unwrap_err();
+        assert!(errors.contains(expected), "{row}: {errors}");
     }
     assert!(read(b"clients,region,ms\n").unwrap_err().contains("has no rows"));
     assert!(read(b"clients,New York\nDE,90\n").unwrap_err().contains("column \"New York\": "));

@@ -1,6 +1,6 @@
 //! RDATA fields in hexadecimal or base64, which may be split over several words.
 
-use super::kind::{Flaw, Input, Kind, NoText, wrong};
+use super::kind::{FieldError, FormatError, Input, Kind, invalid};
 use data_encoding::{BASE64, Encoding, HEXUPPER, HEXUPPER_PERMISSIVE};
 
 /// A field of hexadecimal digits that extends to the end of the record.
@@ -25,7 +25,7 @@ pub(super) const NSAP: Kind = Kind {
         let digits: Vec<u8> =
             digits.unwrap_or_default().iter().copied().filter(|byte| *byte != b'.').collect();
         let octets = HEXUPPER_PERMISSIVE.decode(&digits).ok().filter(|octets| !octets.is_empty());
-        out.extend(octets.ok_or_else(|| wrong(word, "is not an address such as 0x47.0005"))?);
+        out.extend(octets.ok_or_else(|| invalid(word, "is not an address such as 0x47.0005"))?);
         Ok(())
     },
     write: |rdata, text| {
@@ -38,24 +38,24 @@ pub(super) const NSAP: Kind = Kind {
 pub(super) fn decode(
     input: &mut Input<'_, '_>,
     encoding: &Encoding,
-    else_wrong: &str,
+    error_text: &str,
     out: &mut Vec<u8>,
-) -> Result<(), Flaw> {
+) -> Result<(), FieldError> {
     let words = input.rest();
-    let first = words.first().ok_or(Flaw::Missing)?;
+    let first = words.first().ok_or(FieldError::Missing)?;
     let joined: Vec<u8> = words.iter().flat_map(|word| word.raw).copied().collect();
     let octets = encoding.decode(&joined).map_err(|_| {
         let all = crate::zone::read::Word { raw: &joined, ..*first };
-        wrong(&all, else_wrong)
+        invalid(&all, error_text)
     })?;
     out.extend(octets);
     Ok(())
 }
 
-fn encode(rdata: &mut &[u8], encoding: &Encoding, text: &mut String) -> Result<(), NoText> {
+fn encode(rdata: &mut &[u8], encoding: &Encoding, text: &mut String) -> Result<(), FormatError> {
     let octets = std::mem::take(rdata);
     if octets.is_empty() {
-        return Err(NoText::Unusual);
+        return Err(FormatError::Unrepresentable);
     }
     encoding.encode_append(octets, text);
     Ok(())

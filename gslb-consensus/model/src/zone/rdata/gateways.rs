@@ -2,7 +2,7 @@
 
 use super::addresses::{IPV4, IPV6};
 use super::encoded::BASE_64;
-use super::kind::{Flaw, Input, Kind, NoText, take_array, wrong};
+use super::kind::{FieldError, FormatError, Input, Kind, invalid, take_array};
 use super::names::NAME;
 use super::numbers::number;
 use std::fmt::Write as _;
@@ -45,11 +45,11 @@ pub(super) const AMT_RELAY: Kind = Kind {
     },
 };
 
-fn gateway(input: &mut Input<'_, '_>, kind: u8, out: &mut Vec<u8>) -> Result<(), Flaw> {
+fn gateway(input: &mut Input<'_, '_>, kind: u8, out: &mut Vec<u8>) -> Result<(), FieldError> {
     match kind {
         0 => match input.word()? {
             word if word.raw == b"." => Ok(()),
-            word => Err(wrong(word, "is not '.', which means no gateway")),
+            word => Err(invalid(word, "is not '.', which means no gateway")),
         },
         1 => (IPV4.read)(input, out),
         2 => (IPV6.read)(input, out),
@@ -57,7 +57,7 @@ fn gateway(input: &mut Input<'_, '_>, kind: u8, out: &mut Vec<u8>) -> Result<(),
     }
 }
 
-fn write_gateway(kind: u8, rdata: &mut &[u8], text: &mut String) -> Result<(), NoText> {
+fn write_gateway(kind: u8, rdata: &mut &[u8], text: &mut String) -> Result<(), FormatError> {
     match kind {
         0 => {
             text.push('.');
@@ -66,6 +66,6 @@ fn write_gateway(kind: u8, rdata: &mut &[u8], text: &mut String) -> Result<(), N
         1 => (IPV4.write)(rdata, text),
         2 => (IPV6.write)(rdata, text),
         3 => (NAME.write)(rdata, text),
-        _ => Err(NoText::Unusual),
+        _ => Err(FormatError::Unrepresentable),
     }
 }

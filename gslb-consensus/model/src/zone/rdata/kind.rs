@@ -8,9 +8,9 @@ use crate::zone::read::Word;
 /// A kind of RDATA field. Most record types are a short sequence of such fields.
 pub(in crate::zone) struct Kind {
     /// Parses the field from the next words and appends its wire format.
-    pub(super) read: fn(&mut Input<'_, '_>, &mut Vec<u8>) -> Result<(), Flaw>,
+    pub(super) read: fn(&mut Input<'_, '_>, &mut Vec<u8>) -> Result<(), FieldError>,
     /// Consumes the field from the RDATA and appends its text, which parses back to the same bytes.
-    pub(super) write: fn(&mut &[u8], &mut String) -> Result<(), NoText>,
+    pub(super) write: fn(&mut &[u8], &mut String) -> Result<(), FormatError>,
 }
 
 /// The input for parsing RDATA: the words that follow the record type.
@@ -22,23 +22,23 @@ pub(in crate::zone) struct Input<'a, 't> {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::zone) enum Flaw {
+pub(in crate::zone) enum FieldError {
     Missing,
-    Wrong(String),
+    Invalid(String),
 }
 
 /// The reason why RDATA cannot be written in its type's presentation format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::zone) enum NoText {
+pub(in crate::zone) enum FormatError {
     /// The bytes are not valid for the record type.
     Malformed,
     /// The bytes are valid, but no text in the type's format would parse back to them.
-    Unusual,
+    Unrepresentable,
 }
 
 impl<'a, 't> Input<'a, 't> {
-    pub(super) fn word(&mut self) -> Result<&'a Word<'t>, Flaw> {
-        let (first, rest) = self.words.split_first().ok_or(Flaw::Missing)?;
+    pub(super) fn word(&mut self) -> Result<&'a Word<'t>, FieldError> {
+        let (first, rest) = self.words.split_first().ok_or(FieldError::Missing)?;
         self.words = rest;
         Ok(first)
     }
@@ -48,10 +48,10 @@ impl<'a, 't> Input<'a, 't> {
     }
 
     /// Parses the next word as a domain name and appends its wire format.
-    pub(super) fn name(&mut self, out: &mut Vec<u8>) -> Result<(), Flaw> {
+    pub(super) fn name(&mut self, out: &mut Vec<u8>) -> Result<(), FieldError> {
         let word = self.word()?;
         name(word, self.origin, self.encoding, out)
-            .map_err(|error| Flaw::Wrong(format!("{word}: {error}")))
+            .map_err(|error| FieldError::Invalid(format!("{word}: {error}")))
     }
 }
 
@@ -67,21 +67,21 @@ pub(in crate::zone) fn name(
         out.extend_from_slice(origin);
         return Ok(());
     }
-    wire_name::read_below(&encoding.letters(word.raw), origin, out)
+    wire_name::read_relative(&encoding.convert_to_utf8(word.raw), origin, out)
 }
 
-pub(super) fn wrong(word: &Word<'_>, what: &str) -> Flaw {
-    Flaw::Wrong(format!("{word} {what}"))
+pub(super) fn invalid(word: &Word<'_>, message: &str) -> FieldError {
+    FieldError::Invalid(format!("{word} {message}"))
 }
 
-pub(super) fn take<'r>(rdata: &mut &'r [u8], length: usize) -> Result<&'r [u8], NoText> {
-    let (taken, rest) = rdata.split_at_checked(length).ok_or(NoText::Malformed)?;
+pub(super) fn take<'r>(rdata: &mut &'r [u8], length: usize) -> Result<&'r [u8], FormatError> {
+    let (taken, rest) = rdata.split_at_checked(length).ok_or(FormatError::Malformed)?;
     *rdata = rest;
     Ok(taken)
 }
 
-pub(super) fn take_array<const N: usize>(rdata: &mut &[u8]) -> Result<[u8; N], NoText> {
-    let (taken, rest) = rdata.split_first_chunk::<N>().ok_or(NoText::Malformed)?;
+pub(super) fn take_array<const N: usize>(rdata: &mut &[u8]) -> Result<[u8; N], FormatError> {
+    let (taken, rest) = rdata.split_first_chunk::<N>().ok_or(FormatError::Malformed)?;
     *rdata = rest;
     Ok(*taken)
 }

@@ -1,6 +1,6 @@
 //! RDATA of LOC records, which hold a geographic position (RFC 1876).
 
-use super::kind::{Flaw, Input, Kind, NoText, take_array, wrong};
+use super::kind::{FieldError, FormatError, Input, Kind, invalid, take_array};
 use crate::zone::read::Word;
 use std::fmt::Write as _;
 
@@ -13,20 +13,22 @@ const CENTRE: u32 = 1 << 31;
 /// The offset that is added to an altitude for encoding, in cm.
 const BASE_CM: i64 = 10_000_000;
 /// The default size and precisions: 1 m, 10 km and 10 m.
-const USUAL: [u8; 3] = [0x12, 0x16, 0x13];
+const DEFAULT_SIZES: [u8; 3] = [0x12, 0x16, 0x13];
 
-fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
+fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), FieldError> {
     let latitude = angle(input, 90, *b"NS")?;
     let longitude = angle(input, 180, *b"EW")?;
     let word = input.word()?;
     let altitude = centimetres(word.raw).map(|cm| cm + BASE_CM);
     let altitude = altitude.and_then(|cm| u32::try_from(cm).ok());
-    let altitude = altitude.ok_or_else(|| wrong(word, "is not an altitude such as -2.00m"))?;
-    let mut sizes = USUAL;
+    let altitude = altitude.ok_or_else(|| invalid(word, "is not an altitude such as -2.00m"))?;
+    let mut sizes = DEFAULT_SIZES;
     for size in &mut sizes {
         let Some(word) = input.words.first() else { break };
         let cm = centimetres(word.raw).and_then(|cm| u64::try_from(cm).ok());
-        *size = cm.and_then(short).ok_or_else(|| wrong(word, "is not a size such as 10000m"))?;
+        *size = cm
+            .and_then(encode_size)
+            .ok_or_else(|| invalid(word, "is not a size such as 10000m"))?;
         input.word()?;
     }
     out.push(0);
@@ -36,16 +38,16 @@ fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
 }
 
 /// Parses an angle given as degrees, optional minutes and seconds, and a direction.
-fn angle(input: &mut Input<'_, '_>, most: u64, [up, down]: [u8; 2]) -> Result<u32, Flaw> {
+fn angle(input: &mut Input<'_, '_>, max: u64, [up, down]: [u8; 2]) -> Result<u32, FieldError> {
     let first = input.word()?;
-    let is_wrong = |word: &Word<'_>| {
+    let angle_error = |word: &Word<'_>| {
         let (up, down) = (char::from(up), char::from(down));
-        wrong(word, &format!("is not part of an angle such as 52 22 23.000 {up} or {down}"))
+        invalid(word, &format!("is not part of an angle such as 52 22 23.000 {up} or {down}"))
     };
-    let whole = |word: &Word<'_>, most| {
-        thousandths(word.raw).filter(|v| v % 1000 == 0 && v / 1000 <= most).map(|v| v / 1000)
+    let whole = |word: &Word<'_>, max| {
+        thousandths(word.raw).filter(|v| v % 1000 == 0 && v / 1000 <= max).map(|v| v / 1000)
     };
-    let mut angle = whole(first, most).ok_or_else(|| is_wrong(first))? * 3_600_000;
+    let mut angle = whole(first, max).ok_or_else(|| angle_error(first))? * 3_600_000;
     let mut word = input.word()?;
     for unit in [60_000, 1_000] {
         if word.raw.first().is_some_and(u8::is_ascii_alphabetic) {
@@ -53,15 +55,15 @@ fn angle(input: &mut Input<'_, '_>, most: u64, [up, down]: [u8; 2]) -> Result<u3
         }
         let value = thousandths(word.raw).filter(|value| *value < 60_000);
         let value = value.filter(|value| unit == 1_000 || value % 1_000 == 0);
-        angle += value.ok_or_else(|| is_wrong(word))? * unit / 1_000;
+        angle += value.ok_or_else(|| angle_error(word))? * unit / 1_000;
         word = input.word()?;
     }
-    let angle = u32::try_from(angle).ok().filter(|a| u64::from(*a) <= most * 3_600_000);
-    let angle = angle.ok_or_else(|| is_wrong(first))?;
+    let angle = u32::try_from(angle).ok().filter(|a| u64::from(*a) <= max * 3_600_000);
+    let angle = angle.ok_or_else(|| angle_error(first))?;
     match word.raw {
         [mark] if mark.eq_ignore_ascii_case(&up) => Ok(CENTRE + angle),
         [mark] if mark.eq_ignore_ascii_case(&down) => Ok(CENTRE - angle),
-        _ => Err(is_wrong(word)),
+        _ => Err(angle_error(word)),
     }
 }
 
@@ -92,7 +94,7 @@ fn decimals(raw: &[u8], places: usize) -> Option<u64> {
 }
 
 /// Encodes centimetres as one digit and a power of ten, rounding down (RFC 1876 2).
-fn short(mut cm: u64) -> Option<u8> {
+fn encode_size(mut cm: u64) -> Option<u8> {
     let mut power = 0;
     while cm > 9 {
         (cm, power) = (cm / 10, power + 1);
@@ -100,19 +102,20 @@ fn short(mut cm: u64) -> Option<u8> {
     (power <= 9).then_some((cm as u8) << 4 | power)
 }
 
-fn write(rdata: &mut &[u8], text: &mut String) -> Result<(), NoText> {
+fn write(rdata: &mut &[u8], text: &mut String) -> Result<(), FormatError> {
     let [version] = take_array(rdata)?;
     let sizes = take_array::<3>(rdata)?;
     let mut number = || take_array(rdata).map(u32::from_be_bytes);
     let (latitude, longitude, altitude) = (number()?, number()?, number()?);
-    let is_usual = |size: &u8| size >> 4 <= 9 && size & 15 <= 9 && (size >> 4 > 0 || *size == 0);
-    if version != 0 || !sizes.iter().all(is_usual) {
-        return Err(NoText::Unusual);
+    let is_canonical =
+        |size: &u8| size >> 4 <= 9 && size & 15 <= 9 && (size >> 4 > 0 || *size == 0);
+    if version != 0 || !sizes.iter().all(is_canonical) {
+        return Err(FormatError::Unrepresentable);
     }
-    for (angle, most, [up, down]) in [(latitude, 90, ['N', 'S']), (longitude, 180, ['E', 'W'])] {
+    for (angle, max, [up, down]) in [(latitude, 90, ['N', 'S']), (longitude, 180, ['E', 'W'])] {
         let (size, mark) = (angle.abs_diff(CENTRE), if angle < CENTRE { down } else { up });
-        if size > most * 3_600_000 {
-            return Err(NoText::Unusual);
+        if size > max * 3_600_000 {
+            return Err(FormatError::Unrepresentable);
         }
         let (degrees, rest) = (size / 3_600_000, size % 3_600_000);
         let (minutes, rest) = (rest / 60_000, rest % 60_000);

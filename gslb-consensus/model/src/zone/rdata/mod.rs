@@ -24,10 +24,10 @@ mod type_lists;
 mod types;
 
 pub(super) use kind::{Input, name};
-pub use record_data::data_of;
+pub use record_data::parse_rdata;
 pub(super) use record_data::{read, write, write_generic};
-pub(super) use types::{number_of, word_of};
-pub use types::{type_number, type_word};
+pub(super) use types::{mnemonic_of, number_of};
+pub use types::{type_mnemonic, type_number};
 
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,6 @@
 //! Numeric RDATA fields, including durations.
 
-use super::kind::{Flaw, Input, Kind, NoText, take_array, wrong};
+use super::kind::{FieldError, FormatError, Input, Kind, invalid, take_array};
 use crate::zone::read::seconds;
 use std::fmt::Write as _;
 
@@ -32,27 +32,27 @@ pub(super) const U32: Kind = Kind {
 pub(super) const SECONDS: Kind = Kind {
     read: |input, out| {
         let word = input.word()?;
-        let value = seconds(word.raw).ok_or_else(|| wrong(word, "is not a time in seconds"))?;
+        let value = seconds(word.raw).ok_or_else(|| invalid(word, "is not a time in seconds"))?;
         out.extend(value.to_be_bytes());
         Ok(())
     },
     write: U32.write,
 };
 
-fn decimal(value: u32, text: &mut String) -> Result<(), NoText> {
+fn decimal(value: u32, text: &mut String) -> Result<(), FormatError> {
     let _ = write!(text, "{value}");
     Ok(())
 }
 
 /// Parses the next word as a decimal number up to `max`.
-pub(super) fn number(input: &mut Input<'_, '_>, max: u32) -> Result<u32, Flaw> {
+pub(super) fn number(input: &mut Input<'_, '_>, max: u32) -> Result<u32, FieldError> {
     let word = input.word()?;
     let digit = |byte: &u8| byte.is_ascii_digit().then(|| u64::from(*byte - b'0'));
     let add = |value: u64, byte| Some(value * 10 + digit(byte)?).filter(|v| *v <= max.into());
     let value = word.raw.iter().try_fold(0, add).filter(|_| !word.raw.is_empty());
     value
         .and_then(|value| u32::try_from(value).ok())
-        .ok_or_else(|| wrong(word, &format!("is not a number from 0 to {max}")))
+        .ok_or_else(|| invalid(word, &format!("is not a number from 0 to {max}")))
 }
 
 /// Parses the next word as a number or as its mnemonic, such as the name of a DNSSEC algorithm.
@@ -60,7 +60,7 @@ pub(super) fn named(
     input: &mut Input<'_, '_>,
     names: &[(&str, u16)],
     max: u16,
-) -> Result<u16, Flaw> {
+) -> Result<u16, FieldError> {
     let by_name = input.words.first().and_then(|word| {
         let same = |(name, _): &&(&str, u16)| name.as_bytes().eq_ignore_ascii_case(word.raw);
         names.iter().find(same)

@@ -1,7 +1,7 @@
 //! Converts the RDATA of any record type between text and wire format.
 
-use super::kind::{Flaw, Input, NoText};
-use super::types::{Type, by_number, word_of};
+use super::kind::{FieldError, FormatError, Input};
+use super::types::{Type, by_number, mnemonic_of};
 use crate::encoding::Encoding;
 use crate::zone::read::{Lexer, Word};
 use data_encoding::{HEXLOWER, HEXUPPER_PERMISSIVE};
@@ -17,16 +17,18 @@ pub(in crate::zone) fn read(
         return read_generic(rtype, &input, out);
     }
     let Some(known) = by_number(rtype) else {
-        let word = word_of(rtype);
-        return Err(format!("{word} records have no text form here: write {word} \\# LENGTH HEX"));
+        let type_name = mnemonic_of(rtype);
+        return Err(format!(
+            "{type_name} records have no text form here: write {type_name} \\# LENGTH HEX"
+        ));
     };
     for (name, kind) in known.fields {
-        (kind.read)(&mut input, out).map_err(|flaw| {
-            let what = match flaw {
-                Flaw::Missing => format!("{name} is missing"),
-                Flaw::Wrong(what) => what,
+        (kind.read)(&mut input, out).map_err(|error| {
+            let message = match error {
+                FieldError::Missing => format!("{name} is missing"),
+                FieldError::Invalid(message) => message,
             };
-            format!("{what} ({})", shape(known))
+            format!("{message} ({})", shape(known))
         })?;
     }
     match input.words.first() {
@@ -39,9 +41,9 @@ pub(in crate::zone) fn read(
 }
 
 /// Returns a record type's syntax for error messages: its mnemonic followed by its field names.
-fn shape(of: &Type) -> String {
-    let names: Vec<&str> = of.fields.iter().map(|(name, _)| *name).collect();
-    format!("{} {}", of.word, names.join(" "))
+fn shape(record_type: &Type) -> String {
+    let names: Vec<&str> = record_type.fields.iter().map(|(name, _)| *name).collect();
+    format!("{} {}", record_type.mnemonic, names.join(" "))
 }
 
 /// Parses the generic form `\# LENGTH HEX...` (RFC 3597 5), and appends the RDATA.
@@ -59,18 +61,18 @@ fn read_generic(rtype: u16, input: &Input<'_, '_>, out: &mut Vec<u8>) -> Result<
     match write_fields(rtype, &octets, &mut text) {
         // Reparse RDATA that has a presentation format, so that both spellings produce the same bytes.
         Ok(()) => read_text(rtype, &text, out),
-        Err(NoText::Unusual) => {
+        Err(FormatError::Unrepresentable) => {
             out.extend(octets);
             Ok(())
         }
-        Err(NoText::Malformed) => {
-            Err(format!("these bytes are not valid data for a {} record", word_of(rtype)))
+        Err(FormatError::Malformed) => {
+            Err(format!("these bytes are not valid data for a {} record", mnemonic_of(rtype)))
         }
     }
 }
 
 /// Parses RDATA in zone file format, with fully qualified names, into wire format.
-pub fn data_of(rtype: u16, text: &str) -> Result<Vec<u8>, String> {
+pub fn parse_rdata(rtype: u16, text: &str) -> Result<Vec<u8>, String> {
     let (mut lexer, mut words, mut data) = (Lexer::new(text.as_bytes()), Vec::new(), Vec::new());
     match lexer.next(&mut words) {
         Ok(Some(_)) => {}
@@ -93,8 +95,8 @@ fn read_text(rtype: u16, text: &str, out: &mut Vec<u8>) -> Result<(), String> {
 }
 
 /// Appends the RDATA fields in their type's presentation format.
-fn write_fields(rtype: u16, rdata: &[u8], text: &mut String) -> Result<(), NoText> {
-    let known = by_number(rtype).ok_or(NoText::Unusual)?;
+fn write_fields(rtype: u16, rdata: &[u8], text: &mut String) -> Result<(), FormatError> {
+    let known = by_number(rtype).ok_or(FormatError::Unrepresentable)?;
     let (mut rest, start) = (rdata, text.len());
     for (_, kind) in known.fields {
         if text.len() > start && !text.ends_with(' ') {
@@ -103,14 +105,14 @@ fn write_fields(rtype: u16, rdata: &[u8], text: &mut String) -> Result<(), NoTex
         (kind.write)(&mut rest, text)?;
     }
     text.truncate(text.trim_end_matches(' ').len());
-    if rest.is_empty() { Ok(()) } else { Err(NoText::Malformed) }
+    if rest.is_empty() { Ok(()) } else { Err(FormatError::Malformed) }
 }
 
 /// Appends the type and RDATA as text, such as `MX 10 mail.example.com.`. Falls back to the generic form, such as
 /// `TYPE731 \# 2 0A0B`.
 pub(in crate::zone) fn write(rtype: u16, rdata: &[u8], text: &mut String) {
     let start = text.len();
-    text.push_str(&word_of(rtype));
+    text.push_str(&mnemonic_of(rtype));
     text.push(' ');
     if write_fields(rtype, rdata, text).is_err() {
         text.truncate(start);

@@ -1,6 +1,6 @@
 //! The service parameters of SVCB and HTTPS records (RFC 9460 2.1, 7 and 8). They may be written in any order.
 
-use super::kind::{Flaw, Input, Kind, NoText, take, take_array, wrong};
+use super::kind::{FieldError, FormatError, Input, Kind, invalid, take, take_array};
 use super::strings::{unescape, write_octets, write_quoted};
 use crate::zone::read::Word;
 use data_encoding::BASE64;
@@ -72,12 +72,12 @@ fn write_key(key: u16, text: &mut String) {
     }
 }
 
-fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
+fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), FieldError> {
     let mut all = BTreeMap::new();
     while let Ok(word) = input.word() {
         let equals = word.raw.iter().position(|byte| *byte == b'=');
         let (name, value) = word.raw.split_at(equals.unwrap_or(word.raw.len()));
-        let key = key_of(name).ok_or_else(|| wrong(word, "is not a service parameter"))?;
+        let key = key_of(name).ok_or_else(|| invalid(word, "is not a service parameter"))?;
         let mut octets = Vec::new();
         if let Some(value) = value.get(1..) {
             unescape(&Word { raw: value, ..*word }, &mut octets)?;
@@ -94,9 +94,9 @@ fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
         let is_names = key == MANDATORY && as_text.is_ok();
         let is_octets = is_generic && !is_names && (key > IPV6HINT || is_wire(key, &octets));
         let value = if is_octets { Ok(octets) } else { as_text };
-        let value = value.map_err(|what| wrong(word, what))?;
+        let value = value.map_err(|message| invalid(word, message))?;
         if all.insert(key, value).is_some() {
-            return Err(wrong(word, "is listed twice"));
+            return Err(invalid(word, "is listed twice"));
         }
     }
     let needed = all.get(&MANDATORY).into_iter().flat_map(|keys| keys.as_chunks::<2>().0);
@@ -104,13 +104,14 @@ fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
         if !all.contains_key(&key) {
             let mut name = String::new();
             write_key(key, &mut name);
-            return Err(Flaw::Wrong(format!("{name:?} is mandatory, but missing")));
+            return Err(FieldError::Invalid(format!("{name:?} is mandatory, but missing")));
         }
     }
     for (key, value) in all {
         out.extend(key.to_be_bytes());
         let length = u16::try_from(value.len());
-        let length = length.map_err(|_| Flaw::Wrong("a service parameter is too long".into()))?;
+        let length =
+            length.map_err(|_| FieldError::Invalid("a service parameter is too long".into()))?;
         out.extend(length.to_be_bytes());
         out.extend(value);
     }
@@ -180,22 +181,22 @@ fn split(octets: &[u8]) -> Vec<Vec<u8>> {
         match octet {
             b',' => items.push(Vec::new()),
             other => {
-                let kept = (*other == b'\\').then(|| octets.next()).flatten().unwrap_or(other);
-                items.last_mut().into_iter().for_each(|item| item.push(*kept));
+                let literal = (*other == b'\\').then(|| octets.next()).flatten().unwrap_or(other);
+                items.last_mut().into_iter().for_each(|item| item.push(*literal));
             }
         }
     }
     items
 }
 
-fn write(rdata: &mut &[u8], text: &mut String) -> Result<(), NoText> {
+fn write(rdata: &mut &[u8], text: &mut String) -> Result<(), FormatError> {
     let (mut gap, mut last) = ("", None);
     while !rdata.is_empty() {
         let key = u16::from_be_bytes(take_array(rdata)?);
         let length = u16::from_be_bytes(take_array(rdata)?);
         let value = take(rdata, length.into())?;
         if last.replace(key).is_some_and(|last| last >= key) || key == u16::MAX {
-            return Err(NoText::Malformed);
+            return Err(FormatError::Malformed);
         }
         text.push_str(std::mem::replace(&mut gap, " "));
         if key > IPV6HINT && !is_wire(key, value) {
@@ -209,12 +210,12 @@ fn write(rdata: &mut &[u8], text: &mut String) -> Result<(), NoText> {
     Ok(())
 }
 
-fn write_value(form: Form, value: &[u8], text: &mut String) -> Result<(), NoText> {
+fn write_value(form: Form, value: &[u8], text: &mut String) -> Result<(), FormatError> {
     if form == Form::Nothing {
-        return if value.is_empty() { Ok(()) } else { Err(NoText::Malformed) };
+        return if value.is_empty() { Ok(()) } else { Err(FormatError::Malformed) };
     }
     if value.is_empty() {
-        return if form == Form::Octets { Ok(()) } else { Err(NoText::Malformed) };
+        return if form == Form::Octets { Ok(()) } else { Err(FormatError::Malformed) };
     }
     text.push('=');
     /// Writes fixed-size items as a comma-separated list.
@@ -222,7 +223,7 @@ fn write_value(form: Form, value: &[u8], text: &mut String) -> Result<(), NoText
         value: &[u8],
         text: &mut String,
         mut write: impl FnMut([u8; N], &mut String),
-    ) -> Result<(), NoText> {
+    ) -> Result<(), FormatError> {
         let (items, rest) = value.as_chunks::<N>();
         for (at, item) in items.iter().enumerate() {
             if at > 0 {
@@ -230,11 +231,11 @@ fn write_value(form: Form, value: &[u8], text: &mut String) -> Result<(), NoText
             }
             write(*item, text);
         }
-        if rest.is_empty() { Ok(()) } else { Err(NoText::Malformed) }
+        if rest.is_empty() { Ok(()) } else { Err(FormatError::Malformed) }
     }
     match form {
         Form::Keys => each(value, text, |key, text| write_key(u16::from_be_bytes(key), text)),
-        Form::Port if value.len() != 2 => Err(NoText::Malformed),
+        Form::Port if value.len() != 2 => Err(FormatError::Malformed),
         Form::Port | Form::Groups => each(value, text, |number, text| {
             let _ = write!(text, "{}", u16::from_be_bytes(number));
         }),
@@ -256,13 +257,13 @@ fn write_value(form: Form, value: &[u8], text: &mut String) -> Result<(), NoText
     }
 }
 
-fn write_names(mut value: &[u8], text: &mut String) -> Result<(), NoText> {
+fn write_names(mut value: &[u8], text: &mut String) -> Result<(), FormatError> {
     let mut items = Vec::new();
     while !value.is_empty() {
         let [length] = take_array(&mut value)?;
         let item = take(&mut value, length.into())?;
         if item.is_empty() {
-            return Err(NoText::Malformed);
+            return Err(FormatError::Malformed);
         }
         if !items.is_empty() {
             items.push(b',');

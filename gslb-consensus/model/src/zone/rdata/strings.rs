@@ -1,6 +1,6 @@
 //! Text fields in RDATA: the character strings of RFC 1035 3.3, and the variants that newer types use.
 
-use super::kind::{Flaw, Kind, NoText, take, take_array, wrong};
+use super::kind::{FieldError, FormatError, Kind, invalid, take, take_array};
 use crate::dns::wire_name::escaped;
 use crate::zone::read::Word;
 use std::fmt::Write as _;
@@ -46,7 +46,7 @@ pub(super) const TAG: Kind = Kind {
         let word = input.word()?;
         let length = u8::try_from(word.raw.len()).unwrap_or_default();
         if length == 0 || !word.raw.iter().all(u8::is_ascii_alphanumeric) {
-            return Err(wrong(word, "is not a word of letters and digits"));
+            return Err(invalid(word, "is not a word of letters and digits"));
         }
         out.push(length);
         out.extend_from_slice(word.raw);
@@ -57,32 +57,32 @@ pub(super) const TAG: Kind = Kind {
         let tag = take(rdata, length.into())?;
         let plain = std::str::from_utf8(tag).ok();
         let plain = plain.filter(|t| !t.is_empty() && t.bytes().all(|b| b.is_ascii_alphanumeric()));
-        text.push_str(plain.ok_or(NoText::Unusual)?);
+        text.push_str(plain.ok_or(FormatError::Unrepresentable)?);
         Ok(())
     },
 };
 
 /// Appends a word as a length-prefixed character string.
-fn string(word: &Word<'_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
+fn string(word: &Word<'_>, out: &mut Vec<u8>) -> Result<(), FieldError> {
     let at = out.len();
     out.push(0);
     unescape(word, out)?;
     let length = out.len() - at - 1;
     let fits = u8::try_from(length).map_err(|_| {
-        wrong(word, "has more than 255 octets: split it into several quoted strings")
+        invalid(word, "has more than 255 octets: split it into several quoted strings")
     })?;
     out.get_mut(at).into_iter().for_each(|head| *head = fits);
     Ok(())
 }
 
 /// Decodes the escapes in a word and appends the resulting octets.
-pub(super) fn unescape(word: &Word<'_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
+pub(super) fn unescape(word: &Word<'_>, out: &mut Vec<u8>) -> Result<(), FieldError> {
     let mut rest = word.raw;
     while let Some(at) = rest.iter().position(|byte| *byte == b'\\') {
         let (plain, tail) = rest.split_at(at);
         out.extend_from_slice(plain);
         let escape = tail.get(1..).and_then(escaped).ok_or_else(|| {
-            wrong(
+            invalid(
                 word,
                 "has a backslash that is not followed by a character or by three digits up to 255",
             )

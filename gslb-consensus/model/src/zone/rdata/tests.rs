@@ -21,7 +21,7 @@ fn apex() -> DnsName {
 /// Parses a record from its type and RDATA text, and returns the RDATA in wire format.
 fn rdata(text: &str) -> Result<Vec<u8>, String> {
     let zone =
-        read_zone(&apex(), &format!("x 60 {text}\n")).map_err(|faults| faults.to_string())?;
+        read_zone(&apex(), &format!("x 60 {text}\n")).map_err(|errors| errors.to_string())?;
     Ok(zone.records.iter().next().unwrap().rdata.to_vec())
 }
 
@@ -97,9 +97,9 @@ const EXAMPLES: [(&str, &str); 61] = [
 ];
 
 #[test]
-fn every_type_is_read_and_written_again() {
+fn every_type_round_trips() {
     for (text, written) in EXAMPLES {
-        let bytes = rdata(text).unwrap_or_else(|faults| panic!("{text}: {faults}"));
+        let bytes = rdata(text).unwrap_or_else(|errors| panic!("{text}: {errors}"));
         let number = super::number_of(text.split(' ').next().unwrap().as_bytes()).unwrap();
         let mut again = String::new();
         super::write(number, &bytes, &mut again);
@@ -109,16 +109,16 @@ fn every_type_is_read_and_written_again() {
         super::write_generic(number, &bytes, &mut generic);
         assert_eq!(rdata(&generic), Ok(bytes), "{generic}");
     }
-    let has_example = |of: &Type| {
-        EXAMPLES.iter().any(|(text, _)| text.split(' ').next() == Some(of.word))
-            || ["DNAME", "HTTPS", "AVC", "RESINFO", "WALLET"].contains(&of.word)
+    let has_example = |record_type: &Type| {
+        EXAMPLES.iter().any(|(text, _)| text.split(' ').next() == Some(record_type.mnemonic))
+            || ["DNAME", "HTTPS", "AVC", "RESINFO", "WALLET"].contains(&record_type.mnemonic)
     };
     assert!(TYPES_BY_NUMBER.iter().all(has_example));
     assert!(TYPES_BY_NUMBER.is_sorted_by(|a, b| a.number < b.number));
 }
 
 #[test]
-fn bytes_are_those_of_the_standards() {
+fn wire_format_matches_rfc_examples() {
     for (text, bytes) in [
         // Test vectors from RFC 9460 D.2.
         ("SVCB 16 foo.example.org. alpn=h2,h3-19 mandatory=ipv4hint,alpn ipv4hint=192.0.2.1",
@@ -173,9 +173,10 @@ fn malformed_service_parameters_are_refused() {
 }
 
 #[test]
-fn whatever_bytes_a_record_holds_its_text_gives_the_same() {
-    let types =
-        proptest::sample::select(TYPES_BY_NUMBER.iter().map(|of| of.number).collect::<Vec<_>>());
+fn arbitrary_rdata_round_trips_through_text() {
+    let types = proptest::sample::select(
+        TYPES_BY_NUMBER.iter().map(|record_type| record_type.number).collect::<Vec<_>>(),
+    );
     let small = prop_oneof![0..8_u8, any::<u8>()];
     let bytes = proptest::collection::vec(small, 0..40);
     runner()
@@ -194,10 +195,13 @@ fn whatever_bytes_a_record_holds_its_text_gives_the_same() {
 }
 
 #[test]
-fn no_text_and_no_bytes_make_the_reader_panic() {
+fn parser_never_panics_on_arbitrary_text() {
     let piece = prop_oneof![
         proptest::sample::select(
-            TYPES_BY_NUMBER.iter().map(|of| of.word.to_owned()).collect::<Vec<_>>()
+            TYPES_BY_NUMBER
+                .iter()
+                .map(|record_type| record_type.mnemonic.to_owned())
+                .collect::<Vec<_>>()
         ),
         proptest::sample::select(
             [
@@ -235,7 +239,7 @@ fn no_text_and_no_bytes_make_the_reader_panic() {
                 let written = write::write(&zone);
                 let again = read_zone(&apex(), &written);
                 let again =
-                    again.map_err(|faults| TestCaseError::fail(format!("{faults}\n{written}")))?;
+                    again.map_err(|errors| TestCaseError::fail(format!("{errors}\n{written}")))?;
                 prop_assert_eq!(again, zone);
             }
             Ok(())

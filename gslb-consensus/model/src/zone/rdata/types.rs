@@ -17,18 +17,18 @@ use std::borrow::Cow;
 /// A record type: its number, its mnemonic, and its RDATA fields with their names for error messages.
 pub(in crate::zone) struct Type {
     pub(in crate::zone) number: u16,
-    pub(in crate::zone) word: &'static str,
+    pub(in crate::zone) mnemonic: &'static str,
     pub(super) fields: &'static [(&'static str, Kind)],
 }
 
 /// The record types, sorted by IANA number. The most common types come first, so a linear search finds them quickly.
 pub(super) static TYPES_BY_NUMBER: [Type; 66] = [
-    of(1, "A", &[("ADDRESS", IPV4)]),
-    of(2, "NS", &[("SERVER", NAME)]),
-    of(3, "MD", &[("HOST", NAME)]),
-    of(4, "MF", &[("HOST", NAME)]),
-    of(5, "CNAME", &[("TARGET", NAME)]),
-    of(
+    record_type(1, "A", &[("ADDRESS", IPV4)]),
+    record_type(2, "NS", &[("SERVER", NAME)]),
+    record_type(3, "MD", &[("HOST", NAME)]),
+    record_type(4, "MF", &[("HOST", NAME)]),
+    record_type(5, "CNAME", &[("TARGET", NAME)]),
+    record_type(
         6,
         "SOA",
         &[
@@ -41,27 +41,27 @@ pub(super) static TYPES_BY_NUMBER: [Type; 66] = [
             ("MINIMUM", SECONDS),
         ],
     ),
-    of(7, "MB", &[("HOST", NAME)]),
-    of(8, "MG", &[("MAILBOX", NAME)]),
-    of(9, "MR", &[("MAILBOX", NAME)]),
-    of(12, "PTR", &[("NAME", NAME)]),
-    of(13, "HINFO", &[("CPU", STRING), ("SYSTEM", STRING)]),
-    of(14, "MINFO", &[("MAILBOX", NAME), ("ERRORS", NAME)]),
-    of(15, "MX", &[("PREFERENCE", U16), ("SERVER", NAME)]),
-    of(16, "TXT", &[("TEXT", STRINGS)]),
-    of(17, "RP", &[("MAILBOX", NAME), ("TEXTS", NAME)]),
-    of(18, "AFSDB", &[("SUBTYPE", U16), ("HOST", NAME)]),
-    of(19, "X25", &[("ADDRESS", STRING)]),
-    of(20, "ISDN", &[("ADDRESS", STRINGS)]),
-    of(21, "RT", &[("PREFERENCE", U16), ("HOST", NAME)]),
-    of(22, "NSAP", &[("ADDRESS", NSAP)]),
-    of(25, "KEY", KEY),
-    of(26, "PX", &[("PREFERENCE", U16), ("RFC822", NAME), ("X400", NAME)]),
-    of(27, "GPOS", &[("LONGITUDE", STRING), ("LATITUDE", STRING), ("ALTITUDE", STRING)]),
-    of(28, "AAAA", &[("ADDRESS", IPV6)]),
-    of(29, "LOC", &[("LOCATION", LOCATION)]),
-    of(33, "SRV", &[("PRIORITY", U16), ("WEIGHT", U16), ("PORT", U16), ("TARGET", NAME)]),
-    of(
+    record_type(7, "MB", &[("HOST", NAME)]),
+    record_type(8, "MG", &[("MAILBOX", NAME)]),
+    record_type(9, "MR", &[("MAILBOX", NAME)]),
+    record_type(12, "PTR", &[("NAME", NAME)]),
+    record_type(13, "HINFO", &[("CPU", STRING), ("SYSTEM", STRING)]),
+    record_type(14, "MINFO", &[("MAILBOX", NAME), ("ERRORS", NAME)]),
+    record_type(15, "MX", &[("PREFERENCE", U16), ("SERVER", NAME)]),
+    record_type(16, "TXT", &[("TEXT", STRINGS)]),
+    record_type(17, "RP", &[("MAILBOX", NAME), ("TEXTS", NAME)]),
+    record_type(18, "AFSDB", &[("SUBTYPE", U16), ("HOST", NAME)]),
+    record_type(19, "X25", &[("ADDRESS", STRING)]),
+    record_type(20, "ISDN", &[("ADDRESS", STRINGS)]),
+    record_type(21, "RT", &[("PREFERENCE", U16), ("HOST", NAME)]),
+    record_type(22, "NSAP", &[("ADDRESS", NSAP)]),
+    record_type(25, "KEY", KEY),
+    record_type(26, "PX", &[("PREFERENCE", U16), ("RFC822", NAME), ("X400", NAME)]),
+    record_type(27, "GPOS", &[("LONGITUDE", STRING), ("LATITUDE", STRING), ("ALTITUDE", STRING)]),
+    record_type(28, "AAAA", &[("ADDRESS", IPV6)]),
+    record_type(29, "LOC", &[("LOCATION", LOCATION)]),
+    record_type(33, "SRV", &[("PRIORITY", U16), ("WEIGHT", U16), ("PORT", U16), ("TARGET", NAME)]),
+    record_type(
         35,
         "NAPTR",
         &[
@@ -73,44 +73,44 @@ pub(super) static TYPES_BY_NUMBER: [Type; 66] = [
             ("REPLACEMENT", NAME),
         ],
     ),
-    of(36, "KX", &[("PREFERENCE", U16), ("HOST", NAME)]),
-    of(
+    record_type(36, "KX", &[("PREFERENCE", U16), ("HOST", NAME)]),
+    record_type(
         37,
         "CERT",
         &[("TYPE", CERTIFICATE), ("TAG", U16), ("ALGORITHM", ALGORITHM), ("DATA", BASE_64)],
     ),
-    of(39, "DNAME", &[("TARGET", NAME)]),
-    of(42, "APL", &[("PREFIXES", PREFIXES)]),
-    of(43, "DS", DIGEST),
-    of(44, "SSHFP", &[("ALGORITHM", U8), ("TYPE", U8), ("FINGERPRINT", HEX)]),
-    of(45, "IPSECKEY", &[("PRECEDENCE GATEWAY-TYPE ALGORITHM GATEWAY KEY", IPSEC_KEY)]),
-    of(48, "DNSKEY", KEY),
-    of(49, "DHCID", &[("DATA", BASE_64)]),
-    of(52, "TLSA", CERTIFICATE_MATCH),
-    of(53, "SMIMEA", CERTIFICATE_MATCH),
-    of(55, "HIP", &[("ALGORITHM TAG KEY SERVERS", HOST_IDENTITY)]),
-    of(56, "NINFO", &[("TEXT", STRINGS)]),
-    of(57, "RKEY", KEY),
-    of(58, "TALINK", &[("BEFORE", NAME), ("AFTER", NAME)]),
-    of(59, "CDS", DIGEST),
-    of(60, "CDNSKEY", KEY),
-    of(61, "OPENPGPKEY", &[("KEY", BASE_64)]),
-    of(62, "CSYNC", &[("SERIAL", U32), ("FLAGS", U16), ("TYPES", TYPES)]),
-    of(63, "ZONEMD", &[("SERIAL", U32), ("SCHEME", U8), ("HASH", U8), ("DIGEST", HEX)]),
-    of(64, "SVCB", SERVICE),
-    of(65, "HTTPS", SERVICE),
-    of(66, "DSYNC", &[("TYPE", TYPE), ("SCHEME", U8), ("PORT", U16), ("TARGET", NAME)]),
-    of(99, "SPF", &[("TEXT", STRINGS)]),
-    of(104, "NID", &[("PREFERENCE", U16), ("NODE", LOCATOR)]),
-    of(105, "L32", &[("PREFERENCE", U16), ("LOCATOR", IPV4)]),
-    of(106, "L64", &[("PREFERENCE", U16), ("LOCATOR", LOCATOR)]),
-    of(107, "LP", &[("PREFERENCE", U16), ("NAME", NAME)]),
-    of(108, "EUI48", &[("ADDRESS", EUI48)]),
-    of(109, "EUI64", &[("ADDRESS", EUI64)]),
-    of(256, "URI", &[("PRIORITY", U16), ("WEIGHT", U16), ("TARGET", LONG_STRING)]),
-    of(257, "CAA", &[("FLAGS", U8), ("PROPERTY", TAG), ("VALUE", LONG_STRING)]),
-    of(258, "AVC", &[("TEXT", STRINGS)]),
-    of(
+    record_type(39, "DNAME", &[("TARGET", NAME)]),
+    record_type(42, "APL", &[("PREFIXES", PREFIXES)]),
+    record_type(43, "DS", DIGEST),
+    record_type(44, "SSHFP", &[("ALGORITHM", U8), ("TYPE", U8), ("FINGERPRINT", HEX)]),
+    record_type(45, "IPSECKEY", &[("PRECEDENCE GATEWAY-TYPE ALGORITHM GATEWAY KEY", IPSEC_KEY)]),
+    record_type(48, "DNSKEY", KEY),
+    record_type(49, "DHCID", &[("DATA", BASE_64)]),
+    record_type(52, "TLSA", CERTIFICATE_MATCH),
+    record_type(53, "SMIMEA", CERTIFICATE_MATCH),
+    record_type(55, "HIP", &[("ALGORITHM TAG KEY SERVERS", HOST_IDENTITY)]),
+    record_type(56, "NINFO", &[("TEXT", STRINGS)]),
+    record_type(57, "RKEY", KEY),
+    record_type(58, "TALINK", &[("BEFORE", NAME), ("AFTER", NAME)]),
+    record_type(59, "CDS", DIGEST),
+    record_type(60, "CDNSKEY", KEY),
+    record_type(61, "OPENPGPKEY", &[("KEY", BASE_64)]),
+    record_type(62, "CSYNC", &[("SERIAL", U32), ("FLAGS", U16), ("TYPES", TYPES)]),
+    record_type(63, "ZONEMD", &[("SERIAL", U32), ("SCHEME", U8), ("HASH", U8), ("DIGEST", HEX)]),
+    record_type(64, "SVCB", SERVICE),
+    record_type(65, "HTTPS", SERVICE),
+    record_type(66, "DSYNC", &[("TYPE", TYPE), ("SCHEME", U8), ("PORT", U16), ("TARGET", NAME)]),
+    record_type(99, "SPF", &[("TEXT", STRINGS)]),
+    record_type(104, "NID", &[("PREFERENCE", U16), ("NODE", LOCATOR)]),
+    record_type(105, "L32", &[("PREFERENCE", U16), ("LOCATOR", IPV4)]),
+    record_type(106, "L64", &[("PREFERENCE", U16), ("LOCATOR", LOCATOR)]),
+    record_type(107, "LP", &[("PREFERENCE", U16), ("NAME", NAME)]),
+    record_type(108, "EUI48", &[("ADDRESS", EUI48)]),
+    record_type(109, "EUI64", &[("ADDRESS", EUI64)]),
+    record_type(256, "URI", &[("PRIORITY", U16), ("WEIGHT", U16), ("TARGET", LONG_STRING)]),
+    record_type(257, "CAA", &[("FLAGS", U8), ("PROPERTY", TAG), ("VALUE", LONG_STRING)]),
+    record_type(258, "AVC", &[("TEXT", STRINGS)]),
+    record_type(
         259,
         "DOA",
         &[
@@ -121,11 +121,11 @@ pub(super) static TYPES_BY_NUMBER: [Type; 66] = [
             ("DATA", BASE_64),
         ],
     ),
-    of(260, "AMTRELAY", &[("PRECEDENCE OPTIONAL TYPE RELAY", AMT_RELAY)]),
-    of(261, "RESINFO", &[("TEXT", STRINGS)]),
-    of(262, "WALLET", &[("TEXT", STRINGS)]),
-    of(32768, "TA", DIGEST),
-    of(32769, "DLV", DIGEST),
+    record_type(260, "AMTRELAY", &[("PRECEDENCE OPTIONAL TYPE RELAY", AMT_RELAY)]),
+    record_type(261, "RESINFO", &[("TEXT", STRINGS)]),
+    record_type(262, "WALLET", &[("TEXT", STRINGS)]),
+    record_type(32768, "TA", DIGEST),
+    record_type(32769, "DLV", DIGEST),
 ];
 
 type Fields = &'static [(&'static str, Kind)];
@@ -136,12 +136,12 @@ const CERTIFICATE_MATCH: Fields =
     &[("USAGE", U8), ("SELECTOR", U8), ("MATCHING", U8), ("DATA", HEX)];
 const SERVICE: Fields = &[("PRIORITY", U16), ("TARGET", NAME), ("PARAMETERS", PARAMETERS)];
 
-const fn of(number: u16, word: &'static str, fields: Fields) -> Type {
-    Type { number, word, fields }
+const fn record_type(number: u16, mnemonic: &'static str, fields: Fields) -> Type {
+    Type { number, mnemonic, fields }
 }
 
 /// Record types whose mnemonic is recognized but whose presentation format is not supported.
-const BARE: [(u16, &str); 12] = [
+const MNEMONIC_ONLY: [(u16, &str); 12] = [
     (10, "NULL"),
     (11, "WKS"),
     (24, "SIG"),
@@ -156,20 +156,20 @@ const BARE: [(u16, &str); 12] = [
     (51, "NSEC3PARAM"),
 ];
 
-pub(in crate::zone) fn by_word(word: &[u8]) -> Option<&'static Type> {
-    TYPES_BY_NUMBER.iter().find(|of| of.word.as_bytes().eq_ignore_ascii_case(word))
+pub(in crate::zone) fn by_mnemonic(word: &[u8]) -> Option<&'static Type> {
+    TYPES_BY_NUMBER.iter().find(|known| known.mnemonic.as_bytes().eq_ignore_ascii_case(word))
 }
 
 pub(in crate::zone) fn by_number(number: u16) -> Option<&'static Type> {
-    TYPES_BY_NUMBER.iter().find(|of| of.number == number)
+    TYPES_BY_NUMBER.iter().find(|known| known.number == number)
 }
 
 /// Returns the number of a record type given as a mnemonic or as `TYPE123` (RFC 3597 5).
 pub(in crate::zone) fn number_of(word: &[u8]) -> Option<u16> {
-    if let Some(known) = by_word(word) {
+    if let Some(known) = by_mnemonic(word) {
         return Some(known.number);
     }
-    let bare = BARE.iter().find(|(_, name)| name.as_bytes().eq_ignore_ascii_case(word));
+    let bare = MNEMONIC_ONLY.iter().find(|(_, name)| name.as_bytes().eq_ignore_ascii_case(word));
     bare.map(|(number, _)| *number).or_else(|| {
         let (head, digits) = word.split_at_checked(4)?;
         let digits = std::str::from_utf8(digits).ok()?;
@@ -179,9 +179,9 @@ pub(in crate::zone) fn number_of(word: &[u8]) -> Option<u16> {
     })
 }
 
-pub(in crate::zone) fn word_of(number: u16) -> Cow<'static, str> {
-    let bare = || BARE.iter().find(|(bare, _)| *bare == number).map(|(_, word)| *word);
-    match by_number(number).map(|known| known.word).or_else(bare) {
+pub(in crate::zone) fn mnemonic_of(number: u16) -> Cow<'static, str> {
+    let bare = || MNEMONIC_ONLY.iter().find(|(bare, _)| *bare == number).map(|(_, word)| *word);
+    match by_number(number).map(|known| known.mnemonic).or_else(bare) {
         Some(word) => Cow::Borrowed(word),
         None => Cow::Owned(format!("TYPE{number}")),
     }
@@ -192,6 +192,6 @@ pub fn type_number(word: &str) -> Option<u16> {
     number_of(word.as_bytes())
 }
 
-pub fn type_word(rtype: u16) -> String {
-    word_of(rtype).into_owned()
+pub fn type_mnemonic(rtype: u16) -> String {
+    mnemonic_of(rtype).into_owned()
 }

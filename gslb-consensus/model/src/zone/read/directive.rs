@@ -17,7 +17,7 @@ impl Reader<'_> {
         let is = |name: &str| name.as_bytes().eq_ignore_ascii_case(word.raw);
         let first = words.first().ok_or_else(|| format!("{word} needs a value"));
         if is("$ORIGIN") {
-            self.origin = self.below_origin(first?)?;
+            self.origin = self.parse_name(first?)?;
             Ok(())
         } else if is("$TTL") {
             let ttl = first?;
@@ -25,7 +25,7 @@ impl Reader<'_> {
             self.default_ttl = Some(value);
             Ok(())
         } else if is("$INCLUDE") {
-            let origin = words.get(1).map(|origin| self.below_origin(origin)).transpose()?;
+            let origin = words.get(1).map(|origin| self.parse_name(origin)).transpose()?;
             self.include(&String::from_utf8_lossy(first?.raw), origin)
         } else if is("$GENERATE") {
             self.generate(line, words)
@@ -35,7 +35,7 @@ impl Reader<'_> {
     }
 
     /// Parses a word as a name relative to the current origin, and returns it in wire format.
-    fn below_origin(&self, word: &Word<'_>) -> Result<Vec<u8>, String> {
+    fn parse_name(&self, word: &Word<'_>) -> Result<Vec<u8>, String> {
         let mut wire = Vec::new();
         name(word, &self.origin, Encoding::Utf8, &mut wire)
             .map_err(|error| format!("{word}: {error}"))?;
@@ -44,9 +44,9 @@ impl Reader<'_> {
 
     /// Reads an included file, then restores the current owner and origin.
     fn include(&mut self, path: &str, origin: Option<Vec<u8>>) -> Result<(), String> {
-        let folder = self.files.last().and_then(|file| file.rsplit_once('/'));
-        let file = match folder {
-            Some((folder, _)) if !path.starts_with('/') => format!("{folder}/{path}"),
+        let directory = self.files.last().and_then(|file| file.rsplit_once('/'));
+        let file = match directory {
+            Some((directory, _)) if !path.starts_with('/') => format!("{directory}/{path}"),
             _ => path.to_owned(),
         };
         if self.files.contains(&file) {
@@ -58,13 +58,13 @@ impl Reader<'_> {
             ));
         }
         let too_large = "the included files exceed the maximum size of a configuration";
-        if self.room == 0 {
+        if self.include_bytes_left == 0 {
             return Err(too_large.to_owned());
         }
         let bytes = (self.sources)(&file).map_err(|error| format!("{file:?}: {error}"))?;
-        let left = self.room.checked_sub(bytes.len().max(64));
+        let left = self.include_bytes_left.checked_sub(bytes.len().max(64));
         // Once a file has exceeded the size limit, no further file is read.
-        self.room = left.unwrap_or(0);
+        self.include_bytes_left = left.unwrap_or(0);
         left.ok_or(too_large)?;
         let outer = (self.origin.clone(), self.owner.clone(), self.owner_is_broken);
         self.origin = origin.unwrap_or_else(|| outer.0.clone());

@@ -75,7 +75,7 @@ impl Reader<'_> {
         let numbers = std::str::from_utf8(range.raw).ok().and_then(Range::read);
         let numbers =
             numbers.ok_or_else(|| format!("{range} is not a range such as 1-100 or 0-254/2"))?;
-        let left = self.generates.checked_sub(numbers.count()).ok_or_else(|| {
+        let left = self.generated_left.checked_sub(numbers.count()).ok_or_else(|| {
             format!("$GENERATE can create at most {GENERATED_MAX} records in a zone: write the others out")
         })?;
         let (owner, data) = joined(template);
@@ -84,17 +84,18 @@ impl Reader<'_> {
         fill(&owner, numbers.last_used(), &mut text)?;
         fill(&data, numbers.last_used(), &mut text)?;
         self.budget.charge(numbers.count(), text.len())?;
-        self.generates = left;
+        self.generated_left = left;
         for number in (numbers.first..=numbers.last).step_by(numbers.step as usize) {
             text.clear();
             fill(&owner, number, &mut text)?;
             fill(&data, number, &mut text)?;
-            let mut made = Vec::new();
-            let cut = Lexer::new(text.as_bytes()).next(&mut made);
-            cut.map_err(|open| format!("{text:?}: a '{}' is not closed", open.mark))?;
+            let mut generated = Vec::new();
+            let lexed = Lexer::new(text.as_bytes()).next(&mut generated);
+            lexed.map_err(|open| format!("{text:?}: a '{}' is not closed", open.mark))?;
             let entry = Entry { line, continues_owner: false };
             let charged = self.budget.clone();
-            self.entry(&entry, &made).map_err(|fault| format!("{text:?}: {}", fault.message))?;
+            self.entry(&entry, &generated)
+                .map_err(|error| format!("{text:?}: {}", error.message))?;
             // Restore the budget, because this record was charged in advance.
             self.budget = charged;
         }
@@ -135,26 +136,26 @@ fn fill(template: &str, number: u32, text: &mut String) -> Result<(), String> {
         let (before, mark) = rest.split_at(at);
         text.push_str(before);
         let is_escape = mark.starts_with('\\');
-        let behind = mark.get(1..).unwrap_or_default();
-        rest = if let Some(behind) = behind.strip_prefix('$') {
+        let after = mark.get(1..).unwrap_or_default();
+        rest = if let Some(after) = after.strip_prefix('$') {
             // Escape the dollar sign, which would otherwise start a directive at the beginning of a line.
             text.push_str("\\$");
-            behind
+            after
         } else if is_escape {
-            let escaped = behind.chars().next().map_or(0, char::len_utf8);
+            let escaped = after.chars().next().map_or(0, char::len_utf8);
             text.push_str(mark.get(..=escaped).unwrap_or_default());
-            behind.get(escaped..).unwrap_or_default()
-        } else if let Some(form) = behind.strip_prefix('{') {
-            let (form, behind) = form.split_once('}').ok_or("a '${' is not closed")?;
+            after.get(escaped..).unwrap_or_default()
+        } else if let Some(form) = after.strip_prefix('{') {
+            let (form, after) = form.split_once('}').ok_or("a '${' is not closed")?;
             formatted(form, number, &mut offset, text).ok_or_else(|| {
                 format!(
                     "\"${{{form}}}\" is not ${{OFFSET,WIDTH,BASE}} with the base d, o, x, X, n or N"
                 )
             })?;
-            behind
+            after
         } else {
             let _ = write!(text, "{}", i64::from(number) + offset);
-            behind
+            after
         };
     }
     text.push_str(rest);

@@ -16,7 +16,7 @@ pub(super) struct Head {
 pub(crate) const ALIAS: u16 = 0;
 
 /// Vendor-specific entries that look like records, each with an error message.
-const NO_RECORDS: [(&str, &str); 3] = [
+const VENDOR_ENTRIES: [(&str, &str); 3] = [
     ("LUA", "is a PowerDNS script, not a record: declare a steered name instead"),
     ("WINS", WINS),
     ("WINSR", WINS),
@@ -43,9 +43,9 @@ pub(super) fn head(words: &[Word<'_>]) -> Result<Head, String> {
             return Ok(Head { ttl, rtype, length });
         } else if [&b"ANAME"[..], b"ALIAS"].iter().any(|name| name.eq_ignore_ascii_case(raw)) {
             return Ok(Head { ttl, rtype: ALIAS, length });
-        } else if !is_passed_over(word)? {
-            return Err(match no_record(raw) {
-                Some((name, why)) => format!("{name} {why}"),
+        } else if !is_ignored(word)? {
+            return Err(match vendor_entry(raw) {
+                Some((name, reason)) => format!("{name} {reason}"),
                 None => format!("{word} is not a record type"),
             });
         }
@@ -53,13 +53,13 @@ pub(super) fn head(words: &[Word<'_>]) -> Result<Head, String> {
     Err("this record has no type".to_owned())
 }
 
-fn no_record(raw: &[u8]) -> Option<&'static (&'static str, &'static str)> {
-    NO_RECORDS.iter().find(|(name, _)| name.as_bytes().eq_ignore_ascii_case(raw))
+fn vendor_entry(raw: &[u8]) -> Option<&'static (&'static str, &'static str)> {
+    VENDOR_ENTRIES.iter().find(|(name, _)| name.as_bytes().eq_ignore_ascii_case(raw))
 }
 
 /// Returns whether a word can be skipped: the class IN, or the age that Windows DNS adds to dynamically registered
 /// records.
-fn is_passed_over(word: &Word<'_>) -> Result<bool, String> {
+fn is_ignored(word: &Word<'_>) -> Result<bool, String> {
     let raw = word.raw;
     let is = |name: &str| name.as_bytes().eq_ignore_ascii_case(raw);
     if is("IN") || is("CLASS1") {

@@ -37,7 +37,7 @@ pub(in crate::zone) struct Entry {
 
 /// An unclosed quote or parenthesis, and the line where it opens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::zone) struct LeftOpen {
+pub(in crate::zone) struct Unclosed {
     pub(in crate::zone) line: u32,
     pub(in crate::zone) mark: char,
 }
@@ -103,7 +103,7 @@ impl<'t> Lexer<'t> {
     pub(in crate::zone) fn next(
         &mut self,
         words: &mut Vec<Word<'t>>,
-    ) -> Result<Option<Entry>, LeftOpen> {
+    ) -> Result<Option<Entry>, Unclosed> {
         words.clear();
         while let Some(first) = self.text.get(self.at) {
             let continues_owner = matches!(first, b' ' | b'\t');
@@ -117,7 +117,7 @@ impl<'t> Lexer<'t> {
     }
 
     /// Reads words up to the end of the line, or of the line that closes the last parenthesis.
-    fn entry(&mut self, words: &mut Vec<Word<'t>>) -> Result<(), LeftOpen> {
+    fn entry(&mut self, words: &mut Vec<Word<'t>>) -> Result<(), Unclosed> {
         let (mut depth, mut opened) = (0_u32, self.line);
         let mut is_joined = false;
         while let Some(byte) = self.text.get(self.at) {
@@ -161,7 +161,7 @@ impl<'t> Lexer<'t> {
                 }
             }
         }
-        if depth > 0 { Err(LeftOpen { line: opened, mark: '(' }) } else { Ok(()) }
+        if depth > 0 { Err(Unclosed { line: opened, mark: '(' }) } else { Ok(()) }
     }
 
     fn plain(&mut self) -> &'t [u8] {
@@ -183,8 +183,8 @@ impl<'t> Lexer<'t> {
     }
 
     /// Reads a quoted string, which may span several lines.
-    fn quoted(&mut self) -> Result<&'t [u8], LeftOpen> {
-        let open = LeftOpen { line: self.line, mark: '"' };
+    fn quoted(&mut self) -> Result<&'t [u8], Unclosed> {
+        let open = Unclosed { line: self.line, mark: '"' };
         let start = self.at + 1;
         self.at = start;
         loop {
@@ -218,7 +218,7 @@ impl<'t> Lexer<'t> {
 mod tests {
     use super::*;
 
-    fn cut(text: &str) -> Result<Vec<(u32, bool, Vec<String>)>, LeftOpen> {
+    fn lex(text: &str) -> Result<Vec<(u32, bool, Vec<String>)>, Unclosed> {
         let (mut lexer, mut words, mut all) = (Lexer::new(text.as_bytes()), Vec::new(), Vec::new());
         while let Some(entry) = lexer.next(&mut words)? {
             let shown = |word: &Word<'_>| {
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_carry_their_lines_over_comments_quotes_and_parentheses() {
+    fn entries_keep_their_line_numbers() {
         let text = "; head\n@ SOA a b (\n 1 ; x ) \n 2 )\r\n\n t TXT \"a;(b\"\"\"c\nx A 1.2.3.4";
         let words = |words: &[&str]| words.iter().map(|w| (*w).to_owned()).collect::<Vec<_>>();
         let expected = [
@@ -240,21 +240,21 @@ mod tests {
             (6, true, words(&["t", "TXT", "\"a;(b", "+\"", "+c"])),
             (7, false, words(&["x", "A", "1.2.3.4"])),
         ];
-        assert_eq!(cut(text).unwrap(), expected);
+        assert_eq!(lex(text).unwrap(), expected);
     }
 
     #[test]
-    fn escapes_keep_a_word_together_and_spaces_of_web_pages_part_two() {
-        let found = cut("a\\ b\\;c \"x\\\"y\" k=\"v\"\u{a0}é\u{2009}e\n").unwrap();
+    fn escapes_join_and_unicode_spaces_split_words() {
+        let found = lex("a\\ b\\;c \"x\\\"y\" k=\"v\"\u{a0}é\u{2009}e\n").unwrap();
         assert_eq!(found[0].2, ["a\\ b\\;c", "\"x\\\"y", "k=", "+\"v", "é", "e"]);
     }
 
     #[test]
-    fn what_is_left_open_is_told_with_its_line() {
-        let open = |line, mark| Err(LeftOpen { line, mark });
-        assert_eq!(cut("a A 1.2.3.4\nb TXT ( x\n"), open(2, '('));
-        assert_eq!(cut("b TXT \"x\n"), open(1, '"'));
-        assert_eq!(cut("b TXT \"x\\"), open(1, '"'));
+    fn unclosed_delimiter_reports_its_line() {
+        let open = |line, mark| Err(Unclosed { line, mark });
+        assert_eq!(lex("a A 1.2.3.4\nb TXT ( x\n"), open(2, '('));
+        assert_eq!(lex("b TXT \"x\n"), open(1, '"'));
+        assert_eq!(lex("b TXT \"x\\"), open(1, '"'));
     }
 
     #[test]

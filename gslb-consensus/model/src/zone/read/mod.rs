@@ -17,7 +17,7 @@ mod reader;
 
 pub use generate::GenerateBudget;
 pub use lexer::take_entry;
-pub use reader::{AliasLine, Line, ReadZone, Sought, ZoneText, lines_of, read, read_all};
+pub use reader::{AliasLine, Line, ReadZone, WantedRecord, ZoneText, lines_of, read, read_all};
 
 pub(crate) use head::ALIAS;
 pub(super) use head::seconds;

@@ -8,8 +8,8 @@ use crate::dns::record::{RecordRef, rtype};
 use crate::dns::wire_name;
 use crate::encoding::{Encoding, decode};
 use crate::error::{Fault, Faults};
-use crate::limits::FAULTS_MAX;
-use crate::zone::rdata::{self, Input, name, word_of};
+use crate::limits::DIAGNOSTICS_MAX;
+use crate::zone::rdata::{self, Input, mnemonic_of, name};
 use crate::zone::{RecordsBuilder, Zone};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,11 +59,11 @@ pub fn read_all(
 ) -> Result<ReadZone, Faults> {
     let mut reader = Reader { budget: budget.clone(), ..Reader::new(apex, text) };
     reader.text(text.bytes);
-    reader.tell_of_signatures();
+    reader.warn_about_signatures();
     let Reader { records, found, aliases, budget: left, .. } = reader;
     *budget = left;
     let zone = Zone { name: apex.clone(), records: records.finish() };
-    found.faults.or(ReadZone { zone, warnings: found.warnings, aliases })
+    found.errors.or(ReadZone { zone, warnings: found.warnings, aliases })
 }
 
 /// Detects files that are not zone files in text format, and returns an error message with advice.
@@ -76,7 +76,9 @@ fn other_format(bytes: &[u8], text: &[u8]) -> Option<&'static str> {
         [b'{' | b'[', ..] if serde_json::from_slice::<serde::de::IgnoredAny>(text).is_ok() => {
             Some("this is JSON, but a zone file is needed: export the zone in BIND format")
         }
-        _ if text.contains(&0) => Some("this is a binary file, but a zone file in text format is needed"),
+        _ if text.contains(&0) => {
+            Some("this is a binary file, but a zone file in text format is needed")
+        }
         _ => None,
     }
 }
@@ -90,17 +92,17 @@ pub struct Line {
 }
 
 /// Identifies records to find: an owner name and, optionally, a record type.
-pub type Sought = (DnsName, Option<u16>);
+pub type WantedRecord = (DnsName, Option<u16>);
 
 /// Returns the first line of each wanted record, by parsing a zone text and its included files again.
 pub fn lines_of(
     apex: &DnsName,
     text: &ZoneText<'_>,
-    sought: &BTreeSet<Sought>,
-) -> BTreeMap<Sought, Line> {
-    let mut reader = Reader { sought: Some((sought, BTreeMap::new())), ..Reader::new(apex, text) };
+    wanted: &BTreeSet<WantedRecord>,
+) -> BTreeMap<WantedRecord, Line> {
+    let mut reader = Reader { wanted: Some((wanted, BTreeMap::new())), ..Reader::new(apex, text) };
     reader.text(text.bytes);
-    reader.sought.map(|(_, found)| found).unwrap_or_default()
+    reader.wanted.map(|(_, found)| found).unwrap_or_default()
 }
 
 /// The zone file parser's state, which carries over from one entry to the next.
@@ -110,9 +112,9 @@ pub(super) struct Reader<'a> {
     /// The stack of files being read, each included by the previous file.
     pub(super) files: Vec<String>,
     /// Number of bytes that `$INCLUDE` may still read.
-    pub(super) room: usize,
+    pub(super) include_bytes_left: usize,
     /// Number of records that `$GENERATE` may still create in this zone.
-    pub(super) generates: usize,
+    pub(super) generated_left: usize,
     pub(super) budget: GenerateBudget,
     /// The origin for relative names, in wire format.
     pub(super) origin: Vec<u8>,
@@ -131,8 +133,8 @@ pub(super) struct Reader<'a> {
     /// The line of the first dropped DNSSEC record (RRSIG, NSEC, NSEC3 or NSEC3PARAM), and the number of such records.
     signatures: Option<(u32, usize)>,
     /// The records whose lines are being searched for, and the lines found so far.
-    sought: Option<(&'a BTreeSet<Sought>, BTreeMap<Sought, Line>)>,
-    found: Found,
+    wanted: Option<(&'a BTreeSet<WantedRecord>, BTreeMap<WantedRecord, Line>)>,
+    found: ZoneDiagnostics,
 }
 
 impl<'a> Reader<'a> {
@@ -141,8 +143,8 @@ impl<'a> Reader<'a> {
             apex,
             sources: text.sources,
             files: text.file.map(str::to_owned).into_iter().collect(),
-            room: crate::limits::DOCUMENT_BYTES_MAX,
-            generates: crate::limits::GENERATED_MAX,
+            include_bytes_left: crate::limits::DOCUMENT_BYTES_MAX,
+            generated_left: crate::limits::GENERATED_MAX,
             budget: GenerateBudget::default(),
             origin: apex.wire().to_vec(),
             default_ttl: None,
@@ -154,16 +156,16 @@ impl<'a> Reader<'a> {
             records: RecordsBuilder::default(),
             aliases: Vec::new(),
             signatures: None,
-            sought: None,
-            found: Found::default(),
+            wanted: None,
+            found: ZoneDiagnostics::default(),
         }
     }
 
     /// Parses a whole text. Returns `false` once the maximum number of errors is reached.
     pub(super) fn text(&mut self, bytes: &[u8]) -> bool {
         let (text, encoding) = decode(bytes);
-        if let Some(what) = other_format(bytes, &text) {
-            return self.fault(1, Fault::new("", what));
+        if let Some(message) = other_format(bytes, &text) {
+            return self.add_error(1, Fault::new("", message));
         }
         let outer = std::mem::replace(&mut self.encoding, encoding);
         let (mut lexer, mut words) = (Lexer::new(&text), Vec::new());
@@ -172,12 +174,12 @@ impl<'a> Reader<'a> {
                 Ok(Some(entry)) => entry,
                 Ok(None) => break true,
                 Err(open) => {
-                    let what = format!("a '{}' is not closed", open.mark);
-                    break self.fault(open.line, Fault::new("", what));
+                    let message = format!("a '{}' is not closed", open.mark);
+                    break self.add_error(open.line, Fault::new("", message));
                 }
             };
-            if let Err(fault) = self.entry(&entry, &words)
-                && !self.fault(entry.line, fault)
+            if let Err(error) = self.entry(&entry, &words)
+                && !self.add_error(entry.line, error)
             {
                 break false;
             }
@@ -187,64 +189,64 @@ impl<'a> Reader<'a> {
     }
 
     /// Records an error at a line of the current file. Returns `false` once the maximum number of errors is reached.
-    fn fault(&mut self, line: u32, fault: Fault) -> bool {
-        let fault = self.placed(line, fault);
-        self.found.fault(fault)
+    fn add_error(&mut self, line: u32, error: Fault) -> bool {
+        let error = self.with_position(line, error);
+        self.found.add_error(error)
     }
 
     /// Records a warning at a line of the current file.
-    pub(super) fn warn(&mut self, line: u32, path: String, what: String) {
-        let warning = self.placed(line, Fault::new(path, what));
+    pub(super) fn warn(&mut self, line: u32, path: String, message: String) {
+        let warning = self.with_position(line, Fault::new(path, message));
         self.found.warn(warning);
     }
 
     /// Sets the current file and the given line on a diagnostic.
-    fn placed(&self, line: u32, fault: Fault) -> Fault {
-        Fault { file: self.files.last().cloned(), line: Some(line), ..fault }
+    fn with_position(&self, line: u32, diagnostic: Fault) -> Fault {
+        Fault { file: self.files.last().cloned(), line: Some(line), ..diagnostic }
     }
 
     pub(super) fn entry(&mut self, entry: &Entry, words: &[Word<'_>]) -> Result<(), Fault> {
-        let told = |what: String| Fault::new("", what);
+        let to_error = |message: String| Fault::new("", message);
         let Some((first, rest)) = words.split_first() else { return Ok(()) };
         if entry.continues_owner {
             if self.owner_is_broken {
                 return Ok(());
             }
             if self.owner.is_empty() {
-                return Err(told("the first record has no owner name".to_owned()));
+                return Err(to_error("the first record has no owner name".to_owned()));
             }
             return self.record(entry.line, words);
         }
         if first.raw.starts_with(b"$") && !first.is_quoted {
-            return self.directive(entry.line, first, rest).map_err(told);
+            return self.directive(entry.line, first, rest).map_err(to_error);
         }
         self.owner.clear();
         let read = name(first, &self.origin, self.encoding, &mut self.owner);
         self.owner_is_broken = read.is_err();
-        read.map_err(|error| told(format!("{first}: {error}")))?;
+        read.map_err(|error| to_error(format!("{first}: {error}")))?;
         self.record(entry.line, rest)
     }
 
     /// Parses a record of the current owner, starting at its TTL.
     fn record(&mut self, line: u32, words: &[Word<'_>]) -> Result<(), Fault> {
         let is_inside = wire_name::is_in(&self.owner, self.apex.wire());
-        if let Some((sought, lines)) = &mut self.sought {
-            let owner = DnsName::from_known(&self.owner);
+        if let Some((wanted, lines)) = &mut self.wanted {
+            let owner = DnsName::from_wire_unchecked(&self.owner);
             for record in [(owner.clone(), None), (owner, head(words).ok().map(|head| head.rtype))]
             {
-                if sought.contains(&record) {
+                if wanted.contains(&record) {
                     let file = self.files.last().cloned();
                     lines.entry(record).or_insert(Line { file, number: line });
                 }
             }
             return Ok(());
         }
-        let head = head(words).map_err(|what| Fault::new("", what))?;
+        let head = head(words).map_err(|message| Fault::new("", message))?;
         if let Some(ttl) = head.ttl {
             self.last_ttl = Some(ttl);
         }
         if !is_inside {
-            return self.leave_out(line, &head);
+            return self.skip_out_of_zone(line, &head);
         }
         if matches!(head.rtype, 46 | 47 | 50 | 51) {
             let count = self.signatures.map_or((line, 1), |(first, count)| (first, count + 1));
@@ -254,21 +256,21 @@ impl<'a> Reader<'a> {
         let words = words.get(head.length..).unwrap_or_default();
         self.rdata.clear();
         if head.rtype == ALIAS {
-            return self.alias(&head, words).map_err(|what| Fault::new("", what));
+            return self.alias(&head, words).map_err(|message| Fault::new("", message));
         }
         let input = Input { words, origin: &self.origin, encoding: self.encoding };
-        let told = |what: String| Fault::new("", what);
-        rdata::read(head.rtype, input, &mut self.rdata).map_err(told)?;
-        let ttl = self.ttl(&head).ok_or_else(|| told(NO_TTL.to_owned()))?;
+        let to_error = |message: String| Fault::new("", message);
+        rdata::read(head.rtype, input, &mut self.rdata).map_err(to_error)?;
+        let ttl = self.ttl(&head).ok_or_else(|| to_error(NO_TTL.to_owned()))?;
         if self.encoding == Encoding::Windows1252 && words.iter().any(|w| !w.raw.is_ascii()) {
-            let what = "the file is not UTF-8: strings are kept byte for byte, and letters in names \
+            let message = "the file is not UTF-8: strings are kept byte for byte, and letters in names \
                         are read as Windows-1252";
-            self.warn(line, String::new(), what.to_owned());
+            self.warn(line, String::new(), message.to_owned());
         }
         let (owner, rdata) = (self.owner.as_slice(), self.rdata.as_slice());
         let record = RecordRef { owner, rtype: head.rtype, ttl, rdata };
         self.budget.count_written();
-        self.records.push(record).map_err(|error| told(error.to_string()))
+        self.records.push(record).map_err(|error| to_error(error.to_string()))
     }
 
     /// Records an ANAME or ALIAS line for the current owner.
@@ -278,7 +280,8 @@ impl<'a> Reader<'a> {
         };
         name(word, &self.origin, self.encoding, &mut self.rdata)
             .map_err(|error| format!("{word}: {error}"))?;
-        let [owner, target] = [&self.owner, &self.rdata].map(|wire| DnsName::from_known(wire));
+        let [owner, target] =
+            [&self.owner, &self.rdata].map(|wire| DnsName::from_wire_unchecked(wire));
         let ttl = self.ttl(head).ok_or(NO_TTL)?;
         self.aliases.push(AliasLine { owner, ttl, target });
         Ok(())
@@ -297,49 +300,49 @@ impl<'a> Reader<'a> {
 
     /// Drops a record outside the zone with a warning; Windows DNS writes such records for external name servers. A SOA
     /// record outside the zone is an error.
-    fn leave_out(&mut self, line: u32, head: &Head) -> Result<(), Fault> {
-        let (owner, apex) = (DnsName::from_known(&self.owner).to_string(), self.apex);
+    fn skip_out_of_zone(&mut self, line: u32, head: &Head) -> Result<(), Fault> {
+        let (owner, apex) = (DnsName::from_wire_unchecked(&self.owner).to_string(), self.apex);
         if head.rtype == rtype::SOA {
-            let what = format!("this SOA record is not for the zone {apex}: is `name` correct?");
-            return Err(Fault::new(owner, what));
+            let message = format!("this SOA record is not for the zone {apex}: is `name` correct?");
+            return Err(Fault::new(owner, message));
         }
-        let what = format!(
+        let message = format!(
             "this name is outside the zone {apex}: its {} record is ignored",
-            if head.rtype == ALIAS { "ANAME".into() } else { word_of(head.rtype) }
+            if head.rtype == ALIAS { "ANAME".into() } else { mnemonic_of(head.rtype) }
         );
-        self.warn(line, owner, what);
+        self.warn(line, owner, message);
         Ok(())
     }
 
     /// Adds one warning for all dropped DNSSEC records. They are valid for the data that their signer served, not for
     /// this cluster's answers.
-    fn tell_of_signatures(&mut self) {
+    fn warn_about_signatures(&mut self) {
         let Some((line, count)) = self.signatures else { return };
-        let what = format!(
+        let message = format!(
             "{count} records of a signed zone (RRSIG, NSEC, NSEC3) are ignored: the nodes sign with \
              keys of their own (gslbctl dnssec). Remove the DS records at the parent before you delegate the zone here"
         );
-        self.warn(line, String::new(), what);
+        self.warn(line, String::new(), message);
     }
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Found {
-    pub(super) faults: Faults,
+pub(super) struct ZoneDiagnostics {
+    pub(super) errors: Faults,
     pub(super) warnings: Vec<Fault>,
 }
 
-impl Found {
+impl ZoneDiagnostics {
     /// Adds an error. Returns `false` once the maximum number of errors is reached.
-    pub(super) fn fault(&mut self, fault: Fault) -> bool {
-        if self.faults.0.len() < FAULTS_MAX {
-            self.faults.0.push(fault);
+    pub(super) fn add_error(&mut self, error: Fault) -> bool {
+        if self.errors.0.len() < DIAGNOSTICS_MAX {
+            self.errors.0.push(error);
         }
-        self.faults.0.len() < FAULTS_MAX
+        self.errors.0.len() < DIAGNOSTICS_MAX
     }
 
     pub(super) fn warn(&mut self, warning: Fault) {
-        if self.warnings.len() < FAULTS_MAX {
+        if self.warnings.len() < DIAGNOSTICS_MAX {
             self.warnings.push(warning);
         }
     }

@@ -29,7 +29,7 @@ fn lines(zone: &Zone) -> Vec<String> {
 /// suffix of the owner.
 fn assert_data(text: &str, expected: &[&str]) {
     let zone =
-        zone(&format!("$TTL 60\n{text}")).unwrap_or_else(|faults| panic!("{faults}\n{text}"));
+        zone(&format!("$TTL 60\n{text}")).unwrap_or_else(|errors| panic!("{errors}\n{text}"));
     let again = zone_of(&write::write(&zone));
     assert_eq!(again, zone, "the written zone reads back unchanged");
     let short = |line: &String| line.replacen(".example.org. 60 ", " ", 1);
@@ -41,7 +41,7 @@ fn assert_data(text: &str, expected: &[&str]) {
 }
 
 fn zone_of(text: &str) -> Zone {
-    zone(text).unwrap_or_else(|faults| panic!("{faults}\n{text}"))
+    zone(text).unwrap_or_else(|errors| panic!("{errors}\n{text}"))
 }
 
 const GOOD: &str = "$TTL 1h\n@ IN SOA ns1 host.example.org. ( 7 3600 600 86400\n 60 )\n NS ns1\n\
@@ -49,7 +49,7 @@ const GOOD: &str = "$TTL 1h\n@ IN SOA ns1 host.example.org. ( 7 3600 600 86400\n
     sub DS 1 13 2 ( AABB CCDD )\nns.sub A 192.0.2.54\n*.w CAA 0 issue \"ca.example\"\nx TYPE65280 \\# 3 010203\n";
 
 #[test]
-fn every_usual_record_is_read() {
+fn common_records_are_parsed() {
     let zone = zone(GOOD).unwrap();
     assert_eq!(zone.records.len(), 10);
     let Soa { ttl, serial, minimum, .. } = zone.soa().unwrap();
@@ -66,13 +66,13 @@ fn every_usual_record_is_read() {
 }
 
 #[test]
-fn every_faulty_entry_is_named_with_its_line() {
+fn each_invalid_entry_reports_its_line() {
     let text = "@ 60 SOA a b 1 2 3 4 5\nwww 60 A 300.1.1.1\nok 60 A 192.0.2.1\na..b 60 A 192.0.2.1\n A \
                 192.0.2.2\n$INCLUDE /etc/passwd\nx 60 MX 10\ny 60 A 192.0.2.1 home\nz 60 CH A 192.0.2.1\n";
-    let faults = zone(text).unwrap_err();
-    let told: Vec<String> = faults.0.iter().map(ToString::to_string).collect();
+    let errors = zone(text).unwrap_err();
+    let messages: Vec<String> = errors.0.iter().map(ToString::to_string).collect();
     assert_eq!(
-        told,
+        messages,
         [
             "line 2: \"300.1.1.1\" is not an IPv4 address (A ADDRESS)",
             "line 4: \"a..b\": a domain name cannot hold an empty label",
@@ -86,7 +86,7 @@ fn every_faulty_entry_is_named_with_its_line() {
 }
 
 #[test]
-fn ttls_are_found_as_bind_finds_them() {
+fn ttl_inheritance_matches_bind() {
     let ttls = |text: &str| -> Vec<u32> {
         zone_of(text).records.iter().filter(|r| r.rtype == rtype::A).map(|r| r.ttl).collect()
     };
@@ -102,12 +102,12 @@ fn ttls_are_found_as_bind_finds_them() {
         ttls(&format!("b 1h30m A 192.0.2.2\nc A 192.0.2.2\n{soa}d A 192.0.2.3\n")),
         [5400, 5400, 5400]
     );
-    let faults = zone(&format!("b A 192.0.2.2\n{soa}")).unwrap_err();
-    assert!(faults.to_string().contains("line 1: this record has no TTL"), "{faults}");
+    let errors = zone(&format!("b A 192.0.2.2\n{soa}")).unwrap_err();
+    assert!(errors.to_string().contains("line 1: this record has no TTL"), "{errors}");
 }
 
 #[test]
-fn ttl_class_and_age_stand_in_any_order_and_case() {
+fn ttl_class_and_age_in_any_order() {
     let text = "a 60 IN a 192.0.2.1\nb in 60 A 192.0.2.1\nc\tClass1\t60\tA\t192.0.2.1\n\
                 d [AGE:3533442] 60 A 192.0.2.1\ne ( 1M\nIN\nA ) 192.0.2.1\n";
     let zone = zone_of(text);
@@ -116,7 +116,7 @@ fn ttl_class_and_age_stand_in_any_order_and_case() {
 }
 
 #[test]
-fn escapes_and_quotes_mean_octets_in_texts_and_names() {
+fn escapes_and_quotes_are_decoded() {
     let text = "a TXT v=DKIM1\\;k=rsa\\;p=MIGf\nb TXT \"caf\\195\\169\"\nc TXT \"x\\032y\"\n\
         d CAA 0 iodef \"mailto:a\\064example.com\"\ne HINFO \"a\\032b\" \"c\"\nf TXT a\\ b\n\
         g TXT \"x\"\"y\" $5 @\nh TXT \"café\" \"say \\\"hi\\\"\" \\007\n\"i\" CNAME b\\046c.example.net.\n\
@@ -142,7 +142,7 @@ fn escapes_and_quotes_mean_octets_in_texts_and_names() {
 }
 
 #[test]
-fn names_in_data_are_relative_and_hold_any_octet() {
+fn rdata_names_are_relative_to_origin() {
     let text = "a CNAME host_1\nb CNAME key_a.send.example.net.\nc MX 10 mail+1\n_s._tcp SRV 0 0 1 App_1\n\
         d CNAME -x.example.net.\ne CNAME @\nf HTTPS 1 svc alpn=h2\ng HTTPS 0 svc\n1 CNAME 1.0/25\n\
         $ORIGIN low\nh CNAME x\n$ORIGIN .\ni.example.org PTR x\n";
@@ -165,7 +165,7 @@ fn names_in_data_are_relative_and_hold_any_octet() {
 }
 
 #[test]
-fn letters_beyond_ascii_become_xn_on_both_sides_and_in_every_encoding() {
+fn non_ascii_names_become_punycode() {
     let text = "$TTL 60\nbücher CNAME Bücher.example.net.\nb\\252cher CNAME b\\252cher\n";
     let expected = [
         "b\\252cher.example.org. 60 CNAME b\\252cher.example.org.",
@@ -184,7 +184,7 @@ fn letters_beyond_ascii_become_xn_on_both_sides_and_in_every_encoding() {
 }
 
 #[test]
-fn bytes_of_a_known_type_must_be_what_that_type_holds() {
+fn generic_rdata_is_validated_for_known_types() {
     let good = "b TYPE1 \\# 4 C0000203\nc A \\# 4 C0 0002 04\nm TYPE15 \\# 3 000A00\n\
                 s CAA \\# 9 0005697373756578 79\n";
     let expected = ["b A 192.0.2.3", "c A 192.0.2.4", "m MX 10 .", "s CAA 0 issue \"xy\""];
@@ -196,8 +196,8 @@ fn bytes_of_a_known_type_must_be_what_that_type_holds() {
 }
 
 #[test]
-fn what_is_no_record_is_refused_with_the_way_out() {
-    for (line, told) in [
+fn unsupported_entries_give_helpful_errors() {
+    for (line, expected) in [
         ("@ 60 WINS L1 C900 ( 192.0.2.9 )", "remove the line"),
         ("@ 60 AXFR x", "is not a record type"),
         ("@ 60 OPT x", "is not a record type"),
@@ -208,19 +208,19 @@ fn what_is_no_record_is_refused_with_the_way_out() {
         (" 60 A 192.0.2.1", "the first record has no owner"),
         ("a 60", "has no type"),
     ] {
-        let faults = zone(&format!("{line}\n")).unwrap_err();
-        assert!(faults.0.len() == 1 && faults.to_string().contains(told), "{line}: {faults}");
+        let errors = zone(&format!("{line}\n")).unwrap_err();
+        assert!(errors.0.len() == 1 && errors.to_string().contains(expected), "{line}: {errors}");
     }
 }
 
 #[test]
-fn an_rrset_has_one_ttl_and_no_repetition() {
+fn rrset_has_one_ttl_and_no_duplicates() {
     let zone = zone("www 60 A 192.0.2.1\nwww 30 A 192.0.2.2\nwww 60 A 192.0.2.1\n").unwrap();
     assert_eq!(zone.records.iter().map(|r| r.ttl).collect::<Vec<_>>(), [30, 30]);
 }
 
 #[test]
-fn a_target_may_be_called_like_a_type() {
+fn name_may_equal_a_type_mnemonic() {
     let text = "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ds\nwww 60 IN CNAME ds\n@ 60 MX 10 ds\n\
                 t 60 TXT DS\nds 60 A 192.0.2.1\nsub 60 NS ds\nsub IN 60 DS 1 13 2 00\na 60 A 192.0.2.1\n";
     let zone = read(&"z.".parse().unwrap(), text).unwrap();
@@ -230,22 +230,22 @@ fn a_target_may_be_called_like_a_type() {
 }
 
 #[test]
-fn lines_outside_the_zone_are_left_out_with_a_warning() {
+fn out_of_zone_records_are_dropped_with_warning() {
     let text = "@ 60 NS ns2.example.net.\nns2.example.net. 60 A 192.0.2.54\n AAAA not-read\nw 60 A 192.0.2.1\n";
     let read = files(&[("z", text.as_bytes())]).unwrap();
     assert_eq!(read.zone.records.len(), 2);
-    let told: Vec<String> = read.warnings.iter().map(Fault::to_string).collect();
+    let messages: Vec<String> = read.warnings.iter().map(Fault::to_string).collect();
     assert_eq!(
-        told[0],
+        messages[0],
         "z:2: ns2.example.net.: this name is outside the zone example.org.: its A record is ignored"
     );
-    assert_eq!(told.len(), 2);
-    let faults = zone("other.test. 60 SOA a b 1 2 3 4 5\n").unwrap_err();
-    assert!(faults.to_string().contains("is `name` correct?"), "{faults}");
+    assert_eq!(messages.len(), 2);
+    let errors = zone("other.test. 60 SOA a b 1 2 3 4 5\n").unwrap_err();
+    assert!(errors.to_string().contains("is `name` correct?"), "{errors}");
 }
 
 #[test]
-fn signatures_of_a_signed_zone_are_left_out_with_one_warning() {
+fn dnssec_records_are_dropped_with_one_warning() {
     let text = "w 60 A 192.0.2.1\nw 60 RRSIG A 13 3 60 20300101000000 20200101000000 1 example.org. AA==\n\
                 w 60 NSEC x A RRSIG\n@ 60 DNSKEY 257 3 ECDSAP256SHA256 AAAA\n";
     let read = files(&[("z", text.as_bytes())]).unwrap();
@@ -256,7 +256,7 @@ fn signatures_of_a_signed_zone_are_left_out_with_one_warning() {
 }
 
 #[test]
-fn generated_records_are_those_of_bind() {
+fn generate_matches_bind() {
     // The expected records are the output of named-compilezone 9.18.
     let text = "$GENERATE 10-12 host$ A 192.0.2.$\n$GENERATE 1-2 g$ MX \"10 m$\"\n\
         $GENERATE 1-2 h${10,4,d} 60 IN A 192.0.2.$\n$GENERATE 0-6/3 n.${0,4,x}.$$.\\$ TXT \"te xt $\"\n\
@@ -276,19 +276,19 @@ fn generated_records_are_those_of_bind() {
         "0.1.0 CNAME a15.b.example.org.",
     ];
     assert_data(text, &expected);
-    for (line, told) in [
+    for (line, expected) in [
         ("$GENERATE 5-1 a$ A 192.0.2.1", "is not a range"),
         ("$GENERATE 0-4294967295 a$ A 192.0.2.1", "at most 262144 records"),
         ("$GENERATE 1-2 a${1,2,q} A 192.0.2.1", "is not ${OFFSET,WIDTH,BASE}"),
         ("$GENERATE 254-300 a$ A 192.0.2.$", "\"192.0.2.256\" is not an IPv4 address"),
     ] {
-        let faults = zone(&format!("$TTL 60\n{line}\n")).unwrap_err();
-        assert!(faults.0.len() == 1 && faults.to_string().contains(told), "{line}: {faults}");
+        let errors = zone(&format!("$TTL 60\n{line}\n")).unwrap_err();
+        assert!(errors.0.len() == 1 && errors.to_string().contains(expected), "{line}: {errors}");
     }
 }
 
 #[test]
-fn included_files_stand_beside_the_one_that_names_them() {
+fn includes_are_relative_to_the_including_file() {
     let read = files(&[
         ("z", b"$TTL 60\n$ORIGIN low\na A 192.0.2.1\n$INCLUDE sub/one top.example.org.\n A 192.0.2.2\nb A 192.0.2.3\n"),
         ("sub/one", b"i A 192.0.2.4\n$ORIGIN x.example.org.\n$INCLUDE two\n$TTL 99\n"),
@@ -306,10 +306,10 @@ fn included_files_stand_beside_the_one_that_names_them() {
             "x.example.org. 60 A 192.0.2.5",
         ]
     );
-    let faults = files(&[("z", b"$INCLUDE sub/one\n"), ("sub/one", b"\n$INCLUDE gone\n")]);
-    assert_eq!(faults.unwrap_err().to_string(), "sub/one:2: \"sub/gone\": No such file");
-    let faults = files(&[("z", b"$INCLUDE one\n"), ("one", b"$INCLUDE z\n")]).unwrap_err();
-    assert_eq!(faults.to_string(), "one:1: \"z\" includes itself");
+    let errors = files(&[("z", b"$INCLUDE sub/one\n"), ("sub/one", b"\n$INCLUDE gone\n")]);
+    assert_eq!(errors.unwrap_err().to_string(), "sub/one:2: \"sub/gone\": No such file");
+    let errors = files(&[("z", b"$INCLUDE one\n"), ("one", b"$INCLUDE z\n")]).unwrap_err();
+    assert_eq!(errors.to_string(), "one:1: \"z\" includes itself");
     let many: Vec<(String, Vec<u8>)> =
         (0..20).map(|n| (format!("f{n}"), format!("$INCLUDE f{}\n", n + 1).into_bytes())).collect();
     let mut all: Vec<(&str, &[u8])> =
@@ -319,13 +319,13 @@ fn included_files_stand_beside_the_one_that_names_them() {
 }
 
 #[test]
-fn reading_ends_at_the_most_faults_that_are_told() {
-    let text = "a 60 A x\n".repeat(crate::limits::FAULTS_MAX + 5);
-    assert_eq!(zone(&text).unwrap_err().0.len(), crate::limits::FAULTS_MAX);
+fn parsing_stops_at_the_error_limit() {
+    let text = "a 60 A x\n".repeat(crate::limits::DIAGNOSTICS_MAX + 5);
+    assert_eq!(zone(&text).unwrap_err().0.len(), crate::limits::DIAGNOSTICS_MAX);
 }
 
 #[test]
-fn generate_is_charged_to_one_budget_across_directives_includes_and_zones() {
+fn generate_budget_is_shared() {
     let sources = |_: &str| Ok(b"$GENERATE 1-3 i$ 60 TXT x".to_vec());
     let read = |text: &str, budget: &mut GenerateBudget| {
         let text = ZoneText { bytes: text.as_bytes(), file: None, sources: &sources };
@@ -350,7 +350,7 @@ fn generate_is_charged_to_one_budget_across_directives_includes_and_zones() {
 }
 
 #[test]
-fn no_file_is_read_after_the_includes_of_a_zone_exceed_their_limit() {
+fn includes_stop_after_size_limit() {
     let reads = std::cell::Cell::new(0);
     let sources = |_: &str| {
         reads.set(reads.get() + 1);

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use tempfile::TempDir;
 
-use super::verify::log_of;
-use crate::raft::disk::log::{Folder, LogStore, Verdict, verify_data};
-use crate::raft::disk::snapshots::SnapshotFolder;
+use super::verify::verify_log_bytes;
+use crate::raft::disk::log::{DataDir, LogStore, Verdict, verify_data};
+use crate::raft::disk::snapshots::SnapshotDir;
 use crate::raft::disk::tests::{entry, identity, log_id, stopwatch, vote};
 use crate::raft::types::SnapshotMeta;
 use gslb_identity::{Authority, Identity};
@@ -21,9 +21,9 @@ fn positions() -> usize {
 }
 
 /// A seeded multiplicative (Lehmer) pseudo-random number generator.
-struct Numbers(u128);
+struct Rng(u128);
 
-impl Numbers {
+impl Rng {
     fn below(&mut self, limit: usize) -> usize {
         self.0 = self.0.wrapping_mul(0xda94_2042_e4dd_58b5) | 1;
         (self.0 >> 64) as usize % limit
@@ -31,15 +31,15 @@ impl Numbers {
 }
 
 /// Creates a cleanly closed data directory for node 1, with votes, log entries and snapshots.
-async fn used() -> (TempDir, PathBuf, Identity) {
+async fn populated_data_dir() -> (TempDir, PathBuf, Identity) {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("data");
-    let who = identity(dir.path(), &Authority::create("test").unwrap(), 1);
-    let folder = Folder::open(&data, &who).unwrap();
-    let mut store = LogStore::open(&folder, &stopwatch()).unwrap();
+    let node_identity = identity(dir.path(), &Authority::create("test").unwrap(), 1);
+    let data_dir = DataDir::open(&data, &node_identity).unwrap();
+    let mut store = LogStore::open(&data_dir, &stopwatch()).unwrap();
     store.save_vote(&vote(1)).await.unwrap();
     store.blocking_append((0..60).map(|index| entry(1, index))).await.unwrap();
-    let snapshots = SnapshotFolder::open(folder.snapshots()).unwrap();
+    let snapshots = SnapshotDir::open(data_dir.snapshots()).unwrap();
     for index in [10, 20] {
         let meta = SnapshotMeta { last_log_id: Some(log_id(1, index)), ..SnapshotMeta::default() };
         snapshots.write(&meta, &State { index, ..State::default() }).unwrap();
@@ -48,29 +48,29 @@ async fn used() -> (TempDir, PathBuf, Identity) {
     store.save_vote(&vote(3)).await.unwrap();
     store.blocking_append([entry(3, 60)]).await.unwrap();
     store.close();
-    (dir, data, who)
+    (dir, data, node_identity)
 }
 
 /// Returns a copy of the bytes with one random corruption, and a description of that corruption.
-fn damaged(good: &[u8], numbers: &mut Numbers) -> (Vec<u8>, String) {
-    let at = numbers.below(good.len());
+fn damaged(good: &[u8], rng: &mut Rng) -> (Vec<u8>, String) {
+    let at = rng.below(good.len());
     let mut bad = good.to_vec();
-    match numbers.below(4) {
+    match rng.below(4) {
         0 => {
             bad.truncate(at);
             (bad, format!("cut at {at}"))
         }
         1 => {
-            let end = (at + 1 + numbers.below(4_096)).min(good.len());
+            let end = (at + 1 + rng.below(4_096)).min(good.len());
             bad[at..end].fill(0);
             (bad, format!("zeros from {at} to {end}"))
         }
         2 => {
-            bad[at] = bad[at].wrapping_add(1 + numbers.below(255) as u8);
+            bad[at] = bad[at].wrapping_add(1 + rng.below(255) as u8);
             (bad, format!("byte {at}"))
         }
         _ => {
-            let bit = numbers.below(8);
+            let bit = rng.below(8);
             bad[at] ^= 1 << bit;
             (bad, format!("bit {bit} of byte {at}"))
         }
@@ -78,11 +78,11 @@ fn damaged(good: &[u8], numbers: &mut Numbers) -> (Vec<u8>, String) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_log_is_refused_or_reads_as_it_was_written() {
-    let (_dir, data, _) = used().await;
+async fn corrupt_log_is_rejected_or_reads_unchanged() {
+    let (_dir, data, _) = populated_data_dir().await;
     let good = fs::read(data.join("log.redb")).unwrap();
-    let whole = log_of(&good, None).unwrap();
-    let mut numbers = Numbers(7);
+    let whole = verify_log_bytes(&good, None).unwrap();
+    let mut rng = Rng(7);
     let mut found = 0;
     // Flip each bit of the header, then corrupt random positions, most of which fall in unused pages.
     let header = (0..320 * 8).map(|bit| {
@@ -91,10 +91,10 @@ async fn a_damaged_log_is_refused_or_reads_as_it_was_written() {
         (bad, format!("bit {} of byte {}", bit % 8, bit / 8))
     });
     let header = header.step_by(if positions() < 10_000 { 3 } else { 1 });
-    let anywhere = (0..positions()).map(|_| damaged(&good, &mut numbers));
-    for (bad, what) in header.collect::<Vec<_>>().into_iter().chain(anywhere) {
-        match log_of(&bad, None) {
-            Ok(read) => assert_eq!(read, whole, "{what}"),
+    let anywhere = (0..positions()).map(|_| damaged(&good, &mut rng));
+    for (bad, damage) in header.collect::<Vec<_>>().into_iter().chain(anywhere) {
+        match verify_log_bytes(&bad, None) {
+            Ok(read) => assert_eq!(read, whole, "{damage}"),
             Err(_) => found += 1,
         }
     }
@@ -102,8 +102,8 @@ async fn a_damaged_log_is_refused_or_reads_as_it_was_written() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn damage_of_any_small_file_is_found_and_its_file_is_named() {
-    let (_dir, data, _) = used().await;
+async fn corrupt_small_file_is_detected_and_named() {
+    let (_dir, data, _) = populated_data_dir().await;
     let report = verify_data(&data).unwrap();
     assert!(!report.has(Verdict::Damaged) && !report.has(Verdict::Foreign), "{report:?}");
     let names: Vec<String> = report.files.iter().map(|file| file.file.clone()).collect();
@@ -111,18 +111,18 @@ async fn damage_of_any_small_file_is_found_and_its_file_is_named() {
     let log = fs::read(data.join("log.redb")).unwrap();
     // Remove the log to keep this test fast. A separate test covers the log.
     fs::remove_file(data.join("log.redb")).unwrap();
-    let mut numbers = Numbers(11);
+    let mut rng = Rng(11);
     for name in names.iter().filter(|name| *name != "log.redb") {
         let good = fs::read(data.join(name)).unwrap();
         for _ in 0..positions() {
-            let (bad, what) = damaged(&good, &mut numbers);
+            let (bad, damage) = damaged(&good, &mut rng);
             if bad == good {
                 continue;
             }
             fs::write(data.join(name), &bad).unwrap();
             let report = verify_data(&data).unwrap();
             let of_file = report.files.iter().find(|file| file.file == *name).unwrap();
-            assert_eq!(of_file.verdict, Verdict::Damaged, "{name}: {what}");
+            assert_eq!(of_file.verdict, Verdict::Damaged, "{name}: {damage}");
         }
         fs::write(data.join(name), good).unwrap();
     }
@@ -131,8 +131,8 @@ async fn damage_of_any_small_file_is_found_and_its_file_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_missing_file_and_a_foreign_one_are_named_and_nothing_is_written() {
-    let (_dir, data, _) = used().await;
+async fn verify_reports_missing_and_foreign_files_without_writing() {
+    let (_dir, data, _) = populated_data_dir().await;
     let verdicts = || -> Vec<(String, Verdict)> {
         let files = verify_data(&data).unwrap().files.into_iter();
         files.filter(|f| f.verdict != Verdict::Good).map(|f| (f.file, f.verdict)).collect()
@@ -170,24 +170,27 @@ async fn a_missing_file_and_a_foreign_one_are_named_and_nothing_is_written() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn while_a_node_runs_its_log_is_left_alone_and_the_report_says_why() {
-    let (_dir, data, who) = used().await;
-    let folder = Folder::open(&data, &who).unwrap();
+async fn verify_skips_log_of_running_node() {
+    let (_dir, data, node_identity) = populated_data_dir().await;
+    let data_dir = DataDir::open(&data, &node_identity).unwrap();
     let report = verify_data(&data).unwrap();
     let log = report.files.iter().find(|file| file.file == "log.redb").unwrap();
     assert_eq!(log.verdict, Verdict::Unchecked);
     assert!(log.says.contains("stop the node to check it again"), "{log:?}");
-    drop(folder);
+    drop(data_dir);
     assert!(!verify_data(&data).unwrap().has(Verdict::Unchecked));
 }
 
 #[tokio::test]
-async fn a_first_start_that_was_cut_short_at_any_step_is_begun_anew() {
+async fn interrupted_first_start_is_retried() {
     let whole = tempfile::tempdir().unwrap();
-    let who = identity(whole.path(), &Authority::create("test").unwrap(), 1);
-    LogStore::open(&Folder::open(&whole.path().join("data"), &who).unwrap(), &stopwatch())
-        .unwrap()
-        .close();
+    let node_identity = identity(whole.path(), &Authority::create("test").unwrap(), 1);
+    LogStore::open(
+        &DataDir::open(&whole.path().join("data"), &node_identity).unwrap(),
+        &stopwatch(),
+    )
+    .unwrap()
+    .close();
     let log = fs::read(whole.path().join("data/log.redb")).unwrap();
     let unnamed = [0, 1, 9, 64, 320, 4_096, log.len() / 2, log.len() - 1, log.len()];
     let unnamed = unnamed.map(|cut| (Some(&log[..cut]), None));
@@ -204,8 +207,8 @@ async fn a_first_start_that_was_cut_short_at_any_step_is_begun_anew() {
             fs::write(data.join("log.redb"), bytes).unwrap();
         }
         for term in [1, 2] {
-            let folder = Folder::open(&data, &who).unwrap();
-            let opened = LogStore::open(&folder, &stopwatch());
+            let data_dir = DataDir::open(&data, &node_identity).unwrap();
+            let opened = LogStore::open(&data_dir, &stopwatch());
             let mut store = opened.unwrap_or_else(|error| panic!("{number}, {term}: {error}"));
             store.save_vote(&vote(term)).await.unwrap();
             store.close();
@@ -216,17 +219,17 @@ async fn a_first_start_that_was_cut_short_at_any_step_is_begun_anew() {
 }
 
 #[test]
-fn a_log_has_its_name_only_once_it_is_whole() {
+fn new_log_is_renamed_only_when_complete() {
     let dir = tempfile::tempdir().unwrap();
-    let who = identity(dir.path(), &Authority::create("test").unwrap(), 1);
+    let node_identity = identity(dir.path(), &Authority::create("test").unwrap(), 1);
     let data = dir.path().join("data");
     // Block the temporary path of the log with a directory, so that creating the log fails.
     fs::create_dir_all(data.join("log.redb.tmp")).unwrap();
-    let folder = Folder::open(&data, &who).unwrap();
-    let refused = LogStore::open(&folder, &stopwatch()).err().unwrap().to_string();
+    let data_dir = DataDir::open(&data, &node_identity).unwrap();
+    let refused = LogStore::open(&data_dir, &stopwatch()).err().unwrap().to_string();
     assert!(refused.contains("log.redb.tmp"), "{refused}");
     assert!(!data.join("log.redb").exists() && !data.join("data.toml").exists());
     fs::remove_dir(data.join("log.redb.tmp")).unwrap();
-    LogStore::open(&folder, &stopwatch()).unwrap().close();
+    LogStore::open(&data_dir, &stopwatch()).unwrap().close();
     assert!(data.join("log.redb").exists() && data.join("data.toml").exists());
 }

@@ -7,13 +7,13 @@ use std::path::Path;
 use redb::backends::InMemoryBackend;
 use redb::{Builder, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition};
 
-use super::folder::Folder;
+use super::folder::DataDir;
 use super::log_file::LogFile;
 use super::record::{open_entry, open_meta, seal_entry, seal_meta};
 use crate::raft::disk::log::OpenError;
 use crate::raft::transport::wire::Wire;
 use crate::raft::types::{Entry, LogId, Vote};
-use gslb_identity::create_anew;
+use gslb_identity::recreate_file;
 
 const LOG: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("log.v1");
 
@@ -23,16 +23,16 @@ const META: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("meta.v1");
 
 /// Offset of the flags byte in redb's header (format 3), the flag that selects the slot of the last commit, and the
 /// flag that is set while the file is open.
-const FLAGS_AT: usize = 9;
-const NAMED_SLOT: u8 = 1;
+const FLAGS_OFFSET: usize = 9;
+const PRIMARY_SLOT: u8 = 1;
 const UNCLEAN: u8 = 2;
 
 /// Offset of the two commit slots, the length of a slot, and the offset of the commit ID within a slot.
-const SLOTS_AT: usize = 64;
+const SLOTS_OFFSET: usize = 64;
 const SLOT_LEN: usize = 128;
-const COMMIT_ID_AT: usize = 104;
+const COMMIT_ID_OFFSET: usize = 104;
 
-const HEAD_LEN: usize = SLOTS_AT + 2 * SLOT_LEN;
+const HEAD_LEN: usize = SLOTS_OFFSET + 2 * SLOT_LEN;
 
 /// Size of redb's page cache. It is small because the log store caches the entries itself.
 const PAGE_CACHE_BYTES: usize = 4 << 20;
@@ -68,59 +68,62 @@ pub(in crate::raft) struct Database(redb::Database);
 
 impl Database {
     /// Opens the log in a data directory, then reads and verifies all of its contents.
-    pub(in crate::raft) fn open(folder: &Folder) -> Result<(Self, Contents), OpenError> {
-        let (path, file) = (folder.log_path(), folder.log_file());
+    pub(in crate::raft) fn open(data_dir: &DataDir) -> Result<(Self, Contents), OpenError> {
+        let (path, file) = (data_dir.log_path(), data_dir.log_file());
         let head = file.head(HEAD_LEN);
         let head = head.map_err(|source| OpenError::File { path: path.clone(), source })?;
-        if folder.is_used() && head.is_none() {
+        if data_dir.is_used() && head.is_none() {
             return Err(OpenError::Missing { path });
         }
         if let (None, LogFile::File(path)) = (&head, &file) {
-            return Self::create(folder, path);
+            return Self::create(data_dir, path);
         }
-        let damaged = |why: String| OpenError::Damaged { path: path.clone(), why };
+        let damaged = |reason: String| OpenError::Damaged { path: path.clone(), reason };
         if let Some(head) = head {
             check_head(&head).map_err(damaged)?;
         }
-        let db = file.open(&builder()).map_err(|error| sort_error(&path, &error.into()))?;
+        let db = file.open(&builder()).map_err(|error| classify_error(&path, &error.into()))?;
         let (contents, data_uuid) = read_all(&db).map_err(damaged)?;
         let database = Self(db);
         match data_uuid {
-            Some(uuid) if folder.is_used() && uuid != folder.data_uuid() => {
-                let why =
-                    format!("the log belongs to data directory {uuid}, not {}", folder.data_uuid());
-                return Err(OpenError::Foreign { folder: path, why });
+            Some(uuid) if data_dir.is_used() && uuid != data_dir.data_uuid() => {
+                let reason = format!(
+                    "the log belongs to data directory {uuid}, not {}",
+                    data_dir.data_uuid()
+                );
+                return Err(OpenError::Foreign { dir: path, reason });
             }
-            None if folder.is_used() => return Err(OpenError::Missing { path }),
-            _ if !folder.is_used() => {
+            None if data_dir.is_used() => return Err(OpenError::Missing { path }),
+            _ if !data_dir.is_used() => {
                 // A log without `data.toml` is valid only if it is empty, which results from an interrupted first
                 // start.
                 if contents.vote.is_some() || !contents.entries.is_empty() {
-                    let why = "there is a log, but no data.toml".to_owned();
-                    return Err(OpenError::Foreign { folder: path, why });
+                    let reason = "there is a log, but no data.toml".to_owned();
+                    return Err(OpenError::Foreign { dir: path, reason });
                 }
-                database.claim(folder).map_err(|error| sort_error(&path, &error))?;
+                database.claim(data_dir).map_err(|error| classify_error(&path, &error))?;
             }
             _ => {}
         }
-        folder.check_age(&contents)?;
+        data_dir.check_age(&contents)?;
         Ok((database, contents))
     }
 
     /// Creates the log of a new data directory under a temporary name, and renames it once it is complete. After an
     /// interruption, the next start begins from scratch.
-    fn create(folder: &Folder, path: &Path) -> Result<(Self, Contents), OpenError> {
-        let unnamed = folder.unnamed_log();
-        let file = |source| OpenError::File { path: unnamed.clone(), source };
-        create_anew(&unnamed, 0o600).map_err(file)?;
-        let made = builder().create(&unnamed).map_err(|error| sort_error(&unnamed, &error.into()));
+    fn create(data_dir: &DataDir, path: &Path) -> Result<(Self, Contents), OpenError> {
+        let temp_path = data_dir.temp_log_path();
+        let file = |source| OpenError::File { path: temp_path.clone(), source };
+        recreate_file(&temp_path, 0o600).map_err(file)?;
+        let made =
+            builder().create(&temp_path).map_err(|error| classify_error(&temp_path, &error.into()));
         let database = Self(made?);
-        database.write_owner(folder).map_err(|error| sort_error(&unnamed, &error))?;
-        File::open(&unnamed).and_then(|log| log.sync_all()).map_err(file)?;
-        std::fs::rename(&unnamed, path).map_err(file)?;
+        database.write_owner(data_dir).map_err(|error| classify_error(&temp_path, &error))?;
+        File::open(&temp_path).and_then(|log| log.sync_all()).map_err(file)?;
+        std::fs::rename(&temp_path, path).map_err(file)?;
         let dir = path.parent().unwrap_or(path);
         File::open(dir).and_then(|dir| dir.sync_all()).map_err(file)?;
-        folder.mark().write().map_err(file)?;
+        data_dir.watermarks().write().map_err(file)?;
         Ok((database, Contents::default()))
     }
 
@@ -137,17 +140,17 @@ impl Database {
         read_all(&db)
     }
 
-    fn claim(&self, folder: &Folder) -> Result<(), redb::Error> {
-        self.write_owner(folder)?;
-        folder.mark().write().map_err(redb::Error::Io)
+    fn claim(&self, data_dir: &DataDir) -> Result<(), redb::Error> {
+        self.write_owner(data_dir)?;
+        data_dir.watermarks().write().map_err(redb::Error::Io)
     }
 
-    fn write_owner(&self, folder: &Folder) -> Result<(), redb::Error> {
+    fn write_owner(&self, data_dir: &DataDir) -> Result<(), redb::Error> {
         let mut txn = self.0.begin_write()?;
         txn.set_two_phase_commit(true);
         {
             txn.open_table(LOG)?;
-            let uuid = folder.data_uuid().as_bytes();
+            let uuid = data_dir.data_uuid().as_bytes();
             let mut meta = txn.open_table(META)?;
             meta.insert("data_uuid", seal_meta("data_uuid", uuid).as_slice())?;
         }
@@ -198,13 +201,13 @@ impl Database {
 /// `data.toml`.
 ///
 /// The stored vote is that of the leader that wrote the last entry, so no later vote can be lower.
-pub(crate) fn write_restored(folder: &Folder, last: LogId) -> Result<(), OpenError> {
-    let path = folder.log_path();
-    let (database, _) = Database::open(folder)?;
+pub(crate) fn write_restored(data_dir: &DataDir, last: LogId) -> Result<(), OpenError> {
+    let path = data_dir.log_path();
+    let (database, _) = Database::open(data_dir)?;
     let vote = Vote { leader_id: last.leader_id, committed: false };
     let changes = [Change::Vote(vote), Change::Purge(last), Change::Committed(Some(last))];
-    database.commit(&changes).map_err(|error| sort_error(&path, &error))?;
-    let raised = folder.mark().raise(Some(last.leader_id.term), Some(last.index + 1));
+    database.commit(&changes).map_err(|error| classify_error(&path, &error))?;
+    let raised = data_dir.watermarks().raise(Some(last.leader_id.term), Some(last.index + 1));
     raised.map_err(|source| OpenError::File { path, source })
 }
 
@@ -237,12 +240,12 @@ fn builder() -> Builder {
 /// acknowledged commit is silently undone. After a crash either slot can be correct, and only the watermarks in
 /// `data.toml` can detect a rollback.
 fn check_head(head: &[u8]) -> Result<(), String> {
-    let Some(flags) = head.get(FLAGS_AT) else { return Err("it is incomplete".to_owned()) };
+    let Some(flags) = head.get(FLAGS_OFFSET) else { return Err("it is incomplete".to_owned()) };
     let commit_of = |slot: usize| -> Option<u64> {
-        let at = SLOTS_AT + slot * SLOT_LEN + COMMIT_ID_AT;
-        Some(u64::from_le_bytes(head.get(at..at + 8)?.try_into().ok()?))
+        let offset = SLOTS_OFFSET + slot * SLOT_LEN + COMMIT_ID_OFFSET;
+        Some(u64::from_le_bytes(head.get(offset..offset + 8)?.try_into().ok()?))
     };
-    let named = usize::from(flags & NAMED_SLOT);
+    let named = usize::from(flags & PRIMARY_SLOT);
     match (commit_of(named), commit_of(1 - named)) {
         (Some(named), Some(other)) if named < other && flags & UNCLEAN == 0 => {
             Err(format!("its last commit should be {named}, but is {other}"))
@@ -313,26 +316,26 @@ fn decode<T: Wire>(bytes: &[u8]) -> Result<T, String> {
     T::decode(bytes).map_err(|error| error.to_string())
 }
 
-fn invalid(why: String) -> redb::Error {
-    redb::Error::Io(std::io::Error::new(std::io::ErrorKind::InvalidInput, why))
+fn invalid(reason: String) -> redb::Error {
+    redb::Error::Io(std::io::Error::new(std::io::ErrorKind::InvalidInput, reason))
 }
 
-fn sort_error(path: &Path, error: &redb::Error) -> OpenError {
+fn classify_error(path: &Path, error: &redb::Error) -> OpenError {
     match error {
         redb::Error::Io(source) if source.kind() != std::io::ErrorKind::InvalidData => {
             let source = std::io::Error::new(source.kind(), source.to_string());
             OpenError::File { path: path.to_path_buf(), source }
         }
         redb::Error::DatabaseAlreadyOpen => {
-            OpenError::Locked { folder: path.parent().unwrap_or(path).to_path_buf() }
+            OpenError::Locked { dir: path.parent().unwrap_or(path).to_path_buf() }
         }
-        other => OpenError::Damaged { path: path.to_path_buf(), why: other.to_string() },
+        other => OpenError::Damaged { path: path.to_path_buf(), reason: other.to_string() },
     }
 }
 
 #[cfg(test)]
 impl Database {
-    pub(in crate::raft) fn on(disk: impl StorageBackend) -> Result<Self, redb::Error> {
+    pub(in crate::raft) fn with_backend(disk: impl StorageBackend) -> Result<Self, redb::Error> {
         Ok(Self(builder().create_with_backend(disk)?))
     }
 

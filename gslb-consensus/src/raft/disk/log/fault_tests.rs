@@ -12,7 +12,7 @@ use crate::raft::types::{Entry, LogData};
 
 /// The way in which the simulated disk fails, from a given call onwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fault {
+enum DiskFault {
     /// Every call fails.
     Dead,
     /// Calls that would grow or modify the file fail.
@@ -25,10 +25,10 @@ enum Fault {
 #[derive(Debug, Default)]
 struct State {
     synced: Vec<u8>,
-    now: Vec<u8>,
+    current: Vec<u8>,
     unsynced: Vec<(usize, Vec<u8>)>,
     calls: usize,
-    fault: Option<(usize, Fault)>,
+    fault: Option<(usize, DiskFault)>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -38,31 +38,31 @@ fn broken() -> io::Error {
     io::Error::from_raw_os_error(5)
 }
 
-fn put(bytes: &mut Vec<u8>, at: usize, data: &[u8]) {
-    if bytes.len() < at + data.len() {
-        bytes.resize(at + data.len(), 0);
+fn put(bytes: &mut Vec<u8>, offset: usize, data: &[u8]) {
+    if bytes.len() < offset + data.len() {
+        bytes.resize(offset + data.len(), 0);
     }
-    bytes[at..at + data.len()].copy_from_slice(data);
+    bytes[offset..offset + data.len()].copy_from_slice(data);
 }
 
 impl Disk {
-    fn with(fault: Option<(usize, Fault)>) -> Self {
+    fn with(fault: Option<(usize, DiskFault)>) -> Self {
         Self(Arc::new(Mutex::new(State { fault, ..State::default() })))
     }
 
     /// Returns the disk contents after a power loss. An unsynced write survives if its bit is set in
     /// `surviving_writes`.
-    fn after_a_cut(&self, kept: u64) -> Vec<u8> {
+    fn after_power_loss(&self, surviving_writes: u64) -> Vec<u8> {
         let state = self.0.lock().unwrap();
         let mut bytes = state.synced.clone();
-        for (number, (at, data)) in state.unsynced.iter().enumerate() {
-            if kept & (1 << (number % 64)) != 0 {
-                put(&mut bytes, *at, data);
+        for (number, (offset, data)) in state.unsynced.iter().enumerate() {
+            if surviving_writes & (1 << (number % 64)) != 0 {
+                put(&mut bytes, *offset, data);
             }
         }
         // A length change is atomic. redb reads the newly added range as zeros.
-        if kept & 1 != 0 {
-            bytes.resize(state.now.len(), 0);
+        if surviving_writes & 1 != 0 {
+            bytes.resize(state.current.len(), 0);
         }
         bytes
     }
@@ -70,7 +70,7 @@ impl Disk {
 
 impl State {
     /// Counts a call, and returns the fault that applies to it.
-    fn call(&mut self) -> Option<Fault> {
+    fn call(&mut self) -> Option<DiskFault> {
         self.calls += 1;
         self.fault.filter(|(from, _)| self.calls > *from).map(|(_, fault)| fault)
     }
@@ -78,25 +78,26 @@ impl State {
 
 impl StorageBackend for Disk {
     fn len(&self) -> Result<u64, io::Error> {
-        Ok(self.0.lock().unwrap().now.len() as u64)
+        Ok(self.0.lock().unwrap().current.len() as u64)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), io::Error> {
         let mut state = self.0.lock().unwrap();
-        if state.call() == Some(Fault::Dead) {
+        if state.call() == Some(DiskFault::Dead) {
             return Err(broken());
         }
-        let at = offset as usize;
-        let there = state.now.get(at..at + out.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
-        out.copy_from_slice(there);
+        let offset = offset as usize;
+        let stored =
+            state.current.get(offset..offset + out.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
+        out.copy_from_slice(stored);
         Ok(())
     }
 
     fn set_len(&self, len: u64) -> Result<(), io::Error> {
         let mut state = self.0.lock().unwrap();
         match state.call() {
-            None => state.now.resize(len as usize, 0),
-            Some(Fault::Full) => return Err(io::ErrorKind::StorageFull.into()),
+            None => state.current.resize(len as usize, 0),
+            Some(DiskFault::Full) => return Err(io::ErrorKind::StorageFull.into()),
             Some(_) => return Err(broken()),
         }
         Ok(())
@@ -105,8 +106,8 @@ impl StorageBackend for Disk {
     fn sync_data(&self) -> Result<(), io::Error> {
         let mut state = self.0.lock().unwrap();
         match state.call() {
-            None | Some(Fault::Full) => {
-                state.synced = state.now.clone();
+            None | Some(DiskFault::Full) => {
+                state.synced = state.current.clone();
                 state.unsynced.clear();
                 Ok(())
             }
@@ -116,18 +117,18 @@ impl StorageBackend for Disk {
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), io::Error> {
         let mut state = self.0.lock().unwrap();
-        let at = offset as usize;
+        let offset = offset as usize;
         let fault = state.call();
         let arrives = match fault {
             None => data,
-            Some(Fault::Torn) => &data[..data.len() / 2],
+            Some(DiskFault::Torn) => &data[..data.len() / 2],
             Some(_) => &[],
         };
-        put(&mut state.now, at, arrives);
-        state.unsynced.push((at, arrives.to_vec()));
+        put(&mut state.current, offset, arrives);
+        state.unsynced.push((offset, arrives.to_vec()));
         match fault {
             None => Ok(()),
-            Some(Fault::Full) => Err(io::ErrorKind::StorageFull.into()),
+            Some(DiskFault::Full) => Err(io::ErrorKind::StorageFull.into()),
             Some(_) => Err(broken()),
         }
     }
@@ -157,7 +158,7 @@ fn script() -> Vec<Change> {
 /// Runs the script on a healthy disk. Returns the log contents after each commit, and the number of disk calls.
 fn on_a_good_disk() -> (Vec<Contents>, usize) {
     let disk = Disk::with(None);
-    let database = Database::on(disk.clone()).unwrap();
+    let database = Database::with_backend(disk.clone()).unwrap();
     let mut states = vec![Contents::default()];
     for change in &script() {
         database.commit([change]).unwrap();
@@ -169,29 +170,29 @@ fn on_a_good_disk() -> (Vec<Contents>, usize) {
 
 /// Runs the script until the disk fails, and returns the number of acknowledged commits.
 fn run(disk: &Disk) -> usize {
-    let Ok(database) = Database::on(disk.clone()) else { return 0 };
+    let Ok(database) = Database::with_backend(disk.clone()) else { return 0 };
     script().iter().take_while(|change| database.commit([*change]).is_ok()).count()
 }
 
 #[test]
-fn whatever_call_fails_nothing_acknowledged_is_lost() {
+fn acknowledged_commits_survive_any_disk_failure() {
     let (states, calls) = on_a_good_disk();
     assert!(calls > 50, "{calls}");
-    for fault in [Fault::Dead, Fault::Full, Fault::Torn] {
+    for fault in [DiskFault::Dead, DiskFault::Full, DiskFault::Torn] {
         for from in 0..calls {
             let disk = Disk::with(Some((from, fault)));
             let acknowledged = run(&disk);
-            for kept in [0, u64::MAX, 0x5555_5555_5555_5555, 0x9249_2492_4924_9249] {
-                let found = Database::read(&disk.after_a_cut(kept));
-                let what = format!("{fault:?} from call {from}, kept {kept:x}");
+            for surviving_writes in [0, u64::MAX, 0x5555_5555_5555_5555, 0x9249_2492_4924_9249] {
+                let found = Database::read(&disk.after_power_loss(surviving_writes));
+                let case = format!("{fault:?} from call {from}, kept {surviving_writes:x}");
                 match found {
                     // The commit that was in progress may also have survived. That is allowed, because its outcome was
                     // unknown.
                     Ok((found, _)) => {
                         let close = &states[acknowledged..(acknowledged + 2).min(states.len())];
-                        assert!(close.contains(&found), "{what}: {acknowledged} acknowledged");
+                        assert!(close.contains(&found), "{case}: {acknowledged} acknowledged");
                     }
-                    Err(why) => assert_eq!(acknowledged, 0, "{what}: {why}"),
+                    Err(reason) => assert_eq!(acknowledged, 0, "{case}: {reason}"),
                 }
             }
         }
@@ -199,38 +200,38 @@ fn whatever_call_fails_nothing_acknowledged_is_lost() {
 }
 
 #[test]
-fn a_full_disk_keeps_all_and_takes_more_once_there_is_room() {
+fn log_recovers_after_full_disk() {
     let (states, calls) = on_a_good_disk();
-    let disk = Disk::with(Some((calls / 2, Fault::Full)));
+    let disk = Disk::with(Some((calls / 2, DiskFault::Full)));
     let acknowledged = run(&disk);
     assert!(acknowledged > 0 && acknowledged < script().len(), "{acknowledged}");
     disk.0.lock().unwrap().fault = None;
-    let database = Database::on(disk).unwrap();
+    let database = Database::with_backend(disk).unwrap();
     let found = database.contents().unwrap();
-    let at = states.iter().position(|state| *state == found).unwrap();
-    assert!(at == acknowledged || at == acknowledged + 1);
-    for change in script().iter().skip(at) {
+    let position = states.iter().position(|state| *state == found).unwrap();
+    assert!(position == acknowledged || position == acknowledged + 1);
+    for change in script().iter().skip(position) {
         database.commit([change]).unwrap();
     }
     assert_eq!(database.contents().unwrap(), states[states.len() - 1]);
 }
 
 #[test]
-fn a_smaller_file_holds_the_same_whatever_call_fails() {
+fn failed_compaction_preserves_contents() {
     let shrunk = |from: Option<usize>| {
         let disk = Disk::with(None);
-        let mut database = Database::on(disk.clone()).unwrap();
+        let mut database = Database::with_backend(disk.clone()).unwrap();
         for change in &script() {
             database.commit([change]).unwrap();
         }
         let before = database.contents().unwrap();
         let calls = disk.0.lock().unwrap().calls;
-        disk.0.lock().unwrap().fault = from.map(|from| (calls + from, Fault::Full));
+        disk.0.lock().unwrap().fault = from.map(|from| (calls + from, DiskFault::Full));
         let done = database.compact().is_ok();
         let calls = disk.0.lock().unwrap().calls - calls;
-        for kept in [0, u64::MAX, 0x5555_5555_5555_5555] {
-            let (found, _) = Database::read(&disk.after_a_cut(kept)).unwrap();
-            assert_eq!(found, before, "full from call {from:?}, kept {kept:x}");
+        for surviving_writes in [0, u64::MAX, 0x5555_5555_5555_5555] {
+            let (found, _) = Database::read(&disk.after_power_loss(surviving_writes)).unwrap();
+            assert_eq!(found, before, "full from call {from:?}, kept {surviving_writes:x}");
         }
         (done, calls)
     };

@@ -21,7 +21,7 @@ const FORMAT: u32 = 2;
 /// The file is separate from the log, so that an emptied or rolled-back log is detected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(in crate::raft) struct Card {
+pub(in crate::raft) struct Manifest {
     format: u32,
     pub(in crate::raft) cluster_uuid: String,
     pub(in crate::raft) node_id: u64,
@@ -35,7 +35,7 @@ pub(in crate::raft) struct Card {
     check: Option<String>,
 }
 
-impl Card {
+impl Manifest {
     /// Rejects a log that is older than the watermarks, because the node could break its earlier Raft promises.
     pub(in crate::raft) fn check_age(&self, log: &Contents) -> Result<(), String> {
         let term = log.vote.map_or(0, |vote| vote.leader_id.term);
@@ -64,11 +64,11 @@ impl Card {
 
     /// Parses the text of `data.toml` and verifies its checksum.
     pub(in crate::raft) fn open(text: &str) -> Result<Self, String> {
-        let card: Self = toml::from_str(text).map_err(|error| error.message().to_owned())?;
-        match (card.format, &card.check) {
+        let manifest: Self = toml::from_str(text).map_err(|error| error.message().to_owned())?;
+        match (manifest.format, &manifest.check) {
             // Format 1 has no checksum. The next watermark update adds one.
-            (1, None) => Ok(card),
-            (FORMAT, Some(_)) if card.seal().is_ok_and(|sealed| sealed == text) => Ok(card),
+            (1, None) => Ok(manifest),
+            (FORMAT, Some(_)) if manifest.seal().is_ok_and(|sealed| sealed == text) => Ok(manifest),
             (FORMAT, _) => Err("its checksum does not match".to_owned()),
             (1, Some(_)) => Err("its checksum does not match its format".to_owned()),
             (other, _) => {
@@ -93,32 +93,32 @@ fn keep_private(root: &Path) {
 }
 
 /// A data directory that this process has locked.
-pub(crate) struct Folder {
+pub(crate) struct DataDir {
     root: PathBuf,
-    card: Card,
+    manifest: Manifest,
     used: bool,
     disk: Option<Arc<dyn Disk>>,
     _lock: File,
 }
 
-impl Folder {
+impl DataDir {
     pub(crate) fn open(root: &Path, identity: &Identity) -> Result<Self, OpenError> {
         let file = |source| OpenError::File { path: root.to_path_buf(), source };
         fs::create_dir_all(root.join("snapshots")).map_err(file)?;
         let lock = lock(root)?;
-        let card_path = root.join("data.toml");
-        let (card, used) = match read_card(&card_path) {
-            Ok(card) => (card, true),
+        let manifest_path = root.join("data.toml");
+        let (manifest, used) = match read_manifest(&manifest_path) {
+            Ok(manifest) => (manifest, true),
             Err(OpenError::File { source, .. })
                 if source.kind() == std::io::ErrorKind::NotFound =>
             {
-                (new_card(&card_path, identity)?, false)
+                (new_manifest(&manifest_path, identity)?, false)
             }
             Err(error) => return Err(error),
         };
         keep_private(root);
-        check_owner(root, &card, identity)?;
-        Ok(Self { root: root.to_path_buf(), card, used, disk: None, _lock: lock })
+        check_owner(root, &manifest, identity)?;
+        Ok(Self { root: root.to_path_buf(), manifest, used, disk: None, _lock: lock })
     }
 
     /// Stores the log on a simulated disk instead of in a file.
@@ -132,9 +132,9 @@ impl Folder {
 
     /// Rereads `data.toml`. Call this before the same process reopens the log.
     pub(crate) fn refresh(&mut self, identity: &Identity) -> Result<(), OpenError> {
-        self.card = read_card(&self.root.join("data.toml"))?;
+        self.manifest = read_manifest(&self.root.join("data.toml"))?;
         self.used = true;
-        check_owner(&self.root, &self.card, identity)
+        check_owner(&self.root, &self.manifest, identity)
     }
 
     pub(crate) fn log_path(&self) -> PathBuf {
@@ -142,7 +142,7 @@ impl Folder {
     }
 
     /// Returns the temporary path of a new log, which is used until the log is complete.
-    pub(in crate::raft) fn unnamed_log(&self) -> PathBuf {
+    pub(in crate::raft) fn temp_log_path(&self) -> PathBuf {
         self.root.join("log.redb.tmp")
     }
 
@@ -155,7 +155,7 @@ impl Folder {
     }
 
     pub(crate) fn data_uuid(&self) -> &str {
-        &self.card.data_uuid
+        &self.manifest.data_uuid
     }
 
     /// Returns whether the node has used this directory before, in which case a log must exist.
@@ -164,52 +164,52 @@ impl Folder {
     }
 
     pub(in crate::raft) fn check_age(&self, log: &Contents) -> Result<(), OpenError> {
-        let older = |why| OpenError::Older { path: self.log_path(), why };
-        self.card.check_age(log).map_err(older)
+        let older = |reason| OpenError::Older { path: self.log_path(), reason };
+        self.manifest.check_age(log).map_err(older)
     }
 
-    pub(in crate::raft) fn mark(&self) -> Mark {
-        Mark { path: self.root.join("data.toml"), card: self.card.clone() }
+    pub(in crate::raft) fn watermarks(&self) -> Watermarks {
+        Watermarks { path: self.root.join("data.toml"), manifest: self.manifest.clone() }
     }
 }
 
 /// Writes the watermarks in `data.toml`. A watermark is raised only after the log has durably reached it.
-pub(in crate::raft) struct Mark {
+pub(in crate::raft) struct Watermarks {
     path: PathBuf,
-    card: Card,
+    manifest: Manifest,
 }
 
-impl Mark {
+impl Watermarks {
     /// Raises the watermarks, and rewrites `data.toml` if either has changed.
     pub(in crate::raft) fn raise(
         &mut self,
         voted_term: Option<u64>,
         purged_below: Option<u64>,
     ) -> std::io::Result<()> {
-        let mut card = self.card.clone();
-        card.voted_term = card.voted_term.max(voted_term.unwrap_or(0));
-        card.purged_below = card.purged_below.max(purged_below.unwrap_or(0));
-        if card == self.card {
+        let mut manifest = self.manifest.clone();
+        manifest.voted_term = manifest.voted_term.max(voted_term.unwrap_or(0));
+        manifest.purged_below = manifest.purged_below.max(purged_below.unwrap_or(0));
+        if manifest == self.manifest {
             return Ok(());
         }
-        card.format = FORMAT;
-        self.card = card;
+        manifest.format = FORMAT;
+        self.manifest = manifest;
         self.write()
     }
 
     pub(in crate::raft) fn write(&self) -> std::io::Result<()> {
-        let text = self.card.seal().map_err(std::io::Error::other)?;
+        let text = self.manifest.seal().map_err(std::io::Error::other)?;
         write_atomic(&self.path, text.as_bytes(), 0o644)
     }
 }
 
 /// Creates the manifest for an empty data directory. The manifest is written only after the log exists.
-fn new_card(path: &Path, identity: &Identity) -> Result<Card, OpenError> {
+fn new_manifest(path: &Path, identity: &Identity) -> Result<Manifest, OpenError> {
     let data_uuid = random_uuid().map_err(|error| OpenError::File {
         path: path.to_path_buf(),
         source: std::io::Error::other(error.to_string()),
     })?;
-    Ok(Card {
+    Ok(Manifest {
         format: FORMAT,
         cluster_uuid: identity.cluster_uuid.clone(),
         node_id: identity.node_id,
@@ -220,20 +220,20 @@ fn new_card(path: &Path, identity: &Identity) -> Result<Card, OpenError> {
     })
 }
 
-fn read_card(path: &Path) -> Result<Card, OpenError> {
+fn read_manifest(path: &Path) -> Result<Manifest, OpenError> {
     let text = fs::read_to_string(path)
         .map_err(|source| OpenError::File { path: path.to_path_buf(), source })?;
-    Card::open(&text).map_err(|why| OpenError::Damaged { path: path.to_path_buf(), why })
+    Manifest::open(&text).map_err(|reason| OpenError::Damaged { path: path.to_path_buf(), reason })
 }
 
-fn check_owner(root: &Path, card: &Card, identity: &Identity) -> Result<(), OpenError> {
-    let foreign = |why: String| Err(OpenError::Foreign { folder: root.to_path_buf(), why });
-    if card.cluster_uuid != identity.cluster_uuid {
-        let (theirs, ours) = (&card.cluster_uuid, &identity.cluster_uuid);
+fn check_owner(root: &Path, manifest: &Manifest, identity: &Identity) -> Result<(), OpenError> {
+    let foreign = |reason: String| Err(OpenError::Foreign { dir: root.to_path_buf(), reason });
+    if manifest.cluster_uuid != identity.cluster_uuid {
+        let (theirs, ours) = (&manifest.cluster_uuid, &identity.cluster_uuid);
         return foreign(format!("it belongs to cluster {theirs}, but this node to {ours}"));
     }
-    if card.node_id != identity.node_id {
-        let (theirs, ours) = (card.node_id, identity.node_id);
+    if manifest.node_id != identity.node_id {
+        let (theirs, ours) = (manifest.node_id, identity.node_id);
         return foreign(format!("it belongs to node {theirs}, but this is node {ours}"));
     }
     Ok(())
@@ -249,24 +249,24 @@ mod tests {
                             voted_term = 7\npurged_below = 40\ncheck = \"b1760e22\"\n";
 
     #[test]
-    fn both_formats_are_read_and_the_bytes_of_format_2_are_golden() {
-        let old = Card::open(FORMAT_1).unwrap();
+    fn both_formats_parse_and_format_2_is_stable() {
+        let old = Manifest::open(FORMAT_1).unwrap();
         assert_eq!((old.node_id, old.voted_term, old.purged_below), (3, 7, 40));
-        let new = Card { format: 2, ..old };
+        let new = Manifest { format: 2, ..old };
         assert_eq!(new.seal().unwrap(), FORMAT_2);
-        assert_eq!(Card { check: None, ..Card::open(FORMAT_2).unwrap() }, new);
+        assert_eq!(Manifest { check: None, ..Manifest::open(FORMAT_2).unwrap() }, new);
     }
 
     #[test]
-    fn every_flipped_bit_of_a_card_is_found() {
+    fn manifest_corruption_is_detected() {
         for bit in 0..FORMAT_2.len() * 8 {
             let mut damaged = FORMAT_2.as_bytes().to_vec();
             damaged[bit / 8] ^= 1 << (bit % 8);
             let Ok(text) = String::from_utf8(damaged) else { continue };
-            assert!(Card::open(&text).is_err(), "bit {bit}: {text}");
+            assert!(Manifest::open(&text).is_err(), "bit {bit}: {text}");
         }
         for end in 0..FORMAT_2.len() {
-            assert!(Card::open(&FORMAT_2[..end]).is_err(), "length {end}");
+            assert!(Manifest::open(&FORMAT_2[..end]).is_err(), "length {end}");
         }
     }
 }

@@ -9,21 +9,19 @@ use crate::raft::disk::log::OpenError;
 pub(super) const NAME: &str = "LOCK";
 
 /// Locks a data directory for this process until the returned file is dropped.
-pub(in crate::raft) fn lock(folder: &Path) -> Result<File, OpenError> {
-    let path = folder.join(NAME);
+pub(in crate::raft) fn lock(dir: &Path) -> Result<File, OpenError> {
+    let path = dir.join(NAME);
     let open = File::options().create(true).truncate(false).write(true).open(&path);
     let lock = open.map_err(|source| OpenError::File { path: path.clone(), source })?;
     match lock.try_lock() {
         Ok(()) => Ok(lock),
-        Err(fs::TryLockError::WouldBlock) => {
-            Err(OpenError::Locked { folder: folder.to_path_buf() })
-        }
+        Err(fs::TryLockError::WouldBlock) => Err(OpenError::Locked { dir: dir.to_path_buf() }),
         Err(fs::TryLockError::Error(source)) => Err(OpenError::File { path, source }),
     }
 }
 
-pub fn is_in_use(folder: &Path) -> bool {
-    File::open(folder.join(NAME)).is_ok_and(|lock| is_held(&lock))
+pub fn is_in_use(dir: &Path) -> bool {
+    File::open(dir.join(NAME)).is_ok_and(|lock| is_held(&lock))
 }
 
 /// Returns whether another process holds the lock. If not, this takes a shared lock, which keeps nodes from starting

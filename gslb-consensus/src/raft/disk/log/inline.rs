@@ -40,8 +40,8 @@ impl Inline {
 
     async fn run(self: Arc<Self>, disk: Arc<dyn Disk>) {
         loop {
-            let lingers = self.lingers();
-            let woken = match lingers {
+            let pending = self.has_pending_commit_index();
+            let woken = match pending {
                 None => return,
                 Some(true) => timeout(COMMITTED_LINGER, self.wake.notified()).await.is_ok(),
                 Some(false) => {
@@ -59,19 +59,19 @@ impl Inline {
     }
 
     /// Returns whether a commit index is waiting to be written with the next change, or `None` if the log is closed.
-    fn lingers(&self) -> Option<bool> {
+    fn has_pending_commit_index(&self) -> Option<bool> {
         let log = self.log.lock().ignore_poison();
-        log.as_ref().map(|(log, _)| log.lingers())
+        log.as_ref().map(|(log, _)| log.has_pending_commit_index())
     }
 
     /// Processes all queued jobs. Returns whether the log is still open.
     fn work(&self) -> bool {
-        let mut place = self.log.lock().ignore_poison();
-        let Some((log, jobs)) = place.as_mut() else { return false };
+        let mut slot = self.log.lock().ignore_poison();
+        let Some((log, jobs)) = slot.as_mut() else { return false };
         let mut next = jobs.try_recv().ok();
         loop {
-            if !log.turn(next, jobs) {
-                *place = None;
+            if !log.process_batch(next, jobs) {
+                *slot = None;
                 return false;
             }
             match jobs.try_recv() {

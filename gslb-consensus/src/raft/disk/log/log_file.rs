@@ -15,17 +15,17 @@ pub(in crate::raft) enum LogFile {
 
 impl LogFile {
     /// Returns up to `max_len` bytes from the start of the log, or `None` if there is no log.
-    pub(in crate::raft) fn head(&self, most: usize) -> io::Result<Option<Vec<u8>>> {
+    pub(in crate::raft) fn head(&self, max_len: usize) -> io::Result<Option<Vec<u8>>> {
         match self {
             Self::File(path) if std::fs::metadata(path).is_ok_and(|meta| meta.len() > 0) => {
-                let mut head = Vec::with_capacity(most);
-                std::fs::File::open(path)?.take(most as u64).read_to_end(&mut head)?;
+                let mut head = Vec::with_capacity(max_len);
+                std::fs::File::open(path)?.take(max_len as u64).read_to_end(&mut head)?;
                 Ok(Some(head))
             }
             Self::File(_) => Ok(None),
             Self::Simulated(disk) => {
                 let len = usize::try_from(disk.len()?).unwrap_or(usize::MAX);
-                let mut head = vec![0; len.min(most)];
+                let mut head = vec![0; len.min(max_len)];
                 disk.read(0, &mut head)?;
                 Ok((len > 0).then_some(head))
             }

@@ -11,7 +11,7 @@ use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use tokio::sync::oneshot;
 
 use super::database::{Change, Contents, Database};
-use super::folder::Folder;
+use super::folder::DataDir;
 use super::writer::{Done, Writer};
 use crate::raft::disk::log::OpenError;
 use crate::raft::disk::write_latency::Stopwatch;
@@ -29,10 +29,11 @@ pub(crate) struct LogStore {
 
 impl LogStore {
     /// Opens and verifies the log in a data directory. `stopwatch` measures the latency of every write.
-    pub(crate) fn open(folder: &Folder, watch: &Arc<Stopwatch>) -> Result<Self, OpenError> {
-        let (database, contents) = Database::open(folder)?;
-        let writer = Writer::start(database, folder.mark(), Arc::clone(watch), folder.disk())
-            .map_err(|source| OpenError::File { path: folder.log_path(), source })?;
+    pub(crate) fn open(data_dir: &DataDir, stopwatch: &Arc<Stopwatch>) -> Result<Self, OpenError> {
+        let (database, contents) = Database::open(data_dir)?;
+        let writer =
+            Writer::start(database, data_dir.watermarks(), Arc::clone(stopwatch), data_dir.disk())
+                .map_err(|source| OpenError::File { path: data_dir.log_path(), source })?;
         Ok(Self { contents: Arc::new(RwLock::new(contents)), writer: Arc::new(writer) })
     }
 
@@ -49,7 +50,7 @@ impl LogStore {
     }
 
     /// Returns the last purged log ID, the last index, and the entries from index `from` onwards.
-    pub(crate) fn lines(&self, from: u64) -> (Option<LogId>, Option<u64>, Vec<Entry>) {
+    pub(crate) fn entries_from(&self, from: u64) -> (Option<LogId>, Option<u64>, Vec<Entry>) {
         let contents = self.read();
         let last = contents.entries.last_key_value().map(|(index, _)| *index);
         let entries = contents.entries.range(from..).map(|(_, entry)| entry.clone()).collect();
@@ -106,18 +107,18 @@ impl RaftLogReader<TypeConfig> for LogStore {
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let contents = self.read();
         let mut bytes = 0;
-        let mut given = Vec::new();
+        let mut batch = Vec::new();
         if start >= end {
-            return Ok(given);
+            return Ok(batch);
         }
         for entry in contents.entries.range(start..end).map(|(_, entry)| entry) {
             bytes += command_len(entry);
-            if bytes > MESSAGE_BYTES && !given.is_empty() {
+            if bytes > MESSAGE_BYTES && !batch.is_empty() {
                 break;
             }
-            given.push(entry.clone());
+            batch.push(entry.clone());
         }
-        Ok(given)
+        Ok(batch)
     }
 }
 
@@ -162,9 +163,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
                 let index = entry.log_id.index;
                 // Reject a gap now, because it would later be read as a shorter log.
                 if next.is_some_and(|next| next != index) {
-                    let why =
+                    let reason =
                         format!("entry {index} does not follow the log, which ends at {last:?}");
-                    return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+                    return Err(io::Error::new(io::ErrorKind::InvalidInput, reason));
                 }
                 contents.entries.insert(index, entry.clone());
             }

@@ -31,9 +31,9 @@ mod fault_tests;
 
 pub use folder_lock::is_in_use;
 pub use open_error::OpenError;
-pub use verify::{DataReport, FileReport, NOT_OF_RAFT, Verdict, verify_data};
+pub use verify::{DataReport, FileReport, NON_RAFT_ENTRIES, Verdict, verify_data};
 
 pub(crate) use database::{is_as_restored, last_entry, write_restored};
-pub(crate) use folder::Folder;
+pub(crate) use folder::DataDir;
 pub(in crate::raft) use folder_lock::lock;
 pub(crate) use log_store::LogStore;

@@ -13,7 +13,7 @@ pub(in crate::raft) fn seal_entry(entry: &Entry) -> Result<Vec<u8>, String> {
     let mut value = vec![0; CRC_LEN];
     // The term precedes the encoded entry, so that the checksum can be verified before the entry is decoded.
     value.extend_from_slice(&term.to_le_bytes());
-    let mut value = entry.encode_behind(value).map_err(|error| error.to_string())?;
+    let mut value = entry.encode_appending(value).map_err(|error| error.to_string())?;
     if let Some((crc, content)) = value.split_first_chunk_mut::<CRC_LEN>() {
         *crc = checksum(&entry_context(entry.log_id.index, term), content).to_le_bytes();
     }
@@ -69,7 +69,7 @@ mod tests {
     use openraft::EntryPayload;
 
     #[test]
-    fn every_flipped_bit_and_every_wrong_index_is_found() {
+    fn corruption_and_wrong_index_are_detected() {
         let log_id = LogId { leader_id: LeaderId { term: 2, node_id: 1 }, index: 7 };
         let payload = EntryPayload::Normal(LogData(b"hello".to_vec().into()));
         let entry = Entry { log_id, payload };

@@ -15,13 +15,13 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::database::{Contents, Database};
-use super::folder::Card;
+use super::folder::Manifest;
 use super::folder_lock;
 use crate::raft::disk::snapshots::{SnapshotFile, check_owner, file_name};
 use crate::raft::types::LogId;
 
 /// Entries of the data directory that do not belong to Raft. The modules that own them verify them.
-pub const NOT_OF_RAFT: [&str; 4] = ["audit", "load", "places", "signatures"];
+pub const NON_RAFT_ENTRIES: [&str; 4] = ["audit", "load", "places", "signatures"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -58,50 +58,50 @@ impl DataReport {
         self.files.iter().any(|file| file.verdict == verdict)
     }
 
-    fn add(&mut self, file: &str, verdict: Verdict, says: impl Into<String>) {
-        self.files.push(FileReport { file: file.to_owned(), verdict, says: says.into() });
+    fn add(&mut self, file: &str, verdict: Verdict, message: impl Into<String>) {
+        self.files.push(FileReport { file: file.to_owned(), verdict, says: message.into() });
     }
 
     /// Adds the result of checking a file: either its contents with a description, or an error message. Returns the
     /// contents.
     fn add_checked<T>(&mut self, file: &str, checked: Result<(T, String), String>) -> Option<T> {
-        let (held, verdict, says) = match checked {
-            Ok((held, says)) => (Some(held), Verdict::Good, says),
-            Err(why) => (None, Verdict::Damaged, why),
+        let (contents, verdict, message) = match checked {
+            Ok((contents, message)) => (Some(contents), Verdict::Good, message),
+            Err(reason) => (None, Verdict::Damaged, reason),
         };
-        self.add(file, verdict, says);
-        held
+        self.add(file, verdict, message);
+        contents
     }
 }
 
 /// Verifies every file in a data directory. No node can start in the directory during the check.
-pub fn verify_data(folder: &Path) -> io::Result<DataReport> {
-    let mut report = DataReport { folder: folder.to_path_buf(), files: Vec::new() };
-    let names = names(folder)?;
+pub fn verify_data(dir: &Path) -> io::Result<DataReport> {
+    let mut report = DataReport { folder: dir.to_path_buf(), files: Vec::new() };
+    let names = names(dir)?;
     // Hold the lock until the end, so that no file changes during the check.
-    let lock = File::open(folder.join(folder_lock::NAME)).ok();
+    let lock = File::open(dir.join(folder_lock::NAME)).ok();
     let is_used = lock.as_ref().is_some_and(folder_lock::is_held);
-    let card = check_card(folder, &names, &mut report);
-    let log = check_log(folder, &names, is_used, card.as_ref(), &mut report);
-    let newest = check_snapshots(folder, card.as_ref(), &mut report)?;
+    let manifest = check_manifest(dir, &names, &mut report);
+    let log = check_log(dir, &names, is_used, manifest.as_ref(), &mut report);
+    let newest = check_snapshots(dir, manifest.as_ref(), &mut report)?;
     if let Some(purged) = log.and_then(|log| log.purged)
         && newest < Some(purged)
     {
-        let why = format!(
+        let reason = format!(
             "entries up to {} were purged, but no intact snapshot contains them",
             purged.index
         );
-        report.add("snapshots", Verdict::Damaged, why);
+        report.add("snapshots", Verdict::Damaged, reason);
     }
     let known = [folder_lock::NAME, "data.toml", "log.redb", "snapshots"];
-    let known = [&known[..], &NOT_OF_RAFT].concat();
+    let known = [&known[..], &NON_RAFT_ENTRIES].concat();
     for name in names.iter().filter(|name| !known.contains(&name.as_str())) {
-        report.add(name, Verdict::Foreign, told_of(name));
+        report.add(name, Verdict::Foreign, describe_foreign_file(name));
     }
     Ok(report)
 }
 
-fn told_of(name: &str) -> &'static str {
+fn describe_foreign_file(name: &str) -> &'static str {
     if name.ends_with(".tmp") {
         "left over from an interrupted write; can be deleted"
     } else if name.starts_with("before-") {
@@ -111,51 +111,56 @@ fn told_of(name: &str) -> &'static str {
     }
 }
 
-fn names(folder: &Path) -> io::Result<BTreeSet<String>> {
+fn names(dir: &Path) -> io::Result<BTreeSet<String>> {
     let name = |entry: fs::DirEntry| entry.file_name().to_string_lossy().into_owned();
-    fs::read_dir(folder)?.map(|entry| entry.map(name)).collect()
+    fs::read_dir(dir)?.map(|entry| entry.map(name)).collect()
 }
 
-fn check_card(folder: &Path, names: &BTreeSet<String>, report: &mut DataReport) -> Option<Card> {
+fn check_manifest(
+    dir: &Path,
+    names: &BTreeSet<String>,
+    report: &mut DataReport,
+) -> Option<Manifest> {
     if !names.contains("data.toml") {
-        let (verdict, says) = if names.contains("log.redb") {
+        let (verdict, message) = if names.contains("log.redb") {
             (Verdict::Damaged, "missing, although there is a log")
         } else {
             (Verdict::Unchecked, "missing: no node has used this folder yet")
         };
-        report.add("data.toml", verdict, says);
+        report.add("data.toml", verdict, message);
         return None;
     }
-    let text = fs::read_to_string(folder.join("data.toml")).map_err(|error| error.to_string());
-    let checked = text.and_then(|text| Card::open(&text)).map(|card| {
-        let says = format!("belongs to node {}, cluster {}", card.node_id, card.cluster_uuid);
-        (card, says)
+    let text = fs::read_to_string(dir.join("data.toml")).map_err(|error| error.to_string());
+    let checked = text.and_then(|text| Manifest::open(&text)).map(|manifest| {
+        let message =
+            format!("belongs to node {}, cluster {}", manifest.node_id, manifest.cluster_uuid);
+        (manifest, message)
     });
     report.add_checked("data.toml", checked)
 }
 
 /// Verifies the log, using a copy in memory.
 fn check_log(
-    folder: &Path,
+    dir: &Path,
     names: &BTreeSet<String>,
     is_used: bool,
-    card: Option<&Card>,
+    manifest: Option<&Manifest>,
     report: &mut DataReport,
 ) -> Option<Contents> {
     if is_used {
-        let says = "in use by a running node, which checked it at its start: stop the node to check it again";
-        report.add("log.redb", Verdict::Unchecked, says);
+        let message = "in use by a running node, which checked it at its start: stop the node to check it again";
+        report.add("log.redb", Verdict::Unchecked, message);
         return None;
     }
     if !names.contains("log.redb") {
-        if card.is_some() {
-            let says = "missing, although a node has used this folder";
-            report.add("log.redb", Verdict::Damaged, says);
+        if manifest.is_some() {
+            let message = "missing, although a node has used this folder";
+            report.add("log.redb", Verdict::Damaged, message);
         }
         return None;
     }
-    let read = fs::read(folder.join("log.redb")).map_err(|error| error.to_string());
-    let checked = read.and_then(|bytes| log_of(&bytes, card)).map(|log| {
+    let read = fs::read(dir.join("log.redb")).map_err(|error| error.to_string());
+    let checked = read.and_then(|bytes| verify_log_bytes(&bytes, manifest)).map(|log| {
         let (count, last) = (log.entries.len(), log.last().map_or(0, |id| id.index));
         (log, format!("all pages and {count} entries are intact, up to entry {last}"))
     });
@@ -163,46 +168,49 @@ fn check_log(
 }
 
 /// Returns the contents of a log, if the log is intact and matches the manifest.
-pub(in crate::raft) fn log_of(bytes: &[u8], card: Option<&Card>) -> Result<Contents, String> {
+pub(in crate::raft) fn verify_log_bytes(
+    bytes: &[u8],
+    manifest: Option<&Manifest>,
+) -> Result<Contents, String> {
     if bytes.is_empty() {
         return Err("it is empty".to_owned());
     }
     // redb may panic on a corrupt file, so treat a panic as corruption.
     let read = std::panic::catch_unwind(|| Database::read(bytes));
     let (log, uuid) = read.unwrap_or_else(|_| Err("it cannot be read".to_owned()))?;
-    let Some(card) = card else { return Ok(log) };
+    let Some(manifest) = manifest else { return Ok(log) };
     match uuid {
-        Some(uuid) if uuid == card.data_uuid => {}
+        Some(uuid) if uuid == manifest.data_uuid => {}
         Some(uuid) => {
-            return Err(format!("it belongs to data folder {uuid}, not {}", card.data_uuid));
+            return Err(format!("it belongs to data folder {uuid}, not {}", manifest.data_uuid));
         }
         None => return Err("it is empty".to_owned()),
     }
-    card.check_age(&log)?;
+    manifest.check_age(&log)?;
     Ok(log)
 }
 
 /// Verifies each snapshot, and returns the last log ID of the newest intact snapshot.
 fn check_snapshots(
-    folder: &Path,
-    card: Option<&Card>,
+    data_dir: &Path,
+    manifest: Option<&Manifest>,
     report: &mut DataReport,
 ) -> io::Result<Option<LogId>> {
-    let dir = folder.join("snapshots");
+    let dir = data_dir.join("snapshots");
     let mut newest = None;
     for name in if dir.is_dir() { names(&dir)? } else { BTreeSet::new() } {
         let shown = format!("snapshots/{name}");
         if !name.ends_with(".snp") {
-            report.add(&shown, Verdict::Foreign, told_of(&name));
+            report.add(&shown, Verdict::Foreign, describe_foreign_file(&name));
             continue;
         }
         let checked = SnapshotFile { path: dir.join(&name) }.read().and_then(|(meta, state)| {
-            let foreign = |why: String| io::Error::new(io::ErrorKind::InvalidData, why);
+            let foreign = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
             if file_name(&meta) != name {
                 return Err(foreign(format!("its name should be {}", file_name(&meta))));
             }
-            if let Some(card) = card {
-                check_owner(&meta, card.node_id, &card.data_uuid).map_err(foreign)?;
+            if let Some(manifest) = manifest {
+                check_owner(&meta, manifest.node_id, &manifest.data_uuid).map_err(foreign)?;
             }
             Ok((meta.last_log_id, format!("intact, revision {}", state.revision())))
         });
@@ -217,7 +225,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_that_no_node_has_used_is_not_called_damaged_and_one_that_is_not_there_is_named() {
+    fn unused_directory_passes_and_missing_directory_fails() {
         let dir = tempfile::tempdir().unwrap();
         let report = verify_data(dir.path()).unwrap();
         assert!(!report.has(Verdict::Damaged) && report.has(Verdict::Unchecked), "{report:?}");

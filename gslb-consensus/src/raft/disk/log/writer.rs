@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::database::{Change, Database};
-use super::folder::Mark;
+use super::folder::Watermarks;
 use super::inline::Inline;
 use crate::raft::disk::write_latency::Stopwatch;
 use crate::raft::simulation::Disk;
@@ -53,12 +53,12 @@ impl Writer {
     /// Starts the writer thread, which takes ownership of the database. With a simulated `disk`, starts a task instead.
     pub(in crate::raft) fn start(
         database: Database,
-        mark: Mark,
-        watch: Arc<Stopwatch>,
+        watermarks: Watermarks,
+        stopwatch: Arc<Stopwatch>,
         disk: Option<Arc<dyn Disk>>,
     ) -> io::Result<Self> {
         let (jobs, receiver) = channel();
-        let log = OpenLog { database, mark, watch, committed: None, broken: None };
+        let log = OpenLog { database, watermarks, stopwatch, committed: None, broken: None };
         let worker = match disk {
             Some(disk) => Worker::Task(Inline::start(log, receiver, disk)),
             None => {
@@ -107,8 +107,8 @@ impl Writer {
 
 pub(in crate::raft) struct OpenLog {
     database: Database,
-    mark: Mark,
-    watch: Arc<Stopwatch>,
+    watermarks: Watermarks,
+    stopwatch: Arc<Stopwatch>,
     committed: Option<Option<LogId>>,
     /// The first write error. Nothing is written after it, because a failed fsync cannot safely be retried.
     broken: Option<String>,
@@ -118,7 +118,7 @@ impl OpenLog {
     fn run(mut self, jobs: &Receiver<Job>) {
         let mut open = true;
         while open {
-            let first = if self.lingers() {
+            let first = if self.has_pending_commit_index() {
                 match jobs.recv_timeout(COMMITTED_LINGER) {
                     Ok(job) => Some(job),
                     Err(RecvTimeoutError::Timeout) => None,
@@ -127,18 +127,22 @@ impl OpenLog {
             } else {
                 Some(jobs.recv().unwrap_or(Job::Close))
             };
-            open = self.turn(first, jobs);
+            open = self.process_batch(first, jobs);
         }
     }
 
-    pub(in crate::raft) fn lingers(&self) -> bool {
+    pub(in crate::raft) fn has_pending_commit_index(&self) -> bool {
         self.committed.is_some()
     }
 
     /// Commits `first` together with the jobs queued after it, or only the commit index if `first` is `None`. Returns
     /// whether the log is still open.
-    pub(in crate::raft) fn turn(&mut self, first: Option<Job>, jobs: &Receiver<Job>) -> bool {
-        let (mut batch, mut smaller, mut open) = (Vec::new(), None, true);
+    pub(in crate::raft) fn process_batch(
+        &mut self,
+        first: Option<Job>,
+        jobs: &Receiver<Job>,
+    ) -> bool {
+        let (mut batch, mut compaction, mut open) = (Vec::new(), None, true);
         let alone = first.is_none();
         let mut next = first;
         while let Some(job) = next {
@@ -146,7 +150,7 @@ impl OpenLog {
                 Job::Write(change, done) => batch.push((change, done)),
                 Job::Committed(committed) => self.committed = Some(committed),
                 Job::Compact(done) => {
-                    smaller = Some(done);
+                    compaction = Some(done);
                     break;
                 }
                 Job::Close => {
@@ -161,7 +165,7 @@ impl OpenLog {
         if !batch.is_empty() || ((alone || !open) && self.committed.is_some()) {
             self.commit(batch);
         }
-        if let Some(done) = smaller {
+        if let Some(done) = compaction {
             let _ = done.send(self.compact());
         }
         open
@@ -175,24 +179,24 @@ impl OpenLog {
             tracing::error!(%error, "cannot compact the log; Raft stops on this node");
             self.broken = Some(error.to_string());
         }
-        self.broken.clone().map_or(Ok(()), |why| Err(io::Error::other(why)))
+        self.broken.clone().map_or(Ok(()), |reason| Err(io::Error::other(reason)))
     }
 
     /// Makes a batch durable, and notifies the waiters in the order of their jobs.
     fn commit(&mut self, batch: Vec<(Change, Done)>) {
         if self.broken.is_none() {
-            self.watch.begin(Instant::now());
+            self.stopwatch.begin(Instant::now());
             let written = self.write(&batch);
-            self.watch.end(Instant::now());
-            if let Err(why) = written {
-                tracing::error!(%why, "cannot write the log; Raft stops on this node");
-                self.broken = Some(why);
+            self.stopwatch.end(Instant::now());
+            if let Err(reason) = written {
+                tracing::error!(%reason, "cannot write the log; Raft stops on this node");
+                self.broken = Some(reason);
             }
         }
         for (_, done) in batch {
             let result = match &self.broken {
                 None => Ok(()),
-                Some(why) => Err(io::Error::other(why.clone())),
+                Some(reason) => Err(io::Error::other(reason.clone())),
             };
             match done {
                 Done::Flushed(callback) => callback.io_completed(result),
@@ -214,7 +218,7 @@ impl OpenLog {
                 _ => {}
             }
         }
-        self.mark.raise(term, below).map_err(|error| format!("data.toml: {error}"))
+        self.watermarks.raise(term, below).map_err(|error| format!("data.toml: {error}"))
     }
 }
 

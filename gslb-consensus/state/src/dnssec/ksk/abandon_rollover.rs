@@ -23,23 +23,23 @@ impl KeyCommand for AbandonRollover {
     }
 
     fn apply(&self, state: &mut State) -> Result<Option<u64>, Reply> {
-        let (now_ms, known_ms) = (state.time_ms, state.keys_ttl_ms(&self.zone));
-        let signed = state.signed_zone(&self.zone);
+        let (now_ms, keys_ttl_ms) = (state.time_ms, state.keys_ttl_ms(&self.zone));
+        let signed = state.signed_zone_mut(&self.zone);
         let taken = signed.and_then(|signed| Some((signed.rollover.take()?, signed)));
-        let Some((mut of, signed)) = taken else {
+        let Some((mut rollover, signed)) = taken else {
             refuse!(NotFound, "the key of {} is not being replaced", self.zone);
         };
-        match of.stage {
-            Stage::Next if of.changes_algorithm(signed) => {
-                of.begin(Stage::Leaving, now_ms, known_ms);
+        match rollover.stage {
+            Stage::Next if rollover.changes_algorithm(signed) => {
+                rollover.begin(Stage::Leaving, now_ms, keys_ttl_ms);
             }
             // No cached record depends on the new key, apart from the DNSKEY RRset, so it can be dropped at once.
             Stage::Next | Stage::Signing => return Ok(None),
             Stage::Previous => {
-                of.swap_with(signed);
+                rollover.swap_with(signed);
                 // The parent may have published the new DS record briefly, so wait for `ConfirmDs`, which carries the
                 // DS TTL.
-                of.begin(Stage::Previous, now_ms, 0);
+                rollover.begin(Stage::Previous, now_ms, 0);
             }
             Stage::Retired => {
                 refuse!(
@@ -51,7 +51,7 @@ impl KeyCommand for AbandonRollover {
                 refuse!(Conflict, "the other key goes by itself once no cache needs it");
             }
         }
-        signed.rollover = Some(of);
+        signed.rollover = Some(rollover);
         Ok(None)
     }
 }

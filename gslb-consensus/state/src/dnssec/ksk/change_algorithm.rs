@@ -26,14 +26,16 @@ impl KeyCommand for ChangeAlgorithm {
         format!(
             "{} --algorithm {}",
             KeyCommand::summary(&self.0),
-            SigningAlgorithm::of_key(&self.0.public)
+            SigningAlgorithm::from_public_key(&self.0.public)
         )
     }
 
     fn apply(&self, state: &mut State) -> Result<Option<u64>, Reply> {
         let zone = &self.0.zone;
-        if let Some(signing) = state.dnssec.get(zone).and_then(|of| of.zone_signing.as_ref()) {
-            let what = if signing.current.is_none() && signing.next.is_none() {
+        if let Some(signing) =
+            state.dnssec.get(zone).and_then(|signed| signed.zone_signing.as_ref())
+        {
+            let message = if signing.current.is_none() && signing.next.is_none() {
                 format!(
                     "the zone-signing key of {zone} is still published: try again once it is gone"
                 )
@@ -42,7 +44,7 @@ impl KeyCommand for ChangeAlgorithm {
                     "{zone} has a zone-signing key: run gslbctl dnssec zone-key {zone} --off first"
                 )
             };
-            refuse!(Conflict, what);
+            refuse!(Conflict, message);
         }
         self.0.begin(state, Stage::Signing, state.longest_ttl_ms(zone))
     }

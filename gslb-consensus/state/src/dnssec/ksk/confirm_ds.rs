@@ -27,12 +27,13 @@ impl KeyCommand for ConfirmDs {
     fn apply(&self, state: &mut State) -> Result<Option<u64>, Reply> {
         let now_ms = state.time_ms;
         let longest_ms = state.longest_ttl_ms(&self.zone);
-        let of = state.signed_zone(&self.zone).and_then(|of| of.rollover.as_mut());
-        let Some(of) = of.filter(|of| of.stage == Stage::Previous) else {
+        let rollover =
+            state.signed_zone_mut(&self.zone).and_then(|signed| signed.rollover.as_mut());
+        let Some(rollover) = rollover.filter(|rollover| rollover.stage == Stage::Previous) else {
             refuse!(Conflict, "no rollover of {} waits for the parent", self.zone);
         };
         // Wait until both the old key's last signatures and its DS record have expired from caches.
-        of.begin(Stage::Retired, now_ms, longest_ms.max(self.ds_ttl_ms));
+        rollover.begin(Stage::Retired, now_ms, longest_ms.max(self.ds_ttl_ms));
         Ok(None)
     }
 }

@@ -1,6 +1,6 @@
 //! Sets the interval of automatic KSK rollovers for a zone.
 
-use crate::command::change::{Change, Sender, both};
+use crate::command::change::{Change, Sender, describe_both};
 use crate::{Command, Generation, Reply, State};
 use gslb_model::DnsName;
 use gslb_model::document::units::format_ms;
@@ -20,7 +20,7 @@ impl Change for PlanRollovers {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| match self.every_ms_in(state) {
+        describe_both(before, after, |state| match self.every_ms_in(state) {
             Some(every_ms) => format!("key replaced every {}", format_ms(every_ms)),
             None => "key replaced by hand".to_owned(),
         })
@@ -28,10 +28,10 @@ impl Change for PlanRollovers {
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let from_ms = state.time_ms;
-        let Some(signed) = state.signed_zone(&self.zone) else {
+        let Some(signed) = state.signed_zone_mut(&self.zone) else {
             refuse!(NotFound, "{} is not signed", self.zone);
         };
-        check_every(self.every_ms)?;
+        check_interval(self.every_ms)?;
         signed.key_plan = self.every_ms.map(|every_ms| KeyPlan { every_ms, from_ms });
         Ok(None)
     }
@@ -49,7 +49,7 @@ impl PlanRollovers {
 }
 
 /// Minimum interval between rollovers: one day.
-const EVERY_MS_MIN: u64 = 86_400_000;
+const INTERVAL_MS_MIN: u64 = 86_400_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyPlan {
@@ -65,8 +65,8 @@ impl KeyPlan {
 }
 
 /// Refuses a rollover interval that is too short for caches to keep up.
-pub(in crate::dnssec) fn check_every(every_ms: Option<u64>) -> Result<(), Reply> {
-    if every_ms.is_some_and(|every| every < EVERY_MS_MIN) {
+pub(in crate::dnssec) fn check_interval(every_ms: Option<u64>) -> Result<(), Reply> {
+    if every_ms.is_some_and(|every| every < INTERVAL_MS_MIN) {
         refuse!(Invalid, "a key stays for a day at least");
     }
     Ok(())

@@ -60,7 +60,7 @@ impl Rollover {
 
     /// Returns whether this key uses a different algorithm than the zone's active key.
     pub fn changes_algorithm(&self, signed: &SignedZone) -> bool {
-        SigningAlgorithm::of_key(&self.public) != signed.algorithm
+        SigningAlgorithm::from_public_key(&self.public) != signed.algorithm
     }
 
     pub fn is_published(&self) -> bool {
@@ -71,11 +71,11 @@ impl Rollover {
     pub(super) fn swap_with(&mut self, signed: &mut SignedZone) {
         swap(&mut self.public, &mut signed.public);
         swap(&mut self.sealed, &mut signed.sealed);
-        signed.algorithm = SigningAlgorithm::of_key(&signed.public);
+        signed.algorithm = SigningAlgorithm::from_public_key(&signed.public);
     }
 
-    pub(in crate::dnssec) fn begin(&mut self, stage: Stage, now_ms: u64, lasts_ms: u64) {
+    pub(in crate::dnssec) fn begin(&mut self, stage: Stage, now_ms: u64, duration_ms: u64) {
         (self.stage, self.since_ms) = (stage, now_ms);
-        self.until_ms = now_ms.saturating_add(lasts_ms);
+        self.until_ms = now_ms.saturating_add(duration_ms);
     }
 }

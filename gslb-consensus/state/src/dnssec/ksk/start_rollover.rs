@@ -37,10 +37,10 @@ impl StartRollover {
         &self,
         state: &mut State,
         stage: Stage,
-        lasts_ms: u64,
+        duration_ms: u64,
     ) -> Result<Option<u64>, Reply> {
         let (zone, now_ms) = (&self.zone, state.time_ms);
-        let Some(signed) = state.signed_zone(zone) else {
+        let Some(signed) = state.signed_zone_mut(zone) else {
             refuse!(NotFound, "{zone} is not signed");
         };
         if signed.rollover.is_some() {
@@ -60,7 +60,7 @@ impl StartRollover {
             since_ms: 0,
             until_ms: 0,
         };
-        rollover.begin(stage, now_ms, lasts_ms);
+        rollover.begin(stage, now_ms, duration_ms);
         signed.rollover = Some(rollover);
         if let Some(plan) = &mut signed.key_plan {
             plan.from_ms = now_ms;

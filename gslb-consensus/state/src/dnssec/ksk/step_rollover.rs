@@ -22,25 +22,27 @@ impl KeyCommand for StepRollover {
     }
 
     fn apply(&self, state: &mut State) -> Result<Option<u64>, Reply> {
-        let (now_ms, known_ms) = (state.time_ms, state.keys_ttl_ms(&self.zone));
-        let is_due = |of: &mut Rollover| of.until_ms <= now_ms && of.stage != Stage::Previous;
-        let signed = state.signed_zone(&self.zone);
+        let (now_ms, keys_ttl_ms) = (state.time_ms, state.keys_ttl_ms(&self.zone));
+        let is_due = |rollover: &mut Rollover| {
+            rollover.until_ms <= now_ms && rollover.stage != Stage::Previous
+        };
+        let signed = state.signed_zone_mut(&self.zone);
         let taken = signed.and_then(|signed| Some((signed.rollover.take_if(is_due)?, signed)));
-        let Some((mut of, signed)) = taken else {
+        let Some((mut rollover, signed)) = taken else {
             refuse!(Conflict, "no step of a rollover of {} is due", self.zone);
         };
-        match of.stage {
-            Stage::Signing => of.begin(Stage::Next, now_ms, known_ms),
+        match rollover.stage {
+            Stage::Signing => rollover.begin(Stage::Next, now_ms, keys_ttl_ms),
             Stage::Next => {
-                of.swap_with(signed);
-                of.begin(Stage::Previous, now_ms, 0);
+                rollover.swap_with(signed);
+                rollover.begin(Stage::Previous, now_ms, 0);
             }
-            Stage::Retired if of.changes_algorithm(signed) => {
-                of.begin(Stage::Leaving, now_ms, known_ms);
+            Stage::Retired if rollover.changes_algorithm(signed) => {
+                rollover.begin(Stage::Leaving, now_ms, keys_ttl_ms);
             }
             Stage::Previous | Stage::Retired | Stage::Leaving => return Ok(None),
         }
-        signed.rollover = Some(of);
+        signed.rollover = Some(rollover);
         Ok(None)
     }
 }

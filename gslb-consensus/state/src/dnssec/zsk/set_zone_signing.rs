@@ -1,9 +1,9 @@
 //! Gives a zone a new zone-signing key, or goes back to a single key.
 
-use crate::command::change::{Change, Sender, both};
-use crate::dnssec::ksk::plan_rollovers::check_every;
+use crate::command::change::{Change, Sender, describe_both};
+use crate::dnssec::ksk::plan_rollovers::check_interval;
 use crate::dnssec::sign_zone::check_key;
-use crate::dnssec::{RecordKey, ZoneSigning};
+use crate::dnssec::{ZoneSigning, Zsk};
 use crate::{Generation, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
@@ -13,17 +13,17 @@ use serde::{Deserialize, Serialize};
 pub struct SetZoneSigning {
     pub zone: DnsName,
     /// The new ZSK. `None` if the KSK should sign all records again.
-    pub key: Option<RecordKey>,
+    pub key: Option<Zsk>,
     /// Interval of automatic ZSK rollovers, in ms. `None` disables them.
     pub every_ms: Option<u64>,
     pub reason: String,
 }
 
-fn told(of: Option<&ZoneSigning>) -> String {
-    match of {
+fn describe(signing: Option<&ZoneSigning>) -> String {
+    match signing {
         None => "signed by the key of the zone".to_owned(),
-        Some(of) if of.next.is_some() => "a new zone-signing key is published".to_owned(),
-        Some(of) if of.current.is_some() => "signed by a zone-signing key".to_owned(),
+        Some(signing) if signing.next.is_some() => "a new zone-signing key is published".to_owned(),
+        Some(signing) if signing.current.is_some() => "signed by a zone-signing key".to_owned(),
         Some(_) => {
             "signed by the key of the zone; the zone-signing key is still published".to_owned()
         }
@@ -37,19 +37,19 @@ impl Change for SetZoneSigning {
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        both(before, after, |state| {
-            told(state.dnssec.get(&self.zone).and_then(|of| of.zone_signing.as_ref()))
+        describe_both(before, after, |state| {
+            describe(state.dnssec.get(&self.zone).and_then(|signed| signed.zone_signing.as_ref()))
         })
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let (zone, now_ms) = (&self.zone, state.time_ms);
-        let (known_ms, longest_ms) = (state.keys_ttl_ms(zone), state.longest_ttl_ms(zone));
-        let Some(signed) = state.signed_zone(zone) else {
+        let (keys_ttl_ms, longest_ms) = (state.keys_ttl_ms(zone), state.longest_ttl_ms(zone));
+        let Some(signed) = state.signed_zone_mut(zone) else {
             refuse!(NotFound, "{zone} is not signed");
         };
-        check_every(self.every_ms)?;
-        if signed.rollover.as_ref().is_some_and(|of| of.changes_algorithm(signed)) {
+        check_interval(self.every_ms)?;
+        if signed.rollover.as_ref().is_some_and(|rollover| rollover.changes_algorithm(signed)) {
             refuse!(
                 Conflict,
                 "{zone} is getting a key of another algorithm: wait until that is over"
@@ -62,10 +62,10 @@ impl Change for SetZoneSigning {
                 "the zone-signing key of {zone} is being replaced already: gslbctl dnssec status"
             );
         }
-        let lasts_ms = if let Some(key) = &self.key {
+        let duration_ms = if let Some(key) = &self.key {
             check_key(&key.public, &key.sealed)?;
             signing.next = Some(key.clone());
-            known_ms
+            keys_ttl_ms
         } else if signing.current.is_some() {
             signing.previous = signing.current.take();
             longest_ms
@@ -73,7 +73,7 @@ impl Change for SetZoneSigning {
             refuse!(NotFound, "{zone} has no zone-signing key");
         };
         signing.every_ms = self.every_ms.filter(|_| self.key.is_some());
-        (signing.since_ms, signing.until_ms) = (now_ms, now_ms.saturating_add(lasts_ms));
+        (signing.since_ms, signing.until_ms) = (now_ms, now_ms.saturating_add(duration_ms));
         Ok(None)
     }
 }

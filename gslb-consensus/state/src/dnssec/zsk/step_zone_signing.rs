@@ -23,8 +23,9 @@ impl Change for StepZoneSigning {
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let (now_ms, longest_ms) = (state.time_ms, state.longest_ttl_ms(&self.zone));
-        let is_due = |of: &mut ZoneSigning| of.is_changing() && of.until_ms <= now_ms;
-        let signed = state.signed_zone(&self.zone);
+        let is_due =
+            |signing: &mut ZoneSigning| signing.is_changing() && signing.until_ms <= now_ms;
+        let signed = state.signed_zone_mut(&self.zone);
         let taken = signed.and_then(|signed| Some((signed.zone_signing.take_if(is_due)?, signed)));
         let Some((mut signing, signed)) = taken else {
             refuse!(Conflict, "no step is due for the zone-signing key of {}", self.zone);
@@ -35,7 +36,7 @@ impl Change for StepZoneSigning {
         } else {
             signing.previous = None;
         }
-        signed.zone_signing = Some(signing).filter(|of| of.current.is_some());
+        signed.zone_signing = Some(signing).filter(|signing| signing.current.is_some());
         Ok(None)
     }
 }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 /// A ZSK, which signs all records of a zone except its keys. It uses the same algorithm as the KSK.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RecordKey {
+pub struct Zsk {
     /// The public key, in the format of the DNSKEY record.
     pub public: Vec<u8>,
     /// The private key, encrypted with the cluster key.
@@ -23,11 +23,11 @@ pub struct RecordKey {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneSigning {
     /// The active ZSK. `None` if the KSK signs all records.
-    pub current: Option<RecordKey>,
+    pub current: Option<Zsk>,
     /// The next ZSK, published in advance so that it reaches caches.
-    pub next: Option<RecordKey>,
+    pub next: Option<Zsk>,
     /// The previous ZSK, still published because its signatures may be cached.
-    pub previous: Option<RecordKey>,
+    pub previous: Option<Zsk>,
     /// Start of the current stage, in ms of cluster time.
     pub since_ms: u64,
     /// Time at which the next step is due, or at which the last step was due, in ms of cluster time.
@@ -36,7 +36,7 @@ pub struct ZoneSigning {
     pub every_ms: Option<u64>,
 }
 
-impl RecordKey {
+impl Zsk {
     /// Returns the RDATA of the DNSKEY record, without the SEP flag (RFC 4034 2.1.1).
     pub fn dnskey(&self) -> Vec<u8> {
         let mut rdata = SigningAlgorithm::dnskey(&self.public);
@@ -53,16 +53,16 @@ impl ZoneSigning {
         self.next.is_some() || self.previous.is_some()
     }
 
-    pub(in crate::dnssec) fn keys(&self) -> impl Iterator<Item = &RecordKey> {
+    pub(in crate::dnssec) fn keys(&self) -> impl Iterator<Item = &Zsk> {
         [&self.current, &self.next, &self.previous].into_iter().flatten()
     }
 
-    pub(in crate::dnssec) fn keys_mut(&mut self) -> impl Iterator<Item = &mut RecordKey> {
+    pub(in crate::dnssec) fn keys_mut(&mut self) -> impl Iterator<Item = &mut Zsk> {
         [&mut self.current, &mut self.next, &mut self.previous].into_iter().flatten()
     }
 
     /// Returns the ZSK that is published in addition to the active key, if any.
-    pub fn published(&self) -> Option<&RecordKey> {
+    pub fn published(&self) -> Option<&Zsk> {
         self.next.as_ref().or(self.previous.as_ref())
     }
 

@@ -1,6 +1,6 @@
 //! Sets the retention of the audit trail.
 
-use crate::changes::{Asked, Result, optional_duration};
+use crate::changes::{RequestContext, Result, optional_duration};
 use gslb_state::Command;
 use gslb_state::audit_retention::{Limits, SetAuditRetention};
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ pub struct AuditRetentionRequest {
 }
 
 impl AuditRetentionRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let max_age_ms = optional_duration("max_age", self.max_age.as_ref())?;
         let limits = Limits { max_records: self.max_records, max_age_ms };
         Ok(Command::SetAuditRetention(SetAuditRetention { limits, reason: self.reason }))

@@ -1,7 +1,7 @@
 //! Creates or removes a bearer token.
 
 use crate::GrantShape;
-use crate::changes::{Asked, RequestError, Result, optional_duration, sha256};
+use crate::changes::{RequestContext, RequestError, Result, optional_duration, sha256};
 use gslb_state::Command;
 use gslb_state::command::{PutToken, RemoveToken};
 use serde::{Deserialize, Serialize};
@@ -25,11 +25,11 @@ pub struct NewToken {
 }
 
 impl NewToken {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let (sha256, for_ms) =
             (sha256(&self.sha256)?, optional_duration("for", self.lasts.as_ref())?);
         let Self { name, grant, reason, .. } = self;
-        let grant = grant.try_into().map_err(|why: String| RequestError::bad(why))?;
+        let grant = grant.try_into().map_err(|reason: String| RequestError::bad_request(reason))?;
         Ok(Command::PutToken(PutToken { name, sha256, grant, for_ms, reason }))
     }
 }
@@ -46,7 +46,7 @@ pub struct RemoveTokenRequest {
 }
 
 impl RemoveTokenRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let Self { name, reason } = self;
         Ok(Command::RemoveToken(RemoveToken { name, reason }))
     }

@@ -1,7 +1,7 @@
 //! Assigns a role to a user, or revokes all of the user's permissions.
 
 use crate::GrantShape;
-use crate::changes::{Asked, RequestError, Result};
+use crate::changes::{RequestContext, RequestError, Result};
 use gslb_state::Command;
 use gslb_state::command::{PutUser, RemoveUser};
 use serde::{Deserialize, Serialize};
@@ -24,9 +24,9 @@ pub struct UserRequest {
 }
 
 impl UserRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let Self { name, grant, expect, reason } = self;
-        let grant = grant.try_into().map_err(|why: String| RequestError::bad(why))?;
+        let grant = grant.try_into().map_err(|reason: String| RequestError::bad_request(reason))?;
         Ok(Command::PutUser(PutUser { name, grant, expect, reason }))
     }
 }
@@ -46,7 +46,7 @@ pub struct RemoveUserRequest {
 }
 
 impl RemoveUserRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let Self { name, expect, reason } = self;
         Ok(Command::RemoveUser(RemoveUser { name, expect, reason }))
     }

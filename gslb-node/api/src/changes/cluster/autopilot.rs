@@ -1,6 +1,6 @@
 //! Enables or disables autopilot, which replaces a dead voter with a learner.
 
-use crate::changes::{Asked, Result, optional_duration};
+use crate::changes::{RequestContext, Result, optional_duration};
 use gslb_state::Command;
 use gslb_state::command::SetAutopilot;
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ pub struct AutopilotRequest {
 }
 
 impl AutopilotRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let dead_ms = optional_duration("dead_after", self.dead_after.as_ref())?;
         Ok(Command::SetAutopilot(SetAutopilot { on: self.on, dead_ms, reason: self.reason }))
     }

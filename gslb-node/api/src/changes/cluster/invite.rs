@@ -1,7 +1,7 @@
 //! Invites a new node, or revokes an invite.
 
 use super::node::check_addresses;
-use crate::changes::{Asked, Result, duration, sha256};
+use crate::changes::{RequestContext, Result, duration, sha256};
 use gslb_state::command::{PutInvite, RemoveInvite};
 use gslb_state::{Command, NodeRecord};
 use serde::{Deserialize, Serialize};
@@ -27,7 +27,7 @@ pub struct InviteRequest {
 }
 
 impl InviteRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         check_addresses(&self.raft, &self.api)?;
         let (sha256, for_ms) = (sha256(&self.sha256)?, duration("for", &self.lasts)?);
         let Self { name, raft, api, reason, .. } = self;
@@ -48,7 +48,7 @@ pub struct RemoveInviteRequest {
 }
 
 impl RemoveInviteRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let Self { node: name, reason } = self;
         Ok(Command::RemoveInvite(RemoveInvite { name, reason }))
     }

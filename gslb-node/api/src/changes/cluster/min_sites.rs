@@ -1,6 +1,6 @@
 //! Sets how many anycast sites stay announced.
 
-use crate::changes::{Asked, RequestError, Result};
+use crate::changes::{RequestContext, RequestError, Result};
 use gslb_state::Command;
 use gslb_state::anycast::SetMinSites;
 use serde::{Deserialize, Serialize};
@@ -18,12 +18,14 @@ pub struct MinSitesRequest {
 }
 
 impl MinSitesRequest {
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
-        let sites = on.state.anycast.sites.len();
-        if self.min_sites.is_some_and(|least| usize::from(least) > sites) {
-            return Err(RequestError::bad(format!("`min_sites`: there are only {sites} sites")));
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
+        let sites = context.state.anycast.sites.len();
+        if self.min_sites.is_some_and(|min_sites| usize::from(min_sites) > sites) {
+            return Err(RequestError::bad_request(format!(
+                "`min_sites`: there are only {sites} sites"
+            )));
         }
         let Self { min_sites: least, reason } = self;
-        Ok(Command::SetMinSites(SetMinSites { least, reason }))
+        Ok(Command::SetMinSites(SetMinSites { min_sites: least, reason }))
     }
 }

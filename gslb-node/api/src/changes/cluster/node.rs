@@ -1,6 +1,6 @@
 //! Adds or removes a node.
 
-use crate::changes::{Asked, RequestError, Result};
+use crate::changes::{RequestContext, RequestError, Result};
 use gslb_state::command::RemoveNode;
 use gslb_state::{Command, NodeRecord, ObserverRecord, State};
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ pub struct NewNode {
 }
 
 impl NewNode {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         check_addresses(&self.raft, &self.api)?;
         let Self { name, raft, api, observer } = self;
         Ok(if observer {
@@ -41,8 +41,8 @@ pub struct RemoveNodeRequest {
 }
 
 impl RemoveNodeRequest {
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
-        Ok(Command::RemoveNode(RemoveNode { id: find_node(on.state, &self.node)? }))
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
+        Ok(Command::RemoveNode(RemoveNode { id: find_node(context.state, &self.node)? }))
     }
 }
 
@@ -57,10 +57,10 @@ pub(super) fn check_addresses(raft: &str, api: &str) -> Result<()> {
     for (field, address) in [("raft", raft), ("api", api)] {
         let port = address.rsplit_once(':').filter(|(host, _)| !host.is_empty());
         if port.and_then(|(_, port)| port.parse::<u16>().ok()).is_none() {
-            let what = format!(
+            let message = format!(
                 "`{field}` is {address:?}; expected HOST:PORT that the other nodes can reach"
             );
-            return Err(RequestError::bad(what));
+            return Err(RequestError::bad_request(message));
         }
     }
     Ok(())

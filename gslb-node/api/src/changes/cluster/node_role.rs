@@ -1,7 +1,7 @@
 //! Promotes, demotes, drains or replaces a node.
 
 use super::node::find_node;
-use crate::changes::{Asked, RequestError, Result};
+use crate::changes::{RequestContext, RequestError, Result};
 use gslb_state::Command;
 use gslb_state::command::SetDesiredRole;
 use serde::{Deserialize, Serialize};
@@ -27,15 +27,15 @@ pub struct SeatRequest {
 }
 
 impl SeatRequest {
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
         if self.standby.is_none() && self.drained.is_none() && self.replaced_by.is_none() {
-            let what = "the request changes nothing: set `standby`, `drained` or `replaced_by`";
-            return Err(RequestError::bad(what));
+            let message = "the request changes nothing: set `standby`, `drained` or `replaced_by`";
+            return Err(RequestError::bad_request(message));
         }
-        let id = find_node(on.state, &self.node)?;
-        let by = self.replaced_by.as_deref().map(|by| find_node(on.state, by));
+        let id = find_node(context.state, &self.node)?;
+        let replacement = self.replaced_by.as_deref().map(|name| find_node(context.state, name));
         let (learner, drained, reason) = (self.standby, self.drained, self.reason);
-        let replaced_by = by.transpose()?;
+        let replaced_by = replacement.transpose()?;
         Ok(Command::SetDesiredRole(SetDesiredRole { id, learner, drained, replaced_by, reason }))
     }
 }

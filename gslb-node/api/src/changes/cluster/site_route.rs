@@ -1,6 +1,6 @@
 //! Drains, withdraws or announces an anycast site, or starts a site drill.
 
-use crate::changes::{Asked, RequestError, Result, optional_duration};
+use crate::changes::{RequestContext, RequestError, Result, optional_duration};
 use gslb_state::anycast::{SetSiteRoute, SiteOverrideKind, StartSiteDrill};
 use gslb_state::{Command, Proposal};
 use serde::{Deserialize, Serialize};
@@ -39,7 +39,7 @@ pub enum RouteWord {
 }
 
 impl SiteRouteRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Proposal> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Proposal> {
         let for_ms = optional_duration("for", self.lasts.as_ref())?;
         let Self { site, route, reason, override_safety, .. } = self;
         let override_safety = override_safety.then(|| reason.clone());
@@ -48,8 +48,9 @@ impl SiteRouteRequest {
             RouteWord::Withdraw => Some(SiteOverrideKind::Withdraw),
             RouteWord::Announce => None,
             RouteWord::Drill => {
-                let needed = || RequestError::bad("`for`: a drill needs a duration, such as 30m");
-                let for_ms = for_ms.ok_or_else(needed)?;
+                let missing_duration =
+                    || RequestError::bad_request("`for`: a drill needs a duration, such as 30m");
+                let for_ms = for_ms.ok_or_else(missing_duration)?;
                 let drill = Command::StartSiteDrill(StartSiteDrill { site, for_ms, reason });
                 return Ok(Proposal { override_safety, ..drill.into() });
             }

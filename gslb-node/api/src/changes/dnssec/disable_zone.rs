@@ -1,6 +1,6 @@
 //! Stops signing a zone.
 
-use crate::changes::{Asked, RequestError, Result, zone_name};
+use crate::changes::{RequestContext, RequestError, Result, zone_name};
 use crate::{DS_TTL_S, ParentLine};
 use gslb_model::DnsName;
 use gslb_state::dnssec::{DisableStep, DisableZone, Disabling, UnsignZone};
@@ -27,18 +27,20 @@ pub struct DisableZoneRequest {
 }
 
 impl DisableZoneRequest {
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
         let (zone, reason) = (zone_name(&self.zone)?, self.reason);
         if self.force {
             return Ok(Command::UnsignZone(UnsignZone { zone, reason }));
         }
-        if on.state.generation < Generation::FOURTEENTH {
-            let what = "some nodes cannot disable DNSSEC safely yet: finish the upgrade first (gslbctl status). --force \
+        if context.state.generation < Generation::FOURTEENTH {
+            let message = "some nodes cannot disable DNSSEC safely yet: finish the upgrade first (gslbctl status). --force \
                  stops signing immediately, and validating resolvers then reject the zone for a while";
-            return Err(RequestError::new(409, RefusalCode::UpgradeUnfinished.into(), what));
+            return Err(RequestError::new(409, RefusalCode::UpgradeUnfinished.into(), message));
         }
         let step = if self.ds_removed {
-            DisableStep::DsRemoved { ttl_ms: ds_ttl_ms(on.state, &zone, on.parents.get(&zone)) }
+            DisableStep::DsRemoved {
+                ttl_ms: ds_ttl_ms(context.state, &zone, context.parents.get(&zone)),
+            }
         } else {
             DisableStep::Begin
         };
@@ -57,10 +59,10 @@ pub fn ds_seen_absent(disabling: Disabling, seen: Option<&ParentLine>) -> bool {
 
 /// Returns how long resolvers may cache the zone's former DS record, in ms.
 pub fn ds_ttl_ms(state: &State, zone: &DnsName, seen: Option<&ParentLine>) -> u64 {
-    let seen_s = seen.map_or(0, |of| of.ttl_s);
+    let observed_ttl_s = seen.map_or(0, |parent| parent.ttl_s);
     // If a DS record was never allowed and never observed, assume that the parent never had one.
-    let is_due = state.dnssec.get(zone).is_some_and(|signed| signed.ds_allowed);
-    let ttl_s = if seen_s == 0 && is_due { DS_TTL_S } else { seen_s };
+    let ds_allowed = state.dnssec.get(zone).is_some_and(|signed| signed.ds_allowed);
+    let ttl_s = if observed_ttl_s == 0 && ds_allowed { DS_TTL_S } else { observed_ttl_s };
     u64::from(ttl_s) * 1_000
 }
 
@@ -76,7 +78,7 @@ pub struct UnsignZoneRequest {
 }
 
 impl UnsignZoneRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let (zone, reason) = (zone_name(&self.zone)?, self.reason);
         Ok(Command::UnsignZone(UnsignZone { zone, reason }))
     }

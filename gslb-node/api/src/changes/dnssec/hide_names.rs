@@ -1,6 +1,6 @@
 //! Switches a signed zone between NSEC and NSEC3.
 
-use crate::changes::{Asked, Result, zone_name};
+use crate::changes::{RequestContext, Result, zone_name};
 use gslb_state::Command;
 use gslb_state::dnssec::HideNames;
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ pub struct HideNamesRequest {
 }
 
 impl HideNamesRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let (zone, hide, reason) = (zone_name(&self.zone)?, self.hide, self.reason);
         Ok(Command::HideNames(HideNames { zone, hide, reason }))
     }

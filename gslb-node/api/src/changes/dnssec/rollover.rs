@@ -1,10 +1,9 @@
 //! Starts, continues or abandons a KSK rollover.
 
-use crate::changes::{Asked, RequestError, Result, duration, optional, zone_name};
+use crate::changes::{RequestContext, RequestError, Result, duration, parse_optional, zone_name};
 use gslb_state::Command;
 use gslb_state::dnssec::{
-    AbandonRollover, ChangeAlgorithm, ConfirmDs, PlanRollovers, RecordKey, SignedZone,
-    StartRollover,
+    AbandonRollover, ChangeAlgorithm, ConfirmDs, PlanRollovers, SignedZone, StartRollover, Zsk,
 };
 use serde::{Deserialize, Serialize};
 
@@ -47,32 +46,36 @@ pub enum RolloverStep {
 }
 
 impl RolloverRequest {
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
         let (zone, reason) = (zone_name(&self.zone)?, self.reason);
         Ok(match self.step {
             RolloverStep::Start => {
-                let algorithm = optional("algorithm", self.algorithm.as_ref())?;
-                let RecordKey { public, sealed } = on.keys.next(&zone, algorithm)?;
-                let is_other =
-                    |signed: &SignedZone| algorithm.is_some_and(|of| of != signed.algorithm);
-                let changes = on.state.dnssec.get(&zone).is_some_and(is_other);
+                let algorithm = parse_optional("algorithm", self.algorithm.as_ref())?;
+                let Zsk { public, sealed } = context.keys.next_key(&zone, algorithm)?;
+                let uses_other_algorithm = |signed: &SignedZone| {
+                    algorithm.is_some_and(|requested| requested != signed.algorithm)
+                };
+                let changes_algorithm =
+                    context.state.dnssec.get(&zone).is_some_and(uses_other_algorithm);
                 let start = StartRollover { zone, public, sealed, reason };
-                if changes {
+                if changes_algorithm {
                     Command::ChangeAlgorithm(ChangeAlgorithm(start))
                 } else {
                     Command::StartRollover(start)
                 }
             }
             RolloverStep::ParentHasDs => {
-                let needed = || RequestError::bad("`ds_ttl_s`: the TTL of the DS record is required");
-                let ds_ttl_ms = u64::from(self.ds_ttl_s.ok_or_else(needed)?) * 1_000;
+                let missing_field = || {
+                    RequestError::bad_request("`ds_ttl_s`: the TTL of the DS record is required")
+                };
+                let ds_ttl_ms = u64::from(self.ds_ttl_s.ok_or_else(missing_field)?) * 1_000;
                 Command::ConfirmDs(ConfirmDs { zone, ds_ttl_ms, reason })
             }
             RolloverStep::Abandon => Command::AbandonRollover(AbandonRollover { zone, reason }),
             RolloverStep::Plan => {
-                let needed =
-                    || RequestError::bad("`every`: the rollover interval is required");
-                let every_ms = duration("every", self.every.as_deref().ok_or_else(needed)?)?;
+                let missing_field =
+                    || RequestError::bad_request("`every`: the rollover interval is required");
+                let every_ms = duration("every", self.every.as_deref().ok_or_else(missing_field)?)?;
                 let every_ms = Some(every_ms).filter(|every| *every > 0);
                 Command::PlanRollovers(PlanRollovers { zone, every_ms, reason })
             }

@@ -1,9 +1,9 @@
 //! Starts signing a zone.
 
-use crate::changes::{Asked, Result, ds_seen_absent, optional, zone_name};
+use crate::changes::{RequestContext, Result, ds_seen_absent, parse_optional, zone_name};
 use gslb_model::DnsName;
 use gslb_state::Command;
-use gslb_state::dnssec::{DisableStep, DisableZone, RecordKey, SignZone, UnsignZone};
+use gslb_state::dnssec::{DisableStep, DisableZone, SignZone, UnsignZone, Zsk};
 use serde::{Deserialize, Serialize};
 
 /// A request to start signing a zone.
@@ -44,12 +44,12 @@ impl std::fmt::Debug for ImportedKey {
 
 impl SignZoneRequest {
     /// Builds the command. A zone that is being disabled keeps its key while the parent may have a DS record for it.
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
         let (zone, reason) = (zone_name(&self.zone)?, self.reason);
-        let wanted = optional("algorithm", self.algorithm.as_ref())?;
-        let signed = on.state.dnssec.get(&zone).filter(|signed| signed.disabling.is_some());
+        let wanted = parse_optional("algorithm", self.algorithm.as_ref())?;
+        let signed = context.state.dnssec.get(&zone).filter(|signed| signed.disabling.is_some());
         if let Some(signed) = signed
-            && !on.can_discard_key(&zone)
+            && !context.can_discard_key(&zone)
             && self.key.is_none()
             && wanted.is_none_or(|wanted| wanted == signed.algorithm)
         {
@@ -57,12 +57,12 @@ impl SignZoneRequest {
             return Ok(Command::DisableZone(DisableZone { zone, step, reason }));
         }
         let algorithm = wanted.unwrap_or_default();
-        let RecordKey { public, sealed } = on.keys.first(algorithm, self.key.as_ref())?;
+        let Zsk { public, sealed } = context.keys.first_key(algorithm, self.key.as_ref())?;
         Ok(Command::SignZone(SignZone { zone, algorithm, public, sealed, reason }))
     }
 }
 
-impl Asked<'_> {
+impl RequestContext<'_> {
     /// Returns the command that must be committed before `command`, if any. Signing a zone again may require removing
     /// its old key first.
     ///

@@ -1,6 +1,6 @@
 //! Adds a separate ZSK to a zone, or returns to a single key.
 
-use crate::changes::{Asked, Result, duration, zone_name};
+use crate::changes::{RequestContext, Result, duration, zone_name};
 use gslb_state::Command;
 use gslb_state::dnssec::SetZoneSigning;
 use serde::{Deserialize, Serialize};
@@ -25,14 +25,14 @@ pub struct ZoneSigningRequest {
 }
 
 impl ZoneSigningRequest {
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
         let (zone, reason) = (zone_name(&self.zone)?, self.reason);
         let every = self.every.as_deref().filter(|_| self.on);
         let every_ms = every.map(|text| duration("every", text)).transpose()?;
         // A request without `every` keeps the existing rollover schedule.
         let every_ms =
-            every_ms.or_else(|| on.state.dnssec.get(&zone)?.zone_signing.as_ref()?.every_ms);
-        let key = self.on.then(|| on.keys.next(&zone, None)).transpose()?;
+            every_ms.or_else(|| context.state.dnssec.get(&zone)?.zone_signing.as_ref()?.every_ms);
+        let key = self.on.then(|| context.keys.next_key(&zone, None)).transpose()?;
         Ok(Command::SetZoneSigning(SetZoneSigning { zone, key, every_ms, reason }))
     }
 }

@@ -1,6 +1,6 @@
 //! Starts a drill.
 
-use crate::changes::{Asked, Result, duration, optional, optional_duration};
+use crate::changes::{RequestContext, Result, duration, optional_duration, parse_optional};
 use gslb_model::{PoolId, RegionId};
 use gslb_state::drill::StartDrill;
 use gslb_state::{Command, Proposal};
@@ -32,17 +32,17 @@ pub struct DrillRequest {
 }
 
 impl DrillRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Proposal> {
-        let start = Command::StartDrill(self.start()?);
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Proposal> {
+        let start = Command::StartDrill(self.to_start_drill()?);
         let override_safety = self.override_safety.then_some(self.reason);
         Ok(Proposal { override_safety, ..start.into() })
     }
 
-    pub fn start(&self) -> Result<StartDrill> {
+    pub fn to_start_drill(&self) -> Result<StartDrill> {
         Ok(StartDrill {
             for_ms: duration("for", &self.lasts)?,
             ramp_ms: optional_duration("ramp", self.ramp.as_ref())?.unwrap_or(0),
-            abort_if: optional("abort_if", self.abort_if.as_ref())?,
+            abort_if: parse_optional("abort_if", self.abort_if.as_ref())?,
             region: self.region.clone(),
             pool: self.pool.clone(),
             reason: self.reason.clone(),

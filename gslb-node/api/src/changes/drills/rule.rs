@@ -1,6 +1,6 @@
 //! Sets or removes a safety rule.
 
-use crate::changes::{Asked, Result, last_change, parsed};
+use crate::changes::{RequestContext, Result, parse_expect, parse_field};
 use gslb_state::safety::SetRule;
 use gslb_state::{Command, Proposal};
 use serde::{Deserialize, Serialize};
@@ -22,11 +22,11 @@ pub struct RuleRequest {
 }
 
 impl RuleRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Proposal> {
-        let rule = parsed("rule", &self.rule)?;
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Proposal> {
+        let rule = parse_field("rule", &self.rule)?;
         let Self { name, reason, expect, .. } = self;
         let set = Command::SetRule(SetRule { name, rule: Some(rule), reason });
-        Ok(Proposal { expect: last_change(expect.as_ref())?, ..set.into() })
+        Ok(Proposal { expect: parse_expect(expect.as_ref())?, ..set.into() })
     }
 }
 
@@ -45,9 +45,9 @@ pub struct RemoveRuleRequest {
 }
 
 impl RemoveRuleRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Proposal> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Proposal> {
         let Self { name, reason, expect } = self;
         let set = Command::SetRule(SetRule { name, rule: None, reason });
-        Ok(Proposal { expect: last_change(expect.as_ref())?, ..set.into() })
+        Ok(Proposal { expect: parse_expect(expect.as_ref())?, ..set.into() })
     }
 }

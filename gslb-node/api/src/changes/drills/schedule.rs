@@ -1,6 +1,8 @@
 //! Sets or removes a weekly drill.
 
-use crate::changes::{Asked, Result, duration, optional, optional_duration, parsed};
+use crate::changes::{
+    RequestContext, Result, duration, optional_duration, parse_field, parse_optional,
+};
 use gslb_model::{PoolId, RegionId};
 use gslb_state::Command;
 use gslb_state::drill::{Plan, SetSchedule};
@@ -39,17 +41,17 @@ pub struct ScheduleRequest {
 }
 
 impl ScheduleRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
-        let windows = self.windows.iter().map(|text| parsed("windows", text));
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
+        let windows = self.windows.iter().map(|text| parse_field("windows", text));
         let plan = Plan {
-            at: parsed("at", &self.at)?,
-            offset: optional("offset", self.offset.as_ref())?.unwrap_or_default(),
+            at: parse_field("at", &self.at)?,
+            offset: parse_optional("offset", self.offset.as_ref())?.unwrap_or_default(),
             windows: windows.collect::<Result<_, _>>()?,
             region: self.region,
             pool: self.pool,
             for_ms: duration("for", &self.lasts)?,
             ramp_ms: optional_duration("ramp", self.ramp.as_ref())?.unwrap_or(0),
-            abort_if: optional("abort_if", self.abort_if.as_ref())?,
+            abort_if: parse_optional("abort_if", self.abort_if.as_ref())?,
             reason: self.reason.clone(),
         };
         let plan = SetSchedule { name: self.name, plan: Some(plan), reason: self.reason };
@@ -69,7 +71,7 @@ pub struct RemoveScheduleRequest {
 }
 
 impl RemoveScheduleRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let Self { name, reason } = self;
         Ok(Command::SetSchedule(SetSchedule { name, plan: None, reason }))
     }

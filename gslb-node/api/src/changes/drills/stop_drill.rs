@@ -1,6 +1,6 @@
 //! Stops a drill.
 
-use crate::changes::{Asked, Result};
+use crate::changes::{RequestContext, Result};
 use gslb_state::Command;
 use gslb_state::drill::StopDrill;
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ pub struct StopRequest {
 }
 
 impl StopRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let Self { id, ramp, reason } = self;
         Ok(Command::StopDrill(StopDrill { id, ramp, reason }))
     }

@@ -1,6 +1,6 @@
 //! Applies health check results that the mass-failure brake has frozen.
 
-use crate::changes::{Asked, Result};
+use crate::changes::{RequestContext, Result};
 use gslb_model::PoolId;
 use gslb_state::Command;
 use gslb_state::command::AcceptBrake;
@@ -18,7 +18,7 @@ pub struct AcceptRequest {
 }
 
 impl AcceptRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let Self { pool, reason } = self;
         Ok(Command::AcceptBrake(AcceptBrake { pool, reason }))
     }

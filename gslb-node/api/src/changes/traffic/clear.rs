@@ -1,7 +1,7 @@
 //! Ends a drain or a forced state.
 
 use super::override_request::find_target;
-use crate::changes::{Asked, Result, last_change};
+use crate::changes::{RequestContext, Result, parse_expect};
 use gslb_model::PoolId;
 use gslb_state::command::ClearOverride;
 use gslb_state::{Command, Proposal};
@@ -28,9 +28,9 @@ pub struct ClearRequest {
 }
 
 impl ClearRequest {
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Proposal> {
-        let target = find_target(on.state, &self.target, self.pool)?;
-        let expect = last_change(self.expect.as_ref())?;
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Proposal> {
+        let target = find_target(context.state, &self.target, self.pool)?;
+        let expect = parse_expect(self.expect.as_ref())?;
         let override_safety = self.override_safety.then(|| self.reason.clone());
         let command = Command::ClearOverride(ClearOverride { target, reason: self.reason });
         Ok(Proposal { command, expect, override_safety })

@@ -1,9 +1,9 @@
 //! Rolls out GeoIP data to all nodes.
 
 use crate::PlaceFileLine;
-use crate::changes::{Asked, RequestError, Result, sha256};
+use crate::changes::{RequestContext, RequestError, Result, sha256};
 use gslb_state::Command;
-use gslb_state::feed::PlaceFile;
+use gslb_state::feed::GeoIpFileInfo;
 use gslb_state::places::RollOutPlaces;
 use serde::{Deserialize, Serialize};
 
@@ -25,12 +25,14 @@ pub struct PlaceDataRequest {
 }
 
 impl PlaceDataRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         if self.files.len() > FILES_MAX {
-            return Err(RequestError::bad(format!("`files`: at most {FILES_MAX} files are allowed")));
+            return Err(RequestError::bad_request(format!(
+                "`files`: at most {FILES_MAX} files are allowed"
+            )));
         }
         let file = |PlaceFileLine { name, sha256: hash, bytes }| {
-            Ok(PlaceFile { sha256: sha256(&hash)?, bytes, name })
+            Ok(GeoIpFileInfo { sha256: sha256(&hash)?, bytes, name })
         };
         let files = self.files.into_iter().map(file).collect::<Result<_>>()?;
         Ok(Command::RollOutPlaces(RollOutPlaces { files, reason: self.reason }))

@@ -1,6 +1,6 @@
 //! Rolls back the table of measured RTTs, or resumes its updates.
 
-use crate::changes::{Asked, RequestError, Result};
+use crate::changes::{RequestContext, RequestError, Result};
 use gslb_state::Command;
 use gslb_state::latency::{ForceLatency, HoldLatency};
 use serde::{Deserialize, Serialize};
@@ -21,16 +21,20 @@ pub struct HoldLatencyRequest {
 }
 
 impl HoldLatencyRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let Self { rolled_back: is_held, reason, override_safety } = self;
         if override_safety && is_held {
-            return Err(RequestError::bad("`override_safety`: a rollback needs no override"));
+            return Err(RequestError::bad_request(
+                "`override_safety`: a rollback needs no override",
+            ));
         }
         if override_safety {
             return Ok(Command::ForceLatency(ForceLatency { reason }));
         }
         if is_held && reason.trim().is_empty() {
-            return Err(RequestError::bad("`reason` is missing: rolling back the latency table requires a reason"));
+            return Err(RequestError::bad_request(
+                "`reason` is missing: rolling back the latency table requires a reason",
+            ));
         }
         Ok(Command::HoldLatency(HoldLatency { is_held, reason }))
     }

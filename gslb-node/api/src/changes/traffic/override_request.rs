@@ -1,6 +1,6 @@
 //! Drains a region or endpoint, or forces its state.
 
-use crate::changes::{Asked, RequestError, Result, duration, last_change};
+use crate::changes::{RequestContext, RequestError, Result, duration, parse_expect};
 use gslb_model::PoolId;
 use gslb_state::command::SetOverride;
 use gslb_state::{Command, OverrideKind, OverrideTarget, Proposal, State};
@@ -47,8 +47,8 @@ pub enum OverrideWord {
 }
 
 impl From<OverrideWord> for OverrideKind {
-    fn from(word: OverrideWord) -> Self {
-        match word {
+    fn from(kind: OverrideWord) -> Self {
+        match kind {
             OverrideWord::ForceUp => Self::ForceUp,
             OverrideWord::ForceDown => Self::ForceDown,
             OverrideWord::Drain => Self::Drain,
@@ -67,17 +67,17 @@ impl From<OverrideKind> for OverrideWord {
 }
 
 impl OverrideRequest {
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Proposal> {
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Proposal> {
         let for_ms = match (&self.lasts, self.permanent) {
             (Some(text), false) => Some(duration("for", text)?),
             (None, true) => None,
             _ => {
-                let what = "an override needs a duration: set `for` (such as 30m, at most 72h) or `permanent`";
-                return Err(RequestError::bad(what));
+                let message = "an override needs a duration: set `for` (such as 30m, at most 72h) or `permanent`";
+                return Err(RequestError::bad_request(message));
             }
         };
-        let target = find_target(on.state, &self.target, self.pool)?;
-        let expect = last_change(self.expect.as_ref())?;
+        let target = find_target(context.state, &self.target, self.pool)?;
+        let expect = parse_expect(self.expect.as_ref())?;
         let override_safety = self.override_safety.then(|| self.reason.clone());
         let (kind, reason) = (self.kind.into(), self.reason);
         let command = Command::SetOverride(SetOverride { target, kind, reason, for_ms });
@@ -88,26 +88,26 @@ impl OverrideRequest {
 /// Finds the region or endpoint with the given ID. `pool` narrows a region to one of its pools.
 pub(super) fn find_target(
     state: &State,
-    typed: &str,
+    input: &str,
     pool: Option<PoolId>,
 ) -> Result<OverrideTarget> {
     // IDs are lower-case, but user input may have any case.
-    let id = typed.trim().to_ascii_lowercase();
+    let id = input.trim().to_ascii_lowercase();
     match (state.override_target(&id), pool) {
         (Some(target), None) => Ok(target),
         (Some(OverrideTarget::Region(region)), Some(pool)) => {
             Ok(OverrideTarget::Pool(pool, region))
         }
         (Some(_), Some(_)) => {
-            let what = format!("{id} is an endpoint; `pool` can only be used with a region");
-            Err(RequestError::bad(what))
+            let message = format!("{id} is an endpoint; `pool` can only be used with a region");
+            Err(RequestError::bad_request(message))
         }
-        (None, _) => Err(RequestError::not_found(not_a_target(state, &id))),
+        (None, _) => Err(RequestError::not_found(unknown_target_message(state, &id))),
     }
 }
 
 /// Returns the error message for an ID that is neither a region nor an endpoint.
-fn not_a_target(state: &State, id: &str) -> String {
+fn unknown_target_message(state: &State, id: &str) -> String {
     if state.config.pools.contains_key(id) {
         return format!("{id} is a pool: name a region and add --pool {id}");
     }

@@ -1,6 +1,6 @@
 //! Pauses the health checks of a region, or resumes them.
 
-use crate::changes::{Asked, Result, optional_duration};
+use crate::changes::{RequestContext, Result, optional_duration};
 use gslb_model::RegionId;
 use gslb_state::Command;
 use gslb_state::health::PauseProbes;
@@ -21,7 +21,7 @@ pub struct PauseProbesRequest {
 }
 
 impl PauseProbesRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let for_ms = optional_duration("for", self.lasts.as_ref())?;
         let Self { region, reason, .. } = self;
         Ok(Command::PauseProbes(PauseProbes { region, for_ms, reason }))

@@ -1,6 +1,6 @@
 //! Fails back to a recovered region.
 
-use crate::changes::{Asked, Result};
+use crate::changes::{RequestContext, Result};
 use gslb_model::{PoolId, RegionId};
 use gslb_state::{Command, Proposal, Resume};
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ pub struct ResumeRequest {
 }
 
 impl ResumeRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Proposal> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Proposal> {
         let Self { region, pool, reason, override_safety } = self;
         let override_safety = override_safety.then(|| reason.clone());
         let resume = Command::Resume(Resume { region, pool, reason });

@@ -1,6 +1,6 @@
 //! Sets the weight of a region.
 
-use crate::changes::{Asked, Result, last_change};
+use crate::changes::{RequestContext, Result, parse_expect};
 use gslb_model::{PoolId, RegionId};
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, Generation, Proposal};
@@ -30,12 +30,12 @@ pub struct WeightRequest {
 }
 
 impl WeightRequest {
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Proposal> {
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Proposal> {
         let Self { region, pool, weight, reason, expect, override_safety } = self;
-        let expect = last_change(expect.as_ref())?;
+        let expect = parse_expect(expect.as_ref())?;
         let override_safety = override_safety.then(|| reason.clone());
         // A weight acts as a traffic dial only once all members and observers support dials.
-        let dial = on.state.generation >= Generation::THIRTEENTH;
+        let dial = context.state.generation >= Generation::THIRTEENTH;
         let command = Command::SetWeight(SetWeight { region, pool, weight, reason, dial });
         Ok(Proposal { command, expect, override_safety })
     }

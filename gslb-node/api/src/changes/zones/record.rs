@@ -1,9 +1,9 @@
 //! Sets or removes dynamic records, which are stored separately from the traffic file.
 
-use crate::changes::{Asked, RequestError, Result, zone_name};
+use crate::changes::{RequestContext, RequestError, Result, zone_name};
 use gslb_model::DnsName;
 use gslb_model::record::rtype;
-use gslb_model::zone::{data_of, type_number};
+use gslb_model::zone::{parse_rdata, type_number};
 use gslb_state::records::{Condition, Edit, UpdateRecords};
 use gslb_state::{Command, State};
 use serde::{Deserialize, Serialize};
@@ -52,73 +52,75 @@ pub struct RemoveRecordRequest {
 }
 
 impl RecordRequest {
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
         let Self { data, ttl, reason, .. } = self;
-        let (zone, name) = place(on.state, &self.name, self.zone.as_ref())?;
-        let rtype = number(&self.rtype)?;
+        let (zone, name) = resolve_name(context.state, &self.name, self.zone.as_ref())?;
+        let rtype = parse_type(&self.rtype)?;
         if data.is_empty() {
-            return Err(RequestError::bad("`data`: expected at least one record"));
+            return Err(RequestError::bad_request("`data`: expected at least one record"));
         }
         let remove = Edit::Remove { name: name.clone(), rtype: Some(rtype), data: None };
         let mut edits = vec![remove];
         for text in &data {
-            let data = read(rtype, text.trim())?;
+            let data = parse_record_data(rtype, text.trim())?;
             edits.push(Edit::Add { name: name.clone(), rtype, ttl, data });
         }
         let conditions = Vec::new();
-        let update = UpdateRecords { zone, conditions, edits, is_dynamic: false, reason };
+        let update = UpdateRecords { zone, conditions, edits, is_dns_update: false, reason };
         Ok(Command::UpdateRecords(update))
     }
 }
 
 impl RemoveRecordRequest {
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
-        let (zone, name) = place(on.state, &self.name, self.zone.as_ref())?;
-        let rtype = self.rtype.as_deref().map(number).transpose()?;
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
+        let (zone, name) = resolve_name(context.state, &self.name, self.zone.as_ref())?;
+        let rtype = self.rtype.as_deref().map(parse_type).transpose()?;
         let condition = Condition { name: name.clone(), rtype, data: None, exist: true };
         let (conditions, edits) = (vec![condition], vec![Edit::Remove { name, rtype, data: None }]);
         let reason = self.reason;
-        let update = UpdateRecords { zone, conditions, edits, is_dynamic: false, reason };
+        let update = UpdateRecords { zone, conditions, edits, is_dns_update: false, reason };
         Ok(Command::UpdateRecords(update))
     }
 }
 
-fn number(word: &str) -> Result<u16> {
-    let what = || format!("`type`: {word:?} is not a record type, such as A or TXT");
-    type_number(word.trim()).ok_or_else(|| RequestError::bad(what()))
+fn parse_type(text: &str) -> Result<u16> {
+    let message = || format!("`type`: {text:?} is not a record type, such as A or TXT");
+    type_number(text.trim()).ok_or_else(|| RequestError::bad_request(message()))
 }
 
-fn read(rtype: u16, text: &str) -> Result<Vec<u8>> {
+fn parse_record_data(rtype: u16, text: &str) -> Result<Vec<u8>> {
     // Shells strip quotes, so unquoted TXT data is treated as a single text, including its spaces.
     if rtype == rtype::TXT && !text.starts_with('"') && !text.is_empty() {
         let string = |part: &[u8]| [&[part.len() as u8], part].concat();
         return Ok(text.as_bytes().chunks(u8::MAX.into()).flat_map(string).collect());
     }
-    data_of(rtype, text).map_err(|why| RequestError::bad(format!("`data`: {text:?}: {why}")))
+    parse_rdata(rtype, text)
+        .map_err(|reason| RequestError::bad_request(format!("`data`: {text:?}: {reason}")))
 }
 
 /// Resolves a possibly relative name, and returns its zone and the fully qualified name.
-fn place(state: &State, name: &str, zone: Option<&String>) -> Result<(DnsName, DnsName)> {
+fn resolve_name(state: &State, name: &str, zone: Option<&String>) -> Result<(DnsName, DnsName)> {
     let (name, zones) = (name.trim(), &state.config.zones);
     let parse = |text: &str| {
-        let why = |error| RequestError::bad(format!("`name`: {text}: {error}"));
-        text.parse::<DnsName>().map_err(why)
+        let invalid_name = |error| RequestError::bad_request(format!("`name`: {text}: {error}"));
+        text.parse::<DnsName>().map_err(invalid_name)
     };
     let apex = match zone {
         Some(zone) => zone_name(zone)?,
         None => {
-            let whole = if name == "@" { None } else { Some(parse(name)?) };
-            let found = whole.and_then(|whole| Some((state.config.zone_of(&whole)?, whole)));
-            if let Some((zone, whole)) = found {
-                return Ok((zone.name.clone(), whole));
+            let full_name = if name == "@" { None } else { Some(parse(name)?) };
+            let found = full_name
+                .and_then(|full_name| Some((state.config.zone_of(&full_name)?, full_name)));
+            if let Some((zone, full_name)) = found {
+                return Ok((zone.name.clone(), full_name));
             }
             match (zones.len(), zones.keys().next()) {
                 (1, Some(only)) => only.clone(),
                 (_, None) => return Err(RequestError::not_found("there is no zone yet")),
                 (_, Some(first)) => {
-                    let what =
+                    let message =
                         format!("{name} is in none of the zones: name the zone, such as {first}");
-                    return Err(RequestError::bad(what));
+                    return Err(RequestError::bad_request(message));
                 }
             }
         }
@@ -126,15 +128,15 @@ fn place(state: &State, name: &str, zone: Option<&String>) -> Result<(DnsName, D
     if !zones.contains_key(&apex) {
         return Err(RequestError::not_found(format!("there is no zone {apex}")));
     }
-    let whole = match name {
+    let full_name = match name {
         "@" => apex.clone(),
         name if name.ends_with('.') || parse(name)?.is_in(&apex) => parse(name)?,
         name => parse(&format!("{name}.{apex}"))?,
     };
-    if !whole.is_in(&apex) {
-        return Err(RequestError::bad(format!("{whole} is not in the zone {apex}")));
+    if !full_name.is_in(&apex) {
+        return Err(RequestError::bad_request(format!("{full_name} is not in the zone {apex}")));
     }
-    Ok((apex, whole))
+    Ok((apex, full_name))
 }
 
 #[cfg(test)]
@@ -144,7 +146,7 @@ mod tests {
     use std::sync::Arc;
 
     #[test]
-    fn names_are_found_whole_or_within_their_zone() {
+    fn resolves_absolute_and_relative_names() {
         let mut config = Config::default();
         let mut add = |apex: &str| {
             let name: DnsName = apex.parse().unwrap();
@@ -154,7 +156,7 @@ mod tests {
         };
         let (one, two) = (add("a.example."), add("b.example."));
         let found = |state: &State, name: &str, zone: Option<&str>| {
-            place(state, name, zone.map(str::to_owned).as_ref())
+            resolve_name(state, name, zone.map(str::to_owned).as_ref())
                 .map(|(_, name)| name.to_string())
                 .unwrap_or_else(|error| error.body.message)
         };
@@ -174,12 +176,12 @@ mod tests {
     }
 
     #[test]
-    fn a_text_without_quotes_is_one_text() {
-        let text = |text: &str| read(rtype::TXT, text).unwrap();
+    fn unquoted_txt_data_is_one_text() {
+        let text = |text: &str| parse_record_data(rtype::TXT, text).unwrap();
         assert_eq!(text("v=spf1 -all"), b"\x0bv=spf1 -all");
         assert_eq!(text("\"a\" \"b c\""), b"\x01a\x03b c");
         let long = text(&"x".repeat(300));
         assert_eq!((long[0], long[256], long.len()), (255, 45, 302));
-        assert!(read(rtype::A, "192.0.2").is_err());
+        assert!(parse_record_data(rtype::A, "192.0.2").is_err());
     }
 }

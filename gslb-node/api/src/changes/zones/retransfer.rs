@@ -1,6 +1,6 @@
 //! Forces a full transfer of a secondary zone.
 
-use crate::changes::{Asked, Result, zone_name};
+use crate::changes::{RequestContext, Result, zone_name};
 use gslb_state::Command;
 use gslb_state::secondary_zones::Retransfer;
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ pub struct RetransferRequest {
 }
 
 impl RetransferRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         Ok(Command::Retransfer(Retransfer { zone: zone_name(&self.zone)?, reason: self.reason }))
     }
 }

@@ -1,6 +1,8 @@
 //! Adds or removes a secondary server.
 
-use crate::changes::{Asked, RequestError, Result, optional, parsed, zone_name};
+use crate::changes::{
+    RequestContext, RequestError, Result, parse_field, parse_optional, zone_name,
+};
 use geo::{Country, Prefix};
 use gslb_model::document::input::Address;
 use gslb_model::server_address::{DNS_PORT, ServerAddress};
@@ -49,23 +51,26 @@ pub struct RemoveSecondaryRequest {
 }
 
 impl SecondaryRequest {
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
         let zone = |text: &String| match zone_name(text)? {
-            zone if on.state.has_zone(&zone) => Ok(zone),
+            zone if context.state.has_zone(&zone) => Ok(zone),
             zone => Err(RequestError::not_found(format!("there is no zone {zone}"))),
         };
-        let notify =
-            |text: &String| parsed("notify", text).map(|at: ServerAddress| at.or_port(DNS_PORT));
+        let notify = |text: &String| {
+            parse_field("notify", text).map(|address: ServerAddress| address.or_port(DNS_PORT))
+        };
         let secondary = Some(Secondary {
             zones: self.zones.iter().map(zone).collect::<Result<_>>()?,
-            key: optional("key", self.key.as_ref())?,
-            from: self.from.iter().map(|text| prefix(text.trim())).collect::<Result<_>>()?,
+            key: parse_optional("key", self.key.as_ref())?,
+            from: self.from.iter().map(|text| parse_prefix(text.trim())).collect::<Result<_>>()?,
             notify: self.notify.iter().map(notify).collect::<Result<_>>()?,
             steered: match (self.place, self.without_steered) {
                 (Some(_), true) => {
-                    return Err(RequestError::bad("`place` has no effect without steered names"));
+                    return Err(RequestError::bad_request(
+                        "`place` has no effect without steered names",
+                    ));
                 }
-                (Some(place), false) => Some(client(place.trim())?),
+                (Some(place), false) => Some(parse_client(place.trim())?),
                 (None, without) => (!without).then_some(Client::Unknown),
             },
             needs_tls: self.tls_only,
@@ -74,22 +79,22 @@ impl SecondaryRequest {
     }
 }
 
-fn prefix(text: &str) -> Result<Prefix> {
-    text.parse().map(|Address(ip)| Prefix::host(ip)).or_else(|_| parsed("from", text))
+fn parse_prefix(text: &str) -> Result<Prefix> {
+    text.parse().map(|Address(ip)| Prefix::host(ip)).or_else(|_| parse_field("from", text))
 }
 
-fn client(text: &str) -> Result<Client> {
+fn parse_client(text: &str) -> Result<Client> {
     let address = text.split_once('/').map_or(text, |(address, _)| address);
-    let at = address.parse().ok().map(|Address(ip)| Client::At(ip));
-    at.or_else(|| Country::named(text).map(Client::In)).ok_or_else(|| {
-        RequestError::bad(format!(
+    let by_address = address.parse().ok().map(|Address(ip)| Client::At(ip));
+    by_address.or_else(|| Country::named(text).map(Client::In)).ok_or_else(|| {
+        RequestError::bad_request(format!(
             "`place` is {text:?}: expected a country, such as DE, or an address"
         ))
     })
 }
 
 impl RemoveSecondaryRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
         let Self { name, reason } = self;
         Ok(Command::SetSecondary(SetSecondary { name, secondary: None, reason }))
     }

@@ -1,6 +1,6 @@
 //! Adds or removes a TSIG key, with which clients sign DNS updates.
 
-use crate::changes::{Asked, RequestError, Result, parsed, zone_name};
+use crate::changes::{RequestContext, RequestError, Result, parse_field, zone_name};
 use data_encoding::BASE64;
 use gslb_model::DnsName;
 use gslb_model::zone::type_number;
@@ -61,68 +61,73 @@ pub struct RemoveKeyRequest {
 }
 
 /// Minimum length of a secret, in bytes. A shorter secret could be brute-forced from a single signature.
-const SECRET_MIN: usize = 16;
+const SECRET_MIN_BYTES: usize = 16;
 
 impl KeyRequest {
-    pub(in crate::changes) fn command(self, on: &Asked<'_>) -> Result<Command> {
-        let bad = |what: String| RequestError::bad(what);
-        let name: DnsName = parsed("name", &self.name)?;
-        let algorithm = parsed("algorithm", &self.algorithm)?;
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
+        let bad = |message: String| RequestError::bad_request(message);
+        let name: DnsName = parse_field("name", &self.name)?;
+        let algorithm = parse_field("algorithm", &self.algorithm)?;
         let secret = BASE64.decode(self.secret.trim().as_bytes());
-        let secret = secret.map_err(|why| bad(format!("`secret` is not valid Base64: {why}")))?;
-        if secret.len() < SECRET_MIN {
-            return Err(bad(format!("`secret` must be at least {SECRET_MIN} bytes long")));
+        let secret =
+            secret.map_err(|reason| bad(format!("`secret` is not valid Base64: {reason}")))?;
+        if secret.len() < SECRET_MIN_BYTES {
+            return Err(bad(format!("`secret` must be at least {SECRET_MIN_BYTES} bytes long")));
         }
-        let mut may = KeyScope { reads: self.transfer, ..KeyScope::default() };
+        let mut scope = KeyScope { allows_transfer: self.transfer, ..KeyScope::default() };
         for zone in &self.zones {
             let zone = zone_name(zone)?;
-            if !on.state.config.zones.contains_key(&zone) {
+            if !context.state.config.zones.contains_key(&zone) {
                 return Err(RequestError::not_found(format!("there is no zone {zone}")));
             }
-            may.zones.insert(zone);
+            scope.zones.insert(zone);
         }
-        if may.zones.is_empty()
+        if scope.zones.is_empty()
             && (self.transfer || !self.names.is_empty() || !self.types.is_empty())
         {
             return Err(bad(
                 "`zones`: names, types and transfers need at least one zone".to_owned()
             ));
         }
-        may.names =
-            self.names.iter().map(|name| within(name, &may.zones)).collect::<Result<_>>()?;
-        for word in &self.types {
-            let rtype = type_number(word.trim());
-            may.types
-                .insert(rtype.ok_or_else(|| bad(format!("`types`: there is no type {word}")))?);
+        scope.names = self
+            .names
+            .iter()
+            .map(|name| relative_pattern(name, &scope.zones))
+            .collect::<Result<_>>()?;
+        for type_name in &self.types {
+            let rtype = type_number(type_name.trim());
+            scope.types.insert(
+                rtype.ok_or_else(|| bad(format!("`types`: there is no type {type_name}")))?,
+            );
         }
-        let sealed = on.keys.seal_tsig(&secret)?;
-        let key = Some(NewTsigKey { algorithm, sealed, may });
+        let sealed = context.keys.seal_tsig(&secret)?;
+        let key = Some(NewTsigKey { algorithm, sealed, may: scope });
         Ok(Command::SetTsigKey(SetTsigKey { name, key, reason: self.reason }))
     }
 }
 
 /// Makes a name pattern relative to its zone, because users also enter fully qualified names.
-fn within(pattern: &str, zones: &BTreeSet<DnsName>) -> Result<String> {
+fn relative_pattern(pattern: &str, zones: &BTreeSet<DnsName>) -> Result<String> {
     let pattern = pattern.trim().trim_end_matches('.').to_ascii_lowercase();
     if pattern != "@" {
-        parsed::<DnsName>("names", &pattern)?;
+        parse_field::<DnsName>("names", &pattern)?;
     }
-    let inside = zones.iter().find_map(|zone| {
+    let relative = zones.iter().find_map(|zone| {
         let zone = zone.to_string();
         let head = pattern.strip_suffix(zone.trim_end_matches('.'))?;
         if head.is_empty() { Some("@") } else { head.strip_suffix('.') }
     });
-    if inside.is_some() && zones.len() > 1 {
-        return Err(RequestError::bad(format!(
+    if relative.is_some() && zones.len() > 1 {
+        return Err(RequestError::bad_request(format!(
             "`names`: {pattern} is in one of the zones only: add a key for that zone"
         )));
     }
-    Ok(inside.map_or_else(|| pattern.clone(), str::to_owned))
+    Ok(relative.map_or_else(|| pattern.clone(), str::to_owned))
 }
 
 impl RemoveKeyRequest {
-    pub(in crate::changes) fn command(self, _: &Asked<'_>) -> Result<Command> {
-        let (name, key) = (parsed("name", &self.name)?, None);
+    pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Command> {
+        let (name, key) = (parse_field("name", &self.name)?, None);
         Ok(Command::SetTsigKey(SetTsigKey { name, key, reason: self.reason }))
     }
 }
@@ -132,9 +137,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patterns_are_meant_within_the_zone() {
+    fn patterns_are_made_relative_to_zone() {
         let zones = ["shop.example.".parse().unwrap()].into();
-        for (typed, meant) in [
+        for (input, expected) in [
             ("_acme-challenge.*", "_acme-challenge.*"),
             ("WWW.shop.example.", "www"),
             ("shop.example", "@"),
@@ -142,8 +147,8 @@ mod tests {
             ("@", "@"),
             ("myshop.example", "myshop.example"),
         ] {
-            assert_eq!(within(typed, &zones).unwrap(), meant);
+            assert_eq!(relative_pattern(input, &zones).unwrap(), expected);
         }
-        assert!(within("a..b", &zones).is_err());
+        assert!(relative_pattern("a..b", &zones).is_err());
     }
 }

@@ -30,11 +30,11 @@ impl AllDownAnswer {
         }
     }
 
-    pub fn word(self) -> &'static str {
+    pub fn keyword(self) -> &'static str {
         self.texts().0
     }
 
-    pub fn told(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         self.texts().1
     }
 

@@ -7,7 +7,7 @@
 //!
 //! Compression pointers in a body refer only to the query name, so different names can share the body.
 
-use super::table::TableFault;
+use super::table::TableError;
 use crate::compile::bodies::{ArenaFull, BodyArena, BodyArenaBuilder, BodyId, StoredBody};
 use crate::wire::body::{Body, BodyEncoder, Owner, Section};
 use crate::wire::header;
@@ -76,10 +76,10 @@ impl AnswerBodiesBuilder {
         rtype: u16,
         ttl: u32,
         rdatas: &[D],
-    ) -> Result<AnswerId, TableFault> {
+    ) -> Result<AnswerId, TableError> {
         let mut encoder = BodyEncoder::plain();
         encoder.rrset(Section::Answer, Owner::Question, rtype, ttl, rdatas);
-        let body = encoder.finish(header::AA, 0).ok_or(TableFault::TooLarge)?;
+        let body = encoder.finish(header::AA, 0).ok_or(TableError::TooLarge)?;
         if let Some(id) = self.known.get(&body) {
             return Ok(*id);
         }
@@ -93,7 +93,7 @@ impl AnswerBodiesBuilder {
     }
 }
 
-impl From<ArenaFull> for TableFault {
+impl From<ArenaFull> for TableError {
     fn from(_: ArenaFull) -> Self {
         Self::Full
     }

@@ -54,7 +54,7 @@ pub fn names_by_group(config: &Config) -> BTreeMap<Group<'_>, Vec<&SteeredName>>
 
 impl AnswerSource {
     /// Returns the answer source of a pool and policy, or `None` if the pool does not exist.
-    pub fn of(state: &State, (pool, policy): Group<'_>) -> Option<Self> {
+    pub fn for_group(state: &State, (pool, policy): Group<'_>) -> Option<Self> {
         let pool = state.config.pools.get(pool)?;
         let policy = policy.and_then(|id| state.config.policies.get(id));
         Some(Self::new(state, pool, policy, |pool| Arc::new(PoolView::new(state, pool))))
@@ -62,11 +62,11 @@ impl AnswerSource {
 
     /// Returns the answer source of a steered name. Alias endpoints are replaced by their addresses if the name
     /// resolves aliases.
-    pub fn of_name(state: &State, name: &SteeredName) -> Option<Self> {
+    pub fn for_name(state: &State, name: &SteeredName) -> Option<Self> {
         let pool = state.config.pools.get(&name.pool)?;
         let policy = name.policy.as_ref().and_then(|id| state.config.policies.get(id));
         let is_resolved = state.config.resolves_aliases(&name.name, pool);
-        let view = |pool: &_| Arc::new(PoolView::of(state, pool, is_resolved));
+        let view = |pool: &_| Arc::new(PoolView::with_resolution(state, pool, is_resolved));
         Some(Self::new(state, pool, policy, view))
     }
 
@@ -77,43 +77,43 @@ impl AnswerSource {
         policy: Option<&Arc<Policy>>,
         mut view: impl FnMut(&Arc<Pool>) -> Arc<PoolView>,
     ) -> Self {
-        let own = view(pool);
-        let instead = policy.and_then(|policy| policy.all_down.pool());
-        let fallback = instead.and_then(|id| state.config.pools.get(id)).map(view);
-        Self { policy: policy.cloned(), view: own, fallback }
+        let main_view = view(pool);
+        let fallback_id = policy.and_then(|policy| policy.all_down.pool());
+        let fallback = fallback_id.and_then(|id| state.config.pools.get(id)).map(view);
+        Self { policy: policy.cloned(), view: main_view, fallback }
     }
 
     /// Returns the kind of answer to serve and, if no region of the pool is up, the all-down behaviour that applies.
     pub fn outcome(&self) -> (Outcome<'_>, Option<AllDownAnswer>) {
         let policy = self.policy.as_deref();
-        let own = Outcome::Regions(Decider::new(&self.view, policy));
+        let from_pool = Outcome::Regions(Decider::new(&self.view, policy));
         if self.view.is_up() {
-            return (own, None);
+            return (from_pool, None);
         }
-        let by = |outcome, all_down_answer| (outcome, Some(all_down_answer));
+        let all_down = |outcome, all_down_answer| (outcome, Some(all_down_answer));
         match policy.map_or(&AllDown::All, |policy| &policy.all_down) {
             AllDown::All | AllDown::LastGood if self.view.lacks_addresses() => {
-                by(Outcome::Servfail, AllDownAnswer::Servfail)
+                all_down(Outcome::Servfail, AllDownAnswer::Servfail)
             }
-            AllDown::All => by(own, AllDownAnswer::All),
+            AllDown::All => all_down(from_pool, AllDownAnswer::All),
             AllDown::LastGood => match &self.view.last_good {
                 Some(view) => {
-                    by(Outcome::Regions(Decider::new(view, policy)), AllDownAnswer::LastGood)
+                    all_down(Outcome::Regions(Decider::new(view, policy)), AllDownAnswer::LastGood)
                 }
                 // There is no last good view, because operators took the pool out of service and probes did not.
-                None => by(own, AllDownAnswer::All),
+                None => all_down(from_pool, AllDownAnswer::All),
             },
             AllDown::Fallback(Fallback::Addresses(addresses)) => {
-                by(Outcome::Addresses(addresses), AllDownAnswer::Fallback)
+                all_down(Outcome::Addresses(addresses), AllDownAnswer::Fallback)
             }
             AllDown::Fallback(Fallback::Pool(_)) => match &self.fallback {
                 Some(view) => {
-                    by(Outcome::Regions(Decider::new(view, None)), AllDownAnswer::Fallback)
+                    all_down(Outcome::Regions(Decider::new(view, None)), AllDownAnswer::Fallback)
                 }
-                None => by(own, AllDownAnswer::All),
+                None => all_down(from_pool, AllDownAnswer::All),
             },
-            AllDown::Nodata => by(Outcome::Nodata, AllDownAnswer::Nodata),
-            AllDown::Servfail => by(Outcome::Servfail, AllDownAnswer::Servfail),
+            AllDown::Nodata => all_down(Outcome::Nodata, AllDownAnswer::Nodata),
+            AllDown::Servfail => all_down(Outcome::Servfail, AllDownAnswer::Servfail),
         }
     }
 }
@@ -124,9 +124,9 @@ impl AnswerSource {
     pub fn outcome_for(&self, ranks: &Ranks) -> (Outcome<'_>, Option<AllDownAnswer>) {
         let (outcome, all_down_answer) = self.outcome();
         if let Outcome::Regions(decider) = &outcome
-            && let Some((instead, why)) = decider.fenced_off(&decider.parts(ranks, Kind::V4))
+            && let Some((instead, reason)) = decider.fenced_off(&decider.parts(ranks, Kind::V4))
         {
-            return (instead, Some(why));
+            return (instead, Some(reason));
         }
         (outcome, all_down_answer)
     }
@@ -135,7 +135,7 @@ impl AnswerSource {
 impl<'s> Decider<'s> {
     pub fn new(view: &'s PoolView, policy: Option<&'s Policy>) -> Self {
         let failover = policy.and_then(Policy::failover);
-        let stages = Stages::of(failover, &view.regions(), &view.status);
+        let stages = Stages::from_failover(failover, &view.regions(), &view.status);
         let serving = [Kind::V4, Kind::V6].map(|kind| view.serving(kind));
         Self { view, policy, stages, serving }
     }
@@ -155,8 +155,8 @@ impl<'s> Decider<'s> {
         let policy = self.policy.filter(|policy| policy.has_fence())?;
         let has_region = best.is_some();
         // If the whole pool is down, fenced clients get the same all-down behaviour as all other clients.
-        let is_alike = has_region && !self.view.is_up();
-        if is_alike || best == Some(Basis::Up) {
+        let is_pool_down = has_region && !self.view.is_up();
+        if is_pool_down || best == Some(Basis::Up) {
             return None;
         }
         Some(match &policy.all_down {
@@ -171,7 +171,7 @@ impl<'s> Decider<'s> {
     }
 
     /// Returns whether A and AAAA queries are steered to the same regions.
-    pub fn is_alike(&self) -> bool {
+    pub fn is_family_independent(&self) -> bool {
         self.serving.iter().all(Option::is_none)
     }
 

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::hash::Hash;
 
 /// Fixed-point scale of blended shares: this value represents 100 %.
-const BLEND: u128 = 1 << 28;
+const BLEND_SCALE: u128 = 1 << 28;
 
 /// Merges the row `add` into `row`, scaled by the fraction `part / whole`.
 pub(super) fn blend_in(
@@ -16,48 +16,55 @@ pub(super) fn blend_in(
 ) {
     let sum: u64 = add.iter().map(|answer| u64::from(answer.weight)).sum();
     for answer in add {
-        let of_all = u128::from(answer.weight) * u128::from(part) * BLEND;
-        let share = of_all.checked_div(u128::from(sum) * u128::from(whole)).unwrap_or(0);
+        let scaled = u128::from(answer.weight) * u128::from(part) * BLEND_SCALE;
+        let share = scaled.checked_div(u128::from(sum) * u128::from(whole)).unwrap_or(0);
         // The share is at most the blend scale, so it fits in `u32`. A nonzero weight is never rounded down to zero.
         let weight = u32::try_from(share).unwrap_or(u32::MAX).max(u32::from(answer.weight > 0));
-        let same =
-            |of: &&mut WeightedAnswer| of.region == answer.region && of.answers == answer.answers;
+        let same = |entry: &&mut WeightedAnswer| {
+            entry.region == answer.region && entry.answers == answer.answers
+        };
         match row.iter_mut().find(same) {
-            Some(of) => of.weight = of.weight.saturating_add(weight),
+            Some(entry) => entry.weight = entry.weight.saturating_add(weight),
             None => row.push(WeightedAnswer { weight, ..*answer }),
         }
     }
 }
 
 /// An answer for one address family, and its share that is not yet paired, in units of 1/[`BLEND_SCALE`].
-type Open = (WeightedAnswer, u64);
+type Unpaired = (WeightedAnswer, u64);
 
 /// Combines the rows for A and AAAA queries into one row. As far as both sets of shares allow, a client is steered to
 /// the same region for both types.
-pub(super) fn coupled(a: &[WeightedAnswer], aaaa: &[WeightedAnswer]) -> Vec<WeightedAnswer> {
-    let open = |row: &[WeightedAnswer]| -> Vec<Open> {
+pub(super) fn couple_families(
+    a: &[WeightedAnswer],
+    aaaa: &[WeightedAnswer],
+) -> Vec<WeightedAnswer> {
+    let unpaired = |row: &[WeightedAnswer]| -> Vec<Unpaired> {
         let sum: u128 = row.iter().map(|answer| u128::from(answer.weight)).sum();
-        let part = |of: &WeightedAnswer| {
+        let part = |answer: &WeightedAnswer| {
             // The share is at most `BLEND_SCALE`, so the cast is lossless.
-            (*of, (u128::from(of.weight) * BLEND).checked_div(sum).unwrap_or(0) as u64)
+            (
+                *answer,
+                (u128::from(answer.weight) * BLEND_SCALE).checked_div(sum).unwrap_or(0) as u64,
+            )
         };
         row.iter().map(part).collect()
     };
-    let (mut a, mut aaaa, mut row) = (open(a), open(aaaa), Vec::new());
-    pair(&mut a, &mut aaaa, |of| (of.region, Some(of.answers)), &mut row);
-    pair(&mut a, &mut aaaa, |of| (of.region, None::<Answers>), &mut row);
+    let (mut a, mut aaaa, mut row) = (unpaired(a), unpaired(aaaa), Vec::new());
+    pair(&mut a, &mut aaaa, |answer| (answer.region, Some(answer.answers)), &mut row);
+    pair(&mut a, &mut aaaa, |answer| (answer.region, None::<Answers>), &mut row);
     pair(&mut a, &mut aaaa, |_| (), &mut row);
     row
 }
 
 /// Pairs the remaining shares of A and AAAA answers with equal keys, and appends the pairs to `row`.
 fn pair<K: Eq + Hash>(
-    a: &mut [Open],
-    aaaa: &mut [Open],
+    a: &mut [Unpaired],
+    aaaa: &mut [Unpaired],
     key: impl Fn(&WeightedAnswer) -> K,
     row: &mut Vec<WeightedAnswer>,
 ) {
-    let mut others: HashMap<K, Vec<&mut Open>> = HashMap::new();
+    let mut others: HashMap<K, Vec<&mut Unpaired>> = HashMap::new();
     for other in aaaa.iter_mut().filter(|(_, left)| *left > 0) {
         others.entry(key(&other.0)).or_default().push(other);
     }

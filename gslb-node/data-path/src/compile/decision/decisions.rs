@@ -3,12 +3,12 @@
 use super::all_down_answer::AllDownAnswer;
 use super::answer_bodies::{AnswerBodies, AnswerBodiesBuilder, AnswerId};
 use super::answer_source::{AnswerSource, Decider, Outcome};
-use super::blended_rows::{blend_in, coupled};
-use super::known_tables::{Form, KnownTables};
-use super::region_records::RecordsOf;
+use super::blended_rows::{blend_in, couple_families};
+use super::known_tables::{KnownTables, TableShape};
+use super::region_records::RegionRecordSet;
 use super::sample::{SUBSETS, subsets};
 use super::sticky::{Candidate, Endpoints, StickyRow};
-use super::table::{Answers, Table, TableBuilder, TableFault, WeightedAnswer};
+use super::table::{Answers, Table, TableBuilder, TableError, WeightedAnswer};
 use crate::compile::maps::Classes;
 use crate::compile::pool::pool_view::{Kind, PoolView};
 use crate::compile::ranked;
@@ -21,10 +21,10 @@ use std::net::IpAddr;
 use std::sync::{Arc, LazyLock};
 
 /// Fixed-point scale of the answer shares within a region: this value represents 100 %.
-const PARTS: u32 = 1 << 16;
+const SHARE_SCALE: u32 = 1 << 16;
 
 /// A decision table and the encoded answers that it refers to.
-pub(in crate::compile) type Decided = (Arc<Table>, Arc<AnswerBodies>);
+pub(in crate::compile) type TableAndBodies = (Arc<Table>, Arc<AnswerBodies>);
 
 /// Builds the decision table of an answer source, with a row for each client class, and its encoded answers.
 ///
@@ -40,13 +40,15 @@ pub(in crate::compile) fn table(
     classes: &Classes,
     region_index: impl Fn(&RegionId) -> u16,
     known: &mut KnownTables,
-    records: Option<RecordsOf<'_>>,
-) -> Result<Decided, TableFault> {
+    records: Option<RegionRecordSet<'_>>,
+) -> Result<TableAndBodies, TableError> {
     let (outcome, all_down_answer) = answer_source.outcome();
-    let most = answer_source.policy.as_ref().map_or(ANSWERS_MAX, |policy| policy.max_answers);
-    let mut answers = AnswerBuilder { ttl, most: most.into(), ..AnswerBuilder::default() };
+    let max_answers =
+        answer_source.policy.as_ref().map_or(ANSWERS_MAX, |policy| policy.max_answers);
+    let mut answers =
+        AnswerBuilder { ttl, max_answers: max_answers.into(), ..AnswerBuilder::default() };
     if let Some(all_down_answer) = all_down_answer {
-        answers.rows.tell(all_down_answer.ede());
+        answers.rows.set_ede(all_down_answer.ede());
     }
     let decider = match outcome {
         Outcome::Regions(decider) if records.is_some() => {
@@ -68,7 +70,7 @@ pub(in crate::compile) fn table(
     rows.answers_all = decider.policy.is_some_and(Policy::answers_all);
     match (classes, decider.policy.and(answer_source.policy.as_ref())) {
         (Classes::Listed { classes, .. }, _) => {
-            listed(&decider, classes, all_down_answer, rows, known)
+            listed_table(&decider, classes, all_down_answer, rows, known)
         }
         (Classes::Ranked(ranker), Some(policy)) => {
             let ranked = ranked::build(decider, policy, ranker, &mut rows)?;
@@ -76,7 +78,9 @@ pub(in crate::compile) fn table(
             Ok((Arc::new(rows.finish().with_ranked(ranked)), Arc::new(bodies.finish())))
         }
         // A fallback pool answers all clients by weight.
-        (Classes::Ranked(_), None) => listed(&decider, &ONE_CLASS, all_down_answer, rows, known),
+        (Classes::Ranked(_), None) => {
+            listed_table(&decider, &ONE_CLASS, all_down_answer, rows, known)
+        }
     }
 }
 
@@ -92,14 +96,14 @@ pub(in crate::compile) fn shares_tables(policy: &Policy) -> bool {
 }
 
 /// Builds a decision table with a row for each client class.
-fn listed(
+fn listed_table(
     decider: &Decider<'_>,
     classes: &Arc<[Ranks]>,
     all_down_answer: Option<AllDownAnswer>,
     mut rows: Rows<'_>,
     known: &mut KnownTables,
-) -> Result<Decided, TableFault> {
-    let form = Form::new(decider, &rows.region_index, classes, all_down_answer);
+) -> Result<TableAndBodies, TableError> {
+    let form = TableShape::new(decider, &rows.region_index, classes, all_down_answer);
     let is_sticky = decider.policy.is_some_and(Policy::is_sticky);
     let is_shared = rows.records.is_none() && decider.policy.is_none_or(shares_tables);
     if is_shared && let Some(table) = known.find(&form, &mut rows)? {
@@ -110,7 +114,7 @@ fn listed(
     let mut seen: HashMap<(Vec<Part>, Option<Vec<Part>>), usize> = HashMap::new();
     for (number, class) in classes.iter().enumerate() {
         geo::checkpoint::step();
-        let v6 = (!decider.is_alike()).then(|| decider.parts(class, Kind::V6));
+        let v6 = (!decider.is_family_independent()).then(|| decider.parts(class, Kind::V6));
         let parts = (decider.parts(class, Kind::V4), v6);
         if let Some(same) = seen.get(&parts) {
             rows.answers.rows.repeat(*same);
@@ -126,36 +130,36 @@ fn listed(
         }
         let mut row = rows.blended(&v4)?;
         if let Some(v6) = &v6 {
-            row = coupled(&row, &rows.blended(v6)?);
+            row = couple_families(&row, &rows.blended(v6)?);
         }
         rows.answers.rows.push_row(&row)?;
         if is_sticky {
-            let kept = match sticky.get(&row) {
-                Some(kept) => kept.clone(),
+            let sticky_row = match sticky.get(&row) {
+                Some(sticky_row) => sticky_row.clone(),
                 None => {
-                    let v6 = rows.kept(v6.as_ref().unwrap_or(&v4), Kind::V6)?;
-                    StickyRow { v4: rows.kept(&v4, Kind::V4)?, v6 }
+                    let v6 = rows.sticky_candidates(v6.as_ref().unwrap_or(&v4), Kind::V6)?;
+                    StickyRow { v4: rows.sticky_candidates(&v4, Kind::V4)?, v6 }
                 }
             };
-            rows.answers.rows.push_sticky(kept.clone());
-            sticky.insert(row, kept);
+            rows.answers.rows.push_sticky(sticky_row.clone());
+            sticky.insert(row, sticky_row);
         }
     }
-    let (led_to, decided) = (rows.known, rows.answers.finish());
+    let (region_answers, decided) = (rows.known, rows.answers.finish());
     if is_shared {
-        known.add(form, Arc::clone(&decided.0), led_to);
+        known.add(form, Arc::clone(&decided.0), region_answers);
     }
     Ok(decided)
 }
 
 /// Encodes the answers that each region of a pool gives while it is up, whether or not clients are currently steered to
 /// it.
-pub(in crate::compile) fn every_region(
+pub(in crate::compile) fn encode_all_regions(
     view: &PoolView,
-    most: usize,
+    max_answers: usize,
     ttl: u32,
-) -> Result<AnswerBodies, TableFault> {
-    let answers = AnswerBuilder { ttl, most, ..AnswerBuilder::default() };
+) -> Result<AnswerBodies, TableError> {
+    let answers = AnswerBuilder { ttl, max_answers, ..AnswerBuilder::default() };
     let mut rows = Rows::new(view, answers, Vec::new());
     for region in 0..view.regions.len() {
         rows.answers((region, Basis::Up))?;
@@ -170,27 +174,35 @@ pub(in crate::compile) struct Rows<'v> {
     view: &'v PoolView,
     region_index: Vec<u16>,
     /// The records to serve instead of addresses, if any.
-    records: Option<RecordsOf<'v>>,
+    records: Option<RegionRecordSet<'v>>,
     /// Whether an answer contains endpoints from all chosen regions.
     answers_all: bool,
     /// Cache of the answers that combine several regions, used if `answers_all` is set.
-    together: HashMap<(Vec<usize>, Basis), RegionAnswers>,
+    combined: HashMap<(Vec<usize>, Basis), RegionAnswers>,
     answers: AnswerBuilder,
     /// Cache of the answers of single regions, in order of first use. A list suffices, because there are few regions.
-    known: Vec<LedTo>,
+    known: Vec<CachedAnswers>,
 }
 
 /// A region's position and the basis on which it was chosen, with the resulting answers.
-pub(in crate::compile) type LedTo = ((usize, Basis), RegionAnswers);
+pub(in crate::compile) type CachedAnswers = ((usize, Basis), RegionAnswers);
 
 impl<'v> Rows<'v> {
     fn new(view: &'v PoolView, answers: AnswerBuilder, region_index: Vec<u16>) -> Self {
         let (together, known) = (HashMap::new(), Vec::new());
-        Self { view, region_index, records: None, answers_all: false, together, answers, known }
+        Self {
+            view,
+            region_index,
+            records: None,
+            answers_all: false,
+            combined: together,
+            answers,
+            known,
+        }
     }
 
     /// Discards all answers encoded so far.
-    pub(super) fn begin_again(&mut self) {
+    pub(super) fn reset_bodies(&mut self) {
         self.answers.bodies = AnswerBodiesBuilder::default();
     }
 
@@ -202,11 +214,11 @@ impl<'v> Rows<'v> {
     pub(in crate::compile) fn fixed(
         &mut self,
         outcome: &Outcome<'_>,
-    ) -> Result<RegionAnswers, TableFault> {
+    ) -> Result<RegionAnswers, TableError> {
         self.answers.fixed(outcome, self.records)
     }
 
-    fn blended(&mut self, parts: &[Part]) -> Result<Vec<WeightedAnswer>, TableFault> {
+    fn blended(&mut self, parts: &[Part]) -> Result<Vec<WeightedAnswer>, TableError> {
         if let [Part { choice, .. }] = parts {
             return self.row(choice);
         }
@@ -218,16 +230,16 @@ impl<'v> Rows<'v> {
         Ok(blended)
     }
 
-    fn row(&mut self, choice: &Choice) -> Result<Vec<WeightedAnswer>, TableFault> {
+    fn row(&mut self, choice: &Choice) -> Result<Vec<WeightedAnswer>, TableError> {
         let mut row = Vec::new();
-        let of_all = if self.answers_all { Some(self.answers_of_all(choice)?) } else { None };
+        let combined = if self.answers_all { Some(self.combined_answers(choice)?) } else { None };
         for candidate in &choice.candidates {
-            let given = (candidate.region, choice.basis);
-            let answers = match (&of_all, self.known.iter().find(|(known, _)| *known == given)) {
+            let key = (candidate.region, choice.basis);
+            let answers = match (&combined, self.known.iter().find(|(known, _)| *known == key)) {
                 (Some(answers), _) | (None, Some((_, answers))) => answers.clone(),
                 (None, None) => {
-                    let answers = self.answers(given)?;
-                    self.known.push((given, answers.clone()));
+                    let answers = self.answers(key)?;
+                    self.known.push((key, answers.clone()));
                     answers
                 }
             };
@@ -245,16 +257,17 @@ impl<'v> Rows<'v> {
     }
 
     /// Returns the candidates for sticky clients: each chosen region with its share and endpoints.
-    fn kept(
+    fn sticky_candidates(
         &mut self,
         parts: &[Part],
         kind: Kind,
-    ) -> Result<Arc<[Candidate<Endpoints>]>, TableFault> {
+    ) -> Result<Arc<[Candidate<Endpoints>]>, TableError> {
         let mut regions = Vec::new();
         for (position, share) in shares(parts).into_iter().filter(|(_, share)| *share > 0.0) {
-            let leads_there =
+            let includes_region =
                 |part: &&Part| part.choice.candidates.iter().any(|c| c.region == position);
-            let basis = parts.iter().find(leads_there).map_or(Basis::Up, |part| part.choice.basis);
+            let basis =
+                parts.iter().find(includes_region).map_or(Basis::Up, |part| part.choice.basis);
             let Some(region) = self.view.regions.get(position) else { continue };
             let endpoints = self.endpoints((position, basis), kind)?;
             let index = self.region_index(position);
@@ -271,15 +284,22 @@ impl<'v> Rows<'v> {
         &mut self,
         (region, basis): (usize, Basis),
         kind: Kind,
-    ) -> Result<Box<[Candidate<Answers>]>, TableFault> {
+    ) -> Result<Box<[Candidate<Answers>]>, TableError> {
         if self.records.is_some() {
             let all = self.answers((region, basis))?;
-            return Ok(all.into_iter().map(|(of, _)| Candidate::new("", 1.0, of)).collect());
+            return Ok(all
+                .into_iter()
+                .map(|(answers, _)| Candidate::new("", 1.0, answers))
+                .collect());
         }
-        let aliases = self.view.given(region, basis, Kind::Alias);
-        let given = if aliases.is_empty() { self.view.given(region, basis, kind) } else { aliases };
-        let is_weighted = given.iter().any(|endpoint| endpoint.weight > 0);
-        let one = |endpoint: &&Endpoint| {
+        let aliases = self.view.served_endpoints(region, basis, Kind::Alias);
+        let served = if aliases.is_empty() {
+            self.view.served_endpoints(region, basis, kind)
+        } else {
+            aliases
+        };
+        let is_weighted = served.iter().any(|endpoint| endpoint.weight > 0);
+        let to_candidate = |endpoint: &&Endpoint| {
             let (bodies, ttl) = (&mut self.answers.bodies, self.answers.ttl);
             let answers = match &endpoint.target {
                 Target::Alias(target) => {
@@ -297,18 +317,19 @@ impl<'v> Rows<'v> {
             let weight = if is_weighted { endpoint.weight.into() } else { 1.0 };
             Ok(Candidate::new(endpoint.id.as_str(), weight, answers))
         };
-        given.iter().map(one).collect()
+        served.iter().map(to_candidate).collect()
     }
 
     /// Returns the answers that combine the endpoints of all regions of a choice, either all at once or in subsets.
-    fn answers_of_all(&mut self, choice: &Choice) -> Result<RegionAnswers, TableFault> {
-        let regions: Vec<usize> = choice.candidates.iter().map(|of| of.region).collect();
-        let by = (regions, choice.basis);
-        if let Some(answers) = self.together.get(&by) {
+    fn combined_answers(&mut self, choice: &Choice) -> Result<RegionAnswers, TableError> {
+        let regions: Vec<usize> =
+            choice.candidates.iter().map(|candidate| candidate.region).collect();
+        let key = (regions, choice.basis);
+        if let Some(answers) = self.combined.get(&key) {
             return Ok(answers.clone());
         }
-        let answers = self.answers_of(&by.0, by.1)?;
-        self.together.insert(by, answers.clone());
+        let answers = self.answers_of(&key.0, key.1)?;
+        self.combined.insert(key, answers.clone());
         Ok(answers)
     }
 
@@ -316,7 +337,7 @@ impl<'v> Rows<'v> {
     pub(in crate::compile) fn answers(
         &mut self,
         (region, basis): (usize, Basis),
-    ) -> Result<RegionAnswers, TableFault> {
+    ) -> Result<RegionAnswers, TableError> {
         self.answers_of(&[region], basis)
     }
 
@@ -324,17 +345,20 @@ impl<'v> Rows<'v> {
         &mut self,
         regions: &[usize],
         basis: Basis,
-    ) -> Result<RegionAnswers, TableFault> {
+    ) -> Result<RegionAnswers, TableError> {
         if let Some(records) = self.records {
-            let of = |region: &usize| records.rdatas(self.view, *region, basis);
+            let region_rdatas = |region: &usize| records.rdatas(self.view, *region, basis);
             // Sort and deduplicate the records, so that the result does not depend on the order of the regions.
-            let rdatas: BTreeSet<Vec<u8>> = regions.iter().flat_map(of).collect();
+            let rdatas: BTreeSet<Vec<u8>> = regions.iter().flat_map(region_rdatas).collect();
             return self.answers.records(records.rtype, &rdatas);
         }
-        let given = |kind| -> Vec<&Endpoint> {
-            regions.iter().flat_map(|region| self.view.given(*region, basis, kind)).collect()
+        let served = |kind| -> Vec<&Endpoint> {
+            regions
+                .iter()
+                .flat_map(|region| self.view.served_endpoints(*region, basis, kind))
+                .collect()
         };
-        let aliases = given(Kind::Alias);
+        let aliases = served(Kind::Alias);
         if !aliases.is_empty() {
             return self.answers.aliases(&aliases);
         }
@@ -343,7 +367,7 @@ impl<'v> Rows<'v> {
                 Target::Address(address) => Some((address, endpoint.weight)),
                 Target::Alias(_) => None,
             };
-            given(kind).into_iter().filter_map(address).collect()
+            served(kind).into_iter().filter_map(address).collect()
         };
         let [v4, v6] = [Kind::V4, Kind::V6].map(weighted);
         self.answers.addresses(&[v4, v6])
@@ -354,7 +378,7 @@ impl<'v> Rows<'v> {
 type ByFamily = [Vec<(IpAddr, u16)>; 2];
 
 /// Splits addresses by family and gives them equal weights.
-fn everywhere(addresses: &[IpAddr]) -> ByFamily {
+fn equally_weighted(addresses: &[IpAddr]) -> ByFamily {
     let (v4, v6) = addresses.iter().map(|address| (*address, 1)).partition(|(a, _)| a.is_ipv4());
     [v4, v6]
 }
@@ -364,7 +388,7 @@ struct AnswerBuilder {
     rows: TableBuilder,
     bodies: AnswerBodiesBuilder,
     ttl: u32,
-    most: usize,
+    max_answers: usize,
 }
 
 impl AnswerBuilder {
@@ -373,36 +397,40 @@ impl AnswerBuilder {
         &mut self,
         rtype: u16,
         rdatas: &BTreeSet<Vec<u8>>,
-    ) -> Result<RegionAnswers, TableFault> {
+    ) -> Result<RegionAnswers, TableError> {
         if rdatas.is_empty() {
-            return Ok(vec![(Answers::Nodata { ttl_s: self.ttl }, PARTS)]);
+            return Ok(vec![(Answers::Nodata { ttl_s: self.ttl }, SHARE_SCALE)]);
         }
         let rdatas: Vec<&Vec<u8>> = rdatas.iter().collect();
         // Use `Answers::Alias`, because that variant is returned for every query type.
-        Ok(vec![(Answers::Alias(self.bodies.add(rtype, self.ttl, &rdatas)?), PARTS)])
+        Ok(vec![(Answers::Alias(self.bodies.add(rtype, self.ttl, &rdatas)?), SHARE_SCALE)])
     }
 
     /// Encodes address answers, with the addresses either all at once or in subsets.
-    fn addresses(&mut self, [v4, v6]: &ByFamily) -> Result<RegionAnswers, TableFault> {
+    fn addresses(&mut self, [v4, v6]: &ByFamily) -> Result<RegionAnswers, TableError> {
         let v4 = self.family(v4, rtype::A)?;
         let v6 = self.family(v6, rtype::AAAA)?;
         let count = v4.len().max(v6.len()).max(1);
-        let parts = PARTS / count as u32;
-        let of = |ids: &[AnswerId], n: usize| ids.get(n).or_else(|| ids.first()).copied();
+        let parts = SHARE_SCALE / count as u32;
+        let nth = |ids: &[AnswerId], n: usize| ids.get(n).or_else(|| ids.first()).copied();
         Ok((0..count)
-            .map(|n| (Answers::Addresses { a: of(&v4, n), aaaa: of(&v6, n) }, parts))
+            .map(|n| (Answers::Addresses { a: nth(&v4, n), aaaa: nth(&v6, n) }, parts))
             .collect())
     }
 
     /// Encodes one answer for each subset of the addresses of one family. Returns zero, one or [`SUBSETS`] answers.
-    fn family(&mut self, given: &[(IpAddr, u16)], rtype: u16) -> Result<Vec<AnswerId>, TableFault> {
-        if given.is_empty() {
+    fn family(
+        &mut self,
+        addresses: &[(IpAddr, u16)],
+        rtype: u16,
+    ) -> Result<Vec<AnswerId>, TableError> {
+        if addresses.is_empty() {
             return Ok(Vec::new());
         }
-        let weights: Vec<u16> = given.iter().map(|(_, weight)| *weight).collect();
+        let weights: Vec<u16> = addresses.iter().map(|(_, weight)| *weight).collect();
         let mut ids = Vec::new();
-        for subset in subsets(&weights, self.most) {
-            let chosen = subset.iter().filter_map(|n| given.get(*n));
+        for subset in subsets(&weights, self.max_answers) {
+            let chosen = subset.iter().filter_map(|n| addresses.get(*n));
             // Endpoints may share an address, but an RRset must not contain duplicates (RFC 2181 5).
             let mut seen = BTreeSet::new();
             let chosen = chosen.filter(|(address, _)| seen.insert(*address));
@@ -417,15 +445,15 @@ impl AnswerBuilder {
     }
 
     /// Encodes one CNAME answer for each alias endpoint, with shares proportional to the endpoint weights.
-    fn aliases(&mut self, endpoints: &[&Endpoint]) -> Result<RegionAnswers, TableFault> {
+    fn aliases(&mut self, endpoints: &[&Endpoint]) -> Result<RegionAnswers, TableError> {
         let sum: u32 = endpoints.iter().map(|e| u32::from(e.weight)).sum();
         let mut answers = Vec::new();
         for endpoint in endpoints {
             let Target::Alias(target) = &endpoint.target else { continue };
             let id = self.bodies.add(rtype::CNAME, self.ttl, &[target.wire()])?;
-            let parts = (PARTS * u32::from(endpoint.weight))
+            let parts = (SHARE_SCALE * u32::from(endpoint.weight))
                 .checked_div(sum)
-                .unwrap_or(PARTS / endpoints.len() as u32);
+                .unwrap_or(SHARE_SCALE / endpoints.len() as u32);
             answers.push((Answers::Alias(id), parts.max(1)));
         }
         Ok(answers)
@@ -435,14 +463,16 @@ impl AnswerBuilder {
     fn fixed(
         &mut self,
         outcome: &Outcome<'_>,
-        records: Option<RecordsOf<'_>>,
-    ) -> Result<RegionAnswers, TableFault> {
+        records: Option<RegionRecordSet<'_>>,
+    ) -> Result<RegionAnswers, TableError> {
         Ok(match (outcome, records) {
             // Fallback addresses replace only A and AAAA records. Other types get the records of all regions.
             (Outcome::Addresses(_), Some(records)) => {
-                self.records(records.rtype, &records.of_all())?
+                self.records(records.rtype, &records.all_rdatas())?
             }
-            (Outcome::Addresses(addresses), None) => self.addresses(&everywhere(addresses))?,
+            (Outcome::Addresses(addresses), None) => {
+                self.addresses(&equally_weighted(addresses))?
+            }
             (Outcome::Servfail, _) => vec![(Answers::Servfail, 1)],
             (Outcome::Nodata | Outcome::Regions(_), _) => {
                 vec![(Answers::Nodata { ttl_s: self.ttl }, 1)]
@@ -455,7 +485,7 @@ impl AnswerBuilder {
         mut self,
         answers: &[(Answers, u32)],
         classes: &Classes,
-    ) -> Result<Decided, TableFault> {
+    ) -> Result<TableAndBodies, TableError> {
         self.rows.push_row(&without_region(answers))?;
         if let Classes::Listed { classes, .. } = classes {
             (1..classes.len()).for_each(|_| self.rows.repeat(0));
@@ -463,7 +493,7 @@ impl AnswerBuilder {
         Ok(self.finish())
     }
 
-    fn finish(self) -> Decided {
+    fn finish(self) -> TableAndBodies {
         (Arc::new(self.rows.finish()), Arc::new(self.bodies.finish()))
     }
 }

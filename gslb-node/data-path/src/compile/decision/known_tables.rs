@@ -2,15 +2,15 @@
 
 use super::all_down_answer::AllDownAnswer;
 use super::answer_source::Decider;
-use super::decisions::{LedTo, Rows};
-use super::table::{Table, TableFault};
+use super::decisions::{CachedAnswers, Rows};
+use super::table::{Table, TableError};
 use crate::steer::{Ranks, RegionStatus, Serving};
 use std::collections::HashMap;
 use std::sync::Arc;
 
 /// The inputs that determine the rows of a decision table. The contents of the answers are not included.
 #[derive(Debug, PartialEq, Eq, Hash)]
-pub(in crate::compile) struct Form {
+pub(in crate::compile) struct TableShape {
     /// Memory address of the policy. The policy and the classes outlive the compilation, so their addresses identify
     /// them.
     policy: Option<usize>,
@@ -21,7 +21,7 @@ pub(in crate::compile) struct Form {
     all_down: Option<AllDownAnswer>,
 }
 
-impl Form {
+impl TableShape {
     /// Creates the table shape for a decider. `regions` holds the counter index of each region.
     pub(in crate::compile) fn new(
         decider: &Decider<'_>,
@@ -42,27 +42,32 @@ impl Form {
 
 /// Decision tables by shape, each with the answers that it refers to.
 #[derive(Debug, Default)]
-pub(in crate::compile) struct KnownTables(HashMap<Form, (Arc<Table>, Vec<LedTo>)>);
+pub(in crate::compile) struct KnownTables(HashMap<TableShape, (Arc<Table>, Vec<CachedAnswers>)>);
 
 impl KnownTables {
     /// Returns the known table of this shape, if the current pool's answers get the same IDs. On success, `rows` has
     /// encoded those answers.
     pub(in crate::compile) fn find(
         &self,
-        form: &Form,
+        shape: &TableShape,
         rows: &mut Rows<'_>,
-    ) -> Result<Option<Arc<Table>>, TableFault> {
-        let Some((table, led_to)) = self.0.get(form) else { return Ok(None) };
-        for (given, answers) in led_to {
-            if rows.answers(*given)? != *answers {
-                rows.begin_again();
+    ) -> Result<Option<Arc<Table>>, TableError> {
+        let Some((table, region_answers)) = self.0.get(shape) else { return Ok(None) };
+        for (key, answers) in region_answers {
+            if rows.answers(*key)? != *answers {
+                rows.reset_bodies();
                 return Ok(None);
             }
         }
         Ok(Some(Arc::clone(table)))
     }
 
-    pub(in crate::compile) fn add(&mut self, form: Form, table: Arc<Table>, led_to: Vec<LedTo>) {
-        self.0.insert(form, (table, led_to));
+    pub(in crate::compile) fn add(
+        &mut self,
+        shape: TableShape,
+        table: Arc<Table>,
+        region_answers: Vec<CachedAnswers>,
+    ) {
+        self.0.insert(shape, (table, region_answers));
     }
 }

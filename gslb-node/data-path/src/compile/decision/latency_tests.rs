@@ -11,7 +11,7 @@ use crate::tests::state;
 use geo::distance::km;
 use geo::{Place, Point, Prefix};
 use gslb_model::Client;
-use gslb_model::latency::{Connections, Measured, Sample, Samples, usual_tenths};
+use gslb_model::latency::{Connections, Measured, Sample, Samples, typical_rtt_tenths};
 use gslb_state::State;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,19 +21,19 @@ const REGIONS: usize = 8;
 /// Random seed, which determines the region locations. Other seeds give similar results.
 const SEED: u64 = 1;
 /// Number of recent connections that a measurement is based on, as in `gslbctl latency report`.
-const NEWEST: u32 = 10;
+const RECENT_CONNECTIONS: u32 = 10;
 const STEPS_A_DAY: usize = 144;
 /// Number of client networks at each location.
 const NETWORKS: usize = 2;
 /// Tolerance within which an RTT counts as equal to the best: in ms, and as a fraction of the best RTT.
-const EQUAL: (f64, f64) = (10.0, 0.15);
+const RTT_TOLERANCE: (f64, f64) = (10.0, 0.15);
 
 /// A deterministic pseudo-random number generator (splitmix64).
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     /// Returns a random number that is at least 0 and less than 1.
-    fn roll(&mut self) -> f64 {
+    fn next_f64(&mut self) -> f64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -44,9 +44,9 @@ impl Dice {
 
 struct Network {
     prefix: Prefix,
-    place: Place,
+    location: Place,
     /// The row of the network's location in the RTT matrix.
-    at: usize,
+    matrix_row: usize,
     line_ms: f64,
     connections: usize,
     /// For each region, the RTTs that its load balancer measured and the number of connections in the last day.
@@ -60,7 +60,7 @@ struct World {
     matrix: Vec<Vec<f64>>,
     /// For each location and region, the step at which congestion ends and the extra delay in ms.
     congested: Vec<Vec<(usize, f64)>>,
-    dice: Dice,
+    rng: Rng,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -83,14 +83,14 @@ fn world(rule: Rule) -> World {
     let file = include_str!("../../../../../tests/data/latency/azure.csv");
     let lines: Vec<Vec<&str>> = file.lines().map(|line| line.split(',').collect()).collect();
     let (head, rows) = lines.split_first().unwrap();
-    let place = |row: &[&str]| {
+    let point_of = |row: &[&str]| {
         Point::from_degrees(row[2].parse().unwrap(), row[3].parse().unwrap()).unwrap()
     };
     let (mut regions, mut endpoints) = (String::new(), String::new());
-    let mut dice = Dice(SEED);
+    let mut rng = Rng(SEED);
     let mut free: Vec<&Vec<&str>> = rows.iter().collect();
     for n in 0..REGIONS {
-        let row = free.remove((dice.roll() * free.len() as f64) as usize);
+        let row = free.remove((rng.next_f64() * free.len() as f64) as usize);
         let id = row[0];
         regions +=
             &format!("{{ id = \"{id}\", location = {{ lat = {}, lon = {} }} }},", row[2], row[3]);
@@ -105,14 +105,14 @@ fn world(rule: Rule) -> World {
     };
     let mut state = declared("");
     let ms = |row: &Vec<&str>, id: &String| {
-        let column = head.iter().position(|of| of == id).unwrap();
-        let there = rows.iter().find(|of| of[0] == *id).unwrap();
+        let column = head.iter().position(|heading| heading == id).unwrap();
+        let there = rows.iter().find(|candidate| candidate[0] == *id).unwrap();
         // Estimate the RTT if it is within one region or missing from the published data.
         let usual = || {
             if row[0] == *id {
                 2.0
             } else {
-                f64::from(usual_tenths(km(place(row), place(there)))) / 10.0
+                f64::from(typical_rtt_tenths(km(point_of(row), point_of(there)))) / 10.0
             }
         };
         row[column].parse().unwrap_or_else(|_| usual())
@@ -123,58 +123,62 @@ fn world(rule: Rule) -> World {
         rows.iter().map(|row| ids.iter().map(|id| ms(row, id)).collect()).collect();
     let network = |(n, row): (usize, &Vec<&str>)| Network {
         prefix: format!("10.{}.{}.0/24", n / NETWORKS, n % NETWORKS).parse().unwrap(),
-        place: Place {
+        location: Place {
             country: row[1].parse().ok(),
-            location: Some(place(row)),
+            location: Some(point_of(row)),
             asn: Some(64_500 + (n % 2) as u32),
             ..Place::default()
         },
-        at: n / NETWORKS,
-        line_ms: dice.roll() * 40.0,
-        connections: 20 + (dice.roll() * 200.0) as usize,
+        matrix_row: n / NETWORKS,
+        line_ms: rng.next_f64() * 40.0,
+        connections: 20 + (rng.next_f64() * 200.0) as usize,
         measured: vec![Default::default(); REGIONS],
     };
     let all = rows.iter().flat_map(|row| std::iter::repeat_n(row, NETWORKS));
     let networks: Vec<Network> = all.enumerate().map(network).collect();
     if rule == Rule::Table {
         let mut table = String::from("table = '''\nclients,region,ms\n");
-        for of in &networks {
-            for (id, ms) in ids.iter().zip::<&Vec<f64>>(&matrix[of.at]) {
-                table += &format!("{},{id},{:.1}\n", of.prefix, ms + of.line_ms);
+        for network in &networks {
+            for (id, ms) in ids.iter().zip::<&Vec<f64>>(&matrix[network.matrix_row]) {
+                table += &format!("{},{id},{:.1}\n", network.prefix, ms + network.line_ms);
             }
         }
         state = declared(&(table + "'''\n"));
     }
     let congested = vec![vec![(0, 0.0); REGIONS]; matrix.len()];
-    World { state, networks, matrix, congested, dice }
+    World { state, networks, matrix, congested, rng }
 }
 
 impl World {
     /// Returns the true RTTs from a network to each region at a step, in ms. Occasionally a path is congested for
     /// hours.
-    fn real(&mut self, network: usize, step: usize) -> Vec<f64> {
-        let (of, dice) = (&self.networks[network], &mut self.dice);
+    fn true_rtts(&mut self, network: usize, step: usize) -> Vec<f64> {
+        let (client, rng) = (&self.networks[network], &mut self.rng);
         // Update congestion once per step for all networks of a location.
         if network.is_multiple_of(NETWORKS) {
-            for (until, by) in &mut self.congested[of.at] {
-                if *until <= step && dice.roll() < 0.003 {
-                    *until = step + 6 + (dice.roll() * 30.0) as usize;
-                    *by = 20.0 + dice.roll() * 60.0;
+            for (until, by) in &mut self.congested[client.matrix_row] {
+                if *until <= step && rng.next_f64() < 0.003 {
+                    *until = step + 6 + (rng.next_f64() * 30.0) as usize;
+                    *by = 20.0 + rng.next_f64() * 60.0;
                 }
             }
         }
         let path = |(ms, (until, by)): (&f64, &(usize, f64))| {
-            ms + of.line_ms + if *until > step { *by } else { 0.0 }
+            ms + client.line_ms + if *until > step { *by } else { 0.0 }
         };
-        self.matrix[of.at].iter().zip(&self.congested[of.at]).map(path).collect()
+        self.matrix[client.matrix_row]
+            .iter()
+            .zip(&self.congested[client.matrix_row])
+            .map(path)
+            .collect()
     }
 
     /// Simulates a load balancer measuring the connections from a network to its region.
     fn measure(&mut self, network: usize, region: usize, real_ms: f64, connections: usize) {
         let (measured, day) = &mut self.networks[network].measured[region];
         for _ in 0..connections {
-            let noise = (0..4).map(|_| self.dice.roll()).sum::<f64>() - 2.0;
-            let outlier = if self.dice.roll() < 0.05 { 4.0 } else { 1.0 };
+            let noise = (0..4).map(|_| self.rng.next_f64()).sum::<f64>() - 2.0;
+            let outlier = if self.rng.next_f64() < 0.05 { 4.0 } else { 1.0 };
             let ms = real_ms * (1.0 + noise * 0.2) * outlier;
             measured.add(ms * 1_000.0);
         }
@@ -196,7 +200,7 @@ impl World {
                         hour,
                     });
                 }
-                measured.fade(NEWEST);
+                measured.fade(RECENT_CONNECTIONS);
                 *day *= 1.0 - 1.0 / STEPS_A_DAY as f64;
             }
         }
@@ -204,23 +208,23 @@ impl World {
     }
 
     /// Returns the share of each region in the answers to each network.
-    fn given(&self) -> Vec<BTreeMap<usize, f64>> {
+    fn region_shares(&self) -> Vec<BTreeMap<usize, f64>> {
         let (pool, policy) = ("web".parse().unwrap(), "fast".parse().unwrap());
-        let source = AnswerSource::of(&self.state, (&pool, Some(&policy))).unwrap();
+        let source = AnswerSource::for_group(&self.state, (&pool, Some(&policy))).unwrap();
         let (Outcome::Regions(decider), _) = source.outcome() else { panic!() };
         let classifier = Classifier::new(&self.state, source.policy.as_ref(), &source.view.pool);
-        let one = |of: &Network| {
-            let client = Client { network: Some(of.prefix), ..(&of.place).into() };
+        let shares_of = |network: &Network| {
+            let client = Client { network: Some(network.prefix), ..(&network.location).into() };
             shares(&decider.parts(&classifier.ranks(client), Kind::V4))
         };
-        self.networks.iter().map(one).collect()
+        self.networks.iter().map(shares_of).collect()
     }
 }
 
 /// Returns the mean RTT in ms that clients would get if steering had perfect knowledge.
 fn ideal(real: &[f64]) -> f64 {
     let best = real.iter().copied().fold(f64::MAX, f64::min);
-    let is_equal = |ms: &&f64| **ms - best <= EQUAL.0.max(best * EQUAL.1);
+    let is_equal = |ms: &&f64| **ms - best <= RTT_TOLERANCE.0.max(best * RTT_TOLERANCE.1);
     let equal: Vec<f64> = real.iter().filter(is_equal).copied().collect();
     equal.iter().sum::<f64>() / equal.len() as f64
 }
@@ -229,20 +233,21 @@ fn ideal(real: &[f64]) -> f64 {
 #[derive(Default)]
 struct Outcomes {
     /// Extra RTT of each network and step compared with ideal steering, in ms.
-    worse: Vec<f64>,
+    extra_ms: Vec<f64>,
     /// Number of times that a network was moved to another region.
     moves: f64,
 }
 
 impl World {
     /// Stores a new latency table in the state if it differs from the current table, and returns whether it did.
-    fn agree(&mut self, step: usize) -> bool {
+    fn update_table(&mut self, step: usize) -> bool {
         let hour = 500_000 + (step / 6) as u32;
         let samples = self.samples(hour);
-        let places: BTreeMap<Prefix, &Place> =
-            self.networks.iter().map(|of| (of.prefix, &of.place)).collect();
+        let locations: BTreeMap<Prefix, &Place> =
+            self.networks.iter().map(|network| (network.prefix, &network.location)).collect();
         let before = Arc::clone(&self.state.latency.measured);
-        let samples = Samples::new(&self.state.config.regions, samples, |of| places[&of].clone());
+        let samples =
+            Samples::new(&self.state.config.regions, samples, |prefix| locations[&prefix].clone());
         let measured: Measured = samples.estimate(&before, hour);
         let is_new = measured.differs(&before);
         if is_new {
@@ -252,39 +257,39 @@ impl World {
     }
 
     fn run(mut self, rule: Rule, outcomes: &mut Outcomes) {
-        let mut given = self.given();
+        let mut current = self.region_shares();
         for step in 0..2 * STEPS_A_DAY {
-            for (network, shares) in given.iter().enumerate() {
-                let real = self.real(network, step);
+            for (network, shares) in current.iter().enumerate() {
+                let real = self.true_rtts(network, step);
                 if step >= STEPS_A_DAY {
                     let mean: f64 = shares.iter().map(|(region, part)| real[*region] * part).sum();
-                    outcomes.worse.push((mean - ideal(&real)).max(0.0));
+                    outcomes.extra_ms.push((mean - ideal(&real)).max(0.0));
                 }
                 let connections = self.networks[network].connections as f64;
                 for (region, share) in shares.iter().filter(|_| rule.measures()) {
                     let expected = connections * share;
-                    let more = usize::from(self.dice.roll() < expected.fract());
+                    let more = usize::from(self.rng.next_f64() < expected.fract());
                     let is_proxy = rule == Rule::MeasuredButOne && *region == 0;
                     let ms = if is_proxy { 2.0 } else { real[*region] };
                     self.measure(network, *region, ms, expected as usize + more);
                 }
             }
-            if rule.measures() && self.agree(step) {
-                let new = self.given();
-                for (old, new) in given.iter().zip(&new).filter(|_| step >= STEPS_A_DAY) {
+            if rule.measures() && self.update_table(step) {
+                let new = self.region_shares();
+                for (old, new) in current.iter().zip(&new).filter(|_| step >= STEPS_A_DAY) {
                     let more = |(region, part): (&usize, &f64)| {
                         (part - old.get(region).copied().unwrap_or(0.0)).max(0.0)
                     };
                     outcomes.moves += new.iter().map(more).sum::<f64>();
                 }
-                given = new;
+                current = new;
             }
         }
     }
 }
 
 #[test]
-fn measured_round_trips_lead_clients_to_the_fastest_region_within_a_day() {
+fn measured_rtts_find_fastest_region_within_a_day() {
     for (rule, goal) in [
         (Rule::Distance, f64::MAX),
         (Rule::Table, f64::MAX),
@@ -294,14 +299,14 @@ fn measured_round_trips_lead_clients_to_the_fastest_region_within_a_day() {
     ] {
         let mut all = Outcomes::default();
         world(rule).run(rule, &mut all);
-        all.worse.sort_by(f64::total_cmp);
-        let mean = all.worse.iter().sum::<f64>() / all.worse.len() as f64;
-        let most = all.worse[all.worse.len() * 95 / 100];
-        let moves = all.moves * STEPS_A_DAY as f64 / all.worse.len() as f64;
+        all.extra_ms.sort_by(f64::total_cmp);
+        let mean = all.extra_ms.iter().sum::<f64>() / all.extra_ms.len() as f64;
+        let p95 = all.extra_ms[all.extra_ms.len() * 95 / 100];
+        let moves = all.moves * STEPS_A_DAY as f64 / all.extra_ms.len() as f64;
         println!(
-            "{rule:?}: {mean:.1} ms slower than the ideal on average, {most:.1} ms at the 95th percentile; a network \
+            "{rule:?}: {mean:.1} ms slower than the ideal on average, {p95:.1} ms at the 95th percentile; a network \
              moved {moves:.1} times a day"
         );
-        assert!(most < goal && (!rule.measures() || mean < 2.0) && moves < 5.0, "{rule:?}");
+        assert!(p95 < goal && (!rule.measures() || mean < 2.0) && moves < 5.0, "{rule:?}");
     }
 }

@@ -15,12 +15,12 @@ const IPV6HINT: u16 = 6;
 
 /// The per-region records of one type.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::compile) struct RecordsOf<'s> {
+pub(in crate::compile) struct RegionRecordSet<'s> {
     pub(in crate::compile) rtype: u16,
     pub(in crate::compile) data: &'s RecordData,
 }
 
-impl RecordsOf<'_> {
+impl RegionRecordSet<'_> {
     /// Returns the RDATA for clients that are steered to `region` on the given basis.
     pub(in crate::compile) fn rdatas(
         &self,
@@ -30,23 +30,24 @@ impl RecordsOf<'_> {
     ) -> Vec<Vec<u8>> {
         let Some(id) = view.regions.get(region).map(|region| &region.id) else { return Vec::new() };
         let addresses = |has_hint: bool, kind| -> Vec<u8> {
-            let given = if has_hint { view.given(region, basis, kind) } else { Vec::new() };
-            given.into_iter().flat_map(octets).collect()
+            let endpoints =
+                if has_hint { view.served_endpoints(region, basis, kind) } else { Vec::new() };
+            endpoints.into_iter().flat_map(octets).collect()
         };
         let rdata = |record: Record| {
             let v4 = addresses(record.has_v4_hint, Kind::V4);
             let v6 = addresses(record.has_v6_hint, Kind::V6);
             with_parameter(with_parameter(record.rdata, IPV4HINT, &v4), IPV6HINT, &v6)
         };
-        let own = self.data.of(self.rtype, id);
+        let own = self.data.for_region(self.rtype, id);
         // The regions of a fallback pool have no records of their own, so use the records of all regions.
-        let given = if own.is_empty() { self.data.of_all(self.rtype) } else { own };
-        given.into_iter().map(rdata).collect()
+        let records = if own.is_empty() { self.data.for_all_regions(self.rtype) } else { own };
+        records.into_iter().map(rdata).collect()
     }
 
     /// Returns the RDATA of all regions, without address hints.
-    pub(in crate::compile) fn of_all(&self) -> BTreeSet<Vec<u8>> {
-        self.data.of_all(self.rtype).into_iter().map(|record| record.rdata).collect()
+    pub(in crate::compile) fn all_rdatas(&self) -> BTreeSet<Vec<u8>> {
+        self.data.for_all_regions(self.rtype).into_iter().map(|record| record.rdata).collect()
     }
 }
 
@@ -82,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parameters_stay_in_the_order_of_their_keys() {
+    fn parameters_stay_sorted_by_key() {
         // The record is `1 . alpn=h2 port=443 ech=x`, which has the keys 1, 3 and 5.
         let rdata = b"\0\x01\0\0\x01\0\x03\x02h2\0\x03\0\x02\x01\xbb\0\x05\0\x01x".to_vec();
         let with_v6 = with_parameter(rdata, IPV6HINT, &[6; 16]);

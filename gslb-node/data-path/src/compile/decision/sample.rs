@@ -9,20 +9,20 @@ pub(super) const SUBSETS: u32 = 64;
 ///
 /// This is systematic sampling. The items are laid out on a line by weight, and `max_size` evenly spaced marks select a
 /// subset. Each further subset shifts all marks slightly. An item that is wider than the spacing is in every subset.
-pub(super) fn subsets(weights: &[u16], most: usize) -> Vec<Vec<usize>> {
-    if weights.len() <= most || most == 0 {
+pub(super) fn subsets(weights: &[u16], max_size: usize) -> Vec<Vec<usize>> {
+    if weights.len() <= max_size || max_size == 0 {
         return vec![(0..weights.len()).collect()];
     }
-    let even = weights.iter().all(|w| *w == 0);
-    let weight = |w: &u16| if even { 1 } else { u64::from(*w) };
+    let is_unweighted = weights.iter().all(|w| *w == 0);
+    let weight = |w: &u16| if is_unweighted { 1 } else { u64::from(*w) };
     let total: u64 = weights.iter().map(weight).sum();
     // Positions are in units of 1 / (max_size * SUBSETS * 2), so that every mark is an integer.
-    let scale = most as u64 * u64::from(SUBSETS) * 2;
+    let scale = max_size as u64 * u64::from(SUBSETS) * 2;
     (0..u64::from(SUBSETS))
         .map(|shift| {
-            let mut chosen = Vec::with_capacity(most);
+            let mut chosen = Vec::with_capacity(max_size);
             let (mut item, mut end) = (0, weights.first().map_or(0, |w| weight(w) * scale));
-            for mark in 0..most as u64 {
+            for mark in 0..max_size as u64 {
                 let at = total * (mark * u64::from(SUBSETS) * 2 + shift * 2 + 1);
                 while at >= end && item + 1 < weights.len() {
                     item += 1;
@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_few_are_all_given() {
+    fn few_items_form_one_subset() {
         assert_eq!(subsets(&[1, 0, 5], 3), [[0, 1, 2]]);
     }
 

@@ -15,7 +15,7 @@ pub(in crate::compile) struct Candidate<T> {
     /// Hash of the candidate's ID, which is the same on every node and after a restart.
     seed: u64,
     weight: f64,
-    of: T,
+    value: T,
 }
 
 /// The counter index of a region, and its endpoints.
@@ -31,22 +31,25 @@ pub struct StickyRow {
 }
 
 impl<T> Candidate<T> {
-    pub(in crate::compile) fn new(id: &str, weight: f64, of: T) -> Self {
-        Self { seed: name::hash(id.as_bytes(), name::STABLE_SEED), weight, of }
+    pub(in crate::compile) fn new(id: &str, weight: f64, value: T) -> Self {
+        Self { seed: name::hash(id.as_bytes(), name::STABLE_SEED), weight, value }
     }
 
     fn score(&self, client: u64) -> f64 {
         let hash = fold(client ^ 0xa076_1d64_78bd_642f, self.seed ^ 0xe703_7ed1_a0b4_28db);
         let hash = fold(hash ^ self.seed, 0x9e37_79b9_7f4a_7c15);
         // Map the hash to a uniform value strictly between 0 and 1.
-        let even = ((hash >> 12) as f64 + 0.5) / (1_u64 << 52) as f64;
-        self.weight / -even.ln()
+        let uniform = ((hash >> 12) as f64 + 0.5) / (1_u64 << 52) as f64;
+        self.weight / -uniform.ln()
     }
 }
 
 pub(in crate::compile) fn best<T>(candidates: &[Candidate<T>], client: u64) -> Option<&T> {
-    let borrowed =
-        candidates.iter().map(|one| Candidate { seed: one.seed, weight: one.weight, of: &one.of });
+    let borrowed = candidates.iter().map(|candidate| Candidate {
+        seed: candidate.seed,
+        weight: candidate.weight,
+        value: &candidate.value,
+    });
     best_of(borrowed, client)
 }
 
@@ -55,7 +58,7 @@ pub(in crate::compile) fn best_of<T>(
     client: u64,
 ) -> Option<T> {
     let scored = candidates.map(|candidate| (candidate.score(client), candidate));
-    scored.max_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, best)| best.of)
+    scored.max_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, best)| best.value)
 }
 
 impl StickyRow {
@@ -103,17 +106,17 @@ mod tests {
         row.draw(fold(client, 0x9e37_79b9_7f4a_7c15), rtype::A).unwrap().region
     }
 
-    fn share(row: &StickyRow, of: u16) -> f64 {
-        (0..CLIENTS).filter(|client| region(row, *client) == of).count() as f64 / CLIENTS as f64
+    fn share(row: &StickyRow, wanted: u16) -> f64 {
+        (0..CLIENTS).filter(|client| region(row, *client) == wanted).count() as f64 / CLIENTS as f64
     }
 
     #[test]
-    fn shares_follow_the_weights_and_both_families_agree() {
+    fn shares_follow_weights_for_both_families() {
         let row = row(&[60.0, 30.0, 10.0]);
-        for (of, expected) in [(0, 0.6), (1, 0.3), (2, 0.1)] {
+        for (index, expected) in [(0, 0.6), (1, 0.3), (2, 0.1)] {
             // The tolerance is six standard deviations.
-            let got = share(&row, of);
-            assert!((got - expected).abs() < 0.01, "{of}: {got}");
+            let got = share(&row, index);
+            assert!((got - expected).abs() < 0.01, "{index}: {got}");
         }
         let agrees = |client: u64| {
             let drawn = [rtype::A, rtype::AAAA].map(|rtype| row.draw(client, rtype).unwrap());
@@ -123,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn only_those_move_whose_region_changes_its_weight_or_is_lost() {
+    fn weight_change_moves_minimal_clients() {
         let before = [40.0, 30.0, 20.0, 10.0];
         for after in [[40.0, 30.0, 20.0, 0.0], [40.0, 30.0, 5.0, 10.0], [80.0, 30.0, 20.0, 10.0]] {
             let [old, new] = [row(&before), row(&after)];
@@ -136,18 +139,19 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_endpoint_moves_its_own_clients_only() {
+    fn lost_endpoint_moves_only_its_clients() {
         let old = row(&[1.0]);
         let mut new = old.clone();
-        let (region, endpoints) = &new.v4[0].of;
-        let left = Candidate { of: (*region, endpoints[..1].into()), ..new.v4[0].clone() };
+        let (region, endpoints) = &new.v4[0].value;
+        let left = Candidate { value: (*region, endpoints[..1].into()), ..new.v4[0].clone() };
         new.v4 = [left].into();
         let answers = |row: &StickyRow, client| row.draw(client, rtype::A).unwrap().answers;
-        let kept = Answers::Nodata { ttl_s: 0 };
+        let remaining = Answers::Nodata { ttl_s: 0 };
         for client in (0..1_000).map(|n| fold(n, 0x9e37_79b9_7f4a_7c15)) {
-            assert_eq!(answers(&new, client), kept);
+            assert_eq!(answers(&new, client), remaining);
         }
-        let first = (0..CLIENTS).filter(|n| answers(&old, fold(*n, 0x9e37_79b9_7f4a_7c15)) == kept);
+        let first =
+            (0..CLIENTS).filter(|n| answers(&old, fold(*n, 0x9e37_79b9_7f4a_7c15)) == remaining);
         assert!(first.count().abs_diff(50_000) < 1_000);
     }
 }

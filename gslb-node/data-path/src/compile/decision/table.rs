@@ -53,7 +53,7 @@ pub struct WeightedAnswer {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TableFault {
+pub enum TableError {
     /// A row has no answer, although every name must always have one.
     EmptyRow,
     TooLarge,
@@ -61,7 +61,7 @@ pub enum TableFault {
     Full,
 }
 
-impl std::fmt::Display for TableFault {
+impl std::fmt::Display for TableError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::EmptyRow => "some clients would get no answer",
@@ -71,13 +71,13 @@ impl std::fmt::Display for TableFault {
     }
 }
 
-impl std::error::Error for TableFault {}
+impl std::error::Error for TableError {}
 
 /// The decision table of one pool and policy, with a row for each client class.
 #[derive(Debug, Default)]
 pub struct Table {
     rows: Box<[Row]>,
-    answers: Box<[Wide]>,
+    answers: Box<[CumulativeAnswer]>,
     /// The sticky row of each class if the policy is sticky, otherwise empty.
     sticky: Box<[StickyRow]>,
     /// The Extended DNS Error that is attached to all answers from this table.
@@ -96,7 +96,7 @@ struct Row {
 
 /// An answer and the cumulative weight at which it ends in its row.
 #[derive(Clone, Copy, Debug)]
-struct Wide {
+struct CumulativeAnswer {
     end: u64,
     drawn: Drawn,
 }
@@ -119,7 +119,7 @@ impl Table {
     /// Returns the answer of `class`, for a row that has only one.
     #[inline]
     pub fn only(&self, class: u16) -> Option<Drawn> {
-        self.answers.get(self.row(class)?.first as usize).map(|of| of.drawn)
+        self.answers.get(self.row(class)?.first as usize).map(|answer| answer.drawn)
     }
 
     /// Returns the answer of `class` that the uniformly distributed number `draw` selects.
@@ -130,19 +130,23 @@ impl Table {
         let row = self.row(class)?;
         let answers = self.answers.get(row.first as usize..)?.get(..row.count as usize)?;
         let at = (u128::from(draw) * u128::from(row.width)) >> 64;
-        let position = answers.partition_point(|of| u128::from(of.end) <= at);
-        answers.get(position).map(|of| of.drawn)
+        let position = answers.partition_point(|answer| u128::from(answer.end) <= at);
+        answers.get(position).map(|answer| answer.drawn)
     }
 
     /// Returns the most likely answer of the region that most clients of `class` get. Ties go to the first.
     pub fn likeliest(&self, class: u16) -> Option<Drawn> {
         let row = self.row(class)?;
         let answers = self.answers.get(row.first as usize..)?.get(..row.count as usize)?;
-        let starts = [0].into_iter().chain(answers.iter().map(|of| of.end));
-        let widths = answers.iter().zip(starts).map(|(of, start)| (of.end - start, of.drawn));
+        let starts = [0].into_iter().chain(answers.iter().map(|answer| answer.end));
+        let widths =
+            answers.iter().zip(starts).map(|(answer, start)| (answer.end - start, answer.drawn));
         let mut regions: HashMap<u16, u64> = HashMap::new();
-        widths.clone().for_each(|(width, of)| *regions.entry(of.region).or_default() += width);
-        let widest = widths.min_by_key(|(width, of)| Reverse((regions.get(&of.region), *width)));
+        widths
+            .clone()
+            .for_each(|(width, answer)| *regions.entry(answer.region).or_default() += width);
+        let widest =
+            widths.min_by_key(|(width, answer)| Reverse((regions.get(&answer.region), *width)));
         widest.map(|(_, drawn)| drawn)
     }
 
@@ -166,7 +170,7 @@ impl Table {
     #[inline]
     pub fn warm(&self) -> u64 {
         let row = self.rows.first().map_or(0, |row| row.width);
-        row ^ self.answers.first().map_or(0, |of| of.end)
+        row ^ self.answers.first().map_or(0, |answer| answer.end)
     }
 
     /// Returns the Extended DNS Error that explains the table's answers, if there is one.
@@ -186,7 +190,7 @@ impl Table {
         let Some(row) = self.row(class) else { return Vec::new() };
         let answers = self.answers.get(row.first as usize..).unwrap_or_default();
         let (mut shares, mut start): (Vec<(u16, f64)>, u64) = (Vec::new(), 0);
-        for Wide { end, drawn } in answers.iter().take(row.count as usize) {
+        for CumulativeAnswer { end, drawn } in answers.iter().take(row.count as usize) {
             let half = (end - start) as f64 / row.width as f64 / 2.0;
             start = *end;
             for region in [drawn.region, drawn.aaaa_region] {
@@ -209,7 +213,7 @@ impl Table {
 #[derive(Debug, Default)]
 pub struct TableBuilder {
     rows: Vec<Row>,
-    answers: Vec<Wide>,
+    answers: Vec<CumulativeAnswer>,
     known: HashMap<Vec<WeightedAnswer>, Row>,
     sticky: Vec<StickyRow>,
     ede: Option<&'static Ede>,
@@ -217,12 +221,12 @@ pub struct TableBuilder {
 
 impl TableBuilder {
     /// Attaches an Extended DNS Error to all answers of the table.
-    pub fn tell(&mut self, ede: &'static Ede) {
+    pub fn set_ede(&mut self, ede: &'static Ede) {
         self.ede = Some(ede);
     }
 
     /// Adds the row of the next class. Answers with weight 0 are omitted, unless all weights are 0.
-    pub fn push_row(&mut self, answers: &[WeightedAnswer]) -> Result<(), TableFault> {
+    pub fn push_row(&mut self, answers: &[WeightedAnswer]) -> Result<(), TableError> {
         let row = match self.known.get(answers) {
             Some(row) => *row,
             None => {
@@ -260,21 +264,23 @@ impl TableBuilder {
         }
     }
 
-    fn add_answers(&mut self, answers: &[WeightedAnswer]) -> Result<Row, TableFault> {
+    fn add_answers(&mut self, answers: &[WeightedAnswer]) -> Result<Row, TableError> {
         let all_zero = answers.iter().all(|answer| answer.weight == 0);
-        let width_of = |of: &WeightedAnswer| if all_zero { 1 } else { u64::from(of.weight) };
-        let mut kept: Vec<&WeightedAnswer> = answers.iter().filter(|of| width_of(of) > 0).collect();
-        kept.sort_by_key(|answer| answer.region);
-        let first = u32::try_from(self.answers.len()).map_err(|_| TableFault::Full)?;
-        let count = u32::try_from(kept.len()).map_err(|_| TableFault::Full)?;
+        let width_of =
+            |answer: &WeightedAnswer| if all_zero { 1 } else { u64::from(answer.weight) };
+        let mut weighted: Vec<&WeightedAnswer> =
+            answers.iter().filter(|answer| width_of(answer) > 0).collect();
+        weighted.sort_by_key(|answer| answer.region);
+        let first = u32::try_from(self.answers.len()).map_err(|_| TableError::Full)?;
+        let count = u32::try_from(weighted.len()).map_err(|_| TableError::Full)?;
         if count == 0 {
-            return Err(TableFault::EmptyRow);
+            return Err(TableError::EmptyRow);
         }
         let mut width = 0;
-        self.answers.extend(kept.into_iter().map(|answer| {
+        self.answers.extend(weighted.into_iter().map(|answer| {
             width += width_of(answer);
             let WeightedAnswer { region, aaaa_region, answers, .. } = *answer;
-            Wide { end: width, drawn: Drawn { region, aaaa_region, answers } }
+            CumulativeAnswer { end: width, drawn: Drawn { region, aaaa_region, answers } }
         }));
         Ok(Row { first, count, width })
     }
@@ -300,7 +306,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn shares_are_the_weights_exactly(weights in prop::collection::vec(0_u32..=1000, 1..20)) {
+        fn shares_equal_weights(weights in prop::collection::vec(0_u32..=1000, 1..20)) {
             let row: Vec<_> = weights.iter().zip(0..).map(|(w, n)| answer(n, *w)).collect();
             let table = table(&[&row]);
             let sum: u32 = weights.iter().sum();
@@ -318,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn even_draws_fall_by_weight() {
+    fn uniform_draws_follow_weights() {
         let table = table(&[&[answer(1, 1), answer(2, 2), answer(3, 7), answer(4, 0)]]);
         let mut hits = [0_u32; 5];
         for n in 0..10_000_u64 {
@@ -331,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn the_few_draws_of_a_resolver_are_even_for_each_region_however_many_answers_it_has() {
+    fn few_draws_are_even_per_region() {
         let answers = |(region, weight)| (0..64).map(move |_| answer(region, weight));
         let row: Vec<_> = [(3, 60), (1, 30), (2, 10)].into_iter().flat_map(answers).collect();
         let table = table(&[&row]);
@@ -351,12 +357,12 @@ mod tests {
     }
 
     #[test]
-    fn classes_have_their_rows_and_one_past_the_end_gets_the_last() {
+    fn out_of_range_class_uses_last_row() {
         let table = table(&[&[answer(1, 1)], &[answer(2, 5), answer(3, 5)]]);
         assert!(!table.is_weighted(0) && table.is_weighted(1));
         assert_eq!(table.draw(0, u64::MAX).unwrap().region, 1);
         assert_eq!(table.draw(1, 0).unwrap().region, 2);
         assert_eq!(table.draw(9, u64::MAX).unwrap().region, 3);
-        assert_eq!(TableBuilder::default().push_row(&[]), Err(TableFault::EmptyRow));
+        assert_eq!(TableBuilder::default().push_row(&[]), Err(TableError::EmptyRow));
     }
 }

@@ -6,7 +6,7 @@ use super::signing::Signer;
 use crate::compile::BodyId;
 use crate::compile::bodies::Proof;
 use crate::compile::names::NamesBuilder;
-use crate::compile::zone::build::{ZoneFault, text};
+use crate::compile::zone::build::{ZoneError, text};
 use crate::compile::zone::tree::{Node, Tree};
 use crate::wire::body::{BodyEncoder, Owner, Section};
 use crate::wire::code::rtype;
@@ -37,7 +37,7 @@ pub(in crate::compile) struct Denials<'a> {
 }
 
 /// A name and its record types.
-type Typed<'a> = (&'a [u8], Vec<u16>);
+type NameTypes<'a> = (&'a [u8], Vec<u16>);
 
 impl<'a> Denials<'a> {
     /// Builds and signs the denial records with the negative `ttl` (RFC 9077). If `requested` is set, only the records
@@ -46,20 +46,20 @@ impl<'a> Denials<'a> {
         tree: &Tree<'a>,
         signer: &Signer<'_>,
         ttl: u32,
-        asked: Option<&BTreeSet<&[u8]>>,
-    ) -> Result<Self, ZoneFault> {
-        let is_hashed = signer.key.hashes_names;
+        requested: Option<&BTreeSet<&[u8]>>,
+    ) -> Result<Self, ZoneError> {
+        let is_hashed = signer.key.uses_nsec3;
         let types = |node: &Node<'a>| Some((node.owner, types(tree, node, is_hashed)?));
-        let names: Vec<Typed<'a>> = tree.nodes.iter().filter_map(types).collect();
+        let names: Vec<NameTypes<'a>> = tree.nodes.iter().filter_map(types).collect();
         if is_hashed {
-            return Self::by_hash(names, signer, ttl, asked);
+            return Self::by_hash(names, signer, ttl, requested);
         }
-        let cover = |asked: &[u8]| {
-            let is_before = |(owner, _): &Typed<'_>| name::canonical_cmp(owner, asked).is_le();
+        let cover = |name: &[u8]| {
+            let is_before = |(owner, _): &NameTypes<'_>| name::canonical_cmp(owner, name).is_le();
             names.partition_point(is_before).checked_sub(1)
         };
         let mut list = Vec::with_capacity(names.len());
-        for (at, (name, types)) in needed(&names, asked, cover) {
+        for (at, (name, types)) in needed(&names, requested, cover) {
             let next = names.get(at + 1).map_or(tree.apex, |(next, _)| *next);
             let rdata = [next, &bitmap(types)].concat();
             let signatures = signer.sign(name, rtype::NSEC, ttl, &[&rdata])?;
@@ -69,19 +69,20 @@ impl<'a> Denials<'a> {
     }
 
     fn by_hash(
-        names: Vec<Typed<'a>>,
+        names: Vec<NameTypes<'a>>,
         signer: &Signer<'_>,
         ttl: u32,
-        asked: Option<&BTreeSet<&[u8]>>,
-    ) -> Result<Self, ZoneFault> {
-        let mut names: Vec<_> = names.into_iter().map(|of| (name_hash(of.0), of)).collect();
+        requested: Option<&BTreeSet<&[u8]>>,
+    ) -> Result<Self, ZoneError> {
+        let mut names: Vec<_> =
+            names.into_iter().map(|entry| (name_hash(entry.0), entry)).collect();
         names.sort_unstable();
         let all: Vec<NameHash> = names.iter().map(|(hash, _)| *hash).collect();
-        let cover = |asked: &[u8]| covering(&all, &name_hash(asked));
+        let cover = |name: &[u8]| covering(&all, &name_hash(name));
         let (mut list, mut hashes) = (Vec::with_capacity(names.len()), Vec::new());
-        for (at, (hash, (name, types))) in needed(&names, asked, cover) {
+        for (at, (hash, (name, types))) in needed(&names, requested, cover) {
             let next = all.get(at + 1).or(all.first()).unwrap_or(hash);
-            let rdata = [name_hash::before_types(next), bitmap(types)].concat();
+            let rdata = [name_hash::rdata_prefix(next), bitmap(types)].concat();
             let owner = name_hash::owner(hash, signer.apex);
             let signatures = signer.sign(&owner, rtype::NSEC3, ttl, &[&rdata])?;
             list.push(Denial { name, owner: Cow::Owned(owner), rdata, signatures });
@@ -114,11 +115,11 @@ impl<'a> Denials<'a> {
     }
 
     /// Returns the indexes of the records that prove that a name does not exist, or has no further types.
-    pub(in crate::compile) fn proving(&self, asked: &[u8]) -> Vec<usize> {
-        let Some(hashes) = &self.hashes else { return self.covering(asked).into_iter().collect() };
-        let asked = asked.to_ascii_lowercase();
+    pub(in crate::compile) fn proving(&self, qname: &[u8]) -> Vec<usize> {
+        let Some(hashes) = &self.hashes else { return self.covering(qname).into_iter().collect() };
+        let qname = qname.to_ascii_lowercase();
         let mut below = None;
-        for name in name::ancestry(&asked) {
+        for name in name::ancestry(&qname) {
             if let Ok(own) = hashes.binary_search(&name_hash(name)) {
                 // Prove that the closest encloser exists and that the next closer name does not.
                 let missing = below.and_then(|below| covering(hashes, &name_hash(below)));
@@ -130,9 +131,9 @@ impl<'a> Denials<'a> {
     }
 
     /// Returns the index of the NSEC record that matches or covers a name.
-    fn covering(&self, asked: &[u8]) -> Option<usize> {
+    fn covering(&self, qname: &[u8]) -> Option<usize> {
         let is_before =
-            |of: &Denial<'_>| name::canonical_cmp(&of.owner, asked) != Ordering::Greater;
+            |denial: &Denial<'_>| name::canonical_cmp(&denial.owner, qname) != Ordering::Greater;
         self.list.partition_point(is_before).checked_sub(1)
     }
 
@@ -145,19 +146,19 @@ impl<'a> Denials<'a> {
     ) -> Vec<u8> {
         let own = self.own(node.owner);
         let is_hashed = self.hashes.is_some();
-        let next = own.map_or(&[][..], |of| {
+        let next = own.map_or(&[][..], |denial| {
             let length = if is_hashed {
-                name_hash::before_types(&NameHash::default()).len()
+                name_hash::rdata_prefix(&NameHash::default()).len()
             } else {
-                name::length_at_start(&of.rdata).map_or(0, |(length, _)| length)
+                name::length_at_start(&denial.rdata).map_or(0, |(length, _)| length)
             };
-            of.rdata.get(..length).unwrap_or_default()
+            denial.rdata.get(..length).unwrap_or_default()
         });
         let mut types = types(tree, node, is_hashed).unwrap_or_default();
         let by_region = tree.steered(node).map_or(&[][..], |steered| steered.records);
         types.retain(|rtype| {
-            let is_given = [rtype::A, rtype::AAAA, rtype::CNAME].contains(rtype);
-            !is_given && by_region.iter().all(|(of, _)| of != rtype)
+            let is_steered = [rtype::A, rtype::AAAA, rtype::CNAME].contains(rtype);
+            !is_steered && by_region.iter().all(|(regional_type, _)| regional_type != rtype)
         });
         if types == [rtype::RRSIG] {
             types.clear();
@@ -172,29 +173,29 @@ impl<'a> Denials<'a> {
 
     /// Encodes the denial records of the names for which `is_due` holds. Each is stored as the answer to a query for
     /// its own type.
-    pub(in crate::compile) fn lay_out(
+    pub(in crate::compile) fn encode(
         &self,
         apex: &[u8],
         is_due: impl Fn(&[u8]) -> bool,
         builder: &mut NamesBuilder,
-    ) -> Result<Vec<(&'a [u8], BodyId)>, ZoneFault> {
-        let body = |of: &Denial<'_>, signatures: &[Vec<u8>]| {
-            let (mut encoder, owner) = (BodyEncoder::new(apex), Owner::Name(&of.owner));
-            encoder.record(Section::Answer, owner, self.rtype(), self.ttl, &of.rdata);
+    ) -> Result<Vec<(&'a [u8], BodyId)>, ZoneError> {
+        let body = |denial: &Denial<'_>, signatures: &[Vec<u8>]| {
+            let (mut encoder, owner) = (BodyEncoder::new(apex), Owner::Name(&denial.owner));
+            encoder.record(Section::Answer, owner, self.rtype(), self.ttl, &denial.rdata);
             for signature in signatures {
                 encoder.record(Section::Answer, owner, rtype::RRSIG, self.ttl, signature);
             }
-            encoder.finish(header::AA, 0).ok_or_else(|| ZoneFault::TooLarge(text(&of.owner)))
+            encoder.finish(header::AA, 0).ok_or_else(|| ZoneError::TooLarge(text(&denial.owner)))
         };
-        let mut laid = Vec::with_capacity(self.list.len());
-        for of in self.list.iter().filter(|of| is_due(of.name)) {
-            let signed = body(of, &of.signatures)?;
-            laid.push((
-                of.name,
-                builder.bodies.add_signed(&body(of, &[])?, &signed, Proof::Whole)?,
+        let mut encoded = Vec::with_capacity(self.list.len());
+        for denial in self.list.iter().filter(|denial| is_due(denial.name)) {
+            let signed = body(denial, &denial.signatures)?;
+            encoded.push((
+                denial.name,
+                builder.bodies.add_signed(&body(denial, &[])?, &signed, Proof::NotNeeded)?,
             ));
         }
-        Ok(laid)
+        Ok(encoded)
     }
 }
 
@@ -202,22 +203,22 @@ impl<'a> Denials<'a> {
 /// `None`.
 fn needed<'l, T>(
     all: &'l [T],
-    asked: Option<&BTreeSet<&[u8]>>,
+    requested: Option<&BTreeSet<&[u8]>>,
     cover: impl Fn(&[u8]) -> Option<usize>,
 ) -> Vec<(usize, &'l T)> {
-    let places: Option<BTreeSet<usize>> =
-        asked.map(|asked| asked.iter().filter_map(|name| cover(name)).collect());
+    let indexes: Option<BTreeSet<usize>> =
+        requested.map(|requested| requested.iter().filter_map(|name| cover(name)).collect());
     all.iter()
         .enumerate()
-        .filter(|(at, _)| places.as_ref().is_none_or(|of| of.contains(at)))
+        .filter(|(at, _)| indexes.as_ref().is_none_or(|indexes| indexes.contains(at)))
         .collect()
 }
 
 /// Returns the index of the NSEC3 hash that matches or covers `target`. The last hash also covers everything before the
 /// first.
-pub(in crate::compile) fn covering(hashes: &[NameHash], asked: &NameHash) -> Option<usize> {
-    let behind = hashes.partition_point(|hash| hash <= asked);
-    behind.checked_sub(1).or(hashes.len().checked_sub(1))
+pub(in crate::compile) fn covering(hashes: &[NameHash], target: &NameHash) -> Option<usize> {
+    let after = hashes.partition_point(|hash| hash <= target);
+    after.checked_sub(1).or(hashes.len().checked_sub(1))
 }
 
 /// Returns the types for the type bitmap of a name, or `None` if the name gets no denial record.
@@ -286,7 +287,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bitmap_has_a_bit_for_each_type_in_windows_of_256() {
+    fn type_bitmap_matches_rfc_example() {
         // The example from RFC 4034 4.3.
         let types = [rtype::A, rtype::MX, rtype::RRSIG, rtype::NSEC, 1_234];
         let mut wanted = vec![0, 6, 0x40, 0x01, 0, 0, 0, 0x03, 4, 0x1b];

@@ -16,7 +16,7 @@ pub(in crate::compile) fn owner(hash: &NameHash, apex: &[u8]) -> Vec<u8> {
 }
 
 /// Returns the RDATA of an NSEC3 record up to its type bitmap.
-pub(super) fn before_types(next: &NameHash) -> Vec<u8> {
+pub(super) fn rdata_prefix(next: &NameHash) -> Vec<u8> {
     [&PARAMETERS[..], &[next.len() as u8], next].concat()
 }
 
@@ -26,7 +26,7 @@ mod tests {
     use crate::tests::name;
 
     #[test]
-    fn the_owner_of_a_record_is_the_hash_of_its_name() {
+    fn nsec3_owner_is_hashed_name() {
         // The expected hash is the output of `ldns-nsec3-hash -t 0 a.example`.
         let (name, apex) = (name("a.example"), name("example"));
         let owner = owner(&name_hash(&name), &apex);

@@ -6,7 +6,7 @@ use super::stand_ins::{StandIn, StandIns};
 use crate::compile::bodies::StoredBody;
 use crate::compile::decision::answer_bodies::{AnswerBodies, AnswerId};
 use crate::compile::names::RecordBytes;
-use crate::compile::zone::build::ZoneFault;
+use crate::compile::zone::build::ZoneError;
 use crate::wire::code::rtype;
 use std::sync::Arc;
 
@@ -58,7 +58,7 @@ impl SignedAnswers {
 
     /// Returns the signatures of an answer, or `None` if a [stand-in](Self::stand_in) has to be served.
     #[inline]
-    pub fn of(&self, answer: AnswerId) -> Option<RecordBytes<'_>> {
+    pub fn get(&self, answer: AnswerId) -> Option<RecordBytes<'_>> {
         self.find(answer).map(AnswerSignatures::bytes)
     }
 
@@ -69,7 +69,7 @@ impl SignedAnswers {
         let Interim { stand_ins, previous, signed_first } = self.interim.as_deref()?;
         match stand_ins.get(answer)? {
             StandIn::Identical(id) | StandIn::Similar(id) => {
-                Some((stand_ins.previous.get(id)?, previous.of(id)?))
+                Some((stand_ins.previous.get(id)?, previous.get(id)?))
             }
             StandIn::Unsigned(group) => {
                 let SignedAnswer { bodies, signatures } = signed_first.get(group)?;
@@ -108,7 +108,7 @@ impl AnswerSignatures {
         owner: &[u8],
         bodies: &AnswerBodies,
         answer: AnswerId,
-    ) -> Result<Self, ZoneFault> {
+    ) -> Result<Self, ZoneError> {
         let (mut records, mut count) = (Vec::new(), 0);
         if let Some((_, (rtype, ttl), rdatas)) = bodies.rrset(answer) {
             for rdata in signer.sign(owner, rtype, ttl, &rdatas)? {

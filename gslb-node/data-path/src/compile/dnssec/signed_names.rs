@@ -19,7 +19,7 @@ use super::stand_ins::{Plan, StandIns};
 use crate::compile::decision::answer_bodies::AnswerBodies;
 use crate::compile::decision::answer_source::AnswerSource;
 use crate::compile::published::Steered;
-use crate::compile::zone::build::{ZoneFault, text};
+use crate::compile::zone::build::{ZoneError, text};
 use crate::compile::zone::steered_ids::SteeredIds;
 use gslb_model::DnsName;
 use gslb_state::State;
@@ -106,7 +106,7 @@ impl SignedNames {
         keys: &Arc<ZoneKeys>,
         ids: &SteeredIds,
         steered: &mut [Steered],
-    ) -> Result<(), ZoneFault> {
+    ) -> Result<(), ZoneError> {
         let known = self.entries.iter().map(|entry| (&entry.owner, entry));
         let known = LazyCell::new(|| known.collect::<HashMap<_, _>>());
         let has_same_key =
@@ -131,7 +131,7 @@ impl SignedNames {
                         let pair = (Arc::as_ptr(&old.bodies), Arc::as_ptr(bodies));
                         planned.entry(pair).or_insert_with(|| {
                             let name = original.and_then(|name| state.config.names.get(name));
-                            let source = name.and_then(|name| AnswerSource::of_name(state, name));
+                            let source = name.and_then(|name| AnswerSource::for_name(state, name));
                             Plan::new(&old.bodies, bodies, source.as_ref())
                         })
                     })
@@ -186,7 +186,7 @@ impl SignedNames {
         &mut self,
         steered: &mut [Steered],
         limit: SigningLimit,
-    ) -> Result<(), ZoneFault> {
+    ) -> Result<(), ZoneError> {
         let mut budget = match limit {
             SigningLimit::Signatures(count) | SigningLimit::SomeOutdated(count) => count,
             SigningLimit::All | SigningLimit::Outdated => usize::MAX,
@@ -223,7 +223,7 @@ impl SignedNames {
     }
 
     /// Signs spare answers. A spare that cannot be signed is not retried until the answers change again.
-    fn sign_spares(&mut self, budget: &mut usize) -> Result<(), ZoneFault> {
+    fn sign_spares(&mut self, budget: &mut usize) -> Result<(), ZoneError> {
         let mut result = Ok(());
         while let Some(index) = self.without_spare.pop_if(|_| *budget > 0) {
             if let Some(entry) = Arc::make_mut(&mut self.entries).get_mut(index)
@@ -243,10 +243,10 @@ impl SignedNames {
         index: usize,
         steered: &mut [Steered],
         budget: &mut usize,
-    ) -> Result<bool, ZoneFault> {
+    ) -> Result<bool, ZoneError> {
         let Some(entry) = Arc::make_mut(&mut self.entries).get_mut(index) else { return Ok(true) };
         let apex = entry.apex.clone();
-        let no_key = || ZoneFault::Unsigned(text(apex.wire()));
+        let no_key = || ZoneError::Unsigned(text(apex.wire()));
         entry.advance(signer(&self.keys, &apex).ok_or_else(no_key)?, budget)?;
         if let Some(slot) = steered.get_mut(entry.id) {
             *slot = entry.served.clone();
@@ -262,7 +262,7 @@ impl Entry {
         apex: &DnsName,
         id: usize,
         current: &Steered,
-    ) -> Result<Self, ZoneFault> {
+    ) -> Result<Self, ZoneError> {
         geo::checkpoint::begin("steered name", &owner.0);
         let (name, bodies) = (owner.0.wire(), Arc::clone(&current.bodies));
         let all = bodies.ids().map(|answer| AnswerSignatures::new(signer, name, &bodies, answer));
@@ -339,7 +339,7 @@ impl Entry {
         })))
     }
 
-    fn advance(&mut self, signer: Signer<'_>, budget: &mut usize) -> Result<(), ZoneFault> {
+    fn advance(&mut self, signer: Signer<'_>, budget: &mut usize) -> Result<(), ZoneError> {
         let Some(mut work) = self.work.take() else { return Ok(()) };
         let owner = self.owner.0.clone();
         geo::checkpoint::begin("steered name", &owner);
@@ -376,7 +376,7 @@ impl Work {
         name: &[u8],
         groups: usize,
         budget: &mut usize,
-    ) -> Result<(), ZoneFault> {
+    ) -> Result<(), ZoneError> {
         let (bodies, spread) = (&self.current.bodies, self.current.key as usize);
         let mut result = Ok(());
         for (group, slot) in self.stand_ins.groups.iter().zip(&mut self.signed_first).take(groups) {
@@ -399,7 +399,7 @@ impl Work {
         signer: Signer<'_>,
         name: &[u8],
         budget: &mut usize,
-    ) -> Result<(), ZoneFault> {
+    ) -> Result<(), ZoneError> {
         let remaining = self.stand_ins.choices.get(self.done.len()..).unwrap_or_default();
         let mut result = Ok(());
         for (answer, _) in remaining {
@@ -441,7 +441,7 @@ fn owners<'s>(
     let records = records.map(|(name, rtype, _)| ((name.name.clone(), Some(rtype)), None));
     let declared = names.chain(records).zip(0..).map(|((owner, name), id)| (owner, id, name));
     declared.chain(ids.copies().map(|copy| {
-        let wildcard = ids.declared_name(copy.of).filter(|_| copy.rtype.is_none());
+        let wildcard = ids.declared_name(copy.original).filter(|_| copy.rtype.is_none());
         ((copy.name.clone(), copy.rtype), copy.id.0 as usize, wildcard)
     }))
 }

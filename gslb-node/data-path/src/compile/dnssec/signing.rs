@@ -1,7 +1,7 @@
 //! Signs RRsets (RFC 4034 3). Signing happens when a zone or decision table is compiled, never at query time.
 
 use crate::compile::names::Slot;
-use crate::compile::zone::build::{ZoneFault, text};
+use crate::compile::zone::build::{ZoneError, text};
 use crate::wire::code::{class, rtype};
 use crate::wire::{canonical, name};
 use gslb_model::DnsName;
@@ -39,30 +39,31 @@ pub struct ZoneKey {
     pub expiration: u32,
     pub cds: Cds,
     /// Whether the zone uses NSEC3, which hinders zone enumeration (RFC 5155).
-    pub hashes_names: bool,
+    pub uses_nsec3: bool,
     pub signer: Arc<dyn Sign>,
     /// The zone's other key during a key rollover.
     pub second: Option<SecondKey>,
     /// The ZSK, if the zone has one. The main key then acts as a KSK and signs only the key RRsets.
-    pub for_records: Option<OtherKey>,
+    pub zsk: Option<OtherKey>,
     /// The DNSKEY RDATA of a further ZSK that is published but currently signs nothing.
-    pub published: Option<Arc<[u8]>>,
+    pub published_zsk: Option<Arc<[u8]>>,
 }
 
 impl ZoneKey {
     /// Returns the RDATA of all DNSKEY records of the zone.
     pub fn dnskeys(&self) -> impl Iterator<Item = &[u8]> {
-        let second = self.second.iter().filter(|of| of.is_published).map(|of| &of.key);
-        let others = second.chain(&self.for_records).map(|key| &*key.dnskey);
-        let published = self.published.iter().map(|key| &**key);
+        let second =
+            self.second.iter().filter(|second| second.is_published).map(|second| &second.key);
+        let others = second.chain(&self.zsk).map(|key| &*key.dnskey);
+        let published = self.published_zsk.iter().map(|key| &**key);
         std::iter::once(&*self.dnskey).chain(others).chain(published)
     }
 
     /// Returns a digest that is equal for key sets that produce the same records.
     pub fn digest(&self) -> [u8; 32] {
         let mut bytes = [self.inception, self.expiration].map(u32::to_be_bytes).concat();
-        bytes.extend([self.cds as u8, self.hashes_names.into()]);
-        for signing in [self.for_records.as_ref(), self.signing_too()] {
+        bytes.extend([self.cds as u8, self.uses_nsec3.into()]);
+        for signing in [self.zsk.as_ref(), self.second_full_signer()] {
             bytes.extend(sha256(signing.map_or(&[], |key| &key.dnskey)));
         }
         bytes.extend(self.dnskeys().flatten());
@@ -70,8 +71,8 @@ impl ZoneKey {
     }
 
     /// Returns the second key if it signs all RRsets, like the main key.
-    pub fn signing_too(&self) -> Option<&OtherKey> {
-        self.second.as_ref().filter(|of| of.signs_all).map(|of| &of.key)
+    pub fn second_full_signer(&self) -> Option<&OtherKey> {
+        self.second.as_ref().filter(|second| second.signs_all).map(|second| &second.key)
     }
 }
 
@@ -96,11 +97,12 @@ pub struct OtherKey {
 impl PartialEq for ZoneKey {
     /// Returns whether both key sets produce the same records.
     fn eq(&self, other: &Self) -> bool {
-        let told = |of: &Self| (of.inception, of.expiration, of.cds, of.hashes_names);
-        let signing = |of: &Self| {
-            [of.for_records.as_ref(), of.signing_too()].map(|key| Some(Arc::clone(&key?.dnskey)))
+        let parameters = |key: &Self| (key.inception, key.expiration, key.cds, key.uses_nsec3);
+        let signing = |zone_key: &Self| {
+            [zone_key.zsk.as_ref(), zone_key.second_full_signer()]
+                .map(|key| Some(Arc::clone(&key?.dnskey)))
         };
-        told(self) == told(other)
+        parameters(self) == parameters(other)
             && signing(self) == signing(other)
             && self.dnskeys().eq(other.dnskeys())
     }
@@ -137,7 +139,7 @@ impl<'a> Signing<'a> {
 }
 
 /// The record types of the key RRsets.
-pub(in crate::compile) const KEYS: [u16; 3] = [rtype::DNSKEY, rtype::CDS, rtype::CDNSKEY];
+pub(in crate::compile) const KEY_TYPES: [u16; 3] = [rtype::DNSKEY, rtype::CDS, rtype::CDNSKEY];
 
 /// Computes the key tag, by which signatures refer to a key (RFC 4034 appendix B).
 pub fn key_tag(dnskey: &[u8]) -> u16 {
@@ -164,21 +166,22 @@ impl<'a> Signer<'a> {
         rtype: u16,
         ttl: u32,
         rdatas: &[D],
-    ) -> Result<Vec<Vec<u8>>, ZoneFault> {
+    ) -> Result<Vec<Vec<u8>>, ZoneError> {
         geo::checkpoint::step();
-        let tells_of_keys = KEYS.contains(&rtype);
-        let of_zone = (&*self.key.dnskey, &*self.key.signer);
-        let by = |key: &'a OtherKey| (&*key.dnskey, &*key.signer);
-        let first = self.key.for_records.as_ref().filter(|_| !tells_of_keys).map_or(of_zone, by);
-        let second = self.key.second.as_ref().filter(|of| of.signs_all || tells_of_keys);
-        let all = [Some(first), second.map(|of| by(&of.key))];
+        let is_key_rrset = KEY_TYPES.contains(&rtype);
+        let main_key = (&*self.key.dnskey, &*self.key.signer);
+        let key_and_signer = |key: &'a OtherKey| (&*key.dnskey, &*key.signer);
+        let first =
+            self.key.zsk.as_ref().filter(|_| !is_key_rrset).map_or(main_key, key_and_signer);
+        let second = self.key.second.as_ref().filter(|second| second.signs_all || is_key_rrset);
+        let all = [Some(first), second.map(|second| key_and_signer(&second.key))];
         all.into_iter()
             .flatten()
-            .map(|(dnskey, signer)| self.sign_by(dnskey, signer, owner, rtype, ttl, rdatas))
+            .map(|(dnskey, signer)| self.sign_with(dnskey, signer, owner, rtype, ttl, rdatas))
             .collect()
     }
 
-    fn sign_by<D: AsRef<[u8]>>(
+    fn sign_with<D: AsRef<[u8]>>(
         &self,
         dnskey: &[u8],
         signer: &dyn Sign,
@@ -186,7 +189,7 @@ impl<'a> Signer<'a> {
         rtype: u16,
         ttl: u32,
         rdatas: &[D],
-    ) -> Result<Vec<u8>, ZoneFault> {
+    ) -> Result<Vec<u8>, ZoneError> {
         let is_wildcard = owner.starts_with(b"\x01*");
         let labels = name::labels(owner) - usize::from(is_wildcard);
         let algorithm = dnskey.get(3).copied().unwrap_or_default();
@@ -204,7 +207,7 @@ impl<'a> Signer<'a> {
         records.dedup();
         records.iter().for_each(|rdata| put_record(&mut data, owner, rtype, ttl, rdata));
         let signature = signer.sign(&data);
-        let signature = signature.ok_or_else(|| ZoneFault::Unsigned(text(self.apex)))?;
+        let signature = signature.ok_or_else(|| ZoneError::Unsigned(text(self.apex)))?;
         data.truncate(head);
         data.extend(signature.iter());
         Ok(data)
@@ -226,7 +229,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_tag_of_a_key_is_that_of_the_standard() {
+    fn key_tag_matches_rfc_example() {
         // The first example from RFC 8080 6.1.
         let key = "l02Woi0iS8Aa25FQkUd9RMzZHJpBoRQwAQEX1SxZJA4=";
         let mut dnskey = vec![1, 1, 3, 15];

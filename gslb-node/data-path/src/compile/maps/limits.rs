@@ -49,9 +49,9 @@ impl Size {
     pub(super) const TOO_LARGE: Self = Self { bytes: usize::MAX, classes: usize::MAX };
 
     /// Returns a size that the table of a region set is unlikely to exceed.
-    pub(super) fn guess(set: &RegionSetUse, places: &PlaceTable) -> Self {
-        let bytes = 2 * places.memory_bytes() + 64 * set.networks;
-        Self { bytes, classes: places.places().len() + set.networks }
+    pub(super) fn guess(set: &RegionSetUse, geoip: &PlaceTable) -> Self {
+        let bytes = 2 * geoip.memory_bytes() + 64 * set.networks;
+        Self { bytes, classes: geoip.places().len() + set.networks }
     }
 }
 
@@ -69,7 +69,7 @@ impl Budget {
 
     /// Returns whether the table of a region set may be built, and charges its work to the budget. The first table is
     /// exempt from the work limit.
-    pub(super) fn admit(&mut self, set: &RegionSetUse, places: &PlaceTable) -> bool {
+    pub(super) fn admit(&mut self, set: &RegionSetUse, geoip: &PlaceTable) -> bool {
         if self.left.tables == 0 || self.misses == MISSES_MAX {
             return false;
         }
@@ -79,10 +79,10 @@ impl Budget {
             Filter::Proximity => DISTANCE_WORK * set.classifier.regions().len(),
             _ => RULES_WORK,
         };
-        let (v4, v6) = places.ranges();
-        let clients = places.places().len() + set.networks;
+        let (v4, v6) = geoip.ranges();
+        let clients = geoip.places().len() + set.networks;
         let range_work =
-            if places.places().len() > CACHED_LOCATIONS { UNCACHED_RANGE_WORK } else { 1 };
+            if geoip.places().len() > CACHED_LOCATIONS { UNCACHED_RANGE_WORK } else { 1 };
         let work =
             (v4 + v6) * range_work + clients * set.classifier.filters().map(work).sum::<usize>();
         if work > self.left.work && !self.is_first {

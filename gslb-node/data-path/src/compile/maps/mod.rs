@@ -47,12 +47,12 @@ pub(super) struct OwnTable {
 pub struct MissingMap {
     key: MapKey,
     classifier: Classifier,
-    places: Arc<PlaceTable>,
+    geoip: Arc<PlaceTable>,
 }
 
 impl MissingMap {
     pub fn build(self) -> Map {
-        let own = OwnTable::build(&self.classifier, &self.places);
+        let own = OwnTable::build(&self.classifier, &self.geoip);
         let size = own.as_ref().map_or(Size::TOO_LARGE, |own| Size {
             bytes: own.table.memory_bytes(),
             classes: own.classes.len(),
@@ -64,8 +64,8 @@ impl MissingMap {
 impl OwnTable {
     /// Builds the class table of a region set. Returns `None` if its classes exceed the row limit for all tables
     /// together.
-    pub(super) fn build(classifier: &Classifier, places: &PlaceTable) -> Option<Self> {
-        let (table, classes) = classifier.build(places, limits::ROWS_MAX)?;
+    pub(super) fn build(classifier: &Classifier, geoip: &PlaceTable) -> Option<Self> {
+        let (table, classes) = classifier.build(geoip, limits::ROWS_MAX)?;
         Some(Self { classes: classes.into(), table: Arc::new(table) })
     }
 }
@@ -91,7 +91,7 @@ impl Classes {
     }
 
     /// Returns whether a decision table built for these classes is also valid for `other`.
-    pub(super) fn are_like(&self, other: &Self) -> bool {
+    pub(super) fn differ_only_in_records(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Listed { classes, .. }, Self::Listed { classes: other, .. }) => {
                 Arc::ptr_eq(classes, other) || classes == other
@@ -127,22 +127,22 @@ struct Assigned {
 impl Maps {
     /// Advances towards the tables for `state`. Returns the maps to build and [add](Self::add) before the next call, or
     /// an empty list when done.
-    pub(super) fn follow(
+    pub(super) fn reconcile(
         &mut self,
         state: &State,
-        places: &Arc<PlaceTable>,
+        geoip: &Arc<PlaceTable>,
         limits: TableLimits,
     ) -> Vec<MissingMap> {
-        if self.active.needed.are_of(state) {
+        if self.active.needed.matches(state) {
             return Vec::new();
         }
         let known =
-            self.pending.iter().chain([&self.tried.needed]).find(|needed| needed.are_of(state));
+            self.pending.iter().chain([&self.tried.needed]).find(|needed| needed.matches(state));
         let needed = known.cloned().unwrap_or_else(|| Arc::new(NeededMaps::new(state)));
-        match self.select(&needed, places, limits) {
+        match self.select(&needed, geoip, limits) {
             Ok(maps) => {
                 *self =
-                    Self { active: Arc::new(self.assign(needed, maps, places)), ..Self::default() }
+                    Self { active: Arc::new(self.assign(needed, maps, geoip)), ..Self::default() }
             }
             Err(missing) => {
                 self.pending = Some(needed);
@@ -157,12 +157,12 @@ impl Maps {
     }
 
     /// Adopts the tables that a trial has built for a configuration that may be committed next.
-    pub(super) fn take_over(&mut self, tried: Self) {
+    pub(super) fn adopt_trial(&mut self, tried: Self) {
         self.tried = tried.active;
     }
 
     /// Returns how the clients of a name are classified, or `None` if its policy does not depend on location.
-    pub(super) fn of(&self, name: &SteeredName) -> Option<&Classes> {
+    pub(super) fn classes_for(&self, name: &SteeredName) -> Option<&Classes> {
         self.active.classes.get(self.active.needed.number(name)?)
     }
 
@@ -175,12 +175,12 @@ impl Maps {
     fn select(
         &self,
         needed: &NeededMaps,
-        places: &Arc<PlaceTable>,
+        geoip: &Arc<PlaceTable>,
         limits: TableLimits,
     ) -> Result<HashMap<MapKey, Map>, Vec<MissingMap>> {
         let (mut budget, mut maps, mut missing) = (Budget::new(limits), HashMap::new(), Vec::new());
         for set in &needed.sets {
-            if !budget.admit(set, places) {
+            if !budget.admit(set, geoip) {
                 continue;
             }
             let sources = [&self.added, &self.active.maps, &self.tried.maps];
@@ -188,7 +188,7 @@ impl Maps {
             let known = known().find(|map| map.own.is_some()).or_else(|| known().next());
             // After the first missing map, the budget is an estimate. It is used only to batch builds that are very
             // likely to be needed.
-            let size = known.map_or_else(|| Size::guess(set, places), |map| map.size);
+            let size = known.map_or_else(|| Size::guess(set, geoip), |map| map.size);
             let fits = budget.take(size, set);
             if !fits && !missing.is_empty() {
                 break;
@@ -197,8 +197,8 @@ impl Maps {
                 Some(map) if !fits => drop(maps.insert(set.key, Map { own: None, ..map.clone() })),
                 Some(map) if map.own.is_some() => drop(maps.insert(set.key, map.clone())),
                 _ => {
-                    let (classifier, places) = (set.classifier.clone(), Arc::clone(places));
-                    missing.push(MissingMap { key: set.key, classifier, places });
+                    let (classifier, geoip) = (set.classifier.clone(), Arc::clone(geoip));
+                    missing.push(MissingMap { key: set.key, classifier, geoip });
                     if !fits {
                         break;
                     }
@@ -212,13 +212,13 @@ impl Maps {
         &self,
         needed: Arc<NeededMaps>,
         maps: HashMap<MapKey, Map>,
-        places: &Arc<PlaceTable>,
+        geoip: &Arc<PlaceTable>,
     ) -> Assigned {
         let (mut tables, mut rankers) = (Vec::new(), Rankers::default());
         let earlier = [&self.active.rankers, &self.tried.rankers];
         let classes = needed.sets.iter().map(|set| {
             let Some(own) = maps.get(&set.key).and_then(|map| map.own.as_ref()) else {
-                return Classes::Ranked(rankers.get(set.key, &set.classifier, places, &earlier));
+                return Classes::Ranked(rankers.get(set.key, &set.classifier, geoip, &earlier));
             };
             let map = u16::try_from(tables.len()).ok();
             tables.push(Arc::clone(&own.table));

@@ -61,10 +61,10 @@ impl NeededMaps {
         let mut measured_networks = None;
         for ((pool, policy), names) in names_by_group(config) {
             let policy = policy.and_then(|id| config.policies.get(id));
-            let policy =
-                policy.filter(|policy| policy.filters.iter().any(|filter| filter.is_by_place()));
+            let policy = policy
+                .filter(|policy| policy.filters.iter().any(|filter| filter.depends_on_location()));
             let (Some(pool), Some(policy)) = (config.pools.get(pool), policy) else { continue };
-            let (key, classifier) = keys.of(Some(policy), pool);
+            let (key, classifier) = keys.key_and_classifier(Some(policy), pool);
             let number = *numbers.entry(key).or_insert_with(|| {
                 let networks = *networks.entry((key.filters, key.measured)).or_insert_with(|| {
                     let count = || classifier.measured_networks().count();
@@ -95,7 +95,7 @@ impl NeededMaps {
         Self { config: Arc::clone(config), measured, sets, numbers: by_pool }
     }
 
-    pub(super) fn are_of(&self, state: &State) -> bool {
+    pub(super) fn matches(&self, state: &State) -> bool {
         Arc::ptr_eq(&self.config, &state.config)
             && Arc::ptr_eq(&self.measured, &state.latency.measured)
     }

@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 /// Maximum number of locations, and of networks, that are sampled as example clients.
-const SAMPLED: usize = 256;
+const SAMPLES_MAX: usize = 256;
 
 /// Classifies clients for a region set that has no table of its own. Its size does not depend on the GeoIP database.
 #[derive(Debug)]
@@ -70,7 +70,7 @@ struct Shared {
 
 #[derive(Debug)]
 struct Example {
-    place: Place,
+    location: Place,
     network: Option<Prefix>,
 }
 
@@ -81,7 +81,7 @@ impl Rankers {
         &mut self,
         key: MapKey,
         classifier: &Classifier,
-        places: &Arc<PlaceTable>,
+        geoip: &Arc<PlaceTable>,
         earlier: &[&Self],
     ) -> Arc<Ranker> {
         classifier.attribute_work();
@@ -99,8 +99,8 @@ impl Rankers {
         let ranker = known.cloned().unwrap_or_else(|| {
             let shared = self.shared.entry((key.filters, key.measured));
             let Shared { locator, examples } =
-                shared.or_insert_with(|| Shared::new(classifier, places, networks));
-            let ranks = |Example { place, network }: &Example| {
+                shared.or_insert_with(|| Shared::new(classifier, geoip, networks));
+            let ranks = |Example { location: place, network }: &Example| {
                 classifier.ranks(client(Located { place, network: *network }))
             };
             let examples =
@@ -119,26 +119,26 @@ impl Rankers {
 impl Shared {
     fn new(
         classifier: &Classifier,
-        places: &Arc<PlaceTable>,
+        geoip: &Arc<PlaceTable>,
         networks: [Arc<NetworkTable>; 2],
     ) -> Self {
-        let locator = Arc::new(Locator::new(Arc::clone(places), networks.clone()));
+        let locator = Arc::new(Locator::new(Arc::clone(geoip), networks.clone()));
         if !classifier.answers_all() {
             return Self { locator, examples: Arc::default() };
         }
         let mut locations = geo::country::all();
         let named: Vec<Place> =
-            classifier.filters().flat_map(|filter| named_places(filter, &locations)).collect();
-        locations.extend(named.into_iter().chain(sample(places.places()).cloned()));
+            classifier.filters().flat_map(|filter| named_locations(filter, &locations)).collect();
+        locations.extend(named.into_iter().chain(sample(geoip.places()).cloned()));
         let sampled = networks.iter().flat_map(|table| sample(table.prefixes()).copied());
         let networks =
             classifier.filters().flat_map(network_of_each_rule).chain(sampled).map(|network| {
                 Example {
-                    place: locator.source(network.address()).place.clone(),
+                    location: locator.source(network.address()).place.clone(),
                     network: Some(network),
                 }
             });
-        let locations = locations.into_iter().map(|place| Example { place, network: None });
+        let locations = locations.into_iter().map(|location| Example { location, network: None });
         let examples = locations.chain(networks).collect();
         Self { locator, examples }
     }
@@ -146,20 +146,20 @@ impl Shared {
 
 /// Returns at most [`SAMPLES_MAX`] evenly spaced items, including the first.
 fn sample<T>(items: &[T]) -> impl Iterator<Item = &T> {
-    items.iter().step_by(items.len().div_ceil(SAMPLED).max(1))
+    items.iter().step_by(items.len().div_ceil(SAMPLES_MAX).max(1))
 }
 
 /// Returns an example location for each filter rule that names an ASN, a subdivision or a city.
-fn named_places(filter: &Filter, countries: &[Place]) -> Vec<Place> {
+fn named_locations(filter: &Filter, countries: &[Place]) -> Vec<Place> {
     if let Filter::Asn(asn) = filter {
         let numbers = asn.rules.iter().map(|rule| rule.asn.first().copied());
         return numbers.map(|asn| Place { asn, ..Place::default() }).collect();
     }
     let within = |country| {
-        let known = countries.iter().find(|place| place.country == Some(country));
+        let known = countries.iter().find(|location| location.country == Some(country));
         known.cloned().unwrap_or_else(|| Place { country: Some(country), ..Place::default() })
     };
-    let place = |selector: &Selector| match selector {
+    let to_location = |selector: &Selector| match selector {
         Selector::Subdivision(country, part) => {
             Some(Place { subdivision: Some(*part), ..within(*country) })
         }
@@ -168,7 +168,7 @@ fn named_places(filter: &Filter, countries: &[Place]) -> Vec<Place> {
         }
         Selector::Anywhere | Selector::Continent(_) | Selector::Country(_) => None,
     };
-    filter.selectors().into_iter().filter_map(place).collect()
+    filter.selectors().into_iter().filter_map(to_location).collect()
 }
 
 fn network_of_each_rule(filter: &Filter) -> Vec<Prefix> {

@@ -38,7 +38,7 @@ fn compiler(limits: TableLimits) -> Compiler {
     compiler
 }
 
-fn own(published: &Published) -> Vec<bool> {
+fn has_own_table(published: &Published) -> Vec<bool> {
     let is_either = |steered: &crate::compile::Steered| {
         steered.map.is_some() != steered.table.ranked().is_some()
     };
@@ -47,10 +47,10 @@ fn own(published: &Published) -> Vec<bool> {
 }
 
 /// Builds the missing class tables of a state and returns how many were built.
-fn build(compiler: &mut Compiler, state: &State, places: &Arc<PlaceTable>) -> usize {
+fn build(compiler: &mut Compiler, state: &State, geoip: &Arc<PlaceTable>) -> usize {
     let mut built = 0;
     loop {
-        let missing = compiler.missing_maps(state, places).unwrap();
+        let missing = compiler.missing_maps(state, geoip).unwrap();
         if missing.is_empty() {
             return built;
         }
@@ -60,9 +60,9 @@ fn build(compiler: &mut Compiler, state: &State, places: &Arc<PlaceTable>) -> us
 }
 
 #[test]
-fn sixty_four_sets_have_own_tables_with_country_data_and_the_next_is_ranked() {
+fn first_64_sets_get_own_tables() {
     let published = Compiler::new(1).compile(&near(65), &Arc::new(PlaceTable::builtin())).unwrap();
-    assert_eq!(own(&published), [vec![true; 64], vec![false]].concat());
+    assert_eq!(has_own_table(&published), [vec![true; 64], vec![false]].concat());
     // The largest possible table for the built-in GeoIP data has a separate class for every location.
     let mut classes = 0..;
     let largest = ClassTable::build(&PlaceTable::builtin(), |_| classes.next().unwrap());
@@ -70,62 +70,62 @@ fn sixty_four_sets_have_own_tables_with_country_data_and_the_next_is_ranked() {
 }
 
 #[test]
-fn each_limit_holds_what_fits_and_no_more() {
-    let (state, places) = (near(6), Arc::new(PlaceTable::builtin()));
-    let usual = TableLimits::default();
-    let all = compiler(usual).compile(&state, &places).unwrap();
+fn each_limit_admits_exactly_what_fits() {
+    let (state, geoip) = (near(6), Arc::new(PlaceTable::builtin()));
+    let defaults = TableLimits::default();
+    let all = compiler(defaults).compile(&state, &geoip).unwrap();
     let rows: usize = all.steered.iter().map(|steered| steered.table.classes()).sum();
     let bytes: usize = all.maps.iter().map(|table| table.memory_bytes()).sum();
     for (limits, tables) in [
-        (TableLimits { rows, ..usual }, 6),
-        (TableLimits { rows: rows - 1, ..usual }, 5),
+        (TableLimits { rows, ..defaults }, 6),
+        (TableLimits { rows: rows - 1, ..defaults }, 5),
         // The ranks of the classes also count towards the byte limit.
-        (TableLimits { bytes: bytes + 10_000, ..usual }, 6),
-        (TableLimits { bytes, ..usual }, 5),
-        (TableLimits { work: 0, ..usual }, 1),
+        (TableLimits { bytes: bytes + 10_000, ..defaults }, 6),
+        (TableLimits { bytes, ..defaults }, 5),
+        (TableLimits { work: 0, ..defaults }, 1),
     ] {
         assert_eq!(
-            compiler(limits).compile(&state, &places).unwrap().maps.len(),
+            compiler(limits).compile(&state, &geoip).unwrap().maps.len(),
             tables,
             "{limits:?}"
         );
     }
-    let built = build(&mut compiler(TableLimits { bytes: 0, ..usual }), &state, &places);
+    let built = build(&mut compiler(TableLimits { bytes: 0, ..defaults }), &state, &geoip);
     assert_eq!(built, 2, "no further table is tried after two that do not fit");
 }
 
 #[test]
-fn the_sets_with_most_names_get_the_tables_whatever_came_before() {
-    let places = Arc::new(PlaceTable::empty());
+fn most_used_sets_get_tables_regardless_of_history() {
+    let geoip = Arc::new(PlaceTable::empty());
     let second_name = r#"{ name = "other.g.example", pool = "p04", policy = "g4" }"#;
     let last = pairs(6, |_| NEAR.to_owned(), second_name);
-    let usual = TableLimits::default();
-    for limits in [TableLimits { tables: 2, ..usual }, TableLimits { rows: 2, ..usual }] {
-        let mut followed = compiler(limits);
+    let defaults = TableLimits::default();
+    for limits in [TableLimits { tables: 2, ..defaults }, TableLimits { rows: 2, ..defaults }] {
+        let mut with_history = compiler(limits);
         for earlier in [near(1), near(6), near(9)] {
-            followed.compile(&earlier, &places).unwrap();
+            with_history.compile(&earlier, &geoip).unwrap();
         }
-        for mut compiler in [compiler(limits), followed] {
-            let published = compiler.compile(&last, &places).unwrap();
-            assert_eq!(own(&published), [true, false, false, false, true, false, true]);
+        for mut compiler in [compiler(limits), with_history] {
+            let published = compiler.compile(&last, &geoip).unwrap();
+            assert_eq!(has_own_table(&published), [true, false, false, false, true, false, true]);
         }
     }
 }
 
 #[test]
-fn an_equal_configuration_builds_nothing_and_a_drain_only_the_pools_of_its_region() {
-    let places = Arc::new(PlaceTable::empty());
+fn drain_rebuilds_only_affected_pools() {
+    let geoip = Arc::new(PlaceTable::empty());
     let rules = |n| {
         format!(
             r#"{{ kind = "subnet", rules = [{{ prefixes = ["10.{n}.0.0/16"], regions = ["r0"] }}] }}"#
         )
     };
     let mut compiler = compiler(TableLimits { rows: 4, ..TableLimits::default() });
-    let first = compiler.compile(&pairs(8, rules, ""), &places).unwrap();
+    let first = compiler.compile(&pairs(8, rules, ""), &geoip).unwrap();
     assert_eq!(first.maps.len(), 2);
     let drained = with_override(&pairs(8, rules, ""), "r5", OverrideKind::Drain);
-    assert_eq!(build(&mut compiler, &drained, &places), 0);
-    let second = compiler.compile(&drained, &places).unwrap();
+    assert_eq!(build(&mut compiler, &drained, &geoip), 0);
+    let second = compiler.compile(&drained, &geoip).unwrap();
     let tables = first.steered.iter().zip(&second.steered);
     let rebuilt: Vec<bool> =
         tables.map(|(old, new)| !Arc::ptr_eq(&old.table, &new.table)).collect();
@@ -133,7 +133,7 @@ fn an_equal_configuration_builds_nothing_and_a_drain_only_the_pools_of_its_regio
 }
 
 #[test]
-fn a_set_with_more_classes_than_a_table_can_number_is_ranked() {
+fn too_many_classes_prevent_own_table() {
     let rules = |_| {
         r#"{ kind = "subnet", rules = [{ prefixes = ["10.0.0.0/8"], regions = ["r0"] }] }"#
             .to_owned()
@@ -141,12 +141,12 @@ fn a_set_with_more_classes_than_a_table_can_number_is_ranked() {
     let state = pairs(1, rules, "");
     let classifier =
         Classifier::new(&state, state.config.policies.get("g0"), &state.config.pools["p00"]);
-    let places = PlaceTable::empty();
-    assert!(classifier.build(&places, 2).is_some() && classifier.build(&places, 1).is_none());
+    let geoip = PlaceTable::empty();
+    assert!(classifier.build(&geoip, 2).is_some() && classifier.build(&geoip, 1).is_none());
 }
 
 #[test]
-fn policies_that_differ_in_their_rules_only_have_different_hashes() {
+fn different_rules_give_different_hashes() {
     use std::hash::BuildHasher;
     let rules = |n| {
         format!(
@@ -155,7 +155,9 @@ fn policies_that_differ_in_their_rules_only_have_different_hashes() {
     };
     let state = pairs(20, rules, "");
     let (mut keys, hasher) = (crate::steer::MapKeys::new(&state), std::hash::RandomState::new());
-    let hash = |policy| hasher.hash_one(keys.of(Some(policy), &state.config.pools["p00"]).0);
+    let hash = |policy| {
+        hasher.hash_one(keys.key_and_classifier(Some(policy), &state.config.pools["p00"]).0)
+    };
     let hashes: std::collections::HashSet<u64> = state.config.policies.values().map(hash).collect();
     assert_eq!(hashes.len(), 20, "equal hashes make a lookup compare each policy with all others");
 }

@@ -3,7 +3,7 @@
 use super::denial_order::DenialOrder;
 use super::lookup::{Base, EMPTY, HashSlot, Names, Negative};
 use super::overlay::{Piece, Soa};
-use super::record::{NameDraft, WILDCARD};
+use super::record::{NameDraft, WILDCARD_OFFSET};
 use super::slot::{Redirect, RedirectId, Slot, SteeredId};
 use crate::compile::bodies::{ArenaFull, BodyArena, BodyArenaBuilder, BodyId};
 use crate::wire::name;
@@ -26,9 +26,9 @@ pub struct NamesBuilder {
     /// The NSEC or NSEC3 records of each zone, by zone number.
     denials: Arc<Vec<DenialOrder>>,
     wildcards: Vec<u32>,
-    readers: Vec<(u32, u32)>,
+    dependents: Vec<(u32, u32)>,
     /// The names of the earlier table that were removed and not added again.
-    gone: BTreeSet<Vec<u8>>,
+    removed: BTreeSet<Vec<u8>>,
     /// SOA updates by zone apex. `None` means that the zone's bodies already have the current serial.
     soas: Vec<(Arc<[u8]>, Option<Soa>)>,
     deepest: usize,
@@ -44,13 +44,14 @@ impl NamesBuilder {
     /// Creates a builder for an overlay on `names`. Complete it with [`finish_over`](Self::finish_over).
     pub(in crate::compile) fn over(names: &Names) -> Self {
         let overlay = names.overlay.as_deref();
-        let bodies = match overlay.and_then(|of| of.pieces.last()) {
+        let bodies = match overlay.and_then(|overlay| overlay.pieces.last()) {
             Some(last) if last.is_full() => BodyArenaBuilder::at(last.end(), &[]),
             Some(last) => BodyArenaBuilder::at(last.start as usize, last.arena.bytes()),
             // Skip one byte, because the end offset of the base arena still passes its bounds check.
             None => BodyArenaBuilder::at(names.base.arena.bytes().len() + 1, &[]),
         };
-        let redirects = names.base.redirects.len() + overlay.map_or(0, |of| of.redirects.len());
+        let redirects =
+            names.base.redirects.len() + overlay.map_or(0, |overlay| overlay.redirects.len());
         let zones = names.base.zones.len() + overlay.map_or(0, |overlay| overlay.zones.len());
         Self {
             bodies,
@@ -101,26 +102,26 @@ impl NamesBuilder {
     /// Adds a name. Each name must be added only once.
     pub fn add(&mut self, draft: &NameDraft<'_>) -> Result<(), ArenaFull> {
         let at = self.bodies.end()?;
-        draft.write(self.bodies.lay()).ok_or(ArenaFull)?;
+        draft.write(self.bodies.buffer_mut()).ok_or(ArenaFull)?;
         self.entries.push((name::hash(draft.owner, self.seed), at));
         if draft.owner.starts_with(b"\x01*") {
             self.wildcards.push(at);
         }
         self.deepest = self.deepest.max(name::labels(draft.owner));
-        self.gone.remove(draft.owner);
+        self.removed.remove(draft.owner);
         Ok(())
     }
 
     /// Records that the answers of the most recently added name depend on the records or the absence of the name
     /// `other`.
-    pub(in crate::compile) fn has_read(&mut self, other: &[u8]) {
+    pub(in crate::compile) fn add_dependency(&mut self, other: &[u8]) {
         let record = self.entries.last().map(|(_, record)| *record);
-        self.readers.extend(record.map(|record| (name::hash(other, self.seed) as u32, record)));
+        self.dependents.extend(record.map(|record| (name::hash(other, self.seed) as u32, record)));
     }
 
     /// Removes a name of the earlier table, unless the name is added again.
     pub(in crate::compile) fn remove(&mut self, name: &[u8]) {
-        self.gone.insert(name.to_vec());
+        self.removed.insert(name.to_vec());
     }
 
     pub(in crate::compile) fn set_soa(&mut self, apex: &[u8], soa: Soa) {
@@ -133,13 +134,13 @@ impl NamesBuilder {
     }
 
     pub fn finish(mut self) -> Names {
-        self.readers.sort_unstable();
+        self.dependents.sort_unstable();
         let base = Base {
             slots: hash_slots(&self.entries),
             arena: self.bodies.finish(),
             zones: self.zones.into(),
             redirects: self.redirects.into(),
-            readers: self.readers.into(),
+            dependents: self.dependents.into(),
             names: self.entries.len(),
         };
         let mut names = Names {
@@ -153,10 +154,10 @@ impl NamesBuilder {
         };
         for wildcard in self.wildcards {
             let above = names.name_at(wildcard).and_then(name::parent);
-            if let Some(above) = above.and_then(|above| names.place_of(above))
+            if let Some(above) = above.and_then(|above| names.offset_of(above))
                 && let Some(base) = Arc::get_mut(&mut names.base)
             {
-                link(&mut base.arena, above, wildcard);
+                link_wildcard(&mut base.arena, above, wildcard);
             }
         }
         names
@@ -165,9 +166,9 @@ impl NamesBuilder {
     /// Returns the table that was passed to [`over`](Self::over), with the changes applied. The parent of each added or
     /// removed wildcard must have been added too.
     pub(in crate::compile) fn finish_over(mut self, earlier: &Names) -> Result<Names, ArenaFull> {
-        for name in std::mem::take(&mut self.gone) {
-            if earlier.place_of(&name).is_some() {
-                self.add(&NameDraft::gone(&name))?;
+        for name in std::mem::take(&mut self.removed) {
+            if earlier.offset_of(&name).is_some() {
+                self.add(&NameDraft::tombstone(&name))?;
             }
         }
         let mut overlay = earlier.overlay.clone().unwrap_or_default();
@@ -199,18 +200,19 @@ impl NamesBuilder {
             deepest: u8::try_from(self.deepest).unwrap_or(u8::MAX),
             ..*earlier
         };
-        for (read, record) in self.readers {
+        for (read, record) in self.dependents {
             let reader = names.name_at(record).and_then(|name| DnsName::from_wire(name).ok());
             if let (Some(reader), Some(overlay)) = (reader, &mut names.overlay) {
-                overlay.readers.insert((read, reader), ());
+                overlay.dependents.insert((read, reader), ());
             }
         }
         for (_, record) in self.entries {
             let below = names.name_at(record).map(|name| [b"\x01*", name].concat());
-            if let Some(wildcard) = below.and_then(|below| names.place_of(&below))
-                && let Some(last) = names.overlay.as_mut().and_then(|of| of.pieces.last_mut())
+            if let Some(wildcard) = below.and_then(|below| names.offset_of(&below))
+                && let Some(last) =
+                    names.overlay.as_mut().and_then(|overlay| overlay.pieces.last_mut())
             {
-                link(Arc::make_mut(&mut last.arena), record - start, wildcard);
+                link_wildcard(Arc::make_mut(&mut last.arena), record - start, wildcard);
             }
         }
         Ok(names)
@@ -218,8 +220,8 @@ impl NamesBuilder {
 }
 
 /// Stores the offset of a wildcard's record in the record of its parent, which is at offset `above`.
-fn link(arena: &mut BodyArena, above: u32, wildcard: u32) {
-    let field = arena.bytes_mut().get_mut(above as usize + WILDCARD..);
+fn link_wildcard(arena: &mut BodyArena, above: u32, wildcard: u32) {
+    let field = arena.bytes_mut().get_mut(above as usize + WILDCARD_OFFSET..);
     if let Some(field) = field.and_then(|rest| rest.first_chunk_mut::<4>()) {
         *field = wildcard.to_le_bytes();
     }

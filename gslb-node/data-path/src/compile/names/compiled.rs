@@ -27,7 +27,7 @@ impl Names {
 
     /// Returns the number and the negative answers of the zone with this apex.
     pub(in crate::compile) fn zone_at(&self, apex: &[u8]) -> Option<(u32, Negative)> {
-        let number = self.record(self.place_of(apex)?)?.zone;
+        let number = self.record(self.offset_of(apex)?)?.zone;
         Some((number, self.negative(number)?))
     }
 
@@ -38,12 +38,16 @@ impl Names {
 
     /// Returns the names whose answers depend on the records or the absence of `name`. The result may include false
     /// positives.
-    pub(in crate::compile) fn readers(&self, name: &[u8]) -> impl Iterator<Item = &[u8]> + use<'_> {
+    pub(in crate::compile) fn dependents(
+        &self,
+        name: &[u8],
+    ) -> impl Iterator<Item = &[u8]> + use<'_> {
         let hash = name::hash(name, self.seed) as u32;
-        let first = self.base.readers.partition_point(|(read, _)| *read < hash);
-        let base = self.base.readers.iter().skip(first).take_while(move |(read, _)| *read == hash);
+        let first = self.base.dependents.partition_point(|(read, _)| *read < hash);
+        let base =
+            self.base.dependents.iter().skip(first).take_while(move |(read, _)| *read == hash);
         let later = self.overlay.iter().flat_map(move |overlay| {
-            let rest = overlay.readers.skipping(move |(read, _)| *read < hash);
+            let rest = overlay.dependents.skipping(move |(read, _)| *read < hash);
             rest.take_while(move |((read, _), ())| *read == hash)
         });
         let later = later.map(|((_, reader), ())| reader.wire());

@@ -6,7 +6,7 @@
 
 use crate::compile::BodyId;
 use crate::compile::dnssec::name_hash::{NameHash, name_hash};
-use crate::wire::name::{SORT_KEY, sort_key};
+use crate::wire::name::{SORT_KEY_LENGTH, sort_key};
 use gslb_state::SharedMap;
 use std::sync::Arc;
 
@@ -41,15 +41,15 @@ struct Later {
 #[derive(Debug, Default)]
 struct Packed {
     /// The start and end offset of each string.
-    places: Vec<(u32, u32)>,
+    ranges: Vec<(u32, u32)>,
     bytes: Vec<u8>,
 }
 
 impl Packed {
-    fn push(&mut self, one: &[u8]) {
+    fn push(&mut self, item: &[u8]) {
         let begin = self.bytes.len() as u32;
-        self.bytes.extend(one);
-        self.places.push((begin, self.bytes.len() as u32));
+        self.bytes.extend(item);
+        self.ranges.push((begin, self.bytes.len() as u32));
     }
 
     #[inline]
@@ -64,7 +64,7 @@ impl DenialOrder {
     pub fn new(denials: &[(&[u8], BodyId)], hashes: &[NameHash]) -> Self {
         let ids = denials.iter().map(|(_, id)| *id).collect();
         let mut base = Base { ids, hashes: hashes.into(), ..Base::default() };
-        let mut key = [0; SORT_KEY];
+        let mut key = [0; SORT_KEY_LENGTH];
         for (name, _) in denials {
             base.names.push(name);
             if hashes.is_empty() {
@@ -84,11 +84,11 @@ impl DenialOrder {
     }
 
     /// Returns the denial record that matches or covers a name.
-    pub(super) fn covering(&self, asked: &[u8]) -> Option<BodyId> {
-        self.with_key(asked, |key| {
-            let at = self.base.before(self.base.count(|of| of <= key))?;
+    pub(super) fn covering(&self, qname: &[u8]) -> Option<BodyId> {
+        self.with_key(qname, |key| {
+            let at = self.base.before(self.base.count(|other| other <= key))?;
             if self.is_retired(at) {
-                return self.last_later(|of| of <= key).map(|later| later.id);
+                return self.last_later(|other| other <= key).map(|later| later.id);
             }
             self.base.ids.get(at).copied()
         })
@@ -97,9 +97,9 @@ impl DenialOrder {
     /// Returns the name that precedes `name` in the chain. The chain wraps around, so the last name precedes the first.
     pub(in crate::compile) fn previous(&self, name: &[u8]) -> Option<&[u8]> {
         self.with_key(name, |key| {
-            let at = self.base.before(self.base.count(|of| of < key))?;
+            let at = self.base.before(self.base.count(|other| other < key))?;
             if self.is_retired(at) {
-                return self.last_later(|of| of < key).map(|later| &*later.name);
+                return self.last_later(|other| other < key).map(|later| &*later.name);
             }
             self.base.name(at)
         })
@@ -108,10 +108,10 @@ impl DenialOrder {
     /// Returns up to two candidates, one of which is the name that follows `name` in the chain. The chain wraps around.
     pub(in crate::compile) fn following(&self, name: &[u8]) -> [Option<&[u8]>; 2] {
         self.with_key(name, |key| {
-            let behind = self.base.count(|of| of <= key);
-            let at =
-                (behind..self.base.ids.len()).chain(0..behind).find(|at| !self.is_retired(*at));
-            let later = self.later.skipping(|of| **of <= *key).chain(self.later.iter()).next();
+            let after = self.base.count(|other| other <= key);
+            let at = (after..self.base.ids.len()).chain(0..after).find(|at| !self.is_retired(*at));
+            let later =
+                self.later.skipping(|other| **other <= *key).chain(self.later.iter()).next();
             [at.and_then(|at| self.base.name(at)), later.map(|(_, later)| &*later.name)]
         })
     }
@@ -119,7 +119,7 @@ impl DenialOrder {
     /// Removes the denial record of a name, if there is one.
     pub(in crate::compile) fn remove(&mut self, name: &[u8]) {
         let key = self.with_key(name, <[u8]>::to_vec);
-        let at = self.base.count(|of| of < key.as_slice());
+        let at = self.base.count(|other| other < key.as_slice());
         if self.base.name(at) == Some(name) {
             self.retired.insert(at, ());
         }
@@ -139,7 +139,7 @@ impl DenialOrder {
             hash = name_hash(name);
             &hash
         } else {
-            key = [0; SORT_KEY];
+            key = [0; SORT_KEY_LENGTH];
             sort_key(name, &mut key)
         })
     }
@@ -161,7 +161,7 @@ impl Base {
     #[inline]
     fn count(&self, is_before: impl Fn(&[u8]) -> bool) -> usize {
         if self.hashes.is_empty() {
-            return self.keys.places.partition_point(|place| is_before(self.keys.at(place)));
+            return self.keys.ranges.partition_point(|range| is_before(self.keys.at(range)));
         }
         self.hashes.partition_point(|hash| is_before(hash))
     }
@@ -173,6 +173,6 @@ impl Base {
     }
 
     fn name(&self, at: usize) -> Option<&[u8]> {
-        Some(self.names.at(self.names.places.get(at)?))
+        Some(self.names.at(self.names.ranges.get(at)?))
     }
 }

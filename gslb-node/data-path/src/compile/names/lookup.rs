@@ -32,7 +32,7 @@ pub(super) struct Base {
     pub(super) zones: Box<[Negative]>,
     pub(super) redirects: Box<[Redirect]>,
     /// Sorted dependencies: the truncated hash of a name, and the record offset of a name whose answers depend on it.
-    pub(super) readers: Box<[(u32, u32)]>,
+    pub(super) dependents: Box<[(u32, u32)]>,
     pub(super) names: usize,
 }
 
@@ -143,7 +143,7 @@ impl Names {
             NONE => encloser.name(),
             wildcard => {
                 let below = self.record(wildcard)?;
-                let is_dname = match Slot::of_number(below.default) {
+                let is_dname = match Slot::from_number(below.default) {
                     Slot::Redirect(id) => !matches!(self.redirect(id), Some(Redirect::Alias(_))),
                     Slot::Body(_) | Slot::Steered(_) => false,
                 };
@@ -164,7 +164,7 @@ impl Names {
         // Skip ancestors with more labels than any name in the table, so that long random names cost nothing extra.
         let skip = question.labels.saturating_sub(self.deepest).max(1);
         if self.has_overlay() {
-            return self.record(self.first_place(name, skip)?);
+            return self.record(self.closest_offset(name, skip)?);
         }
         name::ancestry(name).skip(skip.into()).find_map(|ancestor| {
             let fits = |record: &Record<'_>| record.name() == Some(ancestor);
@@ -175,15 +175,15 @@ impl Names {
     /// Returns the record offset of the closest existing ancestor of `name`, starting `skip` labels above it.
     #[cold]
     #[inline(never)]
-    fn first_place(&self, name: &[u8], skip: u8) -> Option<u32> {
-        name::ancestry(name).skip(skip.into()).find_map(|ancestor| self.place_of(ancestor))
+    fn closest_offset(&self, name: &[u8], skip: u8) -> Option<u32> {
+        name::ancestry(name).skip(skip.into()).find_map(|ancestor| self.offset_of(ancestor))
     }
 
     /// Returns the answer for a nonexistent name, based on its closest encloser (RFC 4592).
     fn find_by_encloser(&self, name: &NameBuffer, question: &Question) -> Option<Slot> {
         let encloser = self.encloser(name, question)?;
         if encloser.kind == Kind::Cut {
-            return Some(Slot::of_number(encloser.default));
+            return Some(Slot::from_number(encloser.default));
         }
         if encloser.wildcard != NONE {
             return Some(self.record(encloser.wildcard)?.slot(question.qtype));
@@ -216,7 +216,7 @@ impl Names {
 
     /// Returns the record offset of a name that is given as a plain slice instead of a zero-padded buffer.
     #[inline]
-    pub(super) fn place_of(&self, name: &[u8]) -> Option<u32> {
+    pub(super) fn offset_of(&self, name: &[u8]) -> Option<u32> {
         let hash = name::hash(name, self.seed);
         match self.overlay.as_ref().and_then(|overlay| overlay.find(name, hash)) {
             Some(at) => (at != NONE).then_some(at),
@@ -233,13 +233,13 @@ impl Names {
     ) -> Option<(u32, Record<'_>)> {
         let Base { slots, arena, .. } = &*self.base;
         let mask = slots.len() - 1;
-        let (mut at, short) = (hash as usize & mask, (hash >> 32) as u32);
+        let (mut at, short_hash) = (hash as usize & mask, (hash >> 32) as u32);
         loop {
             let slot = slots.get(at)?;
             if slot.record == NONE {
                 return None;
             }
-            if slot.hash == short
+            if slot.hash == short_hash
                 && let Some(record) = arena.bytes().get(slot.record as usize..).and_then(Record::at)
                 && fits(&record)
             {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 const PIECE_BYTES: usize = 32 << 10;
 
 /// Bytes of encoded answers that count as one name in the size of the overlay.
-const BYTES_OF_NAME: usize = 4 << 10;
+const BYTES_PER_NAME: usize = 4 << 10;
 
 /// The recompiled names. Successive overlays share everything except the slots and the last piece.
 #[derive(Clone, Debug, Default)]
@@ -25,7 +25,7 @@ pub(super) struct Overlay {
     /// The zones that were recompiled as a whole. Their numbers continue after those of the base.
     pub(super) zones: SharedMap<u32, Negative>,
     pub(super) redirects: SharedMap<u32, Redirect>,
-    pub(super) readers: SharedMap<(u32, DnsName), ()>,
+    pub(super) dependents: SharedMap<(u32, DnsName), ()>,
     /// The current SOA data, by apex, of each zone whose encoded bodies have an outdated serial.
     pub(super) soas: SharedMap<Arc<[u8]>, Arc<Soa>>,
     /// Number of times that a name or a serial was recompiled.
@@ -60,14 +60,14 @@ impl Overlay {
     /// Returns the size of the overlay, measured in names.
     pub(super) fn size(&self) -> usize {
         let bytes: usize = self.pieces.iter().map(|piece| piece.arena.bytes().len()).sum();
-        self.compiled + bytes / BYTES_OF_NAME
+        self.compiled + bytes / BYTES_PER_NAME
     }
 
     #[cold]
     #[inline(never)]
     pub(super) fn bytes_from(&self, at: u32) -> Option<&[u8]> {
-        let behind = self.pieces.partition_point(|piece| piece.start <= at);
-        let Piece { start, arena } = self.pieces.get(behind.checked_sub(1)?)?;
+        let after = self.pieces.partition_point(|piece| piece.start <= at);
+        let Piece { start, arena } = self.pieces.get(after.checked_sub(1)?)?;
         arena.bytes().get((at - start) as usize..)
     }
 
@@ -75,28 +75,28 @@ impl Overlay {
     /// the overlay.
     #[inline]
     pub(super) fn find(&self, name: &[u8], hash: u64) -> Option<u32> {
-        let short = (hash >> 32) as u32;
-        let home = self.slots.get(short as usize & self.slots.len().wrapping_sub(1))?;
-        if home.record == NONE { None } else { self.search(name, short) }
+        let short_hash = (hash >> 32) as u32;
+        let home = self.slots.get(short_hash as usize & self.slots.len().wrapping_sub(1))?;
+        if home.record == NONE { None } else { self.search(name, short_hash) }
     }
 
     #[cold]
     #[inline(never)]
-    fn search(&self, name: &[u8], short: u32) -> Option<u32> {
-        let at = self.slots.get(self.place(name, short)?)?.record;
+    fn search(&self, name: &[u8], short_hash: u32) -> Option<u32> {
+        let at = self.slots.get(self.slot_index(name, short_hash)?)?.record;
         let record = Record::at(self.bytes_from(at).filter(|_| at != NONE)?)?;
-        Some(if record.is_gone() { NONE } else { at })
+        Some(if record.is_tombstone() { NONE } else { at })
     }
 
     /// Returns the index of a name's slot, or of the empty slot where the name would be inserted.
     #[inline]
-    fn place(&self, name: &[u8], short: u32) -> Option<usize> {
+    fn slot_index(&self, name: &[u8], short_hash: u32) -> Option<usize> {
         let mask = self.slots.len().wrapping_sub(1);
-        let mut at = short as usize & mask;
+        let mut at = short_hash as usize & mask;
         loop {
             let slot = self.slots.get(at)?;
-            let own = || Record::at(self.bytes_from(slot.record)?)?.name();
-            if slot.record == NONE || (slot.hash == short && own() == Some(name)) {
+            let slot_name = || Record::at(self.bytes_from(slot.record)?)?.name();
+            if slot.record == NONE || (slot.hash == short_hash && slot_name() == Some(name)) {
                 return Some(at);
             }
             at = (at + 1) & mask;
@@ -110,7 +110,7 @@ impl Overlay {
             self.grow();
         }
         let (name, hash) = (Record::at(self.bytes_from(record)?)?.name()?, (hash >> 32) as u32);
-        let at = self.place(name, hash)?;
+        let at = self.slot_index(name, hash)?;
         let before = std::mem::replace(self.slots.get_mut(at)?, HashSlot { hash, record });
         self.names += usize::from(before.record == NONE);
         self.compiled += 1;

@@ -3,11 +3,11 @@
 use super::slot::Slot;
 use crate::wire::name::NameBuffer;
 
-const HEAD: usize = 16;
+const HEADER_LENGTH: usize = 16;
 /// Offset within a record of the field that points to its wildcard child.
-pub(super) const WILDCARD: usize = 8;
+pub(super) const WILDCARD_OFFSET: usize = 8;
 /// Length of one entry in a record's type list: the type and its answer slot.
-const TYPE: usize = 6;
+const TYPE_ENTRY_LENGTH: usize = 6;
 pub(super) const NONE: u32 = u32::MAX;
 
 /// The kind of a name's record, which determines how its descendants are answered.
@@ -34,7 +34,7 @@ pub(super) struct Record<'a> {
 impl<'a> Record<'a> {
     #[inline]
     pub(super) fn at(bytes: &'a [u8]) -> Option<Self> {
-        let (head, rest) = bytes.split_first_chunk::<HEAD>()?;
+        let (head, rest) = bytes.split_first_chunk::<HEADER_LENGTH>()?;
         let [z0, z1, z2, z3, d0, d1, d2, d3, w0, w1, w2, w3, kind, name_length, t0, t1] = *head;
         Some(Self {
             zone: u32::from_le_bytes([z0, z1, z2, z3]),
@@ -52,15 +52,17 @@ impl<'a> Record<'a> {
     pub(super) fn has_name(&self, name: &NameBuffer, length: u8) -> bool {
         let words = usize::from(length).div_ceil(8);
         let (own, _) = self.rest.as_chunks::<8>();
-        let (asked, _) = name.as_chunks::<8>();
-        let (Some(own), Some(asked)) = (own.get(..words), asked.get(..words)) else { return false };
+        let (wanted, _) = name.as_chunks::<8>();
+        let (Some(own), Some(wanted)) = (own.get(..words), wanted.get(..words)) else {
+            return false;
+        };
         // Compare eight bytes at a time. Names are short, so a call to `memcmp` would cost more than the comparison.
         let equal = |(a, b): (&[u8; 8], &[u8; 8])| u64::from_le_bytes(*a) == u64::from_le_bytes(*b);
-        self.name_length == length && own.iter().zip(asked).all(equal)
+        self.name_length == length && own.iter().zip(wanted).all(equal)
     }
 
     /// Returns whether this record is a tombstone for a removed name.
-    pub(super) fn is_gone(&self) -> bool {
+    pub(super) fn is_tombstone(&self) -> bool {
         self.zone == NONE
     }
 
@@ -72,13 +74,14 @@ impl<'a> Record<'a> {
     pub(super) fn slot(&self, qtype: u16) -> Slot {
         let [q0, q1] = qtype.to_le_bytes();
         let start = usize::from(self.name_length).next_multiple_of(8);
-        let (types, _) = self.rest.get(start..).unwrap_or_default().as_chunks::<TYPE>();
+        let (types, _) =
+            self.rest.get(start..).unwrap_or_default().as_chunks::<TYPE_ENTRY_LENGTH>();
         for [t0, t1, s0, s1, s2, s3] in types.iter().take(self.types.into()) {
             if (*t0, *t1) == (q0, q1) {
-                return Slot::of_number(u32::from_le_bytes([*s0, *s1, *s2, *s3]));
+                return Slot::from_number(u32::from_le_bytes([*s0, *s1, *s2, *s3]));
             }
         }
-        Slot::of_number(self.default)
+        Slot::from_number(self.default)
     }
 }
 
@@ -96,7 +99,7 @@ pub struct NameDraft<'a> {
 }
 
 impl<'a> NameDraft<'a> {
-    pub(super) fn gone(owner: &'a [u8]) -> Self {
+    pub(super) fn tombstone(owner: &'a [u8]) -> Self {
         Self { owner, kind: Kind::Name, zone: NONE, types: Vec::new(), default: Slot::NO_KEY }
     }
 

@@ -68,7 +68,7 @@ impl Slot {
     }
 
     #[inline]
-    pub(super) fn of_number(number: u32) -> Self {
+    pub(super) fn from_number(number: u32) -> Self {
         if number & STEERED == 0 {
             Self::Body(BodyId(number))
         } else if number & REDIRECT != 0 {

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::compile::BodyId;
-use crate::compile::zone::build::text as text_of;
+use crate::compile::zone::build::text as decode_text;
 use crate::tests::name;
 use crate::wire::name::NameBuffer;
 use crate::wire::question::Question;
@@ -26,7 +26,7 @@ fn body(number: u32) -> Slot {
 }
 
 #[test]
-fn names_types_enclosers_wildcards_and_cuts_are_told_apart() {
+fn lookup_handles_types_enclosers_wildcards_and_cuts() {
     let owners = ["example", "www.example", "*.w.example", "w.example", "cut.example"].map(name);
     let mut builder = NamesBuilder::new(12345, 5);
     let zone = builder
@@ -63,13 +63,13 @@ fn names_types_enclosers_wildcards_and_cuts_are_told_apart() {
         ("other", None),
     ] {
         let (lowered, question) = question(&names, text, 1);
-        let owner = names.owner(&lowered, &question).map(text_of);
+        let owner = names.owner(&lowered, &question).map(decode_text);
         assert_eq!(owner.as_deref(), expected, "{text}");
     }
 }
 
 #[test]
-fn ten_thousand_names_are_all_found_and_no_other() {
+fn large_table_finds_exactly_its_names() {
     let owners: Vec<Vec<u8>> = (0..10_000).map(|n| name(&format!("h{n}.example"))).collect();
     let mut builder = NamesBuilder::new(7, owners.len());
     for (owner, number) in owners.iter().zip(0..) {

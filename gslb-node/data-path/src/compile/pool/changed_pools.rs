@@ -61,7 +61,7 @@ mod tests {
     use super::*;
     use crate::compile::AnswerSource;
     use crate::compile::pool::name_index::NameIndex;
-    use crate::tests::{agree, state};
+    use crate::tests::{set_health, state};
     use gslb_state::command::{ClearOverride, SetOverride, SetWeight};
     use gslb_state::{Command, OverrideKind, SlowStart};
     use proptest::prelude::*;
@@ -117,9 +117,9 @@ mod tests {
             }),
             false => Command::ClearOverride(ClearOverride { target, reason: reason.clone() }),
         };
-        let tried = |command| before.tried(command).unwrap_or_else(|_| before.clone());
+        let tried = |command| before.dry_run(command).unwrap_or_else(|_| before.clone());
         match change {
-            0 => agree(&mut state, &[&endpoint], is_on),
+            0 => set_health(&mut state, &[&endpoint], is_on),
             1 => _ = Arc::make_mut(&mut state.disputed).insert(endpoint.parse().unwrap()),
             2 => {
                 _ = Arc::make_mut(&mut state.server_shares)
@@ -150,7 +150,7 @@ mod tests {
                 let new = changed(&old, change);
                 let found = NameIndex::new(&new.config).served_by(&changed_pools(&old, &new).unwrap());
                 for (position, name) in new.config.names.values().enumerate() {
-                    let is_same = AnswerSource::of_name(&old, name) == AnswerSource::of_name(&new, name);
+                    let is_same = AnswerSource::for_name(&old, name) == AnswerSource::for_name(&new, name);
                     prop_assert!(is_same || found.contains(&position), "{}", name.name);
                 }
                 old = new;

@@ -3,12 +3,12 @@
 use super::changed_pools::changed_pools;
 use super::name_index::{Entry, NameIndex};
 use super::pool_view::PoolView;
-use crate::compile::compiler::CompileFault;
+use crate::compile::compiler::CompileError;
 use crate::compile::decision::answer_source::{AnswerSource, Group};
-use crate::compile::decision::decisions::{self, Decided, ONE_CLASS};
+use crate::compile::decision::decisions::{self, ONE_CLASS, TableAndBodies};
 use crate::compile::decision::known_tables::KnownTables;
-use crate::compile::decision::region_records::RecordsOf;
-use crate::compile::decision::table::TableFault;
+use crate::compile::decision::region_records::RegionRecordSet;
+use crate::compile::decision::table::TableError;
 use crate::compile::maps::{Classes, Maps};
 use crate::compile::published::Steered;
 use geo::PlaceTable;
@@ -29,7 +29,7 @@ pub(in crate::compile) struct DeclaredNames {
 #[derive(Debug)]
 struct LastUpdate {
     state: State,
-    places: Arc<PlaceTable>,
+    geoip: Arc<PlaceTable>,
     steered: Vec<Steered>,
     index: Arc<NameIndex>,
 }
@@ -38,7 +38,7 @@ struct LastUpdate {
 struct BuiltTable {
     answer_source: AnswerSource,
     classes: Classes,
-    decided: Decided,
+    output: TableAndBodies,
 }
 
 /// The pool, policy and TTL of a name, and whether its aliases are resolved. Names with equal keys share a decision
@@ -56,16 +56,16 @@ impl DeclaredNames {
     pub(in crate::compile) fn update(
         &mut self,
         state: &State,
-        places: Arc<PlaceTable>,
+        geoip: Arc<PlaceTable>,
         regions: &[RegionId],
         maps: &Maps,
-    ) -> Result<Vec<Steered>, CompileFault> {
+    ) -> Result<Vec<Steered>, CompileError> {
         let last = self.last.as_deref();
         let index = match last.filter(|last| Arc::ptr_eq(&last.state.config, &state.config)) {
             Some(last) => Arc::clone(&last.index),
             None => Arc::new(NameIndex::new(&state.config)),
         };
-        let last = last.filter(|last| Arc::ptr_eq(&last.places, &places));
+        let last = last.filter(|last| Arc::ptr_eq(&last.geoip, &geoip));
         let changed = last.and_then(|last| Some((last, changed_pools(&last.state, state)?)));
         let mut build = Build {
             state,
@@ -105,7 +105,7 @@ impl DeclaredNames {
             (self.tables, self.records) = (tables, records);
             steered
         };
-        let last = LastUpdate { state: state.clone(), places, steered: steered.clone(), index };
+        let last = LastUpdate { state: state.clone(), geoip, steered: steered.clone(), index };
         self.last = Some(Arc::new(last));
         Ok(steered)
     }
@@ -138,12 +138,12 @@ struct Build<'a> {
     /// The names whose alias endpoints are resolved to addresses.
     resolved: &'a HashSet<DnsName>,
     /// Cache of results by pool, policy and TTLs. A configuration may have very many names, but few such combinations.
-    answered: HashMap<AnsweredBy<'a>, Answered>,
+    answered: HashMap<DecisionKey<'a>, Answered>,
     known_tables: KnownTables,
 }
 
 /// Cache key of a name's decisions: pool and policy, normal and minimum TTL, and whether aliases are resolved.
-type AnsweredBy<'a> = (Group<'a>, (u32, u32), bool);
+type DecisionKey<'a> = (Group<'a>, (u32, u32), bool);
 
 type Source = (Option<u16>, Classes, AnswerSource);
 
@@ -152,24 +152,25 @@ fn ttl_of(name: &SteeredName, answer_source: &AnswerSource) -> u32 {
 }
 
 /// The index of a name's class map, and the decision table and encoded answers for its classes.
-type Answered = (Option<u16>, Decided);
+type Answered = (Option<u16>, TableAndBodies);
 
 impl<'a> Build<'a> {
-    fn entry(&mut self, Entry { name, records }: &'a Entry) -> Result<Steered, CompileFault> {
+    fn entry(&mut self, Entry { name, records }: &'a Entry) -> Result<Steered, CompileError> {
         match records {
             None => self.steered(name),
-            Some((rtype, data)) => self.records(name, RecordsOf { rtype: *rtype, data }),
+            Some((rtype, data)) => self.records(name, RegionRecordSet { rtype: *rtype, data }),
         }
     }
 
-    fn steered(&mut self, name: &'a SteeredName) -> Result<Steered, CompileFault> {
+    fn steered(&mut self, name: &'a SteeredName) -> Result<Steered, CompileError> {
         let is_resolved = self.resolved.contains(&name.name);
-        let by = ((&name.pool, name.policy.as_ref()), (name.ttl, name.ttl_min()), is_resolved);
-        let (map, (table, bodies)) = match self.answered.get(&by) {
+        let decision_key =
+            ((&name.pool, name.policy.as_ref()), (name.ttl, name.ttl_min()), is_resolved);
+        let (map, (table, bodies)) = match self.answered.get(&decision_key) {
             Some(known) => known.clone(),
             None => {
                 let answered = self.answered(name)?;
-                self.answered.entry(by).or_insert(answered).clone()
+                self.answered.entry(decision_key).or_insert(answered).clone()
             }
         };
         let key = Steered::key_of(name.name.wire());
@@ -180,52 +181,54 @@ impl<'a> Build<'a> {
     fn records(
         &mut self,
         name: &Arc<SteeredName>,
-        records: RecordsOf<'_>,
-    ) -> Result<Steered, CompileFault> {
+        records: RegionRecordSet<'_>,
+    ) -> Result<Steered, CompileError> {
         let (map, classes, answer_source) = self.source(name)?;
-        let by = (name.name.clone(), records.rtype);
-        let fits = |(of, t): &&(Arc<SteeredName>, BuiltTable)| {
-            t.answer_source == answer_source && t.classes.are_like(&classes) && *of == *name
+        let table_key = (name.name.clone(), records.rtype);
+        let fits = |(declared, cached): &&(Arc<SteeredName>, BuiltTable)| {
+            cached.answer_source == answer_source
+                && cached.classes.differ_only_in_records(&classes)
+                && *declared == *name
         };
-        let decided = match self.old_records.get(&by).filter(fits) {
-            Some((_, old)) => old.decided.clone(),
+        let decided = match self.old_records.get(&table_key).filter(fits) {
+            Some((_, old)) => old.output.clone(),
             None => {
                 let ttl = ttl_of(name, &answer_source);
                 let index = |id: &RegionId| self.regions.get(id).copied().unwrap_or(0);
                 let known = &mut self.known_tables;
                 decisions::table(&answer_source, ttl, &classes, index, known, Some(records))
-                    .map_err(|fault| CompileFault::Table(name.name.clone(), fault))?
+                    .map_err(|error| CompileError::Table(name.name.clone(), error))?
             }
         };
         let (table, bodies) = decided.clone();
-        let built = BuiltTable { answer_source, classes, decided };
+        let built = BuiltTable { answer_source, classes, output: decided };
         // Use a separate key, so that only address queries count as demand for the name.
         let key = Steered::key_of(name.name.wire()) ^ u64::from(records.rtype);
-        self.records.insert(by, (Arc::clone(name), built));
+        self.records.insert(table_key, (Arc::clone(name), built));
         Ok(Steered { map, table, bodies, key, signed: None })
     }
 
-    fn answered(&mut self, name: &SteeredName) -> Result<Answered, CompileFault> {
+    fn answered(&mut self, name: &SteeredName) -> Result<Answered, CompileError> {
         let (map, classes, answer_source) = self.source(name)?;
-        let decided = self.decided(name, answer_source, &classes);
-        let decided = decided.map_err(|fault| CompileFault::Table(name.name.clone(), fault))?;
+        let decided = self.get_or_build_table(name, answer_source, &classes);
+        let decided = decided.map_err(|error| CompileError::Table(name.name.clone(), error))?;
         Ok((map, decided))
     }
 
     /// Returns the index of a name's class map, its client classes, and its answer source.
-    fn source(&mut self, name: &SteeredName) -> Result<Source, CompileFault> {
+    fn source(&mut self, name: &SteeredName) -> Result<Source, CompileError> {
         crate::compile::cost::begin_answers(&name.pool, name.policy.as_ref());
-        let empty = || CompileFault::Table(name.name.clone(), TableFault::EmptyRow);
+        let empty = || CompileError::Table(name.name.clone(), TableError::EmptyRow);
         let pool = self.state.config.pools.get(&name.pool).ok_or_else(empty)?;
         let policy =
             name.policy.as_ref().and_then(|id| self.state.config.policies.get(id)).cloned();
         let one_class = || Classes::Listed { map: None, classes: Arc::clone(&ONE_CLASS) };
-        let classes = self.maps.of(name).cloned().unwrap_or_else(one_class);
+        let classes = self.maps.classes_for(name).cloned().unwrap_or_else(one_class);
         let is_resolved = self.resolved.contains(&name.name);
         let views = &mut self.views;
         let answer_source = AnswerSource::new(self.state, pool, policy.as_ref(), |pool| {
             let view = views.entry((pool.id.clone(), is_resolved));
-            let new = || Arc::new(PoolView::of(self.state, pool, is_resolved));
+            let new = || Arc::new(PoolView::with_resolution(self.state, pool, is_resolved));
             Arc::clone(view.or_insert_with(new))
         });
         Ok((classes.map(), classes, answer_source))
@@ -233,30 +236,30 @@ impl<'a> Build<'a> {
 
     /// Returns the decision table of an answer source. Reuses a table from this compilation or a still valid one from
     /// the previous compilation, and otherwise builds it.
-    fn decided(
+    fn get_or_build_table(
         &mut self,
         name: &SteeredName,
         answer_source: AnswerSource,
         classes: &Classes,
-    ) -> Result<Decided, TableFault> {
+    ) -> Result<TableAndBodies, TableError> {
         let ttl = ttl_of(name, &answer_source);
         let is_resolved = self.resolved.contains(&name.name);
         let key = (name.pool.clone(), name.policy.clone(), ttl, is_resolved);
         if let Some(known) = self.tables.get(&key) {
-            return Ok(known.decided.clone());
+            return Ok(known.output.clone());
         }
-        let fits =
-            |t: &&BuiltTable| t.answer_source == answer_source && t.classes.are_like(classes);
+        let fits = |cached: &&BuiltTable| {
+            cached.answer_source == answer_source && cached.classes.differ_only_in_records(classes)
+        };
         let decided = match self.old_tables.get(&key).filter(fits) {
-            Some(old) => old.decided.clone(),
+            Some(old) => old.output.clone(),
             None => {
                 let index = |id: &RegionId| self.regions.get(id).copied().unwrap_or(0);
                 let known = &mut self.known_tables;
                 decisions::table(&answer_source, ttl, classes, index, known, None)?
             }
         };
-        let built =
-            BuiltTable { answer_source, classes: classes.clone(), decided: decided.clone() };
+        let built = BuiltTable { answer_source, classes: classes.clone(), output: decided.clone() };
         self.tables.insert(key, built);
         Ok(decided)
     }

@@ -27,11 +27,11 @@ pub struct PoolView {
 
 impl PoolView {
     pub fn new(state: &State, pool: &Arc<Pool>) -> Self {
-        Self::of(state, pool, false)
+        Self::with_resolution(state, pool, false)
     }
 
     /// Like `new`, but replaces alias endpoints with their addresses if `is_resolved` is set.
-    pub fn of(state: &State, pool: &Arc<Pool>, is_resolved: bool) -> Self {
+    pub fn with_resolution(state: &State, pool: &Arc<Pool>, is_resolved: bool) -> Self {
         let resolved = is_resolved.then(|| state.with_addresses(pool));
         let pool = resolved.as_ref().unwrap_or(pool);
         let with_states = |states| Self { is_resolved, ..Self::with_states(state, pool, states) };
@@ -44,23 +44,27 @@ impl PoolView {
     fn with_states(state: &State, pool: &Arc<Pool>, states: Vec<EndpointState>) -> Self {
         let regions: Vec<Arc<Region>> =
             regions_of(&state.config, pool).into_iter().cloned().collect();
-        let mut of_endpoint = states.iter();
-        let seen = state.regions_if(pool, |_| of_endpoint.next() == Some(&EndpointState::Up));
+        let mut next_states = states.iter();
+        let summaries = state.regions_if(pool, |_| next_states.next() == Some(&EndpointState::Up));
         let members = members(pool, &regions);
         let status = |(region, members): (&Arc<Region>, &Vec<usize>)| {
-            let of = seen.get(&region.id)?;
+            let summary = summaries.get(&region.id)?;
             let here = endpoints_at(pool, &states, members);
             Some(RegionStatus {
-                up: of.is_up(),
+                up: summary.is_up(),
                 servable: here.clone().any(|(_, state)| state <= EndpointState::Sick),
-                endpoints: (of.up, of.declared),
+                endpoints: (summary.up, summary.declared),
                 weight: match pool.partial_weight {
-                    true => partial(of.weight, &here.collect::<Vec<_>>(), &state.server_shares),
-                    false => of.weight,
+                    true => partial_weight(
+                        summary.weight,
+                        &here.collect::<Vec<_>>(),
+                        &state.server_shares,
+                    ),
+                    false => summary.weight,
                 },
-                dial: of.dial,
-                kept: of.kept,
-                left: of.awaits_failback,
+                dial: summary.dial,
+                kept_per_mille: summary.kept,
+                awaits_failback: summary.awaits_failback,
             })
         };
         // No region is filtered out here, because each region has an endpoint in this pool.
@@ -104,31 +108,31 @@ impl PoolView {
     /// other regions with an endpoint of that family are used, because the types of a name must not depend on health.
     pub fn serving(&self, kind: Kind) -> Option<Serving> {
         let best_state = |region| {
-            let of_kind = self.endpoints_in(region).filter(|(e, _)| kind.holds(&e.target));
+            let of_kind = self.endpoints_in(region).filter(|(e, _)| kind.matches(&e.target));
             of_kind.map(|(_, state)| state).min()
         };
         let best: Vec<Option<EndpointState>> = (0..self.regions.len()).map(best_state).collect();
-        let of_all = self.status.iter().zip(&best);
+        let with_best = self.status.iter().zip(&best);
         let serves = |(region, best): (&RegionStatus, &Option<EndpointState>)| {
             region.up && *best == Some(EndpointState::Up)
         };
-        let serving: Vec<bool> = of_all.clone().map(serves).collect();
-        let mut like_all = of_all.clone().zip(&serving);
+        let serving: Vec<bool> = with_best.clone().map(serves).collect();
+        let mut with_serving = with_best.clone().zip(&serving);
         // No restriction is needed if every region that is up serves the family, or if the pool has no endpoint of that
         // family.
-        if like_all.all(|((region, best), serves)| best.is_some() && region.up == *serves)
+        if with_serving.all(|((region, best), serves)| best.is_some() && region.up == *serves)
             || best.iter().all(Option::is_none)
         {
             return None;
         }
         // The second choice is regions that are up only because of endpoints of the other family.
-        let is_up = of_all.clone().map(|(region, best)| region.up && best.is_some()).collect();
+        let is_up = with_best.clone().map(|(region, best)| region.up && best.is_some()).collect();
         for regions in [serving, is_up] {
             if regions.contains(&true) {
                 return Some(Serving { regions, status: self.status.clone() });
             }
         }
-        let status = of_all.map(|(region, best)| RegionStatus {
+        let status = with_best.map(|(region, best)| RegionStatus {
             up: false,
             servable: best.is_some_and(|best| best <= EndpointState::Sick),
             ..*region
@@ -148,12 +152,12 @@ impl PoolView {
     /// then forced-down endpoints are used.
     ///
     /// Endpoints with weight 0 are returned only if there are no others.
-    pub fn given(&self, region: usize, basis: Basis, kind: Kind) -> Vec<&Endpoint> {
+    pub fn served_endpoints(&self, region: usize, basis: Basis, kind: Kind) -> Vec<&Endpoint> {
         if kind == Kind::Alias && self.is_resolved {
             return Vec::new();
         }
         let of_kind: Vec<(&Endpoint, EndpointState)> =
-            self.endpoints_in(region).filter(|(e, _)| kind.holds(&e.target)).collect();
+            self.endpoints_in(region).filter(|(e, _)| kind.matches(&e.target)).collect();
         let worst = match basis {
             Basis::Up => EndpointState::Up,
             Basis::AllSick => EndpointState::Sick,
@@ -162,11 +166,12 @@ impl PoolView {
         // If no endpoint of this family is healthy, use the next best ones, because the types of a name must not depend
         // on health.
         for limit in [worst, EndpointState::Sick, EndpointState::ForcedDown] {
-            let kept: Vec<&Endpoint> =
+            let eligible: Vec<&Endpoint> =
                 of_kind.iter().filter(|(_, s)| *s <= limit).map(|(e, _)| *e).collect();
-            let weighted: Vec<&Endpoint> = kept.iter().copied().filter(|e| e.weight > 0).collect();
-            if !kept.is_empty() {
-                return if weighted.is_empty() { kept } else { weighted };
+            let weighted: Vec<&Endpoint> =
+                eligible.iter().copied().filter(|e| e.weight > 0).collect();
+            if !eligible.is_empty() {
+                return if weighted.is_empty() { eligible } else { weighted };
             }
         }
         Vec::new()
@@ -201,7 +206,7 @@ fn endpoints_at<'p>(
 ///
 /// A nonzero weight never drops to 0. With no endpoint up, the weight is unchanged, because it then matters only if
 /// every region is down.
-fn partial(
+fn partial_weight(
     whole: u16,
     endpoints: &[(&Endpoint, EndpointState)],
     server_shares: &BTreeMap<EndpointId, u8>,
@@ -209,10 +214,11 @@ fn partial(
     let here = || endpoints.iter().copied();
     // If all endpoints have weight 0, they count equally.
     let weighted = here().any(|(endpoint, _)| endpoint.weight > 0);
-    let of = |(endpoint, _): (&Endpoint, _)| if weighted { u64::from(endpoint.weight) } else { 1 };
-    let all: u64 = here().map(of).sum::<u64>() * 100;
-    let by_servers = |one: (&Endpoint, _)| {
-        of(one) * u64::from(server_shares.get(&one.0.id).copied().unwrap_or(100))
+    let weight_of =
+        |(endpoint, _): (&Endpoint, _)| if weighted { u64::from(endpoint.weight) } else { 1 };
+    let all: u64 = here().map(weight_of).sum::<u64>() * 100;
+    let by_servers = |entry: (&Endpoint, _)| {
+        weight_of(entry) * u64::from(server_shares.get(&entry.0.id).copied().unwrap_or(100))
     };
     let up = here().filter(|(_, state)| *state == EndpointState::Up);
     let up: Vec<u64> = up.map(by_servers).collect();
@@ -232,7 +238,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    fn holds(self, target: &Target) -> bool {
+    fn matches(self, target: &Target) -> bool {
         match target {
             Target::Address(address) => {
                 address.is_ipv4() == (self == Self::V4) && self != Self::Alias
@@ -245,7 +251,7 @@ impl Kind {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{agree, state};
+    use crate::tests::{set_health, state};
 
     const CONFIG: &str = r#"
         regions = [{ id = "fra", weight = 10 }, { id = "iad" }]
@@ -263,15 +269,15 @@ mod tests {
     "#;
 
     /// Returns whether `fra` is up, and its weight, while the endpoints in `down` are down.
-    fn seen(pool: &str, down: &[&str]) -> (bool, u16) {
+    fn fra_status(pool: &str, down: &[&str]) -> (bool, u16) {
         let mut state = state(&format!("{CONFIG}{pool}"));
-        agree(&mut state, down, false);
+        set_health(&mut state, down, false);
         let view = PoolView::new(&state, &state.config.pools["web"]);
         (view.status[0].up, view.status[0].weight)
     }
 
     #[test]
-    fn a_region_is_up_by_a_count_or_by_a_share_of_its_endpoints() {
+    fn min_healthy_accepts_count_or_percentage() {
         for (pool, down, up) in [
             ("", &["f1", "f2", "f3"][..], true),
             ("", &["f1", "f2", "f3", "f4"], false),
@@ -281,12 +287,12 @@ mod tests {
             ("min_healthy = \"51%\"", &["f1", "f2"], false),
             ("min_healthy = \"100%\"", &["f1"], false),
         ] {
-            assert_eq!(seen(pool, down), (up, 10), "{pool} {down:?}");
+            assert_eq!(fra_status(pool, down), (up, 10), "{pool} {down:?}");
         }
     }
 
     #[test]
-    fn endpoints_are_grouped_by_region_in_whatever_order_they_are_declared() {
+    fn endpoints_are_grouped_by_region() {
         let mut state = state(
             r#"
             regions = [{ id = "sin" }, { id = "fra" }, { id = "ams" }]
@@ -303,18 +309,21 @@ mod tests {
             ]
             "#,
         );
-        agree(&mut state, &["e3"], false);
+        set_health(&mut state, &["e3"], false);
         let view = PoolView::new(&state, &state.config.pools["web"]);
-        let given = |region| -> Vec<&str> {
-            view.given(region, Basis::Up, Kind::V4).into_iter().map(|e| e.id.as_str()).collect()
+        let served = |region| -> Vec<&str> {
+            view.served_endpoints(region, Basis::Up, Kind::V4)
+                .into_iter()
+                .map(|e| e.id.as_str())
+                .collect()
         };
-        assert_eq!(given(0), ["e2", "e4"]);
-        assert_eq!(given(1), ["e1", "e5"]);
-        assert!(given(2).is_empty(), "the pool has two regions");
+        assert_eq!(served(0), ["e2", "e4"]);
+        assert_eq!(served(1), ["e1", "e5"]);
+        assert!(served(2).is_empty(), "the pool has two regions");
     }
 
     #[test]
-    fn a_load_balancer_with_a_third_of_its_servers_has_a_third_of_its_weight() {
+    fn partial_weight_follows_server_shares() {
         let mut state = state(&format!("{CONFIG}partial_weight = true"));
         let weight =
             |state: &State| PoolView::new(state, &state.config.pools["web"]).status[0].weight;
@@ -326,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_region_that_is_up_in_part_has_its_weight_in_proportion_if_asked_to() {
+    fn partial_weight_follows_healthy_endpoints() {
         let partial = "partial_weight = true";
         for (down, weight) in [
             (&[][..], 10),
@@ -336,8 +345,8 @@ mod tests {
             // With no endpoint up, the region keeps its declared weight, which matters only if all regions are down.
             (&["f1", "f2", "f3", "f4"], 10),
         ] {
-            assert_eq!(seen(partial, down).1, weight, "{down:?}");
-            assert_eq!(seen("", down).1, 10);
+            assert_eq!(fra_status(partial, down).1, weight, "{down:?}");
+            assert_eq!(fra_status("", down).1, 10);
         }
     }
 }

@@ -20,36 +20,36 @@ impl Published {
         for steered in &self.steered {
             tables.entry(Arc::as_ptr(&steered.table)).or_insert((&steered.table, 0)).1 += 1;
         }
-        let mut of_regions = vec![0.0; self.regions.len()];
-        let mut whole = 0.0;
+        let mut region_sums = vec![0.0; self.regions.len()];
+        let mut total = 0.0;
         // The sample clients are the unknown location and countries from all parts of the world.
         let countries = geo::country::all().into_iter().step_by(COUNTRY_STEP);
         let examples: Vec<Place> = countries.chain([Place::default()]).collect();
         for (table, names) in tables.into_values() {
-            for (ranked, place) in table
+            for (ranked, location) in table
                 .ranked()
                 .iter()
-                .flat_map(|ranked| examples.iter().map(move |place| (ranked, place)))
+                .flat_map(|ranked| examples.iter().map(move |location| (ranked, location)))
             {
-                whole += names as f64;
-                ranked.shares(place.into(), |region, share| {
-                    if let Some(sum) = of_regions.get_mut(usize::from(region)) {
+                total += names as f64;
+                ranked.shares(location.into(), |region, share| {
+                    if let Some(sum) = region_sums.get_mut(usize::from(region)) {
                         *sum += share * names as f64;
                     }
                 });
             }
             for class in 0..u16::try_from(table.classes()).unwrap_or(u16::MAX) {
                 let names = names as f64;
-                whole += names;
+                total += names;
                 for (region, share) in table.shares(class) {
-                    if let Some(sum) = of_regions.get_mut(usize::from(region)) {
+                    if let Some(sum) = region_sums.get_mut(usize::from(region)) {
                         *sum += share * names;
                     }
                 }
             }
         }
-        let per_mille = |sum: f64| if whole > 0.0 { (sum / whole * 1_000.0).round() } else { 0.0 };
+        let per_mille = |sum: f64| if total > 0.0 { (sum / total * 1_000.0).round() } else { 0.0 };
         let regions = self.regions.iter().map(ToString::to_string);
-        regions.zip(of_regions).map(|(id, sum)| (id, per_mille(sum) as u16)).collect()
+        regions.zip(region_sums).map(|(id, sum)| (id, per_mille(sum) as u16)).collect()
     }
 }

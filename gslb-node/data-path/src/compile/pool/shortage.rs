@@ -39,11 +39,11 @@ pub fn all_down_names(state: &State) -> Vec<AllDownNames<'_>> {
     let groups = names_by_group(&state.config).into_iter();
     let down = groups.filter_map(|((pool, policy), names)| {
         let is_up =
-            || state.config.pools.get(pool).is_none_or(|of| PoolView::new(state, of).is_up());
+            || state.config.pools.get(pool).is_none_or(|pool| PoolView::new(state, pool).is_up());
         if *are_up.entry(pool).or_insert_with(is_up) {
             return None;
         }
-        let answer_source = AnswerSource::of(state, (pool, policy))?;
+        let answer_source = AnswerSource::for_group(state, (pool, policy))?;
         let all_down_answer = answer_source.outcome().1?;
         if all_down_answer == AllDownAnswer::All
             && state.is_served_while_out(&answer_source.view.pool)
@@ -64,13 +64,14 @@ pub fn short_tiers(state: &State) -> Vec<ShortTier<'_>> {
         names.filter_map(|name| Some((name.policy.as_ref()?, &name.pool))).collect();
     let mut short = Vec::new();
     for (id, pool) in used {
-        let (Some(policy), Some(of)) = (config.policies.get(id), config.pools.get(pool)) else {
+        let (Some(policy), Some(declared_pool)) = (config.policies.get(id), config.pools.get(pool))
+        else {
             continue;
         };
         if policy.failover().is_none_or(|failover| failover.is_plain()) {
             continue;
         }
-        let view = PoolView::new(state, of);
+        let view = PoolView::new(state, declared_pool);
         let Some(stages) = Decider::new(&view, Some(policy)).stages else { continue };
         for stage in &stages.stages {
             let (up, kept) = (stages.up(stage, &view.status), stages.kept(stage, &view.status));
@@ -90,7 +91,7 @@ mod tests {
     use super::*;
     use crate::compile::pool::pool_view::Kind;
     use crate::steer::Basis;
-    use crate::tests::{agree, state, with_override};
+    use crate::tests::{set_health, state, with_override};
     use gslb_state::OverrideKind;
 
     const CONFIG: &str = r#"
@@ -107,20 +108,20 @@ mod tests {
     "#;
 
     #[test]
-    fn the_only_region_of_a_pool_goes_on_serving_it_while_it_is_drained() {
+    fn drained_only_region_keeps_serving() {
         let drained = with_override(&state(CONFIG), "fra", OverrideKind::Drain);
-        for (down, given, is_told) in [
+        for (down, expected, is_reported) in [
             (&[][..], &["o1", "o2"][..], false),
             (&["o1"], &["o2"], false),
             (&["o1", "o2"], &["o1", "o2"], true),
         ] {
             let mut state = drained.clone();
-            agree(&mut state, down, false);
+            set_health(&mut state, down, false);
             let view = PoolView::new(&state, &state.config.pools["old"]);
-            let got = view.given(0, Basis::AllOut, Kind::V4);
+            let got = view.served_endpoints(0, Basis::AllOut, Kind::V4);
             let got: Vec<&str> = got.iter().map(|endpoint| endpoint.id.as_str()).collect();
-            assert_eq!(got, given, "{down:?}");
-            assert_eq!(!all_down_names(&state).is_empty(), is_told, "{down:?}");
+            assert_eq!(got, expected, "{down:?}");
+            assert_eq!(!all_down_names(&state).is_empty(), is_reported, "{down:?}");
         }
     }
 }

@@ -22,9 +22,9 @@ impl Published {
         for name in config.names.values() {
             let Some(zone) = config.zone_of(&name.name) else { continue };
             let records = zones.entry(&zone.name).or_default();
-            let by_region = name.records.keys().filter_map(|word| type_number(word));
-            for asked in [rtype::A, rtype::AAAA].into_iter().chain(by_region) {
-                for record in self.likeliest(&name.name, asked, client).unwrap_or_default() {
+            let by_region = name.records.keys().filter_map(|type_name| type_number(type_name));
+            for qtype in [rtype::A, rtype::AAAA].into_iter().chain(by_region) {
+                for record in self.likeliest(&name.name, qtype, client).unwrap_or_default() {
                     // Adding the record cannot fail, because it already fitted in a response.
                     let _ = records.push(record);
                 }
@@ -44,17 +44,17 @@ impl Published {
     fn likeliest<'p>(
         &'p self,
         name: &'p DnsName,
-        asked: u16,
+        qtype: u16,
         client: IpAddr,
     ) -> Option<Vec<RecordRef<'p>>> {
-        let steered = self.find_steered(name, asked)?;
+        let steered = self.find_steered(name, qtype)?;
         let map = steered.map.and_then(|map| self.maps.get(usize::from(map)));
         let class = map.map_or(0, |map| map.class_of_source(client));
         let drawn = match steered.table.ranked() {
-            Some(ranked) => ranked.likeliest(client, asked),
+            Some(ranked) => ranked.likeliest(client, qtype),
             None => steered.table.likeliest(class),
         };
-        let answer = drawn?.answers.to(asked)?;
+        let answer = drawn?.answers.for_qtype(qtype)?;
         let (_, (rtype, ttl), rdatas) = steered.bodies.rrset(answer)?;
         Some(
             rdatas
@@ -66,10 +66,10 @@ impl Published {
 }
 
 impl Answers {
-    fn to(self, asked: u16) -> Option<crate::compile::AnswerId> {
+    fn for_qtype(self, qtype: u16) -> Option<crate::compile::AnswerId> {
         match self {
             Self::Alias(alias) => Some(alias),
-            Self::Addresses { aaaa, .. } if asked == rtype::AAAA => aaaa,
+            Self::Addresses { aaaa, .. } if qtype == rtype::AAAA => aaaa,
             Self::Addresses { a, .. } => a,
             Self::Nodata { .. } | Self::Servfail => None,
         }

@@ -12,7 +12,7 @@
 //! and loses no more endpoints than the pool's `brake` allows.
 
 use gslb_model::{EndpointId, Pool, RegionId};
-use gslb_state::{EndpointState, Health, State, Why};
+use gslb_state::{EndpointState, Health, State, StateSource};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -21,13 +21,13 @@ pub type OwnVerdicts = BTreeMap<EndpointId, bool>;
 
 /// Local probe results for the endpoints of a region that are up in the committed state.
 #[derive(Default)]
-struct Seen {
+struct LocalCounts {
     /// Number of endpoints that the node's own probes find down.
-    fall: usize,
+    down: usize,
     /// Number of endpoints that the node's own probes find up.
-    found: usize,
+    up: usize,
     /// Number of endpoints that would remain in the answers.
-    stay: usize,
+    remaining: usize,
 }
 
 /// The locally removed endpoints, each with the time of its removal in ms since the Unix epoch.
@@ -40,10 +40,10 @@ pub fn subtracted(state: &State, own: &OwnVerdicts) -> Subtracted {
         return Subtracted::new();
     }
     // Skip pools whose mass-failure brake is engaged. The cluster already distrusts their probe results.
-    let followed =
+    let is_eligible =
         |pool: &&Arc<Pool>| pool.monitor.is_some() && state.brakes.since(&pool.id).is_none();
-    let pools = state.config.pools.values().filter(followed);
-    let endpoints = pools.flat_map(|pool| of_pool(state, pool, own));
+    let pools = state.config.pools.values().filter(is_eligible);
+    let endpoints = pools.flat_map(|pool| removable_in_pool(state, pool, own));
     endpoints.map(|id| (id.clone(), state.time_ms)).collect()
 }
 
@@ -53,44 +53,48 @@ pub fn without(state: &Arc<State>, endpoints: &Subtracted) -> Arc<State> {
         return Arc::clone(state);
     }
     let mut state = State::clone(state);
-    let fallen = |(id, since_ms): (&EndpointId, &u64)| {
+    let mark_down = |(id, since_ms): (&EndpointId, &u64)| {
         (id.clone(), Health { up: false, since_ms: *since_ms })
     };
-    Arc::make_mut(&mut state.health).agreed.extend(endpoints.iter().map(fallen));
+    Arc::make_mut(&mut state.health).agreed.extend(endpoints.iter().map(mark_down));
     Arc::new(state)
 }
 
-fn of_pool<'p>(state: &State, pool: &'p Pool, own: &OwnVerdicts) -> Vec<&'p EndpointId> {
-    let mut regions: BTreeMap<&RegionId, Seen> = BTreeMap::new();
-    let mut fall = Vec::new();
+fn removable_in_pool<'p>(state: &State, pool: &'p Pool, own: &OwnVerdicts) -> Vec<&'p EndpointId> {
+    let mut regions: BTreeMap<&RegionId, LocalCounts> = BTreeMap::new();
+    let mut removed = Vec::new();
     for endpoint in &pool.endpoints {
-        let seen = regions.entry(&endpoint.region).or_default();
-        let (EndpointState::Up, why) = state.endpoint_state(pool, endpoint) else { continue };
+        let counts = regions.entry(&endpoint.region).or_default();
+        let (EndpointState::Up, reason) = state.endpoint_state(pool, endpoint) else { continue };
         let own = own.get(&endpoint.id);
-        seen.found += usize::from(own == Some(&true));
-        seen.fall += usize::from(own == Some(&false));
+        counts.up += usize::from(own == Some(&true));
+        counts.down += usize::from(own == Some(&false));
         // An endpoint that an operator forced up is never removed.
-        if own == Some(&false) && matches!(why, Why::Probes | Why::NoVerdictYet) {
-            fall.push(&endpoint.id);
+        if own == Some(&false) && matches!(reason, StateSource::Probes | StateSource::NoVerdictYet)
+        {
+            removed.push(&endpoint.id);
         } else {
-            seen.stay += 1;
+            counts.remaining += 1;
         }
     }
-    let passes = usize::from(pool.brake.percent());
+    let brake_percent = usize::from(pool.brake.percent());
     let view = state.regions_in(pool);
-    let is_sound = |(region, seen): (&&RegionId, &Seen)| {
-        view.get(region).is_some_and(|of| {
-            let is_usual = of.weight > 0 && !of.awaits_failback;
-            is_usual && seen.stay >= of.needs && seen.found > 0 && seen.fall * 100 <= of.up * passes
+    let is_sound = |(region, counts): (&&RegionId, &LocalCounts)| {
+        view.get(region).is_some_and(|summary| {
+            let takes_traffic = summary.weight > 0 && !summary.awaits_failback;
+            takes_traffic
+                && counts.remaining >= summary.needs
+                && counts.up > 0
+                && counts.down * 100 <= summary.up * brake_percent
         })
     };
-    if regions.iter().any(is_sound) { fall } else { Vec::new() }
+    if regions.iter().any(is_sound) { removed } else { Vec::new() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{self, agree};
+    use crate::tests::{self, set_health};
     use gslb_state::{Brake, Override, OverrideKind, OverrideTarget, Revision};
 
     const CONFIG: &str = r#"
@@ -111,16 +115,16 @@ mod tests {
         State { time_ms: 7, ..tests::state(&format!("{CONFIG}{pool}")) }
     }
 
-    fn say(state: &mut State, target: OverrideTarget, kind: OverrideKind) {
+    fn set_override(state: &mut State, target: OverrideTarget, kind: OverrideKind) {
         let (reason, owner, changed) = (String::new(), String::new(), Revision::default());
-        let said = Override { kind, reason, owner, since_ms: 0, expires_ms: None, changed };
-        Arc::make_mut(&mut state.overrides).insert(target, said);
+        let entry = Override { kind, reason, owner, since_ms: 0, expires_ms: None, changed };
+        Arc::make_mut(&mut state.overrides).insert(target, entry);
     }
 
     /// Returns the endpoints that are removed for the local verdicts in `own`, written as `f1- i1+`.
-    fn taken(state: &State, own: &str) -> String {
-        let own = own.split_whitespace().map(|held| {
-            let (id, up) = held.split_at(2);
+    fn removed(state: &State, own: &str) -> String {
+        let own = own.split_whitespace().map(|verdict| {
+            let (id, up) = verdict.split_at(2);
             (id.parse().unwrap(), up == "+")
         });
         let taken = subtracted(state, &own.collect());
@@ -130,7 +134,7 @@ mod tests {
     const MONITORED: &str = "monitor = \"m\"";
 
     #[test]
-    fn own_probes_take_away_while_they_find_a_region_sound() {
+    fn local_probes_remove_only_with_sound_region() {
         let half = "monitor = \"m\"\nmin_healthy = \"100%\"";
         let free = "monitor = \"m\"\nbrake = \"off\"";
         for (pool, own, expected) in [
@@ -152,24 +156,24 @@ mod tests {
             (free, "f1- f2- i1- i2+", "f1 f2 i1"),
             ("", "f1- f2+ i1+ i2+ s1+", ""),
         ] {
-            assert_eq!(taken(&state(pool), own), expected, "{pool}: {own}");
+            assert_eq!(removed(&state(pool), own), expected, "{pool}: {own}");
         }
     }
 
     #[test]
-    fn more_of_each_region_than_the_brake_lets_pass_takes_nothing() {
+    fn failures_beyond_brake_remove_nothing() {
         for (brake, expected) in [("50%", "f1 i1"), ("49%", ""), ("off", "f1 i1")] {
             let pool = format!("monitor = \"m\"\nbrake = \"{brake}\"");
-            assert_eq!(taken(&state(&pool), "f1- f2+ i1- i2+"), expected, "{brake}");
+            assert_eq!(removed(&state(&pool), "f1- f2+ i1- i2+"), expected, "{brake}");
         }
     }
 
     #[test]
-    fn nothing_comes_back_by_own_probes() {
+    fn local_probes_never_restore_endpoints() {
         let mut state = state(MONITORED);
-        agree(&mut state, &["f1"], false);
+        set_health(&mut state, &["f1"], false);
         let drained = OverrideTarget::Endpoint("i1".parse().unwrap());
-        say(&mut state, drained, OverrideKind::Drain);
+        set_override(&mut state, drained, OverrideKind::Drain);
         let state = Arc::new(state);
         let own = ["f1", "f2", "i1", "i2", "s1"].map(|id| (id.parse().unwrap(), id != "i2"));
         let out = subtracted(&state, &own.into());
@@ -186,31 +190,35 @@ mod tests {
     }
 
     #[test]
-    fn what_is_out_already_leaves_no_sound_region() {
+    fn unavailable_region_is_not_sound() {
         let iad = || OverrideTarget::Region("iad".parse().unwrap());
         let own = "f1- f2- i1+ i2+";
         let mut drained = state(MONITORED);
-        say(&mut drained, iad(), OverrideKind::Drain);
-        assert_eq!(taken(&drained, own), "");
+        set_override(&mut drained, iad(), OverrideKind::Drain);
+        assert_eq!(removed(&drained, own), "");
         let mut down = state(MONITORED);
-        agree(&mut down, &["i1"], false);
-        assert_eq!(taken(&down, own), "f1 f2");
-        agree(&mut down, &["i2"], false);
-        assert_eq!(taken(&down, own), "");
+        set_health(&mut down, &["i1"], false);
+        assert_eq!(removed(&down, own), "f1 f2");
+        set_health(&mut down, &["i2"], false);
+        assert_eq!(removed(&down, own), "");
         let mut left = state(MONITORED);
         let key = ("web".parse().unwrap(), "iad".parse().unwrap());
         Arc::make_mut(&mut left.awaiting_failback).insert(key, 1);
-        assert_eq!(taken(&left, own), "");
+        assert_eq!(removed(&left, own), "");
     }
 
     #[test]
-    fn what_operators_force_up_and_what_a_brake_holds_stays() {
+    fn forced_up_and_braked_endpoints_stay() {
         let mut forced = state(MONITORED);
-        say(&mut forced, OverrideTarget::Endpoint("f1".parse().unwrap()), OverrideKind::ForceUp);
-        assert_eq!(taken(&forced, "f1- f2- i1+ i2+"), "f2");
+        set_override(
+            &mut forced,
+            OverrideTarget::Endpoint("f1".parse().unwrap()),
+            OverrideKind::ForceUp,
+        );
+        assert_eq!(removed(&forced, "f1- f2- i1+ i2+"), "f2");
         let mut frozen = state(MONITORED);
         let brake = Brake { since_ms: 1, accepted_ms: None, ends_ms: None };
         Arc::make_mut(&mut frozen.brakes).pools.insert("web".parse().unwrap(), brake);
-        assert_eq!(taken(&frozen, "f1- f2- i1+ i2+"), "");
+        assert_eq!(removed(&frozen, "f1- f2- i1+ i2+"), "");
     }
 }

@@ -1,9 +1,9 @@
 //! Encodes every answer that a pool can give at one revision, without iterating over locations or networks.
 
-use super::{Combined, Given, Ranked, RegionEntry};
+use super::{BasisAnswers, Combined, Ranked, RegionEntry};
 use crate::compile::decision::answer_source::Decider;
 use crate::compile::decision::decisions::Rows;
-use crate::compile::decision::table::TableFault;
+use crate::compile::decision::table::TableError;
 use crate::compile::maps::Ranker;
 use crate::compile::pool::pool_view::Kind;
 use crate::steer::{Basis, RegionSet, RegionStatus};
@@ -21,8 +21,8 @@ pub(in crate::compile) fn build(
     policy: &Arc<Policy>,
     ranker: &Arc<Ranker>,
     rows: &mut Rows<'_>,
-) -> Result<Ranked, TableFault> {
-    let entry = |region| RegionEntry { index: rows.region_index(region), given: Vec::new() };
+) -> Result<Ranked, TableError> {
+    let entry = |region| RegionEntry { index: rows.region_index(region), by_basis: Vec::new() };
     let mut answers: Vec<RegionEntry> = (0..decider.view.regions.len()).map(entry).collect();
     for (region, basis) in selectable(&decider) {
         let endpoints = match policy.is_sticky() {
@@ -32,9 +32,9 @@ pub(in crate::compile) fn build(
             ],
             false => Default::default(),
         };
-        let given = Given { basis, answers: rows.answers((region, basis))?, endpoints };
+        let encoded = BasisAnswers { basis, answers: rows.answers((region, basis))?, endpoints };
         if let Some(entry) = answers.get_mut(region) {
-            entry.given.push(given);
+            entry.by_basis.push(encoded);
         }
     }
     let mut combined = Vec::new();
@@ -91,7 +91,8 @@ fn combinations(
     decider: &Decider<'_>,
     ranker: &Ranker,
 ) -> BTreeSet<(Reverse<usize>, RegionSet, Basis)> {
-    let kinds = if decider.is_alike() { &[Kind::V4][..] } else { &[Kind::V4, Kind::V6] };
+    let kinds =
+        if decider.is_family_independent() { &[Kind::V4][..] } else { &[Kind::V4, Kind::V6] };
     let parts = ranker
         .examples
         .iter()

@@ -48,11 +48,11 @@ struct RegionEntry {
     /// The index of the region's counter.
     index: u16,
     /// The region's answers for each basis on which it can be chosen.
-    given: Vec<Given>,
+    by_basis: Vec<BasisAnswers>,
 }
 
 #[derive(Debug)]
-struct Given {
+struct BasisAnswers {
     basis: Basis,
     answers: RegionAnswers,
     /// For a sticky policy, the single-endpoint answers for IPv4 and for IPv6.
@@ -98,7 +98,7 @@ struct Totals {
 }
 
 impl Totals {
-    fn of(decision: &Decision<'_>) -> Self {
+    fn new(decision: &Decision<'_>) -> Self {
         let mut totals = Self::default();
         decision.for_each(|portion| {
             let selection = portion.selection;
@@ -127,10 +127,11 @@ impl Ranked {
         }
         let families = families(query.qtype);
         if self.policy.is_sticky() && families.iter().any(|kind| self.has_several(&ranks, *kind)) {
-            let kept =
-                families.iter().find_map(|kind| self.keep(&ranks, *kind, query.sticky_client));
-            if let Some(kept) = kept {
-                return Some(answer(kept, true));
+            let pinned = families
+                .iter()
+                .find_map(|kind| self.draw_sticky(&ranks, *kind, query.sticky_client));
+            if let Some(pinned) = pinned {
+                return Some(answer(pinned, true));
             }
         }
         let [kind, _] = families;
@@ -153,8 +154,8 @@ impl Ranked {
         let (region, _) = shares.iter().enumerate().rev().max_by(|a, b| a.1.total_cmp(b.1))?;
         let mut selection = None;
         decision.for_each(|portion| {
-            selection =
-                selection.or(Some(portion.selection).filter(|one| one.regions.contains(region)));
+            selection = selection
+                .or(Some(portion.selection).filter(|candidate| candidate.regions.contains(region)));
         });
         Some(drawn(
             self.answers.get(region)?.index,
@@ -170,8 +171,8 @@ impl Ranked {
         if self.fenced_off(&ranks).is_some() {
             return;
         }
-        let is_alike = self.serving.iter().all(Option::is_none);
-        let kinds = if is_alike { &[Kind::V4][..] } else { &[Kind::V4, Kind::V6] };
+        let is_family_independent = self.serving.iter().all(Option::is_none);
+        let kinds = if is_family_independent { &[Kind::V4][..] } else { &[Kind::V4, Kind::V6] };
         for kind in kinds {
             for (entry, share) in self.answers.iter().zip(&self.decide(&ranks, *kind).shares()) {
                 each(entry.index, share / kinds.len() as f64);
@@ -195,13 +196,13 @@ impl Ranked {
         if self.fenced.is_empty() {
             return None;
         }
-        let best = Totals::of(&self.decide(ranks, Kind::V4)).basis;
+        let best = Totals::new(&self.decide(ranks, Kind::V4)).basis;
         self.fenced.iter().find(|(basis, _)| *basis == best).map(|(_, answers)| answers)
     }
 
     /// Draws a portion, a region of the portion, and an answer of the region.
     fn draw(&self, decision: &Decision<'_>, draw: u64) -> Option<Drawn> {
-        let totals = Totals::of(decision);
+        let totals = Totals::new(decision);
         let (mut selection, mut draw) = (totals.first?, draw);
         if totals.portions > 1 {
             let mut line = Line::new(draw, totals.parts);
@@ -213,10 +214,11 @@ impl Ranked {
         }
         let candidates = decision.candidates(selection);
         let weight = |weight: u16| if selection.is_last_resort { 1 } else { u64::from(weight) };
-        let mut line = Line::new(draw, candidates.clone().map(|one| weight(one.weight)).sum());
+        let mut line =
+            Line::new(draw, candidates.clone().map(|candidate| weight(candidate.weight)).sum());
         let (region, draw) = candidates
             .into_iter()
-            .find_map(|one| Some((one.region, line.pass(weight(one.weight))?)))?;
+            .find_map(|candidate| Some((candidate.region, line.pass(weight(candidate.weight))?)))?;
         Some(drawn(
             self.answers.get(region)?.index,
             pick(self.answers_of(selection, region)?, draw)?,
@@ -235,29 +237,29 @@ impl Ranked {
         });
         combined
             .map(|combined| &combined.answers)
-            .or_else(|| Some(&self.given(region, selection.basis)?.answers))
+            .or_else(|| Some(&self.basis_answers(region, selection.basis)?.answers))
     }
 
-    fn given(&self, region: usize, basis: Basis) -> Option<&Given> {
-        self.answers.get(region)?.given.iter().find(|given| given.basis == basis)
+    fn basis_answers(&self, region: usize, basis: Basis) -> Option<&BasisAnswers> {
+        self.answers.get(region)?.by_basis.iter().find(|given| given.basis == basis)
     }
 
     /// Returns whether a client can get more than one answer. If not, `sticky` has no effect, just as with an own
     /// table.
     fn has_several(&self, ranks: &RankBuffer, kind: Kind) -> bool {
-        let Totals { regions, first, .. } = Totals::of(&self.decide(ranks, kind));
+        let Totals { regions, first, .. } = Totals::new(&self.decide(ranks, kind));
         let answers =
             first.zip(regions.iter().next()).and_then(|(first, at)| self.answers_of(first, at));
         regions.len() > 1 || answers.is_some_and(|answers| answers.len() > 1)
     }
 
     /// Returns the region and endpoint that a sticky client is pinned to.
-    fn keep(&self, ranks: &RankBuffer, kind: Kind, client: u64) -> Option<Drawn> {
+    fn draw_sticky(&self, ranks: &RankBuffer, kind: Kind, client: u64) -> Option<Drawn> {
         let decision = self.decide(ranks, kind);
-        let (basis, shares) = (Totals::of(&decision).basis?, decision.shares());
+        let (basis, shares) = (Totals::new(&decision).basis?, decision.shares());
         let regions = self.regions.iter().zip(&self.answers).zip(&shares).enumerate();
         let regions = regions.filter_map(|(position, ((region, entry), share))| {
-            let [v4, v6] = &self.given(position, basis).filter(|_| *share > 0.0)?.endpoints;
+            let [v4, v6] = &self.basis_answers(position, basis).filter(|_| *share > 0.0)?.endpoints;
             let endpoints = if kind == Kind::V6 { v6 } else { v4 };
             let candidate = Candidate::new(region.id.as_str(), *share, (entry.index, endpoints));
             (!endpoints.is_empty()).then_some(candidate)

@@ -5,10 +5,10 @@ use crate::compile::decision::table::{Answers, Drawn};
 use crate::compile::explain::{Asker, Lookup, explain};
 use crate::compile::pool::pool_view::Kind;
 use crate::compile::{Compiler, Published, Steered};
-use crate::tests::{agree, state, with_override};
+use crate::tests::{set_health, state, with_override};
 use crate::wire::code::rtype;
 use geo::{PlaceTable, Prefix};
-use gslb_model::latency::{ByClients, Clients, Extra, Measured, Row};
+use gslb_model::latency::{ByClients, Clients, ExtraRtt, Measured, Row};
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, Drill, OverrideKind, State};
 use std::collections::BTreeMap;
@@ -20,9 +20,9 @@ const COUNTRIES: [&str; 4] = ["DE", "US", "JP", "BR"];
 const DRAWS: u64 = 64;
 
 /// A deterministic pseudo-random number generator (splitmix64).
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let z = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -76,80 +76,80 @@ impl Dice {
 }
 
 /// Returns a configuration with clients in 10.0.0.0/13, and its endpoints.
-fn configuration(dice: &mut Dice) -> (String, Vec<String>) {
+fn configuration(rng: &mut Rng) -> (String, Vec<String>) {
     let (mut regions, mut endpoints, mut ids) = (String::new(), String::new(), Vec::new());
-    let family = dice.pick(&["v4", "both", "both", "alias"]);
+    let family = rng.pick(&["v4", "both", "both", "alias"]);
     for r in 0..REGIONS {
-        let (location, weight) = (dice.location(), dice.pick(&[0, 10, 10, 10, 30]));
+        let (location, weight) = (rng.location(), rng.pick(&[0, 10, 10, 10, 30]));
         regions += &format!("{{ id = \"r{r}\", location = {location}, weight = {weight} }},");
-        for n in 0..=dice.below(3) {
+        for n in 0..=rng.below(3) {
             let target = match family {
                 "alias" => format!("alias = \"e{r}-{n}.example.net\""),
-                "both" if dice.below(2) == 0 => format!("address = \"2001:db8::{r}:{n}\""),
+                "both" if rng.below(2) == 0 => format!("address = \"2001:db8::{r}:{n}\""),
                 _ => format!("address = \"192.0.2.{}\"", r * 10 + n + 1),
             };
             endpoints += &format!("{{ id = \"e{r}-{n}\", region = \"r{r}\", {target} }},");
             ids.push(format!("e{r}-{n}"));
         }
     }
-    let mut places = String::new();
+    let mut locations = String::new();
     for n in 0..7 {
-        let (country, location) = (dice.pick(&COUNTRIES), dice.location());
-        places += &format!(
+        let (country, location) = (rng.pick(&COUNTRIES), rng.location());
+        locations += &format!(
             "{{ prefix = \"10.{n}.0.0/16\", country = \"{country}\", location = {location} }},"
         );
     }
     let kinds = [
-        dice.pick(&["", "", "fence"]),
-        dice.pick(&["", "", "subnet", "failover"]),
-        dice.pick(&["geo", "proximity", "latency", "latency"]),
-        dice.pick(&["", "", "weighted", "sticky", "all"]),
+        rng.pick(&["", "", "fence"]),
+        rng.pick(&["", "", "subnet", "failover"]),
+        rng.pick(&["geo", "proximity", "latency", "latency"]),
+        rng.pick(&["", "", "weighted", "sticky", "all"]),
     ];
     let filters: String =
-        kinds.iter().filter(|kind| !kind.is_empty()).map(|kind| dice.filter(kind)).collect();
-    let all_down = dice.pick(&[r#""all""#, r#""nodata""#, r#""servfail""#]);
+        kinds.iter().filter(|kind| !kind.is_empty()).map(|kind| rng.filter(kind)).collect();
+    let all_down = rng.pick(&[r#""all""#, r#""nodata""#, r#""servfail""#]);
     let text = format!(
         r#"regions = [{regions}]
-        places = [{places}]
+        places = [{locations}]
         monitors = [{{ id = "m", kind = "icmp" }}]
         pools = [{{ id = "web", monitor = "m", endpoints = [{endpoints}] }}]
         policies = [{{ id = "p", filters = [{filters}], {}all_down = {all_down} }}]
         names = [{{ name = "www.g.example", pool = "web", policy = "p" }}]
         "#,
-        if kinds.contains(&"sticky") { "" } else { dice.pick(&["max_answers = 2, ", "", ""]) }
+        if kinds.contains(&"sticky") { "" } else { rng.pick(&["max_answers = 2, ", "", ""]) }
     );
     (text, ids)
 }
 
 /// Returns a state with failed endpoints, drains, dials, drills and measured RTTs.
-fn random_state(dice: &mut Dice) -> State {
-    let (text, endpoints) = configuration(dice);
+fn random_state(rng: &mut Rng) -> State {
+    let (text, endpoints) = configuration(rng);
     let mut state = state(&text);
-    let failing = dice.pick(&[0, 2, 5, 9]);
+    let failing = rng.pick(&[0, 2, 5, 9]);
     let down: Vec<&str> =
-        endpoints.iter().filter(|_| dice.below(10) < failing).map(String::as_str).collect();
-    agree(&mut state, &down, false);
+        endpoints.iter().filter(|_| rng.below(10) < failing).map(String::as_str).collect();
+    set_health(&mut state, &down, false);
     let regions: Vec<_> = state.config.regions.keys().cloned().collect();
     for (region, id) in regions.iter().zip(1..) {
-        match dice.below(10) {
+        match rng.below(10) {
             0 => state = with_override(&state, region.as_str(), OverrideKind::Drain),
             1 => {
                 let (region, reason) = (region.clone(), String::new());
                 let weight = SetWeight { region, pool: None, weight: Some(4), reason, dial: true };
-                state = state.tried(Command::SetWeight(weight)).unwrap();
+                state = state.dry_run(Command::SetWeight(weight)).unwrap();
             }
             2 => drop(
                 Arc::make_mut(&mut state.drills)
                     .running
-                    .insert(id, Drill::seen(id, region.clone(), None, 400)),
+                    .insert(id, Drill::minimal(id, region.clone(), None, 400)),
             ),
             _ => {}
         }
     }
     let row = |n| Row {
         clients: Clients::Prefix(format!("10.{n}.1.0/24").parse().unwrap()),
-        region: dice.below(REGIONS) as u8,
-        value: Extra { tenths: dice.below(600) as i16 - 300, connections: 100, hour: 1 },
+        region: rng.below(REGIONS) as u8,
+        value: ExtraRtt { tenths: rng.below(600) as i16 - 300, connections: 100, hour: 1 },
     };
     let extra = ByClients::new(regions.clone(), (0..4).map(row).collect());
     let measured =
@@ -178,7 +178,7 @@ fn compare_answers(own: &Published, ranked: &Published, subnet: Prefix, qtype: u
     let sticky = own.table.sticky(class).filter(|_| own.table.is_weighted(class));
     let mut surplus: BTreeMap<(u16, String), i64> = BTreeMap::new();
     for n in 0..DRAWS {
-        let (draw, sticky_client) = (u64::MAX / DRAWS * n + u64::MAX / DRAWS / 2, Dice(n).next());
+        let (draw, sticky_client) = (u64::MAX / DRAWS * n + u64::MAX / DRAWS / 2, Rng(n).next());
         let query = RankedQuery { subnet: Some(subnet), source, qtype, draw, sticky_client };
         let got = match ranked.table.ranked() {
             Some(table) => {
@@ -212,21 +212,21 @@ fn compare_answers(own: &Published, ranked: &Published, subnet: Prefix, qtype: u
 /// Asserts that both paths give the same region shares and explanations.
 fn compare_shares(
     state: &State,
-    places: &Arc<PlaceTable>,
+    geoip: &Arc<PlaceTable>,
     own: &Published,
     ranked: &Published,
     client: IpAddr,
 ) {
     let name = "www.g.example".parse().unwrap();
-    let asker = Asker::Subnet { client, resolver: client };
+    let origin = Asker::Subnet { client, resolver: client };
     let [listed, per_query] = [Lookup::OwnTable, Lookup::PerQuery]
-        .map(|lookup| explain(state, places, &name, asker, Kind::V4, lookup).unwrap());
+        .map(|lookup| explain(state, geoip, &name, origin, Kind::V4, lookup).unwrap());
     assert!(per_query.scope >= listed.scope);
     assert_eq!((listed.steps, listed.regions), (per_query.steps, per_query.regions));
     let Some(table) = ranked.steered[0].table.ranked() else { return };
     let mut shares = [0.0; REGIONS];
     let client = state.config.policies["p"].client(
-        places.place_of(client).0,
+        geoip.place_of(client).0,
         client,
         &state.latency.measured,
     );
@@ -240,13 +240,13 @@ fn compare_shares(
 }
 
 #[test]
-fn ranking_per_query_answers_as_an_own_table_does() {
+fn per_query_ranking_matches_own_table() {
     let base = Arc::new(PlaceTable::empty());
     let (mut ranked_cases, mut sticky_answers) = (0, 0);
     for seed in 0..150 {
         println!("seed {seed}");
-        let mut dice = Dice(seed);
-        let state = random_state(&mut dice);
+        let mut rng = Rng(seed);
+        let state = random_state(&mut rng);
         let own = Compiler::new(1).compile(&state, &base).unwrap();
         let mut compiler = Compiler::new(1);
         compiler.table_limits.tables = 0;
@@ -257,29 +257,29 @@ fn ranking_per_query_answers_as_an_own_table_does() {
             [Lookup::OwnTable, Lookup::PerQuery]
         );
         ranked_cases += usize::from(ranked.steered[0].table.ranked().is_some());
-        let places = compiler.places(&state, &base).unwrap();
-        for network in [1, dice.below(8), dice.below(8)] {
-            let subnet: Prefix = format!("10.{network}.{}.0/24", dice.below(3)).parse().unwrap();
+        let geoip = compiler.patched_geoip(&state, &base).unwrap();
+        for network in [1, rng.below(8), rng.below(8)] {
+            let subnet: Prefix = format!("10.{network}.{}.0/24", rng.below(3)).parse().unwrap();
             for qtype in [rtype::A, rtype::AAAA] {
                 sticky_answers += usize::from(compare_answers(&own, &ranked, subnet, qtype));
             }
-            compare_shares(&state, &places, &own, &ranked, subnet.address());
+            compare_shares(&state, &geoip, &own, &ranked, subnet.address());
         }
     }
     assert!(ranked_cases > 100 && sticky_answers > 20, "{ranked_cases} {sticky_answers}");
 }
 
 #[test]
-fn the_shares_and_the_transferred_records_of_a_ranked_set_follow_a_drain() {
-    let (mut compiler, places) = (Compiler::new(1), Arc::new(PlaceTable::empty()));
+fn ranked_shares_and_records_follow_drain() {
+    let (mut compiler, geoip) = (Compiler::new(1), Arc::new(PlaceTable::empty()));
     compiler.table_limits.tables = 0;
     let state = state(crate::tests::TWO_REGIONS);
     let client = "10.1.2.3".parse().unwrap();
     for (state, has_fra) in
         [(with_override(&state, "fra", OverrideKind::Drain), false), (state, true)]
     {
-        let ranked = compiler.compile(&state, &places).unwrap();
-        let own = Compiler::new(1).compile(&state, &places).unwrap();
+        let ranked = compiler.compile(&state, &geoip).unwrap();
+        let own = Compiler::new(1).compile(&state, &geoip).unwrap();
         assert_eq!(
             ranked.steered_records(&state.config, client),
             own.steered_records(&state.config, client)

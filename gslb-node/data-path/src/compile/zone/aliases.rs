@@ -1,11 +1,11 @@
 //! Compiles the answers for CNAME records. A chain is followed as far as it stays in the zone, and gets an answer for
 //! each type at its last name.
 
-use super::build::ZoneFault;
+use super::build::ZoneError;
 use super::cname_chain::{self, Chain, End, Link};
 use super::tree::Node;
-use super::zone_answer::{Set, ZoneAnswer};
-use super::zone_compiler::{ZoneCompiler, asked, base, linked};
+use super::zone_answer::{RrsetHeader, ZoneAnswer};
+use super::zone_compiler::{ZoneCompiler, base, named_rrset, qname_rrset};
 use crate::compile::dnssec::denials::{ADDRESSES, address_types};
 use crate::compile::names::{NameDraft, NamesBuilder, Redirect, Slot, SteeredAlias};
 use crate::wire::code::{rcode, rtype};
@@ -24,25 +24,25 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         ttl: u32,
         target: &'a [u8],
         builder: &mut NamesBuilder,
-    ) -> Result<NameDraft<'a>, ZoneFault> {
+    ) -> Result<NameDraft<'a>, ZoneError> {
         let alias = Alias { owner, ttl, target, chain: cname_chain::follow(self.tree, target) };
         let chain = &alias.chain;
         let mut draft = self.draft(owner);
-        let only =
+        let cname_only =
             Slot::Body(self.links(&alias, &[])?.store_own(builder, owner, rcode::NOERROR)?);
-        draft.types.extend([(rtype::CNAME, only), (rtype::ANY, only)]);
+        draft.types.extend([(rtype::CNAME, cname_only), (rtype::ANY, cname_only)]);
         let mut rest = self.links(&alias, &chain.links)?;
         // The RCODE comes from the last name of the chain (RFC 6604 3).
         let code = match chain.end {
-            End::AskAgain => {
+            End::Unresolved => {
                 chain.prove(&mut rest);
                 rcode::NOERROR
             }
             End::Missing => {
-                self.deny(&mut rest)?;
+                self.add_negative_soa(&mut rest)?;
                 chain.prove(&mut rest);
                 rest.prove(&chain.last);
-                rest.prove(&[b"\x01*", self.tree.closest(&chain.last)].concat());
+                rest.prove(&[b"\x01*", self.tree.closest_encloser(&chain.last)].concat());
                 rcode::NXDOMAIN
             }
             // Let the resolver query the target. The wildcard proofs would have to follow records that are chosen only
@@ -55,11 +55,11 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
                 rcode::NOERROR
             }
             End::Steered(node) | End::Node(node) => {
-                self.records(&alias, node, &mut draft, builder)?;
-                if self.steered(&alias, node, &mut draft, builder)? {
+                self.add_static_answers(&alias, node, &mut draft, builder)?;
+                if self.add_steered_answers(&alias, node, &mut draft, builder)? {
                     return Ok(draft);
                 }
-                self.deny(&mut rest)?;
+                self.add_negative_soa(&mut rest)?;
                 chain.prove(&mut rest);
                 rest.prove(&chain.last);
                 rest.prove(node.owner);
@@ -75,34 +75,35 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         &self,
         Alias { owner, ttl, target, .. }: &Alias<'_, 'b>,
         links: &[Link<'_>],
-    ) -> Result<ZoneAnswer<'b>, ZoneFault>
+    ) -> Result<ZoneAnswer<'b>, ZoneError>
     where
         't: 'b,
     {
         let mut answer = self.answer(base(owner));
-        answer.add(asked(owner, rtype::CNAME, *ttl), &[target])?;
+        answer.add(qname_rrset(owner, rtype::CNAME, *ttl), &[target])?;
         for Link { owner, declared, ttl, target } in links {
-            let set = Set { rtype: rtype::CNAME, ttl: *ttl, ..linked(owner, declared) };
+            let set =
+                RrsetHeader { rtype: rtype::CNAME, ttl: *ttl, ..named_rrset(owner, declared) };
             answer.add(set, &[target])?;
         }
         Ok(answer)
     }
 
     /// Adds an answer for each type of static record at the last name of the chain.
-    fn records(
+    fn add_static_answers(
         &self,
         alias: &Alias<'t, 'a>,
         node: &Node<'a>,
         draft: &mut NameDraft<'a>,
         builder: &mut NamesBuilder,
-    ) -> Result<(), ZoneFault> {
+    ) -> Result<(), ZoneError> {
         let chain = &alias.chain;
         let is_steered = self.tree.steered(node).is_some();
-        let depends = |rtype| is_steered && ADDRESSES.contains(&rtype);
-        for rrset in self.tree.rrsets(node).filter(|rrset| !depends(rrset.rtype())) {
+        let is_steered_type = |rtype| is_steered && ADDRESSES.contains(&rtype);
+        for rrset in self.tree.rrsets(node).filter(|rrset| !is_steered_type(rrset.rtype())) {
             let mut answer = self.links(alias, &chain.links)?;
             let (rtype, ttl) = (rrset.rtype(), rrset.ttl());
-            let set = Set { rtype, ttl, ..linked(&chain.last, node.owner) };
+            let set = RrsetHeader { rtype, ttl, ..named_rrset(&chain.last, node.owner) };
             answer.add(set, &rrset.rdatas())?;
             chain.prove(&mut answer);
             if node.owner != chain.last.as_slice() {
@@ -116,13 +117,13 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
 
     /// Adds the client-dependent answers if the chain ends at a steered name. Returns `true` if those answers cover all
     /// query types.
-    fn steered(
+    fn add_steered_answers(
         &self,
         alias: &Alias<'t, 'a>,
         node: &Node<'a>,
         draft: &mut NameDraft<'a>,
         builder: &mut NamesBuilder,
-    ) -> Result<bool, ZoneFault> {
+    ) -> Result<bool, ZoneError> {
         let Some(steered) = self.tree.steered(node) else { return Ok(false) };
         let aliases = self.links(alias, &alias.chain.links)?;
         let aliases = aliases.store_own(builder, alias.owner, rcode::NOERROR)?;

@@ -52,26 +52,26 @@ pub(in crate::compile) struct Part<'a> {
     pub(in crate::compile) nodata: BodyId,
     pub(super) due: BTreeSet<&'a [u8]>,
     /// The names for which the partial source has the same records and NSEC or NSEC3 neighbours as the whole zone.
-    pub(in crate::compile) asked: BTreeSet<&'a [u8]>,
+    pub(in crate::compile) requested: BTreeSet<&'a [u8]>,
 }
 
 /// An error in compiling zones. Zones that passed model validation must not cause one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ZoneFault {
+pub enum ZoneError {
     NoSoa(String),
     OutOfZone(String),
-    Twice(String),
+    Duplicate(String),
     TooLarge(String),
     Unsigned(String),
     Full,
 }
 
-impl fmt::Display for ZoneFault {
+impl fmt::Display for ZoneError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoSoa(apex) => write!(f, "the zone {apex} has no SOA record"),
             Self::OutOfZone(owner) => write!(f, "{owner} is outside its zone"),
-            Self::Twice(apex) => write!(f, "the zone {apex} is declared twice"),
+            Self::Duplicate(apex) => write!(f, "the zone {apex} is declared twice"),
             Self::TooLarge(owner) => {
                 write!(f, "an answer for {owner} does not fit into a DNS message")
             }
@@ -81,9 +81,9 @@ impl fmt::Display for ZoneFault {
     }
 }
 
-impl std::error::Error for ZoneFault {}
+impl std::error::Error for ZoneError {}
 
-impl From<ArenaFull> for ZoneFault {
+impl From<ArenaFull> for ZoneError {
     fn from(_: ArenaFull) -> Self {
         Self::Full
     }
@@ -91,11 +91,11 @@ impl From<ArenaFull> for ZoneFault {
 
 impl Names {
     /// Compiles all zones. The hash `seed` should be kept secret from clients.
-    pub fn build(seed: u64, zones: &[ZoneSource<'_>]) -> Result<Self, ZoneFault> {
+    pub fn build(seed: u64, zones: &[ZoneSource<'_>]) -> Result<Self, ZoneError> {
         let mut below = BTreeMap::new();
         for zone in zones {
             if below.insert(zone.apex, Vec::new()).is_some() {
-                return Err(ZoneFault::Twice(text(zone.apex)));
+                return Err(ZoneError::Duplicate(text(zone.apex)));
             }
         }
         for zone in zones {
@@ -127,14 +127,15 @@ impl Names {
 pub(in crate::compile) fn compile(
     jobs: &[Job<'_>],
     builder: &mut NamesBuilder,
-) -> Result<(), ZoneFault> {
+) -> Result<(), ZoneError> {
     let mut trees = BTreeMap::new();
     for Job { source, children, part } in jobs {
         checkpoint::begin("zone", &Apex(source.apex));
         let tree = Tree::new(source, children)?;
         let signer = source.signing.key().map(|key| Signer { apex: source.apex, key });
-        let ((_, ttl), asked) = (tree.soa()?, part.as_ref().map(|part| &part.asked));
-        let denials = signer.map(|signer| Denials::new(&tree, &signer, ttl, asked)).transpose()?;
+        let ((_, ttl), requested) = (tree.soa()?, part.as_ref().map(|part| &part.requested));
+        let denials =
+            signer.map(|signer| Denials::new(&tree, &signer, ttl, requested)).transpose()?;
         trees.insert(source.apex, (tree, signer, denials, part));
     }
     let mut compilers = BTreeMap::new();
@@ -162,5 +163,5 @@ impl fmt::Display for Apex<'_> {
 
 /// Formats a wire-format name for error messages.
 pub(in crate::compile) fn text(name: &[u8]) -> String {
-    DnsName::from_wire(name).map_or_else(|fault| fault.to_string(), String::from)
+    DnsName::from_wire(name).map_or_else(|error| error.to_string(), String::from)
 }

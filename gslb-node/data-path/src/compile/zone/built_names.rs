@@ -1,6 +1,6 @@
 //! The compiled names of a state: either a full compilation, or an earlier one plus an overlay with the changes since.
 
-use super::build::{SteeredSource, ZoneFault};
+use super::build::{SteeredSource, ZoneError};
 use super::changes;
 use super::inputs::Inputs;
 use super::steered_ids::SteeredIds;
@@ -8,7 +8,7 @@ use crate::compile::dnssec::signing::key_tag;
 use crate::compile::names::Names;
 use gslb_model::digest::sha256;
 use gslb_model::{DnsName, RecordRef};
-use gslb_state::records::{Beside, ServedZone};
+use gslb_state::records::{ServedZone, ZoneAdditions};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -21,25 +21,28 @@ pub(in crate::compile) struct BuiltNames {
 
 impl BuiltNames {
     /// Compiles all names.
-    pub(in crate::compile) fn new(seed: u64, inputs: Inputs) -> Result<Self, ZoneFault> {
+    pub(in crate::compile) fn new(seed: u64, inputs: Inputs) -> Result<Self, ZoneError> {
         let config = &inputs.config;
         let zones: Vec<_> = config.zones.keys().filter_map(|apex| inputs.zone(apex)).collect();
-        let beside: Vec<_> = zones.iter().map(|zone| zone.served.beside()).collect();
+        let extras: Vec<_> = zones.iter().map(|zone| zone.served.additions()).collect();
         let mut ids = SteeredIds::new(config, &inputs.resolved);
-        for (name, wildcard) in beside.iter().flat_map(|beside| &beside.between) {
+        for (name, wildcard) in extras.iter().flat_map(|extras| &extras.wildcard_copies) {
             ids.set_copy(name, Some(&wildcard.name));
         }
-        let mut of_zone: BTreeMap<&DnsName, Vec<SteeredSource<'_>>> = BTreeMap::new();
+        let mut steered_by_zone: BTreeMap<&DnsName, Vec<SteeredSource<'_>>> = BTreeMap::new();
         for (name, source) in ids.all() {
             if let Some(zone) = config.zone_of(name) {
-                of_zone.entry(&zone.name).or_default().push(source);
+                steered_by_zone.entry(&zone.name).or_default().push(source);
             }
         }
-        let sources = zones.iter().zip(&beside).map(|(zone, beside)| {
+        let sources = zones.iter().zip(&extras).map(|(zone, extras)| {
             let declared = zone.served.zone;
-            let copied = copied_records(zone.served, beside);
-            let records = declared.records.iter().chain(beside.records.iter().copied());
-            zone.source(records.chain(copied), of_zone.remove(&declared.name).unwrap_or_default())
+            let copied = copied_records(zone.served, extras);
+            let records = declared.records.iter().chain(extras.records.iter().copied());
+            zone.source(
+                records.chain(copied),
+                steered_by_zone.remove(&declared.name).unwrap_or_default(),
+            )
         });
         let names = Arc::new(Names::build(seed, &sources.collect::<Vec<_>>())?);
         Ok(Self { inputs, ids, names })
@@ -47,7 +50,7 @@ impl BuiltNames {
 
     /// Compiles the differences to `inputs` incrementally. Returns `None` if too much changed, or if more than records
     /// changed.
-    pub(in crate::compile) fn changed(&self, inputs: &Inputs) -> Option<Self> {
+    pub(in crate::compile) fn updated(&self, inputs: &Inputs) -> Option<Self> {
         if !self.inputs.are_like(inputs) {
             return None;
         }
@@ -58,11 +61,11 @@ impl BuiltNames {
 }
 
 /// Returns the static records of the copies of wildcards. Each wildcard is looked up once.
-fn copied_records<'b>(zone: ServedZone<'b>, beside: &'b Beside<'b>) -> Vec<RecordRef<'b>> {
-    let (mut of_wildcard, mut copied) = (BTreeMap::new(), Vec::new());
-    for (name, wildcard) in &beside.between {
+fn copied_records<'b>(zone: ServedZone<'b>, extras: &'b ZoneAdditions<'b>) -> Vec<RecordRef<'b>> {
+    let (mut by_wildcard, mut copied) = (BTreeMap::new(), Vec::new());
+    for (name, wildcard) in &extras.wildcard_copies {
         let records =
-            of_wildcard.entry(&wildcard.name).or_insert_with(|| zone.records_of(&wildcard.name));
+            by_wildcard.entry(&wildcard.name).or_insert_with(|| zone.records_of(&wildcard.name));
         copied.extend(records.iter().map(|record| RecordRef { owner: name.wire(), ..*record }));
     }
     copied

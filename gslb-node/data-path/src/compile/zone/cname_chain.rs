@@ -3,7 +3,7 @@
 use super::tree::{Lookup, Node, Tree};
 
 /// Maximum number of CNAME records followed after the first. The resolver follows the rest of a longer chain.
-const DEPTH: usize = 8;
+const LINKS_MAX: usize = 8;
 
 pub(in crate::compile) struct Link<'a> {
     pub(in crate::compile) owner: Vec<u8>,
@@ -27,14 +27,14 @@ pub(in crate::compile) enum End<'t, 'a> {
     Missing,
     Steered(&'t Node<'a>),
     /// The resolver must continue the chain, because it leaves the zone, reaches a zone cut, or is too long.
-    AskAgain,
+    Unresolved,
 }
 
 /// Follows the CNAME chain that starts with `target`.
 pub(in crate::compile) fn follow<'t, 'a>(tree: &'t Tree<'a>, target: &[u8]) -> Chain<'t, 'a> {
     // Lowercasing leaves label lengths unchanged, because they are smaller than ASCII `A`.
     let last = target.to_ascii_lowercase();
-    let mut chain = Chain { links: Vec::new(), last, end: End::AskAgain };
+    let mut chain = Chain { links: Vec::new(), last, end: End::Unresolved };
     loop {
         let node = match tree.lookup(&chain.last) {
             Lookup::Node(node) => node,
@@ -55,7 +55,7 @@ pub(in crate::compile) fn follow<'t, 'a>(tree: &'t Tree<'a>, target: &[u8]) -> C
         // Stop at a loop, which would otherwise put the same CNAME record in the answer twice.
         let seen = next.eq_ignore_ascii_case(target)
             || chain.links.iter().any(|link| link.owner == chain.last);
-        if seen || chain.links.len() == DEPTH {
+        if seen || chain.links.len() == LINKS_MAX {
             return chain;
         }
         let owner = std::mem::replace(&mut chain.last, next.to_ascii_lowercase());

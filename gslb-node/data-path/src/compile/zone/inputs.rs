@@ -4,19 +4,19 @@ use super::build::{SteeredSource, ZoneSource};
 use super::built_names::ds_rdata;
 use super::steered_ids::kinds;
 use crate::compile::dnssec::name_hash;
-use crate::compile::dnssec::signing::{Cds, KEYS, Signing, ZoneKey, ZoneKeys};
+use crate::compile::dnssec::signing::{Cds, KEY_TYPES, Signing, ZoneKey, ZoneKeys};
 use crate::wire::code::rtype;
 use gslb_model::pool::Families;
 use gslb_model::signing::KEY_TTL;
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone, differing};
-use gslb_state::records::{ServedZone, SingleRecords};
+use gslb_state::records::{DynamicRecords, ServedZone};
 use gslb_state::secondary_zones::SecondaryZones;
 use gslb_state::{Differing, SharedMap, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
 /// Dynamic records that were set before a zone became a secondary zone are not served.
-static NO_DYNAMIC_RECORDS: LazyLock<SingleRecords> = LazyLock::new(SingleRecords::default);
+static NO_DYNAMIC_RECORDS: LazyLock<DynamicRecords> = LazyLock::new(DynamicRecords::default);
 
 #[derive(Clone, Debug)]
 pub(in crate::compile) struct Inputs {
@@ -28,7 +28,7 @@ pub(in crate::compile) struct Inputs {
     /// The declared configuration. `config` and `secondary` are derived from it and from `transferred`.
     declared: Arc<Config>,
     transferred: Arc<SecondaryZones>,
-    pub(super) single: Arc<SingleRecords>,
+    pub(super) dynamic: Arc<DynamicRecords>,
     pub(in crate::compile) serials: Arc<SharedMap<DnsName, u32>>,
     keys: Arc<ZoneKeys>,
     /// The address families of each name whose alias endpoints are resolved to addresses.
@@ -64,7 +64,7 @@ impl Inputs {
             secondary,
             declared: Arc::clone(&state.config),
             transferred: Arc::clone(&state.secondary_zones),
-            single: Arc::clone(&state.single_records),
+            dynamic: Arc::clone(&state.dynamic_records),
             serials: Arc::clone(&state.serials),
             keys: Arc::clone(keys),
             resolved: if resolves_no_name { BTreeMap::new() } else { resolved(state) },
@@ -87,7 +87,7 @@ impl Inputs {
     }
 
     /// Returns whether `state` has the same configuration and the same transferred records.
-    pub(in crate::compile) fn have_zones_of(&self, state: &State) -> bool {
+    pub(in crate::compile) fn has_same_zones(&self, state: &State) -> bool {
         let mut changed = self.transferred.differing(&state.secondary_zones);
         Arc::ptr_eq(&self.declared, &state.config)
             && changed
@@ -133,8 +133,8 @@ impl Inputs {
 
     pub(in crate::compile) fn zone(&self, apex: &DnsName) -> Option<ZoneInputs<'_>> {
         let zone = self.records(apex)?;
-        let single = if self.is_secondary(apex) { &*NO_DYNAMIC_RECORDS } else { &*self.single };
-        let served = ServedZone { config: &self.config, zone, single };
+        let dynamic = if self.is_secondary(apex) { &*NO_DYNAMIC_RECORDS } else { &*self.dynamic };
+        let served = ServedZone { config: &self.config, zone, dynamic };
         Some(ZoneInputs::new(served, self.serials.get(apex).copied(), self.signing(zone)))
     }
 
@@ -173,7 +173,7 @@ impl<'i> ZoneInputs<'i> {
         signing: Signing<'i>,
     ) -> Self {
         let zone = served.zone;
-        let keys = signing.key().map(|key| records_of(&zone.name, key)).unwrap_or_default();
+        let keys = signing.key().map(|key| key_records(&zone.name, key)).unwrap_or_default();
         let soa = match serial {
             Some(serial) => zone.soa_rdata_with_serial(serial),
             None => zone.soa_record().map(|soa| soa.rdata.to_vec()),
@@ -194,13 +194,13 @@ impl<'i> ZoneInputs<'i> {
         // 2.1.2). Also ignore DS at the apex, which belongs to the parent zone.
         let is_served = |r: &RecordRef<'_>| {
             let is_replaced =
-                r.rtype == rtype::DS || (KEYS.contains(&r.rtype) && !signs_elsewhere(r));
+                r.rtype == rtype::DS || (KEY_TYPES.contains(&r.rtype) && !is_foreign_zsk(r));
             !(is_signed && is_replaced && r.owner == apex)
         };
         let key_ttl = zone.soa().map_or(0, |soa| soa.ttl).min(KEY_TTL);
         let records = records.filter(is_served).map(|r| match &self.soa {
             Some(soa) if r.rtype == rtype::SOA => RecordRef { rdata: soa, ..r },
-            _ if is_signed && signs_elsewhere(&r) && r.owner == apex => {
+            _ if is_signed && is_foreign_zsk(&r) && r.owner == apex => {
                 RecordRef { ttl: key_ttl, ..r }
             }
             _ => r,
@@ -236,9 +236,10 @@ fn served_zones(state: &State) -> (Arc<Config>, SharedMap<DnsName, Arc<Zone>>) {
 type Records = Vec<(u16, Vec<u8>)>;
 
 /// Returns the DNSKEY, CDS, CDNSKEY and NSEC3PARAM records for the apex of a signed zone.
-fn records_of(zone: &DnsName, key: &ZoneKey) -> Records {
+fn key_records(zone: &DnsName, key: &ZoneKey) -> Records {
     let dnskey = key.dnskey.to_vec();
-    let mut records: Records = key.dnskeys().map(|of| (rtype::DNSKEY, of.to_vec())).collect();
+    let mut records: Records =
+        key.dnskeys().map(|dnskey| (rtype::DNSKEY, dnskey.to_vec())).collect();
     match key.cds {
         Cds::None => {}
         Cds::Key => {
@@ -250,26 +251,26 @@ fn records_of(zone: &DnsName, key: &ZoneKey) -> Records {
             records.push((rtype::CDNSKEY, vec![0, 0, 3, 0, 0]));
         }
     }
-    if key.hashes_names {
+    if key.uses_nsec3 {
         records.push((rtype::NSEC3PARAM, name_hash::PARAMETERS.to_vec()));
     }
     records
 }
 
 /// Returns whether a record is the ZSK of another signer, which is a DNSKEY without the SEP flag.
-fn signs_elsewhere(record: &RecordRef<'_>) -> bool {
+fn is_foreign_zsk(record: &RecordRef<'_>) -> bool {
     record.rtype == rtype::DNSKEY && record.rdata.get(1).is_some_and(|flags| flags & 1 == 0)
 }
 
 /// Returns the address families of each name whose aliases are resolved. A name gets both families while no address is
 /// known.
 fn resolved(state: &State) -> BTreeMap<DnsName, Families> {
-    let of = |name: &SteeredName| {
+    let families_of = |name: &SteeredName| {
         let Families { v4, v6, .. } =
             state.with_addresses(state.config.pools.get(&name.pool)?).families(None);
         let is_unknown = !(v4 || v6);
         let families = Families { v4: v4 || is_unknown, v6: v6 || is_unknown, alias: false };
         Some((name.name.clone(), families))
     };
-    state.config.resolved_names().into_iter().filter_map(of).collect()
+    state.config.resolved_names().into_iter().filter_map(families_of).collect()
 }

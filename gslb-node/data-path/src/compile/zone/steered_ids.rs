@@ -40,7 +40,7 @@ pub(in crate::compile) struct WildcardCopy<'i> {
     /// The type of the per-region records, or `None` for addresses.
     pub(in crate::compile) rtype: Option<u16>,
     pub(in crate::compile) id: SteeredId,
-    pub(in crate::compile) of: SteeredId,
+    pub(in crate::compile) original: SteeredId,
 }
 
 /// Returns the record types (A, AAAA or CNAME) that the names of each pool have.
@@ -65,12 +65,12 @@ impl SteeredIds {
             count += 1;
         }
         let kinds = kinds(config);
-        let declared = config.names.values().zip(0..).map(|(of, id)| {
-            let kind = resolved.get(&of.name).or_else(|| kinds.get(&of.pool)).copied();
+        let declared = config.names.values().zip(0..).map(|(name, id)| {
+            let kind = resolved.get(&name.name).or_else(|| kinds.get(&name.pool)).copied();
             // A name without a pool causes an error later, when its table is built.
             let kind = kind.unwrap_or(Families { v4: false, v6: false, alias: false });
-            let records = records.remove(&of.name).unwrap_or_default().into();
-            Entry { name: of.name.clone(), kind, id: SteeredId(id), records }
+            let records = records.remove(&name.name).unwrap_or_default().into();
+            Entry { name: name.name.clone(), kind, id: SteeredId(id), records }
         });
         let declared = declared.collect();
         Self { declared, copies: SharedMap::default(), count }
@@ -81,7 +81,7 @@ impl SteeredIds {
         self.declared.iter().chain(copies).map(|entry| (&entry.name, entry.source()))
     }
 
-    pub(in crate::compile) fn of(&self, name: &DnsName) -> Option<SteeredSource<'_>> {
+    pub(in crate::compile) fn get(&self, name: &DnsName) -> Option<SteeredSource<'_>> {
         let copy = || self.copies.get(name).map(|(entry, _)| entry);
         self.declared(name).or_else(copy).map(Entry::source)
     }
@@ -91,16 +91,16 @@ impl SteeredIds {
     }
 
     fn declared(&self, name: &DnsName) -> Option<&Entry> {
-        self.declared.get(self.declared.binary_search_by(|of| of.name.cmp(name)).ok()?)
+        self.declared.get(self.declared.binary_search_by(|entry| entry.name.cmp(name)).ok()?)
     }
 
     /// Makes `name` a copy of the declared `wildcard`, or removes the copy if `wildcard` is `None`.
     pub(super) fn set_copy(&mut self, name: &DnsName, wildcard: Option<&DnsName>) {
-        let Some(of) = wildcard.and_then(|wildcard| self.declared(wildcard)).cloned() else {
+        let Some(original) = wildcard.and_then(|wildcard| self.declared(wildcard)).cloned() else {
             self.copies.remove(name);
             return;
         };
-        if self.copies.get(name).is_some_and(|(_, known)| *known == of.id) {
+        if self.copies.get(name).is_some_and(|(_, known)| *known == original.id) {
             return;
         }
         let mut next = || {
@@ -108,19 +108,29 @@ impl SteeredIds {
             SteeredId(self.count - 1)
         };
         let id = next();
-        let records = of.records.iter().map(|(rtype, _)| (*rtype, next())).collect();
-        let entry = Entry { name: name.clone(), kind: of.kind, id, records };
-        self.copies.insert(name.clone(), (entry, of.id));
+        let records = original.records.iter().map(|(rtype, _)| (*rtype, next())).collect();
+        let entry = Entry { name: name.clone(), kind: original.kind, id, records };
+        self.copies.insert(name.clone(), (entry, original.id));
     }
 
     pub(in crate::compile) fn copies(&self) -> impl Iterator<Item = WildcardCopy<'_>> {
-        self.copies.iter().flat_map(|(name, (entry, of))| {
-            let original = self.declared.get(of.0 as usize).into_iter().flat_map(|of| &of.records);
-            let records = entry.records.iter().zip(original).map(move |((rtype, id), (_, of))| {
-                WildcardCopy { name, rtype: Some(*rtype), id: *id, of: *of }
-            });
-            std::iter::once(WildcardCopy { name, rtype: None, id: entry.id, of: *of })
-                .chain(records)
+        self.copies.iter().flat_map(|(name, (entry, wildcard_id))| {
+            let original = self
+                .declared
+                .get(wildcard_id.0 as usize)
+                .into_iter()
+                .flat_map(|wildcard| &wildcard.records);
+            let records =
+                entry.records.iter().zip(original).map(move |((rtype, id), (_, original_id))| {
+                    WildcardCopy { name, rtype: Some(*rtype), id: *id, original: *original_id }
+                });
+            std::iter::once(WildcardCopy {
+                name,
+                rtype: None,
+                id: entry.id,
+                original: *wildcard_id,
+            })
+            .chain(records)
         })
     }
 }

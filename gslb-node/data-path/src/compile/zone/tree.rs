@@ -1,6 +1,6 @@
 //! The names of one zone in canonical order, used during compilation to apply the lookup rules of RFC 1034 4.3.2.
 
-use super::build::{SteeredSource, ZoneFault, ZoneSource, text};
+use super::build::{SteeredSource, ZoneError, ZoneSource, text};
 use crate::wire::code::rtype;
 use crate::wire::name;
 use gslb_model::RecordRef;
@@ -68,7 +68,7 @@ impl<'t, 'a> Rrset<'t, 'a> {
     }
 
     /// Returns the TTL and the first RDATA, for types that allow only one record per name.
-    fn one(self) -> Option<(u32, &'a [u8])> {
+    fn single(self) -> Option<(u32, &'a [u8])> {
         Some((self.ttl(), self.0.first()?.rdata))
     }
 }
@@ -78,7 +78,7 @@ impl<'a> Tree<'a> {
     pub(in crate::compile) fn new(
         zone: &'a ZoneSource<'a>,
         children: &[&'a [u8]],
-    ) -> Result<Self, ZoneFault> {
+    ) -> Result<Self, ZoneError> {
         let mut records = Cow::Borrowed(zone.records.as_slice());
         if !records.is_sorted_by(|a, b| compare(a, b).is_le()) {
             records.to_mut().sort_by(compare);
@@ -91,13 +91,13 @@ impl<'a> Tree<'a> {
     }
 
     /// Returns a node for each explicit name: record owners, steered names and the apexes of child zones.
-    fn owners(&self, children: &[&'a [u8]]) -> Result<Vec<Node<'a>>, ZoneFault> {
+    fn owners(&self, children: &[&'a [u8]]) -> Result<Vec<Node<'a>>, ZoneError> {
         let mut nodes: Vec<Node<'a>> = Vec::with_capacity(self.records.len() + 1);
         for (at, record) in self.records.iter().enumerate() {
             match nodes.last_mut().filter(|node| node.owner == record.owner) {
                 Some(node) => node.count += 1,
                 None => {
-                    let first = u32::try_from(at).map_err(|_| ZoneFault::Full)?;
+                    let first = u32::try_from(at).map_err(|_| ZoneError::Full)?;
                     nodes.push(Node { first, count: 1, ..Node::empty(record.owner) });
                 }
             }
@@ -128,7 +128,7 @@ impl<'a> Tree<'a> {
             nodes.dedup_by(|later, earlier| later.owner == earlier.owner);
         }
         match nodes.iter().find(|node| !name::is_at_or_under(node.owner, self.apex)) {
-            Some(node) => Err(ZoneFault::OutOfZone(text(node.owner))),
+            Some(node) => Err(ZoneError::OutOfZone(text(node.owner))),
             None => Ok(nodes),
         }
     }
@@ -141,7 +141,7 @@ impl<'a> Tree<'a> {
         let mut path: Vec<usize> = Vec::new();
         let children: BTreeSet<&[u8]> = children.iter().copied().collect();
         for owner in owners {
-            let at = |nodes: &Vec<Node<'a>>, place: &usize| nodes.get(*place).copied();
+            let at = |nodes: &Vec<Node<'a>>, index: &usize| nodes.get(*index).copied();
             while let Some(top) = path.last().and_then(|top| at(&nodes, top))
                 && !name::is_at_or_under(owner.owner, top.owner)
             {
@@ -190,14 +190,14 @@ impl<'a> Tree<'a> {
 
     /// Returns the TTL and target of the name's CNAME record, if it has one.
     pub(super) fn cname(&self, node: &Node<'a>) -> Option<(u32, &'a [u8])> {
-        self.rrset(node, rtype::CNAME)?.one()
+        self.rrset(node, rtype::CNAME)?.single()
     }
 
     /// Returns the TTL and target of the name's DNAME record, if it has one that is in effect (RFC 6672).
     pub(super) fn dname(&self, node: &Node<'a>) -> Option<(u32, &'a [u8])> {
         // A DNAME at a wildcard has no well-defined meaning (RFC 4592 4.4), so ignore it.
-        let is_one = !(node.is_cut || node.occluded || node.owner.starts_with(b"\x01*"));
-        self.rrset(node, rtype::DNAME).filter(|_| is_one)?.one()
+        let is_effective = !(node.is_cut || node.occluded || node.owner.starts_with(b"\x01*"));
+        self.rrset(node, rtype::DNAME).filter(|_| is_effective)?.single()
     }
 
     /// Returns the steering data of the name, or `None` if it is not steered.
@@ -207,15 +207,15 @@ impl<'a> Tree<'a> {
 
     /// Returns the SOA RDATA and the negative TTL, which is the smaller of the SOA's TTL and its MINIMUM field (RFC
     /// 2308 3).
-    pub(in crate::compile) fn soa(&self) -> Result<(&'a [u8], u32), ZoneFault> {
-        let soa = self.node(self.apex).and_then(|node| self.rrset(node, rtype::SOA)?.one());
+    pub(in crate::compile) fn soa(&self) -> Result<(&'a [u8], u32), ZoneError> {
+        let soa = self.node(self.apex).and_then(|node| self.rrset(node, rtype::SOA)?.single());
         let with_minimum = soa.and_then(|(ttl, soa)| Some((soa, ttl, soa.last_chunk::<4>()?)));
-        let (soa, ttl, minimum) = with_minimum.ok_or_else(|| ZoneFault::NoSoa(text(self.apex)))?;
+        let (soa, ttl, minimum) = with_minimum.ok_or_else(|| ZoneError::NoSoa(text(self.apex)))?;
         Ok((soa, ttl.min(u32::from_be_bytes(*minimum))))
     }
 
     /// Returns the closest encloser of a nonexistent name.
-    pub(super) fn closest<'n>(&self, name: &'n [u8]) -> &'n [u8] {
+    pub(super) fn closest_encloser<'n>(&self, name: &'n [u8]) -> &'n [u8] {
         let mut above = name::ancestry(name).skip(1);
         above.find(|above| self.node(above).is_some()).unwrap_or_default()
     }
@@ -278,21 +278,21 @@ mod tests {
 
     /// Formats each node as its name followed by flags: `+` if it has records, `s` if steered, `c` if a cut, and `o` if
     /// occluded.
-    fn shown(tree: &Tree<'_>) -> Vec<String> {
+    fn describe(tree: &Tree<'_>) -> Vec<String> {
         let mark = |on: bool, mark: &'static str| if on { mark } else { "" };
-        let mut shown = Vec::new();
+        let mut lines = Vec::new();
         for node in &tree.nodes {
             let has_records = mark(tree.rrsets(node).next().is_some(), "+");
             let steered = mark(tree.steered(node).is_some(), "s");
             let (cut, hidden) = (mark(node.is_cut, "c"), mark(node.occluded, "o"));
             let name = text(node.owner);
-            shown.push(format!("{name} {has_records}{steered}{cut}{hidden}"));
+            lines.push(format!("{name} {has_records}{steered}{cut}{hidden}"));
         }
-        shown
+        lines
     }
 
     #[test]
-    fn names_are_sorted_connected_and_hidden_below_cuts_whatever_their_order() {
+    fn tree_is_independent_of_record_order() {
         let owners = ["a.b.z", "z", "cut.z", "x.cut.z", "y.x.cut.z", "in.child.z", "*.w.z", "zz.z"]
             .map(name);
         let (child, inner) = (name("child.z"), name("deep.er.z"));
@@ -333,7 +333,7 @@ mod tests {
             let (records, signing) = (records.clone(), Signing::Unsigned);
             let zone = ZoneSource { apex: &apex, records, steered: steered.into(), signing };
             let tree = Tree::new(&zone, &[&inner, &child]).unwrap();
-            assert_eq!(shown(&tree), expected, "order {turn}");
+            assert_eq!(describe(&tree), expected, "order {turn}");
             let twice = tree.rrset(tree.node(&owners[0]).unwrap(), rtype::A).unwrap();
             assert_eq!(twice.rdatas().len(), 1, "duplicate records are merged");
             assert!(
@@ -346,11 +346,11 @@ mod tests {
     }
 
     #[test]
-    fn a_name_outside_is_refused() {
+    fn out_of_zone_name_is_rejected() {
         let (apex, owner) = (name("z"), name("y"));
         let record = RecordRef { owner: &owner, rtype: rtype::A, ttl: 60, rdata: &[1] };
         let (steered, signing) = (Vec::new(), Signing::Unsigned);
         let zone = ZoneSource { apex: &apex, records: vec![record], steered, signing };
-        assert_eq!(Tree::new(&zone, &[]).unwrap_err(), ZoneFault::OutOfZone("y.".to_owned()));
+        assert_eq!(Tree::new(&zone, &[]).unwrap_err(), ZoneError::OutOfZone("y.".to_owned()));
     }
 }

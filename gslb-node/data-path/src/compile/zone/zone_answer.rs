@@ -1,6 +1,6 @@
 //! Builds a static answer of a zone in two versions: unsigned, and signed for queries with the DO bit.
 
-use super::build::{ZoneFault, text};
+use super::build::{ZoneError, text};
 use crate::compile::bodies::{BodyId, Proof};
 use crate::compile::dnssec::denials::Denials;
 use crate::compile::dnssec::signing::Signer;
@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 /// The section, owner, type and TTL of an RRset in an answer.
 #[derive(Clone, Copy)]
-pub(in crate::compile) struct Set<'r> {
+pub(in crate::compile) struct RrsetHeader<'r> {
     pub(super) section: Section,
     /// The owner name that appears in the response.
     pub(in crate::compile) owner: Owner<'r>,
@@ -53,9 +53,9 @@ impl<'z> ZoneAnswer<'z> {
     /// Adds an authoritative RRset, with its signatures in the signed version.
     pub(in crate::compile) fn add(
         &mut self,
-        set: Set<'_>,
+        set: RrsetHeader<'_>,
         rdatas: &[&[u8]],
-    ) -> Result<(), ZoneFault> {
+    ) -> Result<(), ZoneError> {
         self.plain.rrset(set.section, set.owner, set.rtype, set.ttl, rdatas);
         self.add_to_signed(set, rdatas)
     }
@@ -63,11 +63,11 @@ impl<'z> ZoneAnswer<'z> {
     /// Adds an RRset and its signatures to the signed version only.
     pub(super) fn add_to_signed(
         &mut self,
-        set: Set<'_>,
+        set: RrsetHeader<'_>,
         rdatas: &[&[u8]],
-    ) -> Result<(), ZoneFault> {
+    ) -> Result<(), ZoneError> {
         let Some(Signed { encoder, signer, .. }) = &mut self.signed else { return Ok(()) };
-        let Set { section, owner, declared, rtype, ttl } = set;
+        let RrsetHeader { section, owner, declared, rtype, ttl } = set;
         let signatures = signer.sign(declared, rtype, ttl, rdatas)?;
         encoder.rrset(section, owner, rtype, ttl, rdatas);
         for signature in signatures {
@@ -95,8 +95,8 @@ impl<'z> ZoneAnswer<'z> {
     }
 
     /// Adds an RRset that is never signed, such as delegation NS records or glue (RFC 4035 2.2).
-    pub(super) fn add_unsigned(&mut self, set: Set<'_>, rdatas: &[&[u8]]) {
-        let Set { section, owner, rtype, ttl, .. } = set;
+    pub(super) fn add_unsigned(&mut self, set: RrsetHeader<'_>, rdatas: &[&[u8]]) {
+        let RrsetHeader { section, owner, rtype, ttl, .. } = set;
         self.plain.rrset(section, owner, rtype, ttl, rdatas);
         if let Some(signed) = &mut self.signed {
             signed.encoder.rrset(section, owner, rtype, ttl, rdatas);
@@ -104,13 +104,19 @@ impl<'z> ZoneAnswer<'z> {
     }
 
     /// Adds the proof that `name` does not exist or has no further types.
-    pub(super) fn prove(&mut self, asked: &[u8]) {
+    pub(super) fn prove(&mut self, name: &[u8]) {
         let Some(Signed { denials, proofs, .. }) = &mut self.signed else { return };
         let denials = *denials;
-        let mut lacking = denials.proving(asked);
+        let mut lacking = denials.proving(name);
         lacking.retain(|at| proofs.insert(*at));
-        for of in lacking.into_iter().filter_map(|at| denials.get(at)) {
-            self.add_denial(&of.owner, denials.rtype(), denials.ttl, &of.rdata, &of.signatures);
+        for denial in lacking.into_iter().filter_map(|at| denials.get(at)) {
+            self.add_denial(
+                &denial.owner,
+                denials.rtype(),
+                denials.ttl,
+                &denial.rdata,
+                &denial.signatures,
+            );
         }
     }
 
@@ -121,8 +127,8 @@ impl<'z> ZoneAnswer<'z> {
         builder: &mut NamesBuilder,
         owner: &[u8],
         code: u16,
-    ) -> Result<BodyId, ZoneFault> {
-        let proof = if owner.starts_with(b"\x01*") { Proof::Wildcard } else { Proof::Whole };
+    ) -> Result<BodyId, ZoneError> {
+        let proof = if owner.starts_with(b"\x01*") { Proof::Wildcard } else { Proof::NotNeeded };
         self.store(builder, header::AA, code, owner, proof)
     }
 
@@ -134,8 +140,8 @@ impl<'z> ZoneAnswer<'z> {
         code: u16,
         owner: &[u8],
         proof: Proof,
-    ) -> Result<BodyId, ZoneFault> {
-        let too_large = || ZoneFault::TooLarge(text(owner));
+    ) -> Result<BodyId, ZoneError> {
+        let too_large = || ZoneError::TooLarge(text(owner));
         let plain = self.plain.finish(flags, code as u8).ok_or_else(too_large)?;
         Ok(match self.signed {
             None => builder.bodies.add(&plain)?,

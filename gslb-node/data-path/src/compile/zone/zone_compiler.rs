@@ -1,8 +1,8 @@
 //! Encodes every answer of a zone that does not depend on the client.
 
-use super::build::{Part, ZoneFault};
+use super::build::{Part, ZoneError};
 use super::tree::{Node, Rrset, Tree};
-use super::zone_answer::{Set, ZoneAnswer};
+use super::zone_answer::{RrsetHeader, ZoneAnswer};
 use crate::compile::bodies::{BodyId, Proof};
 use crate::compile::dnssec::denials::{ADDRESSES, Denials, address_types};
 use crate::compile::dnssec::signing::Signer;
@@ -42,39 +42,39 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         signing: Option<Signed<'t>>,
         part: Option<&'t Part<'t>>,
         builder: &mut NamesBuilder,
-    ) -> Result<Self, ZoneFault> {
+    ) -> Result<Self, ZoneError> {
         let (soa, negative_ttl) = tree.soa()?;
         let (number, nodata) = part.map_or((0, BodyId(0)), |part| (part.number, part.nodata));
         let denials = Vec::new();
         let mut zone = Self { tree, signing, part, number, soa, negative_ttl, nodata, denials };
-        let lay_out =
-            |(_, all): Signed<'t>| all.lay_out(tree.apex, |name| zone.is_due(name), builder);
-        let laid = signing.map(lay_out).transpose()?.unwrap_or_default();
+        let encode =
+            |(_, all): Signed<'t>| all.encode(tree.apex, |name| zone.is_due(name), builder);
+        let encoded = signing.map(encode).transpose()?.unwrap_or_default();
         let hashes = signing.map_or(&[][..], |(_, all)| all.hashes());
         match part {
             None => {
                 let nodata = zone.negative(rcode::NOERROR, builder)?;
                 let negative =
                     Negative { nodata, nxdomain: zone.negative(rcode::NXDOMAIN, builder)? };
-                zone.number = builder.add_zone(negative, DenialOrder::new(&laid, hashes));
+                zone.number = builder.add_zone(negative, DenialOrder::new(&encoded, hashes));
                 zone.nodata = nodata;
             }
             Some(part) if signing.is_some() => {
-                let order = builder.denials(number).ok_or(ZoneFault::Full)?;
+                let order = builder.denials(number).ok_or(ZoneError::Full)?;
                 part.due.iter().for_each(|name| order.remove(name));
-                laid.iter().for_each(|(name, id)| order.insert(name, *id));
+                encoded.iter().for_each(|(name, id)| order.insert(name, *id));
             }
             Some(_) => {}
         }
         if hashes.is_empty() {
-            zone.denials = laid;
+            zone.denials = encoded;
         }
         Ok(zone)
     }
 
-    fn negative(&self, code: u16, builder: &mut NamesBuilder) -> Result<BodyId, ZoneFault> {
+    fn negative(&self, code: u16, builder: &mut NamesBuilder) -> Result<BodyId, ZoneError> {
         let mut answer = self.answer(self.tree.apex);
-        self.deny(&mut answer)?;
+        self.add_negative_soa(&mut answer)?;
         answer.store(builder, header::AA, code, self.tree.apex, Proof::Negative)
     }
 
@@ -88,7 +88,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
     }
 
     /// Returns the names that were looked up, or whose denial records were used, since the last call.
-    fn take_read(&self) -> Vec<Box<[u8]>> {
+    fn take_dependencies(&self) -> Vec<Box<[u8]>> {
         let mut read = self.tree.take_looked_up();
         let used = self.signing.into_iter().flat_map(|(_, denials)| denials.take_used());
         read.extend(used.map(Box::from));
@@ -103,14 +103,14 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
     }
 
     /// Adds the SOA record that every negative answer carries (RFC 2308 2).
-    pub(super) fn deny(&self, answer: &mut ZoneAnswer<'_>) -> Result<(), ZoneFault> {
+    pub(super) fn add_negative_soa(&self, answer: &mut ZoneAnswer<'_>) -> Result<(), ZoneError> {
         let (section, declared) = (Section::Authority, self.tree.apex);
         let (owner, ttl) = (Owner::Name(declared), self.negative_ttl);
-        answer.add(Set { section, owner, declared, rtype: rtype::SOA, ttl }, &[self.soa])
+        answer.add(RrsetHeader { section, owner, declared, rtype: rtype::SOA, ttl }, &[self.soa])
     }
 
     /// Builds the answer to a DS query for `owner`, with this zone as the parent.
-    fn ds(&self, owner: &[u8], builder: &mut NamesBuilder) -> Result<Slot, ZoneFault> {
+    fn ds(&self, owner: &[u8], builder: &mut NamesBuilder) -> Result<Slot, ZoneError> {
         let node = self.tree.node(owner);
         if let Some(rrset) = node.and_then(|node| self.tree.rrset(node, rtype::DS)) {
             return Ok(Slot::Body(self.plain(owner, rrset, builder)?));
@@ -121,21 +121,27 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         // Include the proof now. The name may be the apex of a child zone, and a query would search that zone for the
         // proof.
         let mut answer = self.answer(owner);
-        self.deny(&mut answer)?;
+        self.add_negative_soa(&mut answer)?;
         answer.prove(owner);
-        Ok(Slot::Body(answer.store(builder, header::AA, rcode::NOERROR, owner, Proof::Whole)?))
+        Ok(Slot::Body(answer.store(
+            builder,
+            header::AA,
+            rcode::NOERROR,
+            owner,
+            Proof::NotNeeded,
+        )?))
     }
 
     /// Compiles the due names into a scratch builder, only to record which names they look up.
-    pub(super) fn try_names(&self, scrap: &mut NamesBuilder) -> Result<(), ZoneFault> {
-        self.due().try_for_each(|node| self.answers(node, scrap).map(drop))
+    pub(super) fn try_names(&self, scratch: &mut NamesBuilder) -> Result<(), ZoneError> {
+        self.due().try_for_each(|node| self.answers(node, scratch).map(drop))
     }
 
     fn answers(
         &self,
         node: &Node<'a>,
         builder: &mut NamesBuilder,
-    ) -> Result<NameDraft<'a>, ZoneFault> {
+    ) -> Result<NameDraft<'a>, ZoneError> {
         if node.is_cut {
             self.cut(node, builder)
         } else if let Some((ttl, target)) = self.tree.cname(node) {
@@ -150,22 +156,22 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         &self,
         above: Option<&Self>,
         builder: &mut NamesBuilder,
-    ) -> Result<(), ZoneFault> {
+    ) -> Result<(), ZoneError> {
         let mut denials = self.denials.iter().peekable();
         for node in self.due() {
             geo::checkpoint::step();
-            self.take_read();
+            self.take_dependencies();
             let mut draft = self.answers(node, builder)?;
-            let mut read = self.take_read();
+            let mut read = self.take_dependencies();
             // The DS records at a cut belong to the parent zone, even if both zones are served locally (RFC 4035
             // 3.1.4.1).
             if let Some(above) = above.filter(|_| node.owner == self.tree.apex) {
-                above.take_read();
+                above.take_dependencies();
                 draft.types.retain(|(rtype, _)| *rtype != rtype::DS);
                 draft.types.push((rtype::DS, above.ds(node.owner, builder)?));
-                read.extend(above.take_read());
+                read.extend(above.take_dependencies());
             }
-            if let Some(nsec) = own(&mut denials, node.owner) {
+            if let Some(nsec) = next_denial(&mut denials, node.owner) {
                 draft.types.extend(self.denial_types(node.owner, nsec, builder)?);
             } else if !node.is_cut
                 && let Some(signature) = self.one_signature(node, builder)?
@@ -176,7 +182,9 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
             builder.add(&draft)?;
             read.sort_unstable();
             read.dedup();
-            read.iter().filter(|name| ***name != *node.owner).for_each(|of| builder.has_read(of));
+            read.iter()
+                .filter(|name| ***name != *node.owner)
+                .for_each(|dependency| builder.add_dependency(dependency));
             self.redirect(node, builder)?;
         }
         Ok(())
@@ -189,13 +197,13 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         owner: &'a [u8],
         nsec: BodyId,
         builder: &mut NamesBuilder,
-    ) -> Result<Vec<(u16, Slot)>, ZoneFault> {
+    ) -> Result<Vec<(u16, Slot)>, ZoneError> {
         let own = self.signing.and_then(|(_, all)| all.own(owner).zip(Some(all.ttl)));
         let Some((denial, ttl)) = own else { return Ok(Vec::new()) };
         // A name that matches a wildcard gets the wildcard's NSEC record, with the query name as its owner.
         let nsec = if owner.starts_with(b"\x01*") {
             let mut answer = self.answer(base(owner));
-            answer.add(asked(owner, rtype::NSEC, ttl), &[&denial.rdata])?;
+            answer.add(qname_rrset(owner, rtype::NSEC, ttl), &[&denial.rdata])?;
             answer.store_own(builder, owner, rcode::NOERROR)?
         } else {
             nsec
@@ -210,7 +218,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         &self,
         node: &Node<'a>,
         builder: &mut NamesBuilder,
-    ) -> Result<Option<Slot>, ZoneFault> {
+    ) -> Result<Option<Slot>, ZoneError> {
         // Skip the SOA record, because its signature changes with every serial.
         let first = self.tree.rrsets(node).find(|rrset| rrset.rtype() != rtype::SOA);
         let (Some((signer, _)), Some(rrset)) = (self.signing, first) else { return Ok(None) };
@@ -224,22 +232,22 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         ttl: u32,
         signatures: &[Vec<u8>],
         builder: &mut NamesBuilder,
-    ) -> Result<Slot, ZoneFault> {
+    ) -> Result<Slot, ZoneError> {
         let mut answer = self.answer(base(owner));
-        let rdatas: Vec<&[u8]> = signatures.iter().map(|of| &**of).collect();
-        answer.add_unsigned(asked(owner, rtype::RRSIG, ttl), &rdatas);
+        let rdatas: Vec<&[u8]> = signatures.iter().map(|signature| &**signature).collect();
+        answer.add_unsigned(qname_rrset(owner, rtype::RRSIG, ttl), &rdatas);
         Ok(Slot::Body(answer.store_own(builder, owner, rcode::NOERROR)?))
     }
 
     /// Adds a wildcard-like entry that answers for all names below a DNAME record. Names that are nevertheless declared
     /// below the DNAME keep their own answers.
-    fn redirect(&self, node: &Node<'a>, builder: &mut NamesBuilder) -> Result<(), ZoneFault> {
+    fn redirect(&self, node: &Node<'a>, builder: &mut NamesBuilder) -> Result<(), ZoneError> {
         let Some((ttl, target)) = self.tree.dname(node) else { return Ok(()) };
         let below = [b"\x01*", node.owner].concat();
         if self.tree.node(&below).is_some() || below.len() > name::MAX_LENGTH {
             return Ok(());
         }
-        let owner_length = u8::try_from(node.owner.len()).map_err(|_| ZoneFault::Full)?;
+        let owner_length = u8::try_from(node.owner.len()).map_err(|_| ZoneError::Full)?;
         let sign = |(signer, _): Signed<'_>| signer.sign(node.owner, rtype::DNAME, ttl, &[target]);
         let signatures = self.signing.map(sign).transpose()?.unwrap_or_default();
         let signatures = signatures.into_iter().map(Vec::into_boxed_slice).collect();
@@ -260,7 +268,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         &self,
         node: &Node<'a>,
         builder: &mut NamesBuilder,
-    ) -> Result<NameDraft<'a>, ZoneFault> {
+    ) -> Result<NameDraft<'a>, ZoneError> {
         let mut draft = self.draft(node.owner);
         for rrset in self.tree.rrsets(node) {
             let body = self.plain(node.owner, rrset, builder)?;
@@ -294,14 +302,14 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         &self,
         node: &Node<'a>,
         builder: &mut NamesBuilder,
-    ) -> Result<BodyId, ZoneFault> {
+    ) -> Result<BodyId, ZoneError> {
         if self.signing.and_then(|(_, denials)| denials.own(node.owner)).is_none() {
             return Ok(self.nodata);
         }
         let mut answer = self.answer(base(node.owner));
         self.deny_steered(&mut answer, node)?;
         let is_wildcard = node.owner.starts_with(b"\x01*");
-        let proof = if is_wildcard { Proof::OtherThanWildcard } else { Proof::Whole };
+        let proof = if is_wildcard { Proof::OtherThanWildcard } else { Proof::NotNeeded };
         answer.store(builder, header::AA, rcode::NOERROR, node.owner, proof)
     }
 
@@ -310,8 +318,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         &self,
         answer: &mut ZoneAnswer<'_>,
         node: &Node<'a>,
-    ) -> Result<(), ZoneFault> {
-        self.deny(answer)?;
+    ) -> Result<(), ZoneError> {
+        self.add_negative_soa(answer)?;
         let own = self.signing.and_then(|(_, denials)| denials.own(node.owner));
         let (Some((signer, denials)), Some(own)) = (self.signing, own) else { return Ok(()) };
         let rdata = denials.without_addresses(self.tree, node);
@@ -326,15 +334,15 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         owner: &[u8],
         rrset: Rrset<'_, '_>,
         builder: &mut NamesBuilder,
-    ) -> Result<BodyId, ZoneFault> {
+    ) -> Result<BodyId, ZoneError> {
         let mut answer = self.answer(base(owner));
-        answer.add(asked(owner, rrset.rtype(), rrset.ttl()), &rrset.rdatas())?;
+        answer.add(qname_rrset(owner, rrset.rtype(), rrset.ttl()), &rrset.rdatas())?;
         answer.store_own(builder, owner, rcode::NOERROR)
     }
 
     /// Builds the answers at a zone cut: a referral for every type except DS (RFC 1034 4.3.2 step 3b), with all glue
     /// (RFC 9471).
-    fn cut(&self, node: &Node<'a>, builder: &mut NamesBuilder) -> Result<NameDraft<'a>, ZoneFault> {
+    fn cut(&self, node: &Node<'a>, builder: &mut NamesBuilder) -> Result<NameDraft<'a>, ZoneError> {
         let owner = node.owner;
         let mut draft = self.draft(owner);
         draft.kind = Kind::Cut;
@@ -342,13 +350,18 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         let mut answer = self.answer(owner);
         if let Some(servers) = self.tree.rrset(node, rtype::NS) {
             let section = Section::Authority;
-            let set = Set { section, rtype: rtype::NS, ttl: servers.ttl(), ..linked(owner, owner) };
+            let set = RrsetHeader {
+                section,
+                rtype: rtype::NS,
+                ttl: servers.ttl(),
+                ..named_rrset(owner, owner)
+            };
             let names = servers.rdatas();
             answer.add_unsigned(set, &names);
             // A signed referral includes the DS records, or a proof that there are none (RFC 4035 3.1.4).
             match self.tree.rrset(node, rtype::DS) {
                 Some(ds) => {
-                    let set = Set { rtype: rtype::DS, ttl: ds.ttl(), ..set };
+                    let set = RrsetHeader { rtype: rtype::DS, ttl: ds.ttl(), ..set };
                     answer.add_to_signed(set, &ds.rdatas())?;
                 }
                 None => answer.prove(owner),
@@ -362,12 +375,17 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
                     let Some(left) = room.checked_sub(rrset.rdatas().len()) else { continue };
                     room = left;
                     let (section, ttl) = (Section::Additional, rrset.ttl());
-                    let set = Set { section, rtype: family, ttl, ..linked(&server, &server) };
+                    let set = RrsetHeader {
+                        section,
+                        rtype: family,
+                        ttl,
+                        ..named_rrset(&server, &server)
+                    };
                     answer.add_unsigned(set, &rrset.rdatas());
                 }
             }
         }
-        let body = answer.store(builder, 0, rcode::NOERROR, owner, Proof::Whole)?;
+        let body = answer.store(builder, 0, rcode::NOERROR, owner, Proof::NotNeeded)?;
         draft.default = Slot::Body(body);
         Ok(draft)
     }
@@ -378,31 +396,34 @@ pub(super) fn add_failing(
     apex: &[u8],
     failure: Slot,
     builder: &mut NamesBuilder,
-) -> Result<(), ZoneFault> {
+) -> Result<(), ZoneError> {
     // The zone entry needs negative answers, but this placeholder is never served.
     let body =
-        ZoneAnswer::new(apex, None).store(builder, 0, rcode::SERVFAIL, apex, Proof::Whole)?;
+        ZoneAnswer::new(apex, None).store(builder, 0, rcode::SERVFAIL, apex, Proof::NotNeeded)?;
     let zone = builder.add_zone(Negative { nodata: body, nxdomain: body }, DenialOrder::default());
     let (kind, types, default) = (Kind::Cut, Vec::new(), failure);
     Ok(builder.add(&NameDraft { owner: apex, kind, zone, types, default })?)
 }
 
 /// Advances the sorted `denials` to `owner` and returns its denial record, if it has one.
-fn own(denials: &mut Peekable<slice::Iter<'_, (&[u8], BodyId)>>, owner: &[u8]) -> Option<BodyId> {
+fn next_denial(
+    denials: &mut Peekable<slice::Iter<'_, (&[u8], BodyId)>>,
+    owner: &[u8],
+) -> Option<BodyId> {
     // Skip the denial records of child zone apexes.
-    while denials.next_if(|(of, _)| name::canonical_cmp(of, owner).is_lt()).is_some() {}
-    denials.next_if(|(of, _)| *of == owner).map(|(_, id)| *id)
+    while denials.next_if(|(name, _)| name::canonical_cmp(name, owner).is_lt()).is_some() {}
+    denials.next_if(|(name, _)| *name == owner).map(|(_, id)| *id)
 }
 
 /// Returns the header of an answer-section RRset that is owned by the query name.
-pub(in crate::compile) fn asked(declared: &[u8], rtype: u16, ttl: u32) -> Set<'_> {
-    Set { section: Section::Answer, owner: Owner::Question, declared, rtype, ttl }
+pub(in crate::compile) fn qname_rrset(declared: &[u8], rtype: u16, ttl: u32) -> RrsetHeader<'_> {
+    RrsetHeader { section: Section::Answer, owner: Owner::Question, declared, rtype, ttl }
 }
 
 /// Returns the header of an RRset that is owned by another name. The caller sets the type and TTL.
-pub(super) fn linked<'r>(owner: &'r [u8], declared: &'r [u8]) -> Set<'r> {
+pub(super) fn named_rrset<'r>(owner: &'r [u8], declared: &'r [u8]) -> RrsetHeader<'r> {
     let (section, owner) = (Section::Answer, Owner::Name(owner));
-    Set { section, owner, declared, rtype: 0, ttl: 0 }
+    RrsetHeader { section, owner, declared, rtype: 0, ttl: 0 }
 }
 
 /// Returns the suffix of the query name that is known at compile time: the owner itself, or the parent of a wildcard.

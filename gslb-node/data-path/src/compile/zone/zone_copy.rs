@@ -1,7 +1,7 @@
 //! A zone as it is transferred to secondary servers, with steered names as plain records and with signatures if the
 //! zone is signed.
 
-use super::build::{ZoneFault, text};
+use super::build::{ZoneError, text};
 use super::inputs::ZoneInputs;
 use super::tree::Tree;
 use crate::compile::dnssec::denials::{ADDRESSES, Denials};
@@ -31,30 +31,31 @@ impl ZoneCopy {
         serial: u32,
         steered: &Records,
         key: Option<&ZoneKey>,
-    ) -> Result<Self, ZoneFault> {
+    ) -> Result<Self, ZoneError> {
         let apex = zone.name.wire();
         // `zone` already includes its dynamic records, so pass an empty set.
-        let (config, single) = Default::default();
-        let served = ServedZone { config: &config, zone, single: &single };
+        let (config, dynamic) = Default::default();
+        let served = ServedZone { config: &config, zone, dynamic: &dynamic };
         let inputs =
             ZoneInputs::new(served, Some(serial), key.map_or(Signing::Unsigned, Signing::Signed));
         let (Some(soa), Some(rdata)) = (zone.soa(), inputs.soa.clone()) else {
-            return Err(ZoneFault::NoSoa(text(apex)));
+            return Err(ZoneError::NoSoa(text(apex)));
         };
         let soa = Record { owner: zone.name.clone(), rtype: rtype::SOA, ttl: soa.ttl, rdata };
         let owners: BTreeSet<&[u8]> = steered.iter().map(|record| record.owner).collect();
-        let is_replaced =
-            |of: &RecordRef<'_>| ADDRESSES.contains(&of.rtype) && owners.contains(of.owner);
-        let own = zone.records.iter().filter(|of| !is_replaced(of));
+        let is_replaced = |record: &RecordRef<'_>| {
+            ADDRESSES.contains(&record.rtype) && owners.contains(record.owner)
+        };
+        let own = zone.records.iter().filter(|record| !is_replaced(record));
         let source = inputs.source(own.chain(steered.iter()), Vec::new());
         let mut parts = Parts::default();
-        for record in source.records.iter().filter(|of| of.rtype != rtype::SOA) {
+        for record in source.records.iter().filter(|record| record.rtype != rtype::SOA) {
             parts.add(DATA, *record)?;
         }
         if let Some(key) = key {
             parts.sign(&Tree::new(&source, &[])?, Signer { apex, key })?;
         }
-        let parts = parts.0.into_iter().map(|(of, records)| (of, records.finish())).collect();
+        let parts = parts.0.into_iter().map(|(part, records)| (part, records.finish())).collect();
         Ok(Self { soa, serial, parts })
     }
 
@@ -84,12 +85,12 @@ impl ZoneCopy {
 struct Parts(BTreeMap<u16, RecordsBuilder>);
 
 impl Parts {
-    fn add(&mut self, part: u16, record: RecordRef<'_>) -> Result<(), ZoneFault> {
-        self.0.entry(part).or_default().push(record).map_err(|_| ZoneFault::Full)
+    fn add(&mut self, part: u16, record: RecordRef<'_>) -> Result<(), ZoneError> {
+        self.0.entry(part).or_default().push(record).map_err(|_| ZoneError::Full)
     }
 
     /// Adds the signatures and denial records that a signed zone requires (RFC 4035 2).
-    fn sign(&mut self, tree: &Tree<'_>, signer: Signer<'_>) -> Result<(), ZoneFault> {
+    fn sign(&mut self, tree: &Tree<'_>, signer: Signer<'_>) -> Result<(), ZoneError> {
         for node in tree.nodes.iter().filter(|node| !node.occluded) {
             for set in tree.rrsets(node).filter(|set| !node.is_cut || set.rtype() == rtype::DS) {
                 let covered =
@@ -117,7 +118,7 @@ impl Parts {
         &mut self,
         covered: RecordRef<'_>,
         rdatas: &[Vec<u8>],
-    ) -> Result<(), ZoneFault> {
+    ) -> Result<(), ZoneError> {
         let signature = |rdata| RecordRef { rtype: rtype::RRSIG, rdata, ..covered };
         rdatas.iter().try_for_each(|rdata| self.add(covered.rtype, signature(rdata)))
     }

@@ -3,7 +3,7 @@
 use super::clients;
 use crate::CtlError;
 use crate::change::{ACTIONS, ChangeForm, RAMPS, TIMES};
-use crate::console::frame::{Failure, Frame, Page, filled, status};
+use crate::console::frame::{Failure, Frame, Page, render, status};
 use crate::console::serve::Console;
 use crate::console::widgets::load::Loads;
 use crate::console::widgets::mark::Mark;
@@ -17,7 +17,8 @@ use gslb_state::Role;
 use std::sync::Arc;
 
 /// The error codes of refusals that an admin may override.
-const SAFETY: [ErrorCode; 3] = [ErrorCode::SafetyRule, ErrorCode::Drill, ErrorCode::Overload];
+const OVERRIDABLE_CODES: [ErrorCode; 3] =
+    [ErrorCode::SafetyRule, ErrorCode::Drill, ErrorCode::Overload];
 
 #[derive(Template)]
 #[template(path = "change.html")]
@@ -41,10 +42,10 @@ pub(in crate::console) async fn plan(
     Query(form): Query<ChangeForm>,
 ) -> Page {
     let status = status(&console).await?;
-    let form = complete(form, &status)?;
+    let form = with_defaults(form, &status)?;
     let planned = match form.preview() {
         Ok(request) => console.client.post::<PlanReply>("/v1/plan", &request).await,
-        Err(what) => Err(CtlError::Usage(what)),
+        Err(message) => Err(CtlError::Usage(message)),
     };
     let (plan, refused, is_for_safety) = match planned {
         Ok(plan) => {
@@ -54,7 +55,7 @@ pub(in crate::console) async fn plan(
         }
         Err(error) => match error.body() {
             body if body.code == ErrorCode::Unreachable => return Err(error.into()),
-            body => (None, Some(body.message), SAFETY.contains(&body.code)),
+            body => (None, Some(body.message), OVERRIDABLE_CODES.contains(&body.code)),
         },
     };
     let basis = basis(plan.as_ref());
@@ -62,10 +63,10 @@ pub(in crate::console) async fn plan(
     let moved: f64 = plan.forecast.moved.values().sum();
     let mut notes = plan.notes.clone();
     if moved > 0.0 {
-        notes.extend(later(&console.loads().await, &plan, status.now_ms));
+        notes.extend(peak_warnings(&console.loads().await, &plan, status.now_ms));
     }
-    let largest = status.regions.iter().map(|of| of.weight.max(of.declared)).max();
-    filled(&ChangePage {
+    let largest = status.regions.iter().map(|region| region.weight.max(region.declared)).max();
+    render(&ChangePage {
         frame: Frame { console: &console, page: "change", status: &status },
         weight_max: largest.unwrap_or(100).max(100),
         headline: form.outcome(&plan, refused.is_some()),
@@ -79,17 +80,17 @@ pub(in crate::console) async fn plan(
 }
 
 /// Fills empty form fields with defaults: drain the first region for an hour.
-fn complete(mut form: ChangeForm, status: &StatusReply) -> Result<ChangeForm, Failure> {
+fn with_defaults(mut form: ChangeForm, status: &StatusReply) -> Result<ChangeForm, Failure> {
     let Some(first) = status.regions.first() else {
-        let what = "no region is declared yet: gslbctl apply -f traffic.toml";
-        return Err(Failure::new(StatusCode::NOT_FOUND, what));
+        let message = "no region is declared yet: gslbctl apply -f traffic.toml";
+        return Err(Failure::new(StatusCode::NOT_FOUND, message));
     };
     if form.region.is_empty() {
         form.region.clone_from(&first.id);
     }
     if !status.regions.iter().any(|region| region.id == form.region) {
-        let what = format!("there is no region {}", form.region);
-        return Err(Failure::new(StatusCode::NOT_FOUND, what));
+        let message = format!("there is no region {}", form.region);
+        return Err(Failure::new(StatusCode::NOT_FOUND, message));
     }
     if form.action.is_empty() {
         "drain".clone_into(&mut form.action);
@@ -105,7 +106,7 @@ fn complete(mut form: ChangeForm, status: &StatusReply) -> Result<ChangeForm, Fa
 }
 
 /// Returns a note for each region that would near or exceed its capacity at its next peak because of the change.
-fn later<'p>(
+fn peak_warnings<'p>(
     loads: &'p Loads,
     plan: &'p PlanReply,
     now_ms: u64,
@@ -131,11 +132,11 @@ fn basis(plan: Option<&PlanReply>) -> String {
 }
 
 /// Handles `POST /change`: applies the change.
-pub(in crate::console) async fn make(
+pub(in crate::console) async fn submit(
     State(console): State<Arc<Console>>,
     Form(form): Form<ChangeForm>,
 ) -> Page {
-    let bad = |what: String| Failure::new(StatusCode::BAD_REQUEST, what);
+    let bad = |message: String| Failure::new(StatusCode::BAD_REQUEST, message);
     if form.reason.trim().is_empty() {
         return Err(bad("a reason is missing: the next on-call engineer needs it".to_owned()));
     }

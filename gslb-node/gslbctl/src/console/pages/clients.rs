@@ -8,7 +8,7 @@ use gslb_model::RegionId;
 use std::collections::BTreeMap;
 
 /// Maximum number of countries that a page lists.
-const MOST: usize = 8;
+const COUNTRIES_MAX: usize = 8;
 
 /// Returns the English name for a country code. The code `--` means that the client's country is unknown.
 pub(in crate::console) fn country_name(code: &str) -> String {
@@ -28,7 +28,8 @@ pub(in crate::console) struct Moving {
 
 /// Returns rows for the countries from which the most clients would move.
 pub(in crate::console) fn moving(moved: &BTreeMap<String, f64>) -> Vec<Moving> {
-    let mut moved: Vec<(&String, f64)> = moved.iter().map(|(code, of)| (code, *of)).collect();
+    let mut moved: Vec<(&String, f64)> =
+        moved.iter().map(|(code, queries)| (code, *queries)).collect();
     moved.sort_by(|a, b| b.1.total_cmp(&a.1));
     let largest = moved.first().map_or(1.0, |(_, queries)| queries.max(f64::MIN_POSITIVE));
     let row = |(code, queries): (&String, f64)| Moving {
@@ -36,7 +37,7 @@ pub(in crate::console) fn moving(moved: &BTreeMap<String, f64>) -> Vec<Moving> {
         queries: rate(queries),
         width: format!("{:.1}", 100.0 * queries / largest),
     };
-    moved.into_iter().take(MOST).map(row).collect()
+    moved.into_iter().take(COUNTRIES_MAX).map(row).collect()
 }
 
 pub(in crate::console) struct BeforeAndAfter {
@@ -55,8 +56,8 @@ pub(in crate::console) fn before_and_after(plan: &PlanReply) -> Vec<BeforeAndAft
     let row = |(region, load): (&RegionId, &RegionLoad)| {
         let capacity = plan.capacities.get(region).copied();
         // Without a declared capacity, the bar shows the region's share of all queries.
-        let of = capacity.unwrap_or(plan.forecast.queries).max(f64::MIN_POSITIVE);
-        let [now, after] = [load.now, load.after].map(|queries| 100.0 * queries / of);
+        let full_scale = capacity.unwrap_or(plan.forecast.queries).max(f64::MIN_POSITIVE);
+        let [now, after] = [load.now, load.after].map(|queries| 100.0 * queries / full_scale);
         let width = |percent: f64| match capacity {
             Some(_) => bar::width(percent),
             None => format!("{:.1}", percent.clamp(0.0, 100.0)),

@@ -1,6 +1,6 @@
 //! The drill pages: running, scheduled and finished drills.
 
-use crate::console::frame::{Failure, Frame, Page, Why, filled, status};
+use crate::console::frame::{Failure, Frame, Page, ReasonForm, render, status};
 use crate::console::serve::Console;
 use crate::console::widgets::mark::Mark;
 use crate::print::{self, span, utc};
@@ -44,7 +44,7 @@ pub(in crate::console) async fn drills(State(console): State<Arc<Console>>) -> P
         console.client.get::<SchedulesReply>("/v1/drill-schedules", &read),
     );
     let (status, mut drills, mut schedules) = (status?, drills?, schedules?.schedules);
-    schedules.sort_by_key(|of| of.next_ms);
+    schedules.sort_by_key(|schedule| schedule.next_ms);
     drills.ended.reverse();
     let headline = match (drills.running.first(), schedules.first()) {
         (Some(drill), _) => format!("A drill runs on {}: {}.", target(drill), drill.phase),
@@ -53,7 +53,7 @@ pub(in crate::console) async fn drills(State(console): State<Arc<Console>>) -> P
         }
         (None, None) => "No drill runs, and none is planned.".to_owned(),
     };
-    filled(&DrillsPage {
+    render(&DrillsPage {
         frame: Frame { console: &console, page: "drills", status: &status },
         headline,
         running: drills.running,
@@ -75,7 +75,7 @@ pub(in crate::console) async fn drill(
     let Some(drill) = all.find(|drill| drill.id == id) else {
         return Err(Failure::new(StatusCode::NOT_FOUND, format!("there is no drill {id}")));
     };
-    filled(&DrillPage {
+    render(&DrillPage {
         frame: Frame { console: &console, page: "drills", status: &status },
         drill,
         facts: facts(drill),
@@ -86,9 +86,9 @@ pub(in crate::console) async fn drill(
 pub(in crate::console) async fn stop(
     State(console): State<Arc<Console>>,
     Path(id): Path<u64>,
-    Form(why): Form<Why>,
+    Form(form): Form<ReasonForm>,
 ) -> Page {
-    let stop = StopRequest { id, ramp: false, reason: why.reason };
+    let stop = StopRequest { id, ramp: false, reason: form.reason };
     let _: Applied = console.client.change(&ChangeRequest::StopDrill(stop)).await?;
     Ok(Redirect::to(&format!("/drills/{id}")).into_response())
 }
@@ -122,7 +122,7 @@ fn facts(drill: &DrillReport) -> Vec<(&'static str, String)> {
         ("Plan", plan),
         ("Started", format!("{} at revision {}", utc(drill.started_ms), drill.started)),
     ];
-    facts.extend(drill.abort_if.iter().map(|of| ("Aborts if", of.clone())));
+    facts.extend(drill.abort_if.iter().map(|condition| ("Aborts if", condition.clone())));
     if let Some(end) = &drill.ended {
         facts.push(("Ended", format!("{} at revision {}", utc(end.at_ms), end.revision)));
     }

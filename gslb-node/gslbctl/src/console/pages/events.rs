@@ -3,7 +3,7 @@
 use crate::console::frame::Failure;
 use crate::console::serve::Console;
 use crate::console::widgets::mark::Mark;
-use crate::print::{dated, minute};
+use crate::print::{format_timestamps, minute};
 use crate::show::events;
 use gslb_api::{
     AuditLine, AuditParams, AuditReply, HistoryReply, ReadParams, TurnLine, TurnsReply,
@@ -12,9 +12,9 @@ use gslb_state::Revision;
 use std::collections::BTreeSet;
 
 /// Health transitions in the same direction within this time, in ms, are merged into one event.
-const TOGETHER_MS: u64 = 3_000;
+const MERGE_WINDOW_MS: u64 = 3_000;
 /// Maximum number of endpoints that one event lists by name.
-const NAMED: usize = 3;
+const NAMED_ENDPOINTS_MAX: usize = 3;
 
 pub(in crate::console) struct EventLine {
     pub(in crate::console) at_ms: u64,
@@ -26,14 +26,14 @@ pub(in crate::console) struct EventLine {
 }
 
 /// The recent history that the pages show.
-pub(in crate::console) struct Past {
+pub(in crate::console) struct RecentEvents {
     pub(in crate::console) events: Vec<EventLine>,
     /// The last change by a user, as the texts "time, user" and the description of the change.
     pub(super) last_change: Option<(String, String)>,
 }
 
 /// Fetches the latest changes and health transitions, newest first.
-pub(super) async fn latest(console: &Console, most: usize) -> Result<Past, Failure> {
+pub(super) async fn latest(console: &Console, limit: usize) -> Result<RecentEvents, Failure> {
     let read = ReadParams::default();
     let newest = AuditParams { limit: Some(50), ..AuditParams::default() };
     let (lines, audit, history) = tokio::join!(
@@ -42,44 +42,49 @@ pub(super) async fn latest(console: &Console, most: usize) -> Result<Past, Failu
         console.client.get::<HistoryReply>("/v1/history", &read),
     );
     let (lines, audit, history) = (lines?.turns, audit?.entries, history?);
-    let applied = history.applied.iter().filter(|of| of.undone.is_none()).map(|of| of.revision);
+    let applied =
+        history.applied.iter().filter(|apply| apply.undone.is_none()).map(|apply| apply.revision);
     let undoable: BTreeSet<Revision> =
-        applied.chain(history.changes.iter().map(|of| of.revision)).collect();
+        applied.chain(history.changes.iter().map(|line| line.revision)).collect();
     let may_change = console.may_change();
-    let changes =
-        audit.iter().rev().map(|of| change(of, may_change && undoable.contains(&of.revision)));
+    let changes = audit
+        .iter()
+        .rev()
+        .map(|record| change(record, may_change && undoable.contains(&record.revision)));
     let mut events: Vec<EventLine> = transitions(&lines).into_iter().chain(changes).collect();
     events.sort_by_key(|event| std::cmp::Reverse(event.at_ms));
     // Show only the newest of consecutive drill steps.
-    let is_news = |of: &EventLine| of.undo.is_some() || !of.detail.is_empty();
+    let is_notable = |event: &EventLine| event.undo.is_some() || !event.detail.is_empty();
     events.dedup_by(|next, newer| {
-        !is_news(next) && events::gist(&next.what) == events::gist(&newer.what)
+        !is_notable(next) && events::stable_text(&next.what) == events::stable_text(&newer.what)
     });
-    events.truncate(most);
-    let by_person = audit.iter().rev().find(|of| !of.role.is_empty());
-    let last_change =
-        by_person.map(|of| (format!("{}, {}", minute(of.at_ms), of.actor), dated(&of.change)));
-    Ok(Past { events, last_change })
+    events.truncate(limit);
+    let by_person = audit.iter().rev().find(|record| !record.role.is_empty());
+    let last_change = by_person.map(|record| {
+        (format!("{}, {}", minute(record.at_ms), record.actor), format_timestamps(&record.change))
+    });
+    Ok(RecentEvents { events, last_change })
 }
 
-fn change(of: &AuditLine, can_undo: bool) -> EventLine {
-    let mark = if of.role.is_empty() { Mark::Plain } else { Mark::Hand };
+fn change(record: &AuditLine, can_undo: bool) -> EventLine {
+    let mark = if record.role.is_empty() { Mark::Plain } else { Mark::Hand };
     EventLine {
-        at_ms: of.at_ms,
+        at_ms: record.at_ms,
         mark,
-        what: events::change(of),
-        detail: dated(&of.reason),
-        undo: can_undo.then(|| of.revision.to_string()),
+        what: events::change(record),
+        detail: format_timestamps(&record.reason),
+        undo: can_undo.then(|| record.revision.to_string()),
     }
 }
 
 /// Converts health transitions to events, merging transitions that happened at about the same time.
 pub(super) fn transitions(lines: &[TurnLine]) -> Vec<EventLine> {
     let is_together =
-        |a: &TurnLine, b: &TurnLine| a.up == b.up && a.at_ms.abs_diff(b.at_ms) < TOGETHER_MS;
+        |a: &TurnLine, b: &TurnLine| a.up == b.up && a.at_ms.abs_diff(b.at_ms) < MERGE_WINDOW_MS;
     let event = |group: &[TurnLine]| {
         let first = group.first()?;
-        let named: Vec<&str> = group.iter().take(NAMED).map(|of| of.endpoint.as_str()).collect();
+        let named: Vec<&str> =
+            group.iter().take(NAMED_ENDPOINTS_MAX).map(|line| line.endpoint.as_str()).collect();
         let more = match group.len() - named.len() {
             0 => String::new(),
             more => format!(" and {more} more"),
@@ -102,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn endpoints_that_fail_together_are_one_event() {
+    fn simultaneous_failures_are_one_event() {
         let transition = |endpoint: &str, up, at_ms| TurnLine {
             index: 1,
             at_ms,
@@ -120,7 +125,7 @@ mod tests {
             transition("d", false, 8_000),
             transition("e", false, 1_000),
         ];
-        let told: Vec<String> = transitions(&lines).into_iter().map(|of| of.what).collect();
-        assert_eq!(told, ["a is up", "a, b, c and 1 more are down", "e is down"]);
+        let texts: Vec<String> = transitions(&lines).into_iter().map(|event| event.what).collect();
+        assert_eq!(texts, ["a is up", "a, b, c and 1 more are down", "e is down"]);
     }
 }

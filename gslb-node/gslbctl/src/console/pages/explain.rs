@@ -1,7 +1,7 @@
 //! The explain page: shows step by step why a client gets its answer.
 
 use crate::change::quoted;
-use crate::console::frame::{Failure, Frame, Page, filled, status};
+use crate::console::frame::{Failure, Frame, Page, render, status};
 use crate::console::serve::Console;
 use askama::Template;
 use axum::extract::{Query, State};
@@ -13,13 +13,13 @@ use std::sync::Arc;
 #[template(path = "explain.html")]
 struct ExplainPage<'s> {
     frame: Frame<'s>,
-    asked: Asked,
+    asked: ExplainForm,
     /// The explanation or an error message. `None` before the form is submitted.
     answer: Option<Result<Answer, String>>,
 }
 
 #[derive(Clone, Deserialize)]
-pub(in crate::console) struct Asked {
+pub(in crate::console) struct ExplainForm {
     #[serde(default)]
     name: String,
     #[serde(default)]
@@ -35,24 +35,27 @@ struct Answer {
 
 pub(in crate::console) async fn explain(
     State(console): State<Arc<Console>>,
-    Query(asked): Query<Asked>,
+    Query(form): Query<ExplainForm>,
 ) -> Page {
     let status = status(&console).await?;
-    let answer = if asked.name.trim().is_empty() || asked.client.trim().is_empty() {
+    let answer = if form.name.trim().is_empty() || form.client.trim().is_empty() {
         None
     } else {
-        Some(ask(&console, &asked).await?)
+        Some(fetch_explanation(&console, &form).await?)
     };
     let frame = Frame { console: &console, page: "explain", status: &status };
-    filled(&ExplainPage { frame, asked, answer })
+    render(&ExplainPage { frame, asked: form, answer })
 }
 
 /// Requests an explanation from the cluster. An error about invalid input is returned in the inner result, to be shown
 /// on the page.
-async fn ask(console: &Console, asked: &Asked) -> Result<Result<Answer, String>, Failure> {
-    let (name, client) = (asked.name.trim().to_owned(), asked.client.trim().to_owned());
+async fn fetch_explanation(
+    console: &Console,
+    form: &ExplainForm,
+) -> Result<Result<Answer, String>, Failure> {
+    let (name, client) = (form.name.trim().to_owned(), form.client.trim().to_owned());
     let mut command = format!("gslbctl explain {} --client {}", quoted(&name), quoted(&client));
-    let without = asked.without.clone().filter(|region| !region.is_empty());
+    let without = form.without.clone().filter(|region| !region.is_empty());
     if let Some(region) = &without {
         command.push_str(&format!(" --without {}", quoted(region)));
     }

@@ -1,7 +1,7 @@
 //! The nodes page: the role and health of each node.
 
-use crate::anycast::routes_now;
-use crate::console::frame::{Frame, Page, filled, status};
+use crate::anycast::describe_routes;
+use crate::console::frame::{Frame, Page, render, status};
 use crate::console::serve::Console;
 use crate::console::widgets::figures::rate;
 use crate::console::widgets::mark::Mark;
@@ -46,11 +46,11 @@ pub(in crate::console) async fn nodes(State(console): State<Arc<Console>>) -> Pa
     let (status, anycast) =
         tokio::join!(status(&console), console.client.get::<AnycastReply>("/v1/anycast", &read));
     // Older nodes lack the anycast route.
-    let (status, sites) = (status?, anycast.map(|of| of.sites).unwrap_or_default());
-    let heard = status.nodes.iter().filter(|node| node.heard).count();
-    filled(&NodesPage {
+    let (status, sites) = (status?, anycast.map(|reply| reply.sites).unwrap_or_default());
+    let reachable = status.nodes.iter().filter(|node| node.heard).count();
+    render(&NodesPage {
         frame: Frame { console: &console, page: "nodes", status: &status },
-        headline: format!("{heard} of {} nodes answer", status.nodes.len()),
+        headline: format!("{reachable} of {} nodes answer", status.nodes.len()),
         rows: status.nodes.iter().map(|node| row(node, &status)).collect(),
         sites,
     })
@@ -58,21 +58,21 @@ pub(in crate::console) async fn nodes(State(console): State<Arc<Console>>) -> Pa
 
 /// Returns the icon and label for a site's route state. The state is "unknown" if no node of the site reports, because
 /// the committed state may not be in effect.
-fn route(of: &SiteLine) -> (Mark, &str) {
-    let mark = match of.route {
-        _ if of.nodes.iter().all(|node| node.report.is_none()) => return (Mark::Down, "unknown"),
+fn route(site: &SiteLine) -> (Mark, &str) {
+    let mark = match site.route {
+        _ if site.nodes.iter().all(|node| node.report.is_none()) => return (Mark::Down, "unknown"),
         RouteState::Announced => Mark::Up,
         RouteState::Kept => Mark::Warn,
         RouteState::Draining | RouteState::Drained => Mark::Hand,
         _ => Mark::Down,
     };
-    (mark, of.route.as_str())
+    (mark, site.route.as_str())
 }
 
 /// Formats a node with its BGP routers and any session problems.
 fn routers(node: &SiteNode) -> String {
     let Some(report) = &node.report else {
-        return format!("{}: {}", node.node, routes_now(node));
+        return format!("{}: {}", node.node, describe_routes(node));
     };
     let routers = report.routers.iter().map(|router| match (&router.problem, router.is_up) {
         (None, true) => router.address.clone(),
@@ -87,20 +87,20 @@ fn routers(node: &SiteNode) -> String {
 
 fn row(node: &NodeStatus, status: &StatusReply) -> Row {
     let report = node.report.as_ref();
-    let text = |of: &dyn Fn(&NodeReport) -> String| report.map(of).unwrap_or_default();
+    let text = |field: &dyn Fn(&NodeReport) -> String| report.map(field).unwrap_or_default();
     // Only the leader's report has the clock offsets of all nodes.
     let reports =
-        status.nodes.iter().filter(|other| other.heard).filter_map(|of| of.report.as_ref());
-    let apart = reports.filter_map(|of| of.clocks_apart_s.get(&node.node.id)).next();
-    let is_behind = report.is_some_and(|of| of.served < status.revision);
-    let is_short = report.is_some_and(|of| of.space.level != SpaceLevel::Roomy);
-    let mark = match (node.heard, is_behind || is_short || apart.is_some()) {
+        status.nodes.iter().filter(|other| other.heard).filter_map(|other| other.report.as_ref());
+    let clock_offset = reports.filter_map(|report| report.clocks_apart_s.get(&node.node.id)).next();
+    let is_behind = report.is_some_and(|report| report.served < status.revision);
+    let is_short = report.is_some_and(|report| report.space.level != SpaceLevel::Roomy);
+    let mark = match (node.heard, is_behind || is_short || clock_offset.is_some()) {
         (false, _) => Mark::Down,
         (true, true) => Mark::Warn,
         (true, false) => Mark::Up,
     };
-    let ends_s = node.node.certificate_ends_s.or(report.map(|of| of.certificate.ends_s));
-    let ends_ms = ends_s.and_then(|at| u64::try_from(at).ok()).filter(|at| *at > 0);
+    let ends_s = node.node.certificate_ends_s.or(report.map(|report| report.certificate.ends_s));
+    let expires_s = ends_s.and_then(|at| u64::try_from(at).ok()).filter(|at| *at > 0);
     Row {
         name: node.node.name.clone(),
         mark,
@@ -109,20 +109,20 @@ fn row(node: &NodeStatus, status: &StatusReply) -> Row {
             (false, Some(ms)) => format!("silent for {}", span(ms)),
             (false, None) => "not heard yet".to_owned(),
         },
-        role: text(&|of| of.role.to_string()),
-        version: text(&|of| of.version.clone()),
-        serves: text(&|of| of.served.to_string()),
+        role: text(&|report| report.role.to_string()),
+        version: text(&|report| report.version.clone()),
+        serves: text(&|report| report.served.to_string()),
         is_behind,
-        answers: text(&|of| rate(of.answers.values().map(Answers::per_second).sum())),
-        places: text(&|of| of.places.label.clone()),
-        free: text(&|of| {
-            let free = of.space.free_bytes.map(|bytes| bytes as f64 / f64::from(1 << 30));
+        answers: text(&|report| rate(report.answers.values().map(Answers::per_second).sum())),
+        places: text(&|report| report.places.label.clone()),
+        free: text(&|report| {
+            let free = report.space.free_bytes.map(|bytes| bytes as f64 / f64::from(1 << 30));
             free.map_or_else(String::new, |gib| format!("{gib:.1} GiB"))
         }),
         is_short,
-        clock: apart.map_or_else(|| "in step".to_owned(), |s| format!("{s:+} s")),
-        certificate: ends_ms
+        clock: clock_offset.map_or_else(|| "in step".to_owned(), |s| format!("{s:+} s")),
+        certificate: expires_s
             .map_or_else(String::new, |at| utc(at * 1_000).chars().take(10).collect()),
-        uptime: text(&|of| span(of.uptime_ms)),
+        uptime: text(&|report| span(report.uptime_ms)),
     }
 }

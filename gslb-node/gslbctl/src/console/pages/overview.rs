@@ -1,14 +1,14 @@
 //! The overview page: the health of the answers, the regions that clients are sent to, and warnings.
 
 use super::events::{EventLine, latest};
-use crate::console::frame::{Frame, Page, filled, status};
+use crate::console::frame::{Frame, Page, render, status};
 use crate::console::serve::Console;
 use crate::console::widgets::bar;
 use crate::console::widgets::figures::rate;
 use crate::console::widgets::load::{Loads, Peak, Strip};
 use crate::console::widgets::map::Map;
 use crate::console::widgets::mark::Mark;
-use crate::show::events::gist;
+use crate::show::events::stable_text;
 use askama::Template;
 use axum::extract::{Query, State};
 use gslb_api::{
@@ -20,7 +20,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 /// Number of events on the overview page.
-const EVENTS: usize = 7;
+const EVENTS_MAX: usize = 7;
 
 #[derive(Template)]
 #[template(path = "overview.html")]
@@ -84,7 +84,7 @@ pub(in crate::console) async fn overview(
     let (status, traffic, past, loads) = tokio::join!(
         status(&console),
         console.client.get::<TrafficReply>("/v1/traffic", &read),
-        latest(&console, EVENTS),
+        latest(&console, EVENTS_MAX),
         console.loads(),
     );
     let (status, past) = (status?, past?);
@@ -92,12 +92,12 @@ pub(in crate::console) async fn overview(
     let traffic = traffic.ok();
     let queries = status.regions.iter().map(|region| region.answers_per_second).sum();
     let notice = params.done.map(|revision| {
-        let made = past.events.iter().find(|event| event.undo.as_ref() == Some(&revision));
-        let what =
-            made.map_or_else(|| format!("Revision {revision} is in force"), |of| of.what.clone());
-        Notice { what, can_undo: made.is_some(), revision }
+        let event = past.events.iter().find(|event| event.undo.as_ref() == Some(&revision));
+        let what = event
+            .map_or_else(|| format!("Revision {revision} is in force"), |event| event.what.clone());
+        Notice { what, can_undo: event.is_some(), revision }
     });
-    filled(&Overview {
+    render(&Overview {
         frame: Frame { console: &console, page: "overview", status: &status },
         headline: headline(&status),
         tone: tone(&status),
@@ -105,7 +105,7 @@ pub(in crate::console) async fn overview(
         figures: figures(&status, past.last_change),
         map: traffic.as_ref().and_then(|traffic| Map::new(&status, traffic)),
         queries: rate(queries),
-        regions: status.regions.iter().map(|of| row(of, &loads, status.now_ms)).collect(),
+        regions: status.regions.iter().map(|region| row(region, &loads, status.now_ms)).collect(),
         warnings: status.warnings.iter().map(|text| warning(text)).collect(),
         events: past.events,
     })
@@ -121,12 +121,13 @@ pub(in crate::console) fn headline(status: &StatusReply) -> String {
 
 /// Returns the icon for the worst effect on clients. Deliberate changes by operators do not count as problems.
 fn tone(status: &StatusReply) -> Mark {
-    let is_faulty =
-        |of: &RegionStatus| matches!(Mark::of(of.state), Mark::Down | Mark::Warn | Mark::Failing);
+    let is_unhealthy = |region: &RegionStatus| {
+        matches!(Mark::of(region.state), Mark::Down | Mark::Warn | Mark::Failing)
+    };
     match status.clients.as_ref().map(|clients| clients.state) {
         Some(ClientsState::Unknown) => Mark::Unknown,
         Some(ClientsState::Failing) => Mark::Failing,
-        Some(ClientsState::Moved) if status.regions.iter().any(is_faulty) => Mark::Warn,
+        Some(ClientsState::Moved) if status.regions.iter().any(is_unhealthy) => Mark::Warn,
         Some(ClientsState::Moved) => Mark::Hand,
         _ if status.warnings.is_empty() => Mark::Up,
         _ => Mark::Warn,
@@ -135,26 +136,35 @@ fn tone(status: &StatusReply) -> Mark {
 
 fn figures(status: &StatusReply, last_change: Option<(String, String)>) -> Vec<Figure> {
     let not_up = status.regions.iter().filter(|region| region.state != HealthState::Up);
-    let not_up: Vec<String> = not_up.map(|of| format!("{} {}", of.id, of.state)).collect();
+    let not_up: Vec<String> =
+        not_up.map(|region| format!("{} {}", region.id, region.state)).collect();
     let up = format!("{} of {}", status.regions.len() - not_up.len(), status.regions.len());
     let (when, change) = last_change.unwrap_or_else(|| ("none yet".to_owned(), String::new()));
     let queries: f64 = status.regions.iter().map(|region| region.answers_per_second).sum();
     let clients = status.clients.as_ref();
-    let [healthy, away] = [ClientsNow::figure, |of: &ClientsNow| percent(of.away)]
-        .map(|of| clients.map_or_else(|| "\u{2013}".to_owned(), of));
-    let others = match clients.map(ClientsNow::besides_healthy).unwrap_or_default() {
+    let [healthy, away] =
+        [ClientsNow::healthy_percent_text, |clients: &ClientsNow| percent(clients.away)]
+            .map(|format_figure| clients.map_or_else(|| "\u{2013}".to_owned(), format_figure));
+    let others = match clients.map(ClientsNow::describe_unhealthy).unwrap_or_default() {
         others if others.is_empty() => format!("of {} queries/s", rate(queries)),
         others => others,
     };
     let tone = |is_odd: bool, tone| if is_odd { tone } else { "none" };
-    let is_bad = tone(clients.is_some_and(|of| of.state >= ClientsState::Failing), "down");
-    let is_away = tone(clients.is_some_and(|of| of.away > 0.0), "warn");
+    let is_bad =
+        tone(clients.is_some_and(|clients| clients.state >= ClientsState::Failing), "down");
+    let is_away = tone(clients.is_some_and(|clients| clients.away > 0.0), "warn");
     let is_out = tone(!not_up.is_empty(), "warn");
     let figure = |name, value, tone, detail| Figure { name, value, tone, detail };
-    let detours = status.latency.as_ref().filter(|of| of.detour_percent > 0.0).map(|of| {
-        let gain = format!("another region is faster, by {:.0} ms on average", of.gain_ms);
-        figure("Not fastest from the nearest region", percent(of.detour_percent), "none", gain)
-    });
+    let detours =
+        status.latency.as_ref().filter(|latency| latency.detour_percent > 0.0).map(|latency| {
+            let gain = format!("another region is faster, by {:.0} ms on average", latency.gain_ms);
+            figure(
+                "Not fastest from the nearest region",
+                percent(latency.detour_percent),
+                "none",
+                gain,
+            )
+        });
     let always = [
         figure("Clients sent to healthy endpoints", healthy, is_bad, others),
         figure("Clients away from their usual region", away, is_away, String::new()),
@@ -182,7 +192,7 @@ fn row<'s>(region: &'s RegionStatus, loads: &Loads, now_ms: u64) -> RegionRow<'s
 /// Splits a trailing command from a warning, so that the command can be copied separately.
 fn warning(text: &str) -> Warning {
     let mut hasher = DefaultHasher::new();
-    gist(text).hash(&mut hasher);
+    stable_text(text).hash(&mut hasher);
     let key = format!("{:x}", hasher.finish());
     let (what, command) = released_text::split_command(text);
     Warning { key, what: what.to_owned(), command }
@@ -193,12 +203,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_of_a_warning_stands_by_itself() {
-        let of = warning(
+    fn warning_command_is_split_off() {
+        let parsed = warning(
             "region fra has recovered; to fail back: gslbctl failback fra --reason \"...\"",
         );
-        assert_eq!(of.what, "region fra has recovered; to fail back");
-        assert_eq!(of.command.as_deref(), Some("gslbctl failback fra --reason \"...\""));
+        assert_eq!(parsed.what, "region fra has recovered; to fail back");
+        assert_eq!(parsed.command.as_deref(), Some("gslbctl failback fra --reason \"...\""));
         assert!(warning("node n1 is silent (see gslbctl status)").command.is_none());
     }
 }

@@ -1,7 +1,7 @@
 //! The region page: endpoint health as seen by each node, overrides and health transitions.
 
 use super::events::{EventLine, transitions};
-use crate::console::frame::{Failure, Frame, Page, filled, status};
+use crate::console::frame::{Failure, Frame, Page, render, status};
 use crate::console::serve::Console;
 use crate::console::widgets::load::{Peak, Strip};
 use crate::console::widgets::mark::Mark;
@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Maximum length of a failure reason in a table cell, in characters. The tooltip shows the full text.
-const CELL: usize = 22;
+const CELL_CHARS_MAX: usize = 22;
 
 #[derive(Template)]
 #[template(path = "region.html")]
@@ -50,8 +50,8 @@ pub(in crate::console) async fn first(State(console): State<Arc<Console>>) -> Pa
     match status.regions.first() {
         Some(region) => Ok(Redirect::to(&format!("/regions/{}", region.id)).into_response()),
         None => {
-            let what = "no region is declared yet: gslbctl apply -f traffic.toml";
-            Err(Failure::new(StatusCode::NOT_FOUND, what))
+            let message = "no region is declared yet: gslbctl apply -f traffic.toml";
+            Err(Failure::new(StatusCode::NOT_FOUND, message))
         }
     }
 }
@@ -60,23 +60,26 @@ pub(in crate::console) async fn region(
     State(console): State<Arc<Console>>,
     Path(id): Path<String>,
 ) -> Page {
-    let ask = HealthParams { region: id.clone(), probes: true, ..HealthParams::default() };
+    let params = HealthParams { region: id.clone(), probes: true, ..HealthParams::default() };
     let (status, read) = (status(&console).await?, ReadParams::default());
     let Some(region) = status.regions.iter().find(|region| region.id == id) else {
         return Err(Failure::new(StatusCode::NOT_FOUND, format!("there is no region {id}")));
     };
     let (health, history, loads, pools) = tokio::join!(
-        console.client.get::<HealthReply>("/v1/health", &ask),
+        console.client.get::<HealthReply>("/v1/health", &params),
         console.client.get::<TurnsReply>("/v1/turns", &read),
         console.loads(),
         console.pool_strips(&id),
     );
     let (mut health, mut history) = (health?, history?.turns);
-    let own: BTreeSet<&str> = health.endpoints.iter().map(|of| of.id.as_str()).collect();
-    history.retain(|of| own.contains(of.endpoint.as_str()));
-    health.overrides.retain(|of| of.target == id || own.contains(of.target.as_str()));
+    let endpoint_ids: BTreeSet<&str> =
+        health.endpoints.iter().map(|endpoint| endpoint.id.as_str()).collect();
+    history.retain(|transition| endpoint_ids.contains(transition.endpoint.as_str()));
+    health
+        .overrides
+        .retain(|entry| entry.target == id || endpoint_ids.contains(entry.target.as_str()));
     let queries = region.answers_per_second;
-    filled(&RegionPage {
+    render(&RegionPage {
         strip: loads.strip(&id, queries),
         peak: loads.peak(&id, queries, status.now_ms),
         response_times: loads.response_times(&id),
@@ -92,8 +95,10 @@ pub(in crate::console) async fn region(
 
 /// Returns a summary line for a region: endpoints, share, utilization and weight.
 fn facts(region: &RegionStatus) -> String {
-    let pools =
-        region.pools.iter().map(|of| format!("{} {} of {}", of.pool, of.up.max(of.failing), of.of));
+    let pools = region
+        .pools
+        .iter()
+        .map(|pool| format!("{} {} of {}", pool.pool, pool.up.max(pool.failing), pool.of));
     let mut facts = vec![format!("Endpoints in use: {}", pools.collect::<Vec<_>>().join(", "))];
     if let Some(share) = region.share_percent {
         facts.push(format!("{share:.0} % of all answers"));
@@ -101,10 +106,10 @@ fn facts(region: &RegionStatus) -> String {
     if let Some(used) = region.used_percent {
         facts.push(format!("{used:.0} % of its capacity"));
     }
-    if let Some((up, all)) = region.balancers.and_then(|of| of.servers_up.zip(of.servers)) {
+    if let Some((up, all)) = region.balancers.and_then(|load| load.servers_up.zip(load.servers)) {
         facts.push(format!("{up} of {all} servers up"));
     }
-    if let Some(connections) = region.balancers.and_then(|of| of.connections) {
+    if let Some(connections) = region.balancers.and_then(|load| load.connections) {
         facts.push(format!("{connections} connections"));
     }
     if let Some(part) = region.limit_percent {
@@ -115,18 +120,18 @@ fn facts(region: &RegionStatus) -> String {
 }
 
 /// Builds the table cell for one node's view of an endpoint: the probe RTT, or the reason for the failure.
-fn cell(of: &EndpointHealth, node: &VantageLine, probes: &[ProbeLine]) -> Cell {
-    let Some(vote) = of.votes.iter().find(|vote| vote.node == node.node) else {
+fn cell(endpoint: &EndpointHealth, node: &VantageLine, probes: &[ProbeLine]) -> Cell {
+    let Some(vote) = endpoint.votes.iter().find(|vote| vote.node == node.node) else {
         let (short, whole) = ("\u{2013}".to_owned(), "no result yet".to_owned());
         return Cell { tone: Mark::Unknown, short, whole };
     };
-    let probe = probes.iter().find(|line| line.node == node.node && line.endpoint == of.id);
+    let probe = probes.iter().find(|line| line.node == node.node && line.endpoint == endpoint.id);
     let time = probe.map(|line| line.rtt_us_ewma).filter(|us| *us > 0);
     let short = match (vote.up, time) {
         (true, Some(us)) if us < 1_000 => "< 1 ms".to_owned(),
         (true, Some(us)) => format!("{} ms", us / 1_000),
         (true, None) => "up".to_owned(),
-        (false, _) => vote.reason.chars().take(CELL).collect(),
+        (false, _) => vote.reason.chars().take(CELL_CHARS_MAX).collect(),
     };
     Cell { tone: if vote.up { Mark::Up } else { Mark::Down }, short, whole: vote.reason.clone() }
 }

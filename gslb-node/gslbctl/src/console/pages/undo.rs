@@ -1,7 +1,7 @@
 //! The undo page: previews and reverts one change.
 
 use super::clients;
-use crate::console::frame::{Frame, Page, Why, filled, status};
+use crate::console::frame::{Frame, Page, ReasonForm, render, status};
 use crate::console::serve::Console;
 use askama::Template;
 use axum::Form;
@@ -27,11 +27,11 @@ pub(in crate::console) async fn preview(
     let status = status(&console).await?;
     let params = ConfigParams { dry_run: true, plan: true, ..ConfigParams::default() };
     let path = format!("/v1/history/{revision}/undo");
-    let tried: ConfigApplied = console.client.post_params(&path, &params).await?;
-    filled(&UndoPage {
+    let preview: ConfigApplied = console.client.post_params(&path, &params).await?;
+    render(&UndoPage {
         frame: Frame { console: &console, page: "overview", status: &status },
-        notes: tried.notes,
-        plan: tried.plan.unwrap_or_default(),
+        notes: preview.notes,
+        plan: preview.plan.unwrap_or_default(),
         revision,
     })
 }
@@ -39,9 +39,9 @@ pub(in crate::console) async fn preview(
 pub(in crate::console) async fn undo(
     State(console): State<Arc<Console>>,
     Path(revision): Path<String>,
-    Form(why): Form<Why>,
+    Form(form): Form<ReasonForm>,
 ) -> Page {
-    let params = ConfigParams { reason: why.reason, ..ConfigParams::default() };
+    let params = ConfigParams { reason: form.reason, ..ConfigParams::default() };
     let path = format!("/v1/history/{revision}/undo");
     let done: ConfigApplied = console.client.post_params(&path, &params).await?;
     Ok(Redirect::to(&format!("/?done={}", done.revision)).into_response())

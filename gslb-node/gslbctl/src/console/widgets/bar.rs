@@ -1,15 +1,15 @@
 //! The utilization bar of a region, with a vertical line at the region's capacity.
 
 /// The full width of the bar, as a multiple of the capacity.
-const BEYOND: f64 = 1.2;
+const FULL_SCALE: f64 = 1.2;
 
 /// Converts a utilization in percent to a percentage of the bar's width.
 pub(in crate::console) fn width(used_percent: f64) -> String {
-    format!("{:.1}", (used_percent / BEYOND).clamp(0.0, 100.0))
+    format!("{:.1}", (used_percent / FULL_SCALE).clamp(0.0, 100.0))
 }
 
 /// Returns whether a region's utilization is high enough to need attention.
-pub(super) fn is_filling(used_percent: f64) -> bool {
+pub(super) fn is_nearly_full(used_percent: f64) -> bool {
     used_percent >= 80.0
 }
 
@@ -17,7 +17,7 @@ pub(super) fn is_filling(used_percent: f64) -> bool {
 pub(in crate::console) fn tone(used_percent: Option<f64>) -> &'static str {
     match used_percent {
         Some(used) if used > 100.0 => "down",
-        Some(used) if is_filling(used) => "warn",
+        Some(used) if is_nearly_full(used) => "warn",
         _ => "up",
     }
 }

@@ -10,20 +10,20 @@ use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 
 /// Requests one week of load in ten-minute steps, so that the first day is the same weekday of last week.
-const ASK: LoadParams = LoadParams { hours: 168, step_minutes: 10, region: None };
+const WEEK_PARAMS: LoadParams = LoadParams { hours: 168, step_minutes: 10, region: None };
 /// Number of steps in a day. The next constant is the number of forecast steps in a chart.
-const DAY: usize = 144;
-const AHEAD: usize = 48;
+const STEPS_PER_DAY: usize = 144;
+const FORECAST_STEPS: usize = 48;
 /// Number of steps that are averaged to estimate the past load at the current time of day.
-const NEAR: usize = 3;
+const BASELINE_STEPS: usize = 3;
 /// Maximum number of pools that are shown for a region.
-const POOLS: usize = 8;
+const POOLS_MAX: usize = 8;
 /// How long the load history is cached. The history gains a new data point once a minute.
-const FRESH: Duration = Duration::from_secs(60);
+const CACHE_TTL: Duration = Duration::from_secs(60);
 /// The width, height and vertical scale of a chart. The capacity line is at five sixths of the height.
 const WIDTH: f64 = 320.0;
 const HEIGHT: f64 = 40.0;
-const BEYOND: f64 = 1.2;
+const FULL_SCALE: f64 = 1.2;
 
 #[derive(Default)]
 pub(in crate::console) struct LastLoads(Mutex<Option<(Instant, Arc<LoadReply>)>>);
@@ -33,11 +33,11 @@ impl Console {
     pub(in crate::console) async fn loads(&self) -> Loads {
         let mut last = self.last_loads.0.lock().await;
         if let Some((at, reply)) = last.as_ref()
-            && at.elapsed() < FRESH
+            && at.elapsed() < CACHE_TTL
         {
             return Loads(Arc::clone(reply));
         }
-        let reply = self.client.get::<LoadReply>("/v1/load", &ASK).await;
+        let reply = self.client.get::<LoadReply>("/v1/load", &WEEK_PARAMS).await;
         let reply = Arc::new(reply.unwrap_or_default());
         *last = Some((Instant::now(), Arc::clone(&reply)));
         Loads(reply)
@@ -45,26 +45,26 @@ impl Console {
 
     /// Returns a chart of the last day for each pool in a region, busiest pool first.
     pub(in crate::console) async fn pool_strips(&self, region: &str) -> Vec<(String, Strip)> {
-        let ask = LoadParams { hours: 24, region: Some(region.to_owned()), ..ASK };
-        let reply = self.client.get::<LoadReply>("/v1/load", &ask).await.unwrap_or_default();
-        let strip = |of: PoolHistory| {
-            let most = most(&of.answers);
-            let label = format!("at most {} answers/s", rate(most));
-            Some((most, of.pool, past_strip(last_day(&of.answers), most, label)?))
+        let params = LoadParams { hours: 24, region: Some(region.to_owned()), ..WEEK_PARAMS };
+        let reply = self.client.get::<LoadReply>("/v1/load", &params).await.unwrap_or_default();
+        let strip = |history: PoolHistory| {
+            let highest = max_value(&history.answers);
+            let label = format!("at most {} answers/s", rate(highest));
+            Some((highest, history.pool, past_strip(last_day(&history.answers), highest, label)?))
         };
         let mut strips: Vec<_> = reply.pools.into_iter().filter_map(strip).collect();
         strips.sort_by(|a, b| b.0.total_cmp(&a.0));
-        strips.into_iter().take(POOLS).map(|(_, pool, strip)| (pool, strip)).collect()
+        strips.into_iter().take(POOLS_MAX).map(|(_, pool, strip)| (pool, strip)).collect()
     }
 }
 
-fn most(steps: &[Option<f64>]) -> f64 {
+fn max_value(steps: &[Option<f64>]) -> f64 {
     steps.iter().flatten().fold(f64::MIN_POSITIVE, |a, b| a.max(*b))
 }
 
 /// Builds the chart of a past day, without a forecast. Returns `None` if there are fewer than two data points.
 fn past_strip(day: &[Option<f64>], top: f64, label: String) -> Option<Strip> {
-    let top = BEYOND * top;
+    let top = FULL_SCALE * top;
     (day.iter().flatten().count() >= 2).then(|| Strip {
         area: curve(day, 0, top, true),
         past: curve(day, 0, top, false),
@@ -95,23 +95,23 @@ pub(in crate::console) struct Peak {
 }
 
 impl Loads {
-    fn of(&self, region: &str) -> Option<&RegionHistory> {
-        self.0.regions.iter().find(|of| of.region == region)
+    fn history(&self, region: &str) -> Option<&RegionHistory> {
+        self.0.regions.iter().find(|history| history.region == region)
     }
 
     /// Returns the load chart of a region that currently gets `now` answers per second, or `None` if there is too
     /// little data.
     pub(in crate::console) fn strip(&self, region: &str, now: f64) -> Option<Strip> {
-        let history = self.of(region)?;
+        let history = self.history(region)?;
         let day = last_day(&history.answers);
         let ahead = scaled(day, now);
-        let next = ahead.get(..AHEAD).unwrap_or(&ahead);
-        let peak = most(day);
-        let top = history.answers_max.unwrap_or(peak.max(most(next)));
+        let next = ahead.get(..FORECAST_STEPS).unwrap_or(&ahead);
+        let peak = max_value(day);
+        let top = history.answers_max.unwrap_or(peak.max(max_value(next)));
         let tone = bar::tone(history.answers_max.map(|max| 100.0 * peak / max));
         let label = format!("{region}: the last day, at most {} answers/s", rate(peak));
         Some(Strip {
-            ahead: curve(next, DAY, BEYOND * top, false),
+            ahead: curve(next, STEPS_PER_DAY, FULL_SCALE * top, false),
             has_capacity: history.answers_max.is_some(),
             tone,
             ..past_strip(day, top, label)?
@@ -121,37 +121,47 @@ impl Loads {
     /// Returns the chart of the response times of a region's endpoints over the last day, or `None` if there is too
     /// little data.
     pub(in crate::console) fn response_times(&self, region: &str) -> Option<Strip> {
-        let times = last_day(&self.of(region)?.rtt_ms);
-        let most = most(times);
-        past_strip(times, most, format!("Response times over the last day: at most {most:.1} ms"))
+        let times = last_day(&self.history(region)?.rtt_ms);
+        let highest = max_value(times);
+        past_strip(
+            times,
+            highest,
+            format!("Response times over the last day: at most {highest:.1} ms"),
+        )
     }
 
     /// Returns the chart of the connections at a region's load balancers over the last day, or `None` if the load
     /// balancers are not polled.
     pub(in crate::console) fn connections(&self, region: &str) -> Option<Strip> {
-        let loads = self.of(region)?.balancers.iter();
-        let counts: Vec<_> = loads.map(|of| Some((*of)?.connections? as f64)).collect();
+        let loads = self.history(region)?.balancers.iter();
+        let counts: Vec<_> = loads.map(|load| Some((*load)?.connections? as f64)).collect();
         let day = last_day(&counts);
-        let most = most(day);
-        past_strip(day, most, format!("Connections over the last day: at most {most:.0}"))
+        let highest = max_value(day);
+        past_strip(day, highest, format!("Connections over the last day: at most {highest:.0}"))
     }
 
     /// Forecasts a region's peak utilization within the next day. Scales yesterday and the same day of last week to the
     /// current rate `now`, and uses the higher peak. Returns `None` without a declared capacity or enough data.
     pub(in crate::console) fn peak(&self, region: &str, now: f64, now_ms: u64) -> Option<Peak> {
-        let history = self.of(region)?;
+        let history = self.history(region)?;
         let max = history.answers_max.filter(|max| *max > 0.0)?;
-        let week = history.answers.get(..DAY).filter(|_| history.answers.len() > DAY);
+        let week =
+            history.answers.get(..STEPS_PER_DAY).filter(|_| history.answers.len() > STEPS_PER_DAY);
         let days = [(Some(last_day(&history.answers)), "yesterday"), (week, "last week")];
         let expected = days.into_iter().filter_map(|(day, name)| {
             let ahead = scaled(day?, now);
-            let steps = ahead.iter().enumerate().filter_map(|(step, of)| Some((step, (*of)?)));
-            let (step, most) = steps.max_by(|a, b| a.1.total_cmp(&b.1))?;
-            Some((ahead.iter().position(|of| of.is_some_and(|of| of > max)), step, most, name))
+            let steps = ahead.iter().enumerate().filter_map(|(step, load)| Some((step, (*load)?)));
+            let (step, highest) = steps.max_by(|a, b| a.1.total_cmp(&b.1))?;
+            Some((
+                ahead.iter().position(|load| load.is_some_and(|load| load > max)),
+                step,
+                highest,
+                name,
+            ))
         });
-        let (full, step, most, name) = expected.max_by(|a, b| a.2.total_cmp(&b.2))?;
+        let (full, step, highest, name) = expected.max_by(|a, b| a.2.total_cmp(&b.2))?;
         let at = |step: usize| minute(now_ms + step as u64 * self.0.step_s * 1_000);
-        let percent = 100.0 * most / max;
+        let percent = 100.0 * highest / max;
         Some(match full {
             Some(step) => Peak {
                 text: format!("full at about {} UTC, going by {name}", at(step)),
@@ -159,37 +169,42 @@ impl Loads {
             },
             None => Peak {
                 text: format!("{percent:.0} % at about {} UTC, going by {name}", at(step)),
-                tone: if bar::is_filling(percent) { "warn" } else { "none" },
+                tone: if bar::is_nearly_full(percent) { "warn" } else { "none" },
             },
         })
     }
 }
 
 fn last_day(steps: &[Option<f64>]) -> &[Option<f64>] {
-    steps.get(steps.len().saturating_sub(DAY)..).unwrap_or_default()
+    steps.get(steps.len().saturating_sub(STEPS_PER_DAY)..).unwrap_or_default()
 }
 
 /// Scales a past day so that it starts at the current rate `now`. Returns an empty list if the day has too little data,
 /// or if the region was almost idle at this time of day, which makes the day useless for a forecast.
 fn scaled(day: &[Option<f64>], now: f64) -> Vec<Option<f64>> {
-    let near: Vec<f64> = day.iter().take(NEAR).copied().flatten().collect();
+    let near: Vec<f64> = day.iter().take(BASELINE_STEPS).copied().flatten().collect();
     let then = near.iter().sum::<f64>() / near.len().max(1) as f64;
-    let is_known = day.iter().flatten().count() * 2 >= DAY && then > most(day) / 20.0;
-    if is_known { day.iter().map(|of| of.map(|of| of * now / then)).collect() } else { Vec::new() }
+    let is_known =
+        day.iter().flatten().count() * 2 >= STEPS_PER_DAY && then > max_value(day) / 20.0;
+    if is_known {
+        day.iter().map(|load| load.map(|load| load * now / then)).collect()
+    } else {
+        Vec::new()
+    }
 }
 
 /// Builds an SVG path from `steps`, starting at step `first`. Missing values leave gaps.
 fn curve(steps: &[Option<f64>], first: usize, top: f64, is_area: bool) -> String {
-    let x = |step: usize| (first + step) as f64 * WIDTH / (DAY + AHEAD) as f64;
+    let x = |step: usize| (first + step) as f64 * WIDTH / (STEPS_PER_DAY + FORECAST_STEPS) as f64;
     let mut path = String::new();
-    let mut begun = None;
+    let mut segment_start = None;
     for (step, load) in steps.iter().copied().chain([None]).enumerate() {
-        match (load, begun) {
+        match (load, segment_start) {
             (Some(load), _) => {
                 let y = HEIGHT - HEIGHT * (load / top).clamp(0.0, 1.0);
-                let letter = if begun.is_none() { "M" } else { " " };
+                let letter = if segment_start.is_none() { "M" } else { " " };
                 path.push_str(&format!("{letter}{:.0},{y:.1}", x(step)));
-                begun = begun.or(Some(step));
+                segment_start = segment_start.or(Some(step));
             }
             (None, Some(from)) => {
                 if is_area {
@@ -199,7 +214,7 @@ fn curve(steps: &[Option<f64>], first: usize, top: f64, is_area: bool) -> String
                         x(from)
                     ));
                 }
-                begun = None;
+                segment_start = None;
             }
             (None, None) => {}
         }
@@ -216,7 +231,9 @@ mod tests {
 
     /// Builds a week of load. Each day peaks at its value in `days`, one hour after the current time of day.
     fn loads(answers_max: Option<f64>, days: [f64; 7]) -> Loads {
-        let day = |most: f64| (0..DAY).map(move |step| Some(if step == 6 { most } else { 10.0 }));
+        let day = |highest: f64| {
+            (0..STEPS_PER_DAY).map(move |step| Some(if step == 6 { highest } else { 10.0 }))
+        };
         let answers = days.into_iter().flat_map(day).collect();
         let region = RegionHistory {
             region: "fra".to_owned(),
@@ -232,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn the_fullest_hour_follows_from_the_day_before_and_the_load_of_now() {
+    fn peak_forecast_scales_past_days_to_current_load() {
         let steady = loads(Some(100.0), [10.0, 10.0, 10.0, 10.0, 10.0, 10.0, 70.0]);
         let expected = ("70 % at about 13:00 UTC, going by yesterday".to_owned(), "none");
         assert_eq!(peak(&steady, 10.0), Some(expected));
@@ -245,14 +262,14 @@ mod tests {
     }
 
     #[test]
-    fn a_region_that_was_out_a_day_ago_tells_nothing_of_the_next_hours() {
-        assert_eq!(scaled(&[Some(0.0); DAY], 10.0), []);
+    fn no_forecast_from_idle_or_sparse_day() {
+        assert_eq!(scaled(&[Some(0.0); STEPS_PER_DAY], 10.0), []);
         assert_eq!(scaled(&[Some(10.0); 20], 10.0), [], "too few data points");
-        assert_eq!(scaled(&[Some(10.0); DAY], 5.0), [Some(5.0); DAY]);
+        assert_eq!(scaled(&[Some(10.0); STEPS_PER_DAY], 5.0), [Some(5.0); STEPS_PER_DAY]);
     }
 
     #[test]
-    fn a_strip_leaves_gaps_where_nothing_is_known() {
+    fn chart_has_gaps_for_missing_values() {
         let steps = [Some(0.0), Some(6.0), None, None, Some(12.0)];
         assert_eq!(curve(&steps, 0, 12.0, false), "M0,40.0 2,20.0M7,0.0");
         assert_eq!(curve(&steps, 0, 12.0, true), "M0,40.0 2,20.0 2,40 0,40zM7,0.0 7,40 7,40z");

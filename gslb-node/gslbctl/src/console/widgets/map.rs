@@ -13,9 +13,9 @@ use std::collections::BTreeMap;
 /// most of the polar seas.
 const VIEW: [f64; 4] = [430.0, 140.0, 2_900.0, 1_160.0];
 /// Maximum number of arcs. The arcs with the fewest queries are omitted.
-const ARCS: usize = 40;
+const ARCS_MAX: usize = 40;
 /// Regions to the right of this position, in percent of the width, have their label on the left.
-const RIGHT: f64 = 86.0;
+const LABEL_FLIP_PERCENT: f64 = 86.0;
 
 /// The clients of one country that are sent to one region.
 pub(in crate::console) struct Flow {
@@ -55,34 +55,35 @@ fn project(lat: f64, lon: f64) -> [f64; 2] {
 }
 
 /// Converts map coordinates to percentages of the visible area.
-fn seen_at([x, y]: [f64; 2]) -> [f64; 2] {
+fn to_view_percent([x, y]: [f64; 2]) -> [f64; 2] {
     let [left, top, width, height] = VIEW;
     [100.0 * (x - left) / width, 100.0 * (y - top) / height]
 }
 
 fn percents(at: [f64; 2]) -> [String; 2] {
-    seen_at(at).map(|part| format!("{part:.2}"))
+    to_view_percent(at).map(|part| format!("{part:.2}"))
 }
 
 impl Map {
     /// Builds the map. Returns `None` if no region has a location.
     pub(in crate::console) fn new(status: &StatusReply, traffic: &TrafficReply) -> Option<Self> {
-        let placed = traffic
+        let located = traffic
             .regions
             .iter()
             .filter_map(|region| Some((region.region.as_str(), project(region.lat?, region.lon?))));
-        let places: BTreeMap<&str, [f64; 2]> = placed.collect();
+        let positions: BTreeMap<&str, [f64; 2]> = located.collect();
         let regions = status.regions.iter();
-        let spots: Vec<Spot> =
-            regions.filter_map(|of| Some(spot(of, *places.get(of.id.as_str())?))).collect();
+        let spots: Vec<Spot> = regions
+            .filter_map(|region| Some(spot(region, *positions.get(region.id.as_str())?)))
+            .collect();
         let largest = traffic.flows.first().map_or(1.0, |flow| flow.queries);
-        let failing = status.regions.iter().filter(|of| of.state == HealthState::Failing);
-        let failing: Vec<&str> = failing.map(|of| of.id.as_str()).collect();
+        let failing = status.regions.iter().filter(|region| region.state == HealthState::Failing);
+        let failing: Vec<&str> = failing.map(|region| region.id.as_str()).collect();
         let flow = |flow: &gslb_api::TrafficFlow| {
             let country: Country = flow.country.parse().ok()?;
             let centre = country.centre()?;
             let from = project(centre.lat(), centre.lon());
-            let to = *places.get(flow.region.as_str())?;
+            let to = *positions.get(flow.region.as_str())?;
             let (country, queries) = (country_name(&flow.country), rate(flow.queries));
             Some(Flow {
                 path: arc(from, to),
@@ -98,7 +99,7 @@ impl Map {
             })
         };
         // Draw moved and failing flows last, so that they are on top.
-        let mut flows: Vec<Flow> = traffic.flows.iter().filter_map(flow).take(ARCS).collect();
+        let mut flows: Vec<Flow> = traffic.flows.iter().filter_map(flow).take(ARCS_MAX).collect();
         flows.sort_by_key(|flow| !flow.class.is_empty());
         let name = traffic.busiest_name.clone().unwrap_or_default();
         (!spots.is_empty()).then_some(Self { name, flows, spots })
@@ -115,7 +116,7 @@ fn arc([x1, y1]: [f64; 2], [x2, y2]: [f64; 2]) -> String {
 fn spot(region: &RegionStatus, at: [f64; 2]) -> Spot {
     let share = region.share_percent.unwrap_or(0.0) / 100.0;
     let radius = 0.5 + 0.9 * share.max(0.0).sqrt();
-    let is_right = seen_at(at)[0] > RIGHT;
+    let is_right = to_view_percent(at)[0] > LABEL_FLIP_PERCENT;
     let gap = radius + 0.35;
     let (label, anchor) = if is_right { (-gap, "end") } else { (gap, "start") };
     let is_up = region.state == HealthState::Up;
@@ -126,7 +127,7 @@ fn spot(region: &RegionStatus, at: [f64; 2]) -> Spot {
         None => region.state.to_string(),
     };
     let mark = match region.used_percent {
-        Some(used) if is_up && super::bar::is_filling(used) => Mark::Warn,
+        Some(used) if is_up && super::bar::is_nearly_full(used) => Mark::Warn,
         _ => Mark::of(region.state),
     };
     Spot {

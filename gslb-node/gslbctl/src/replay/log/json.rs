@@ -2,7 +2,7 @@
 //!
 //! The parser builds no value tree, because a log has millions of lines and most fields are irrelevant.
 
-use super::lines::{Entry, address_of, time_of, type_of};
+use super::lines::{Entry, parse_address, parse_time, parse_type};
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use std::fmt;
 
@@ -19,7 +19,7 @@ enum Part {
     Sample,
     Dropped,
     /// A nested object or array with more parts. If the value is a string, it is a Route 53 log line.
-    Inside,
+    Nested,
     /// The EDNS options.
     Options,
 }
@@ -49,7 +49,7 @@ fn part_of(key: &str) -> Option<Part> {
         "sample" => Part::Sample,
         "dropped" => Part::Dropped,
         "dns" | "network" | "dnstap" | "jsonPayload" | "queries" | "message" | "@message" => {
-            Part::Inside
+            Part::Nested
         }
         "edns" | "edns.options" => Part::Options,
         _ if key.starts_with("edns.options.") && key.ends_with(".data") => Part::Subnet,
@@ -66,7 +66,7 @@ fn part_of_options(key: &str) -> Option<Part> {
 }
 
 pub(super) fn read(line: &str, entry: &mut Entry) -> serde_json::Result<()> {
-    Value { part: Part::Inside, entry }.deserialize(&mut serde_json::Deserializer::from_str(line))
+    Value { part: Part::Nested, entry }.deserialize(&mut serde_json::Deserializer::from_str(line))
 }
 
 struct Value<'e> {
@@ -108,16 +108,16 @@ impl<'de> Visitor<'de> for Value<'_> {
     fn visit_str<E>(self, text: &str) -> Result<(), E> {
         let entry = self.entry;
         match self.part {
-            Part::Time => entry.time_s = time_of(text).or(entry.time_s),
-            Part::Client => entry.client = address_of(text),
+            Part::Time => entry.time_s = parse_time(text).or(entry.time_s),
+            Part::Client => entry.client = parse_address(text),
             Part::Subnet => entry.read_subnet(text),
             Part::Name => entry.name = text.parse().ok().filter(|_| text != "-"),
             // Suricata uses the `type` key to distinguish queries from responses.
             Part::Type if matches!(text, "answer" | "response") => entry.is_response = true,
-            Part::Type => entry.qtype = type_of(text).or(entry.qtype),
+            Part::Type => entry.qtype = parse_type(text).or(entry.qtype),
             Part::Code => entry.was_answered = text == "NOERROR",
             Part::Operation => entry.is_response = text.ends_with("_RESPONSE"),
-            Part::Inside => entry.read_text(text),
+            Part::Nested => entry.read_text(text),
             _ => {}
         }
         // A query's header has an RCODE too, which is meaningless and must not count as an answer.
@@ -136,8 +136,8 @@ impl<'de> Visitor<'de> for Value<'_> {
             // The unit may be seconds, ms, µs or ns. Divide by 1000 until the time is before about the year 5000.
             Part::Time => {
                 let smaller = |time: &u64| Some(time / 1_000);
-                entry.time_s =
-                    std::iter::successors(Some(number), smaller).find(|of| *of < 100_000_000_000);
+                entry.time_s = std::iter::successors(Some(number), smaller)
+                    .find(|time| *time < 100_000_000_000);
             }
             Part::SubnetLength => entry.subnet_length = number.try_into().ok(),
             Part::Type => entry.qtype = number.try_into().ok(),

@@ -1,6 +1,6 @@
 //! Reads logs that have one line per query: JSON, or the text formats of Route 53 and BIND.
 
-use super::{ENTRY_BYTES_MAX, Logged, Sink, json};
+use super::{ENTRY_BYTES_MAX, LoggedQuery, Sink, json};
 use geo::Prefix;
 use gslb_model::DnsName;
 use gslb_model::zone::type_number;
@@ -55,25 +55,25 @@ pub(super) fn read(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Result<
         match (entry.logged(), dropped) {
             (Ok(logged), _) => sink.take(logged, is_response),
             (_, Some(more)) => sink.skipped.dropped = sink.skipped.dropped.saturating_add(more),
-            (Err(why), None) => sink.skip(number, why),
+            (Err(reason), None) => sink.skip(number, reason),
         }
     }
     Ok(())
 }
 
 impl Entry {
-    fn logged(self) -> Result<Logged, &'static str> {
+    fn logged(self) -> Result<LoggedQuery, &'static str> {
         let subnet = self.subnet.and_then(|address| {
-            let usual = if address.is_ipv4() { 24 } else { 56 };
-            Prefix::containing(address, self.subnet_length.unwrap_or(usual))
+            let default_length = if address.is_ipv4() { 24 } else { 56 };
+            Prefix::containing(address, self.subnet_length.unwrap_or(default_length))
         });
-        Ok(Logged {
+        Ok(LoggedQuery {
             time_s: self.time_s,
             name: self.name.ok_or("no name")?,
             qtype: self.qtype.ok_or("no type")?,
             client: self.client.ok_or("no address of a client")?,
             subnet: subnet.filter(|subnet| subnet.length() > 0),
-            stands_for: self.sample.unwrap_or(1).max(1),
+            weight: self.sample.unwrap_or(1).max(1),
             was_answered: self.was_answered,
         })
     }
@@ -82,23 +82,27 @@ impl Entry {
     pub(super) fn read_text(&mut self, line: &str) {
         let words: Vec<&str> = line.split_ascii_whitespace().collect();
         if let [.., "1.0", time, _zone, name, qtype, code, _, _edge, client, subnet] = *words {
-            (self.time_s, self.client) = (time_of(time), address_of(client));
-            (self.name, self.qtype) = (name.parse().ok(), type_of(qtype));
+            (self.time_s, self.client) = (parse_time(time), parse_address(client));
+            (self.name, self.qtype) = (name.parse().ok(), parse_type(qtype));
             self.was_answered = code == "NOERROR";
             return self.read_subnet(subnet);
         }
         // The BIND format: `01-Mar-2026 12:00:00.123 client @0x7f 192.0.2.7#4123 (a.example): query: a.example IN A
         // +E(0) (192.0.2.53) [ECS ..]`
         let Some(at) = words.iter().position(|word| *word == "query:") else { return };
-        let (before, behind) = words.split_at(at);
-        let [_, name, "IN", qtype, rest @ ..] = behind else { return };
-        (self.name, self.qtype) = (name.parse().ok(), type_of(qtype));
+        let (before, after) = words.split_at(at);
+        let [_, name, "IN", qtype, rest @ ..] = after else { return };
+        (self.name, self.qtype) = (name.parse().ok(), parse_type(qtype));
         self.client = before.iter().find_map(|word| word.split_once('#')?.0.parse().ok());
         if let [day, time, ..] = before {
             let local = DateTime::strptime("%d-%b-%Y %H:%M:%S%.f", format!("{day} {time}"));
-            let seconds =
-                local.and_then(|of| TimeZone::UTC.to_timestamp(of)).map(Timestamp::as_second);
-            self.time_s = seconds.ok().and_then(|of| of.try_into().ok()).or_else(|| time_of(day));
+            let seconds = local
+                .and_then(|datetime| TimeZone::UTC.to_timestamp(datetime))
+                .map(Timestamp::as_second);
+            self.time_s = seconds
+                .ok()
+                .and_then(|seconds| seconds.try_into().ok())
+                .or_else(|| parse_time(day));
         }
         if let [.., "[ECS", subnet] = rest {
             self.read_subnet(subnet);
@@ -108,24 +112,25 @@ impl Entry {
     /// Parses a client subnet written as `ADDRESS`, `ADDRESS/LENGTH` or `ADDRESS/LENGTH/SCOPE`.
     pub(super) fn read_subnet(&mut self, text: &str) {
         let mut parts = text.split('/');
-        if let Some(address) = parts.next().and_then(address_of) {
+        if let Some(address) = parts.next().and_then(parse_address) {
             self.subnet = Some(address);
-            self.subnet_length = parts.next().and_then(|of| of.parse().ok()).or(self.subnet_length);
+            self.subnet_length =
+                parts.next().and_then(|length| length.parse().ok()).or(self.subnet_length);
         }
     }
 }
 
-pub(super) fn address_of(text: &str) -> Option<IpAddr> {
+pub(super) fn parse_address(text: &str) -> Option<IpAddr> {
     let with_port = || text.parse().ok().map(|address: SocketAddr| address.ip());
     text.trim_matches(['[', ']']).parse().ok().or_else(with_port)
 }
 
-pub(super) fn type_of(word: &str) -> Option<u16> {
-    let of_questions = [("ANY", 255), ("*", 255), ("AXFR", 252), ("IXFR", 251)];
-    let of_question = || of_questions.iter().find(|(of, _)| of.eq_ignore_ascii_case(word));
-    type_number(word).or_else(|| Some(of_question()?.1)).or_else(|| word.parse().ok())
+pub(super) fn parse_type(word: &str) -> Option<u16> {
+    let meta_types = [("ANY", 255), ("*", 255), ("AXFR", 252), ("IXFR", 251)];
+    let find_meta_type = || meta_types.iter().find(|(name, _)| name.eq_ignore_ascii_case(word));
+    type_number(word).or_else(|| Some(find_meta_type()?.1)).or_else(|| word.parse().ok())
 }
 
-pub(super) fn time_of(text: &str) -> Option<u64> {
+pub(super) fn parse_time(text: &str) -> Option<u64> {
     text.parse::<Timestamp>().ok()?.as_second().try_into().ok()
 }

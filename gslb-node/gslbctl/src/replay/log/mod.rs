@@ -34,14 +34,14 @@ const ENTRY_BYTES_MAX: usize = 1 << 20;
 const BUFFER_BYTES: usize = 1 << 16;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Logged {
+pub(super) struct LoggedQuery {
     pub(super) time_s: Option<u64>,
     pub(super) client: IpAddr,
     pub(super) subnet: Option<Prefix>,
     pub(super) name: DnsName,
     pub(super) qtype: u16,
     /// The number of real queries that this entry represents. More than 1 in a sampled log.
-    pub(super) stands_for: u32,
+    pub(super) weight: u32,
     /// Whether the log records a NOERROR response to the query.
     pub(super) was_answered: bool,
 }
@@ -63,8 +63,7 @@ impl Skipped {
         let first = self.first.filter(|_| self.entries > 0);
         let first =
             first.map(|first| format!("entries that are not queries: {entries}, such as {first}"));
-        let dropped =
-            format!("the log reports {} dropped queries", count(self.dropped as usize));
+        let dropped = format!("the log reports {} dropped queries", count(self.dropped as usize));
         first.into_iter().chain((self.dropped > 0).then_some(dropped)).chain(self.broken_files)
     }
 }
@@ -73,28 +72,32 @@ impl Skipped {
 struct Sink<'a> {
     file: &'a str,
     skipped: &'a mut Skipped,
-    each: &'a mut dyn FnMut(Logged),
+    each: &'a mut dyn FnMut(LoggedQuery),
     has_queries: bool,
 }
 
 impl Sink<'_> {
     /// Passes on a logged query. Responses are used in place of queries only until the first real query appears in the
     /// log.
-    fn take(&mut self, logged: Logged, is_response: bool) {
+    fn take(&mut self, logged: LoggedQuery, is_response: bool) {
         self.has_queries |= !is_response;
         if !(is_response && self.has_queries) {
-            (self.each)(Logged { client: logged.client.to_canonical(), ..logged });
+            (self.each)(LoggedQuery { client: logged.client.to_canonical(), ..logged });
         }
     }
 
     /// Records a skipped entry. `at` is the number of its line, frame or packet.
-    fn skip(&mut self, at: u64, why: &str) {
+    fn skip(&mut self, at: u64, reason: &str) {
         self.skipped.entries += 1;
-        self.skipped.first.get_or_insert_with(|| format!("{}:{at}: {why}", self.file));
+        self.skipped.first.get_or_insert_with(|| format!("{}:{at}: {reason}", self.file));
     }
 }
 
-pub(super) fn read(file: &Path, skipped: &mut Skipped, each: &mut dyn FnMut(Logged)) -> Result<()> {
+pub(super) fn read(
+    file: &Path,
+    skipped: &mut Skipped,
+    each: &mut dyn FnMut(LoggedQuery),
+) -> Result<()> {
     let shown = file.display().to_string();
     let failed = |error| CtlError::File(format!("cannot read {shown}: {error}"));
     let source: Box<dyn Read> = match shown.as_str() {
@@ -102,16 +105,16 @@ pub(super) fn read(file: &Path, skipped: &mut Skipped, each: &mut dyn FnMut(Logg
         _ => Box::new(File::open(file).map_err(failed)?),
     };
     read_from(
-        Box::new(WhileWanted(source)),
+        Box::new(UntilOutputCloses(source)),
         &mut Sink { file: &shown, skipped, each, has_queries: false },
     )
     .map_err(failed)
 }
 
 /// A reader that reports end of file once standard output is closed, as with `| head`.
-struct WhileWanted(Box<dyn Read>);
+struct UntilOutputCloses(Box<dyn Read>);
 
-impl Read for WhileWanted {
+impl Read for UntilOutputCloses {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if Output::is_reader_gone() { Ok(0) } else { self.0.read(buffer) }
     }
@@ -178,10 +181,10 @@ fn is_response(message: &[u8]) -> bool {
 }
 
 /// Extracts the question from a DNS query or response. Returns `None` for any other message.
-fn of_message(message: &[u8], client: IpAddr, time_s: Option<u64>) -> Option<Logged> {
+fn parse_message(message: &[u8], client: IpAddr, time_s: Option<u64>) -> Option<LoggedQuery> {
     let [_, _, flags, code] = *message.first_chunk()?;
-    let mut reader = Reader::new(message).filter(|of| matches!(of.counts, [1, ..]))?;
-    let question = reader.question().filter(|of| of.class == class::IN)?;
+    let mut reader = Reader::new(message).filter(|reader| matches!(reader.counts, [1, ..]))?;
+    let question = reader.question().filter(|question| question.class == class::IN)?;
     let subnet = subnet_option(message).and_then(|data| {
         // Clear the ECS scope: a response has one, but the parser for queries requires 0.
         let mut data = data.to_vec();
@@ -191,6 +194,6 @@ fn of_message(message: &[u8], client: IpAddr, time_s: Option<u64>) -> Option<Log
     });
     let (name, qtype) = (question.name, question.rtype);
     let was_answered = is_response(message) && code & 0x0f == 0;
-    let logged = Logged { time_s, client, subnet, name, qtype, stands_for: 1, was_answered };
+    let logged = LoggedQuery { time_s, client, subnet, name, qtype, weight: 1, was_answered };
     (flags & header::OPCODE == 0).then_some(logged)
 }

@@ -62,8 +62,8 @@ impl Datagram<'_> {
         let mut rest = self.payload;
         std::iter::from_fn(move || {
             let framed = || rest.get(2..)?.split_at_checked(number(rest, 0)?);
-            let (message, behind) = self.is_tcp.then(framed).flatten().unwrap_or((rest, &[]));
-            rest = behind;
+            let (message, remainder) = self.is_tcp.then(framed).flatten().unwrap_or((rest, &[]));
+            rest = remainder;
             (message.len() > 2).then_some(message)
         })
     }

@@ -1,22 +1,22 @@
 use super::*;
 use crate::message::query;
 use flate2::{Compression, write::GzEncoder};
-use gslb_model::zone::type_word;
+use gslb_model::zone::type_mnemonic;
 use proptest::prelude::*;
 use std::io::Write;
 
 /// 2026-03-01T12:00:00Z, in seconds since the Unix epoch.
 const NOON: u32 = 1_772_366_400;
-const ASKED: &str = "1772366400 192.0.2.7 198.51.100.0/24 www.shop.example. AAAA";
+const EXPECTED_QUERY: &str = "1772366400 192.0.2.7 198.51.100.0/24 www.shop.example. AAAA";
 
 /// Reads a log, and returns one line of text per query and the warnings.
-fn found(bytes: &[u8]) -> io::Result<(Vec<String>, Vec<String>)> {
+fn read_log(bytes: &[u8]) -> io::Result<(Vec<String>, Vec<String>)> {
     let (mut lines, mut skipped) = (Vec::new(), Skipped::default());
-    let each = &mut |of: Logged| {
-        let subnet = of.subnet.map_or("-".to_owned(), |subnet| subnet.to_string());
-        let (time, qtype) = (of.time_s.unwrap_or(0), type_word(of.qtype));
-        let answered = if of.was_answered { " answered" } else { "" };
-        lines.push(format!("{time} {} {subnet} {} {qtype}{answered}", of.client, of.name));
+    let each = &mut |logged: LoggedQuery| {
+        let subnet = logged.subnet.map_or("-".to_owned(), |subnet| subnet.to_string());
+        let (time, qtype) = (logged.time_s.unwrap_or(0), type_mnemonic(logged.qtype));
+        let answered = if logged.was_answered { " answered" } else { "" };
+        lines.push(format!("{time} {} {subnet} {} {qtype}{answered}", logged.client, logged.name));
     };
     let mut sink = Sink { file: "log", skipped: &mut skipped, each, has_queries: false };
     read_from(Box::new(Cursor::new(bytes.to_vec())), &mut sink)?;
@@ -88,27 +88,30 @@ const LINES: [(&str, bool, bool); 12] = [
 ];
 
 #[test]
-fn lines_of_common_programs_give_the_same_query() {
+fn all_line_formats_give_the_same_query() {
     for (line, has_subnet, was_answered) in LINES {
-        let asked =
-            if has_subnet { ASKED.to_owned() } else { ASKED.replace("198.51.100.0/24", "-") };
-        let asked = asked + if was_answered { " answered" } else { "" };
+        let expected = if has_subnet {
+            EXPECTED_QUERY.to_owned()
+        } else {
+            EXPECTED_QUERY.replace("198.51.100.0/24", "-")
+        };
+        let expected = expected + if was_answered { " answered" } else { "" };
         let text = format!("\u{feff}{line}\r\n\r\n");
-        assert_eq!(found(text.as_bytes()).unwrap(), (vec![asked], vec![]), "{line}");
+        assert_eq!(read_log(text.as_bytes()).unwrap(), (vec![expected], vec![]), "{line}");
     }
 }
 
 #[test]
-fn what_is_missing_from_a_log_is_told() {
+fn skipped_and_dropped_entries_are_reported() {
     let long = "x".repeat(ENTRY_BYTES_MAX + 1);
     let text =
         format!("{{\"dropped\":312}}\n{{\"name\":\"a\",\"type\":1}}\n{long}\n{}", LINES[0].0);
-    let (lines, warnings) = found(text.as_bytes()).unwrap();
+    let (lines, warnings) = read_log(text.as_bytes()).unwrap();
     let entries = "entries that are not queries: 2, such as log:2: no address of a client";
     assert_eq!(warnings, [entries, "the log reports 312 dropped queries"]);
     assert_eq!(lines.len(), 1);
     let (lines, warnings) =
-        found(&[&pcap(101, &[ip(17, &message())])[..], &[1, 2]].concat()).unwrap();
+        read_log(&[&pcap(101, &[ip(17, &message())])[..], &[1, 2]].concat()).unwrap();
     assert_eq!((lines.len(), &*warnings[0]), (1, "log ends in the middle of an entry"));
 }
 
@@ -129,8 +132,9 @@ fn words(numbers: &[u32]) -> Vec<u8> {
 
 /// Builds a big-endian pcap file. The end-to-end test covers little-endian files from tcpdump.
 fn pcap(link: u32, frames: &[Vec<u8>]) -> Vec<u8> {
-    let record =
-        |of: &Vec<u8>| [words(&[NOON, 0, of.len() as u32, of.len() as u32]), of.clone()].concat();
+    let record = |frame: &Vec<u8>| {
+        [words(&[NOON, 0, frame.len() as u32, frame.len() as u32]), frame.clone()].concat()
+    };
     let head = words(&[0xa1b2_c3d4, 0x2_0004, 0, 0, 65_535, link]);
     head.into_iter().chain(frames.iter().flat_map(record)).collect()
 }
@@ -185,7 +189,7 @@ fn binary_logs() -> Vec<Vec<u8>> {
 #[test]
 fn captures_and_dnstap_give_the_same_query_once() {
     for (number, log) in binary_logs().iter().enumerate() {
-        assert_eq!(found(log).unwrap(), (vec![ASKED.to_owned()], vec![]), "{number}");
+        assert_eq!(read_log(log).unwrap(), (vec![EXPECTED_QUERY.to_owned()], vec![]), "{number}");
     }
 }
 
@@ -197,12 +201,12 @@ proptest! {
     })]
 
     #[test]
-    fn a_damaged_log_ends_the_reading_at_worst(which in 0..20_usize, damage: [(usize, u8); 3], cut: u16) {
+    fn damaged_log_does_not_panic(which in 0..20_usize, damage: [(usize, u8); 3], cut: u16) {
         let lines = LINES.iter().map(|(line, ..)| line.as_bytes().to_vec());
         let mut log = lines.chain(binary_logs()).nth(which).unwrap();
         let length = log.len();
         damage.iter().for_each(|(at, byte)| log[at % length] = *byte);
         log.truncate(usize::from(cut) % (2 * length));
-        prop_assert!(found(&log).map_or(0, |(lines, _)| lines.len()) <= 2);
+        prop_assert!(read_log(&log).map_or(0, |(lines, _)| lines.len()) <= 2);
     }
 }

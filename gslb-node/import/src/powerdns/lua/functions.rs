@@ -19,7 +19,7 @@ pub(super) fn pick(function: &str, arguments: &[Value]) -> Result<Picked, String
             return checked(check, sets(second)?, argument(2));
         }
         "ifurlup" => return checked(url(first.text()?)?, sets(second)?, argument(2)),
-        "ifurlextup" => return checked_elsewhere(first, second),
+        "ifurlextup" => return checked_by_external_urls(first, second),
         _ => return Err(format!("{function}() has no equivalent")),
     };
     Ok(Picked { sets: vec![items], selector, check: None })
@@ -72,12 +72,12 @@ fn checked(mut check: Check, sets: Vec<Vec<Item>>, options: &Value) -> Result<Pi
 }
 
 /// Converts `ifurlextup()`, whose argument is a list of address sets with a health check URL for each address.
-fn checked_elsewhere(groups: &Value, options: &Value) -> Result<Picked, String> {
+fn checked_by_external_urls(groups: &Value, options: &Value) -> Result<Picked, String> {
     let (mut sets, mut common) = (Vec::new(), None);
     for group in groups.list() {
         let mut set = Vec::new();
-        for (address, at) in group.fields() {
-            let mut check = url(at.text()?)?;
+        for (address, check_url) in group.fields() {
+            let mut check = url(check_url.text()?)?;
             let host = check.host.take().unwrap_or_default();
             let probe = check.port.take().map_or(host.clone(), |port| format!("{host}:{port}"));
             if *common.get_or_insert_with(|| check.clone()) != check {
@@ -91,16 +91,16 @@ fn checked_elsewhere(groups: &Value, options: &Value) -> Result<Picked, String> 
 }
 
 fn url(text: &str) -> Result<Check, String> {
-    let fault = || format!("{text:?} is not a URL such as https://www.example.com/health");
+    let invalid_url = || format!("{text:?} is not a URL such as https://www.example.com/health");
     let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
     let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
     let (host, port) = match authority.rsplit_once(':').filter(|_| !authority.ends_with(']')) {
-        Some((host, port)) => (host, Some(port.parse().map_err(|_| fault())?)),
+        Some((host, port)) => (host, Some(port.parse().map_err(|_| invalid_url())?)),
         None => (authority, None),
     };
     let kind = scheme.to_ascii_lowercase();
     if host.is_empty() || host.contains('@') || !["http", "https"].contains(&kind.as_str()) {
-        return Err(fault());
+        return Err(invalid_url());
     }
     let path = format!("/{}", path.strip_prefix('/').unwrap_or(path));
     Ok(Check { kind, host: Some(host.to_owned()), port, path, ..Check::default() })

@@ -21,7 +21,7 @@ const SCRIPT_MAX: usize = 65_535;
 /// inside a word.
 const STRING_MAX: usize = 255;
 
-const JOINED: &str = "its strings are joined with a space, as before PowerDNS 5.0, and the script has a different meaning without \
+const JOINED_STRINGS_NOTE: &str = "its strings are joined with a space, as before PowerDNS 5.0, and the script has a different meaning without \
      the space: if your server adds no space, write the script as one string";
 
 /// The answer of a name for one client group, by record type.
@@ -67,7 +67,7 @@ impl Scripts {
         let parsed = |text: &str| parse(&format!("{start}{text}"));
         let statements = match (parsed(&script), (strings.len() > 1).then(|| parsed(&unspaced))) {
             (Ok(spaced), Some(Ok(other))) if spaced != other => {
-                draft.guess(origin, JOINED);
+                draft.guess(origin, JOINED_STRINGS_NOTE);
                 spaced
             }
             (Err(_), Some(Ok(other))) => other,
@@ -99,7 +99,7 @@ impl Scripts {
                     );
                 }
                 Ok(_) => {}
-                Err(why) => draft.left_out(origin, format!("its {rtype} script: {why}")),
+                Err(reason) => draft.left_out(origin, format!("its {rtype} script: {reason}")),
             }
             has_guessed.is_ok()
         });

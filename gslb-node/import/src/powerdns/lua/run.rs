@@ -15,7 +15,7 @@ const INCLUDES_MAX: usize = 16;
 /// lines could double either size repeatedly.
 const SIZE_MAX: usize = 1 << 16;
 /// Maximum nesting depth of Lua tables.
-const TABLES_MAX: usize = 32;
+const TABLE_DEPTH_MAX: usize = 32;
 
 /// A function that returns the statements of the `LUA LUA` records at a name.
 pub(super) type Includes<'r> = &'r dyn Fn(&str) -> Result<&'r [Statement], String>;
@@ -91,8 +91,8 @@ impl<'r> Run<'r> {
             }
             Expression::Not(value) => Value::Flag(!self.value(value)?.is_true()),
             Expression::Equal(left, right) => match (self.value(left)?, self.value(right)?) {
-                (Value::Code(of), other) | (other, Value::Code(of)) => {
-                    Value::Flag(self.has(of, other.text()?)?)
+                (Value::Code(attribute), other) | (other, Value::Code(attribute)) => {
+                    Value::Flag(self.matches(attribute, other.text()?)?)
                 }
                 (left, right) => Value::Flag(left == right),
             },
@@ -137,8 +137,10 @@ impl<'r> Run<'r> {
                 None => table.list.push(value),
             }
         }
-        if table.size > SIZE_MAX || table.depth > TABLES_MAX {
-            return Err(format!("a table has more than {SIZE_MAX} values or {TABLES_MAX} levels"));
+        if table.size > SIZE_MAX || table.depth > TABLE_DEPTH_MAX {
+            return Err(format!(
+                "a table has more than {SIZE_MAX} values or {TABLE_DEPTH_MAX} levels"
+            ));
         }
         Ok(Value::Table(table.into()))
     }
@@ -148,11 +150,11 @@ impl<'r> Run<'r> {
             return Err("it indexes a value that is not a table".to_owned());
         }
         for (name, value) in table.fields() {
-            let is_it = match key {
-                Value::Code(attribute) => self.has(*attribute, name)?,
+            let is_match = match key {
+                Value::Code(attribute) => self.matches(*attribute, name)?,
                 key => key.text()? == name,
             };
-            if is_it {
+            if is_match {
                 return Ok(value.clone());
             }
         }
@@ -162,7 +164,7 @@ impl<'r> Run<'r> {
 
     fn call(&mut self, function: &str, arguments: &[Value]) -> Result<Value, String> {
         let first = arguments.first().unwrap_or(&Value::Nil);
-        let mut test = |attribute| self.has_any(attribute, first).map(Value::Flag);
+        let mut test = |attribute| self.matches_any(attribute, first).map(Value::Flag);
         match function {
             "continent" => test(Attribute::Continent),
             "country" => test(Attribute::Country),
@@ -191,7 +193,7 @@ impl<'r> Run<'r> {
             let [networks, answers] = view.list() else {
                 return Err("view() needs pairs of networks and answers".to_owned());
             };
-            if self.has_any(Attribute::Netmask, networks)? {
+            if self.matches_any(Attribute::Netmask, networks)? {
                 let (sets, selector) = (vec![items(answers)?], Selector::Random(1));
                 return Ok(Value::Picked(Picked { sets, selector, check: None }.into()));
             }
@@ -199,31 +201,33 @@ impl<'r> Run<'r> {
         Ok(Value::Nil)
     }
 
-    fn has_any(&mut self, attribute: Attribute, values: &Value) -> Result<bool, String> {
-        let mut has = false;
+    fn matches_any(&mut self, attribute: Attribute, values: &Value) -> Result<bool, String> {
+        let mut is_match = false;
         for value in values.list() {
-            has |= self.has(attribute, value.text()?)?;
+            is_match |= self.matches(attribute, value.text()?)?;
         }
-        Ok(has)
+        Ok(is_match)
     }
 
     /// Returns whether the client's `attribute` matches `text`. As in PowerDNS, an unknown code matches no client.
-    fn has(&mut self, attribute: Attribute, text: &str) -> Result<bool, String> {
-        let places = match attribute {
+    fn matches(&mut self, attribute: Attribute, text: &str) -> Result<bool, String> {
+        let selector = match attribute {
             Attribute::Netmask => return Ok(self.client.is_among(Clients::network(text)?)),
             Attribute::Asn => {
                 return Ok(text.parse().is_ok_and(|asn| self.client.is_among(Clients::Asn(asn))));
             }
             Attribute::Continent => text.parse().ok().map(Places::Continent),
             Attribute::Country => {
-                text.parse().ok().filter(|of: &Country| of.is_assigned()).map(Places::Country)
+                text.parse().ok().filter(|code: &Country| code.is_assigned()).map(Places::Country)
             }
             Attribute::Region => {
                 self.has_guessed_country |= self.client.place.country.is_none();
                 let country = self.client.place.country.or_else(|| Country::named("US"));
-                country.zip(text.parse().ok()).map(|(of, part)| Places::Subdivision(of, part))
+                country
+                    .zip(text.parse().ok())
+                    .map(|(code, subdivision)| Places::Subdivision(code, subdivision))
             }
         };
-        Ok(places.is_some_and(|places| self.client.is_among(Clients::Place(places))))
+        Ok(selector.is_some_and(|location| self.client.is_among(Clients::Location(location))))
     }
 }

@@ -43,8 +43,8 @@ enum Token<'t> {
 }
 
 /// Lua operators that are longer than one character.
-const SIGNS: [&str; 3] = ["==", "~=", ".."];
-const ENDS: [&str; 3] = ["end", "else", "elseif"];
+const LONG_OPERATORS: [&str; 3] = ["==", "~=", ".."];
+const BLOCK_TERMINATORS: [&str; 3] = ["end", "else", "elseif"];
 const UNSUPPORTED: [&str; 7] = ["for", "while", "repeat", "function", "goto", "do", "break"];
 
 pub(super) fn parse(script: &str) -> Result<Vec<Statement>, String> {
@@ -71,7 +71,10 @@ fn tokens(mut rest: &str) -> Result<Vec<Token<'_>>, String> {
             let is_number = first.is_ascii_digit();
             let is_part = |c: char| c.is_ascii_alphanumeric() || c == '_' || is_number && c == '.';
             let length = match rest.find(|c| !is_part(c)).unwrap_or(rest.len()) {
-                0 => SIGNS.iter().find(|sign| rest.starts_with(**sign)).map(|sign| sign.len()),
+                0 => LONG_OPERATORS
+                    .iter()
+                    .find(|operator| rest.starts_with(**operator))
+                    .map(|operator| operator.len()),
                 length => Some(length),
             };
             let (word, after) = rest.split_at(length.unwrap_or(first.len_utf8()));
@@ -106,12 +109,12 @@ impl<'t> Parser<'t> {
         matches!(self.tokens.last(), Some(Token::Word(word)) if words.contains(word))
     }
 
-    fn takes(&mut self, word: &str) -> bool {
+    fn eat(&mut self, word: &str) -> bool {
         self.is_at(&[word]) && self.tokens.pop().is_some()
     }
 
-    fn needs(&mut self, word: &str) -> Result<(), String> {
-        if self.takes(word) { Ok(()) } else { Err(self.unexpected()) }
+    fn expect_word(&mut self, word: &str) -> Result<(), String> {
+        if self.eat(word) { Ok(()) } else { Err(self.unexpected()) }
     }
 
     fn unexpected(&self) -> String {
@@ -136,7 +139,7 @@ impl<'t> Parser<'t> {
         }
     }
 
-    fn deeper<T>(
+    fn nested<T>(
         &mut self,
         read: impl FnOnce(&mut Self) -> Result<T, String>,
     ) -> Result<T, String> {
@@ -144,48 +147,47 @@ impl<'t> Parser<'t> {
         if self.depth > DEPTH_MAX {
             return Err(format!("the script is nested more than {DEPTH_MAX} deep"));
         }
-        let read = read(self)?;
+        let result = read(self)?;
         self.depth -= 1;
-        Ok(read)
+        Ok(result)
     }
 
     fn block(&mut self) -> Result<Vec<Statement>, String> {
         let mut block = Vec::new();
-        while !(self.tokens.is_empty() || self.is_at(&ENDS)) {
-            if !self.takes(";") {
+        while !(self.tokens.is_empty() || self.is_at(&BLOCK_TERMINATORS)) {
+            if !self.eat(";") {
                 // As in Lua, no statement may follow `return`. This check also detects when a space inserted between
                 // two record strings splits a word.
                 if matches!(block.last(), Some(Statement::Return(_))) {
                     return Err(self.unexpected());
                 }
-                block.push(self.deeper(Self::statement)?);
+                block.push(self.nested(Self::statement)?);
             }
         }
         Ok(block)
     }
 
     fn statement(&mut self) -> Result<Statement, String> {
-        if self.takes("return") {
-            let is_bare = self.tokens.is_empty() || self.is_at(&ENDS) || self.is_at(&[";"]);
+        if self.eat("return") {
+            let is_bare =
+                self.tokens.is_empty() || self.is_at(&BLOCK_TERMINATORS) || self.is_at(&[";"]);
             return Ok(Statement::Return(if is_bare { Expression::Nil } else { self.value()? }));
         }
-        if self.takes("if") {
+        if self.eat("if") {
             let mut branches = Vec::new();
-            while branches.is_empty() || self.takes("elseif") {
+            while branches.is_empty() || self.eat("elseif") {
                 let condition = self.value()?;
-                self.needs("then")?;
+                self.expect_word("then")?;
                 branches.push((condition, self.block()?));
             }
-            if self.takes("else") {
+            if self.eat("else") {
                 branches.push((Expression::Flag(true), self.block()?));
             }
-            return self.needs("end").map(|()| Statement::If(branches));
+            return self.expect_word("end").map(|()| Statement::If(branches));
         }
-        let is_local = self.takes("local");
+        let is_local = self.eat("local");
         match self.operand()? {
-            Expression::Variable(name) if self.takes("=") => {
-                Ok(Statement::Set(name, self.value()?))
-            }
+            Expression::Variable(name) if self.eat("=") => Ok(Statement::Set(name, self.value()?)),
             Expression::Variable(name) if is_local => Ok(Statement::Set(name, Expression::Nil)),
             call @ Expression::Call { .. } => Ok(Statement::Call(call)),
             _ => Err(self.unexpected()),
@@ -194,21 +196,21 @@ impl<'t> Parser<'t> {
 
     fn value(&mut self) -> Result<Expression, String> {
         let and = |parser: &mut Self| parser.chain("and", Expression::And, Self::comparison);
-        self.deeper(|parser| parser.chain("or", Expression::Or, and))
+        self.nested(|parser| parser.chain("or", Expression::Or, and))
     }
 
     fn chain(
         &mut self,
-        sign: &str,
+        operator: &str,
         joined: fn(Vec<Expression>) -> Expression,
         part: impl Fn(&mut Self) -> Result<Expression, String>,
     ) -> Result<Expression, String> {
         let first = part(self)?;
-        if !self.is_at(&[sign]) {
+        if !self.is_at(&[operator]) {
             return Ok(first);
         }
         let mut parts = vec![first];
-        while self.takes(sign) {
+        while self.eat(operator) {
             parts.push(part(self)?);
         }
         Ok(joined(parts))
@@ -216,8 +218,8 @@ impl<'t> Parser<'t> {
 
     fn comparison(&mut self) -> Result<Expression, String> {
         let left = self.chain("..", Expression::Joined, Self::operand)?;
-        let is_negated = self.takes("~=");
-        if !(is_negated || self.takes("==")) {
+        let is_negated = self.eat("~=");
+        if !(is_negated || self.eat("==")) {
             return Ok(left);
         }
         let right = self.chain("..", Expression::Joined, Self::operand)?;
@@ -226,18 +228,19 @@ impl<'t> Parser<'t> {
     }
 
     fn operand(&mut self) -> Result<Expression, String> {
-        if let Some(Token::Text(text)) = self.tokens.pop_if(|of| matches!(of, Token::Text(_))) {
+        if let Some(Token::Text(text)) = self.tokens.pop_if(|token| matches!(token, Token::Text(_)))
+        {
             return Ok(Expression::Text(text));
         }
-        if self.takes("{") {
+        if self.eat("{") {
             return self.table();
         }
-        let value = if self.takes("(") {
+        let value = if self.eat("(") {
             let value = self.value()?;
-            self.needs(")").map(|()| value)?
+            self.expect_word(")").map(|()| value)?
         } else {
             match self.name()? {
-                "not" => return Ok(Expression::Not(self.deeper(Self::operand)?.into())),
+                "not" => return Ok(Expression::Not(self.nested(Self::operand)?.into())),
                 "nil" => return Ok(Expression::Nil),
                 word @ ("true" | "false") => return Ok(Expression::Flag(word == "true")),
                 name => match self.arguments()? {
@@ -250,18 +253,18 @@ impl<'t> Parser<'t> {
     }
 
     fn fields_of(&mut self, table: Expression) -> Result<Expression, String> {
-        if self.takes(":") {
+        if self.eat(":") {
             let function = format!("string.{}", self.name()?);
             let more = self.arguments()?.ok_or_else(|| self.unexpected())?;
             let arguments = [table].into_iter().chain(more).collect();
             return self
-                .deeper(|parser| parser.fields_of(Expression::Call { function, arguments }));
+                .nested(|parser| parser.fields_of(Expression::Call { function, arguments }));
         }
-        let key = if self.takes(".") {
+        let key = if self.eat(".") {
             Expression::Text(self.name()?.to_owned())
-        } else if self.takes("[") {
+        } else if self.eat("[") {
             let key = self.value()?;
-            self.needs("]").map(|()| key)?
+            self.expect_word("]").map(|()| key)?
         } else {
             return Ok(table);
         };
@@ -271,7 +274,7 @@ impl<'t> Parser<'t> {
             return Ok(Expression::Call { function: format!("{table}.{key}"), arguments });
         }
         let field = Expression::Field { table: table.into(), key: key.into() };
-        self.deeper(|parser| parser.fields_of(field))
+        self.nested(|parser| parser.fields_of(field))
     }
 
     /// Parses the arguments of a call, or returns `None` if no call follows. A single table or string argument needs no
@@ -280,13 +283,13 @@ impl<'t> Parser<'t> {
         if self.is_at(&["{"]) || matches!(self.tokens.last(), Some(Token::Text(_))) {
             return Ok(Some(vec![self.operand()?]));
         }
-        if !self.takes("(") {
+        if !self.eat("(") {
             return Ok(None);
         }
         let mut arguments = Vec::new();
-        while !self.takes(")") {
+        while !self.eat(")") {
             if !arguments.is_empty() {
-                self.needs(",")?;
+                self.expect_word(",")?;
             }
             arguments.push(self.value()?);
         }
@@ -295,20 +298,20 @@ impl<'t> Parser<'t> {
 
     fn table(&mut self) -> Result<Expression, String> {
         let mut entries = Vec::new();
-        while !self.takes("}") {
-            let key = if self.takes("[") {
+        while !self.eat("}") {
+            let key = if self.eat("[") {
                 let key = self.value()?;
-                self.needs("]").map(|()| Some(key))?
+                self.expect_word("]").map(|()| Some(key))?
             } else if matches!(self.tokens.as_slice(), [.., Token::Word("="), Token::Word(_)]) {
                 Some(Expression::Text(self.name()?.to_owned()))
             } else {
                 None
             };
             if key.is_some() {
-                self.needs("=")?;
+                self.expect_word("=")?;
             }
             entries.push((key, self.value()?));
-            if !(self.takes(",") || self.takes(";") || self.is_at(&["}"])) {
+            if !(self.eat(",") || self.eat(";") || self.is_at(&["}"])) {
                 return Err(self.unexpected());
             }
         }

@@ -12,7 +12,7 @@ const TESTS_GIB: f64 = 8.0;
 const SHARED_MEMORY: &str = "/dev/shm";
 
 /// Prints the free disk space, because a full disk causes errors that do not mention the cause.
-pub(crate) fn tell_room() {
+pub(crate) fn print_free_space() {
     let Some(free) = free_gib(&gslb_tools::tree::root()) else { return };
     println!("{free:.1} GiB of disk are free");
     if free < BUILD_GIB {
@@ -31,10 +31,10 @@ pub(crate) fn in_memory() -> Option<&'static str> {
     (is_usable && std::env::var_os("TMPDIR").is_none()).then_some(SHARED_MEMORY)
 }
 
-fn free_gib(folder: &Path) -> Option<f64> {
-    let told = Command::new("df").args(["-P", "-k"]).arg(folder).output().ok()?;
+fn free_gib(directory: &Path) -> Option<f64> {
+    let output = Command::new("df").args(["-P", "-k"]).arg(directory).output().ok()?;
     // `df` prints a header line, and then the file system, its size, and the used and available space.
-    let told = String::from_utf8_lossy(&told.stdout).into_owned();
-    let kib: f64 = told.lines().nth(1)?.split_whitespace().nth(3)?.parse().ok()?;
+    let output = String::from_utf8_lossy(&output.stdout).into_owned();
+    let kib: f64 = output.lines().nth(1)?.split_whitespace().nth(3)?.parse().ok()?;
     Some(kib / f64::from(1 << 20))
 }

@@ -63,7 +63,7 @@ fn main() -> ExitCode {
         steps.iter().for_each(|step| runner.run(step));
         return runner.summary();
     }
-    disk::tell_room();
+    disk::print_free_space();
     // Install the tests' external programs in the background, because the build does not need them.
     let mut installing = Some(thread::spawn(move || packages::set_up(!arguments.no_setup)));
     let releases = if arguments.released.is_some() { Releases::All } else { Releases::Newest };
@@ -73,7 +73,7 @@ fn main() -> ExitCode {
         let _ = installing.take().map(thread::JoinHandle::join);
     }
     // Build the old releases first, because that overwrites the current `gslb-node` in the target directory.
-    runner.take_down("released versions", || released::set_up(releases, packed));
+    runner.run_fn("released versions", || released::set_up(releases, packed));
     runner.run_together(&[&[BUILD]], &[]);
     let _ = installing.map(thread::JoinHandle::join);
     runner.are_built = true;
@@ -94,24 +94,24 @@ fn main() -> ExitCode {
         runner.are_built = false;
         runner.temporary = None;
         runner.run(&RELEASE);
-        runner.take_down("installation", install);
+        runner.run_fn("installation", install);
     }
     runner.summary()
 }
 
 /// Installs both binaries into a temporary directory, and checks that each prints its version.
 fn install() -> bool {
-    let Ok(folder) = tempfile::tempdir() else {
+    let Ok(directory) = tempfile::tempdir() else {
         println!("cannot create a temporary directory");
         return false;
     };
     let source = format!("file://{}", gslb_tools::tree::root().display());
     let mut command = programs::cargo();
     // Install as a user without a checkout would: outside the source tree, and without the settings in `.cargo/`.
-    command.current_dir(folder.path()).env_remove("AWS_LC_SYS_NO_JITTER_ENTROPY");
+    command.current_dir(directory.path()).env_remove("AWS_LC_SYS_NO_JITTER_ENTROPY");
     command.args(["install", "--locked", "--git", &source, "gslb-node", "--root"]);
     let succeeds = |command: &mut Command| command.status().is_ok_and(|status| status.success());
-    let program = |name: &str| Command::new(folder.path().join("bin").join(name));
-    succeeds(command.arg(folder.path()))
+    let program = |name: &str| Command::new(directory.path().join("bin").join(name));
+    succeeds(command.arg(directory.path()))
         && ["gslb-node", "gslbctl"].iter().all(|name| succeeds(program(name).arg("--version")))
 }

@@ -55,27 +55,28 @@ pub(crate) fn set_up(install: bool) {
 }
 
 /// The test programs that are installed from PyPI.
-const OF_PYTHON: [&str; 3] = ["octodns-sync", "check-jsonschema", "kubernetes-validate"];
+const PYTHON_PROGRAMS: [&str; 3] = ["octodns-sync", "check-jsonschema", "kubernetes-validate"];
 
 fn set_up_python(install: bool) {
-    let is_missing = || programs::missing(&OF_PYTHON).is_some();
-    let (folder, pinned) = (programs::python_environment(), tree::data("python-requirements.txt"));
+    let is_missing = || programs::missing(&PYTHON_PROGRAMS).is_some();
+    let (directory, pinned) =
+        (programs::python_environment(), tree::data("python-requirements.txt"));
     let runs = |command: &mut Command| command.status().is_ok_and(|status| status.success());
-    let create = || runs(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&folder));
+    let create = || runs(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&directory));
     if install && is_missing() {
-        println!("installing {} in {}", OF_PYTHON.join(", "), folder.display());
+        println!("installing {} in {}", PYTHON_PROGRAMS.join(", "), directory.display());
         if !create() && may_install() {
             install_packages(&["python3-venv"]);
             create();
         }
         let options =
             ["--quiet", "--disable-pip-version-check", "--retries=2", "--only-binary=:all:"];
-        let mut pip = Command::new(folder.join("bin/pip"));
+        let mut pip = Command::new(directory.join("bin/pip"));
         runs(pip.arg("install").args(options).arg("--requirement").arg(&pinned));
     }
-    if let Some(why) = programs::missing(&OF_PYTHON) {
-        println!("{why}: their tests are SKIPPED (octoDNS, the schemas of the samples)");
-        println!("  to run them: pip install --requirement {}", tree::shown(&pinned));
+    if let Some(reason) = programs::missing(&PYTHON_PROGRAMS) {
+        println!("{reason}: their tests are SKIPPED (octoDNS, the schemas of the samples)");
+        println!("  to run them: pip install --requirement {}", tree::relative_path(&pinned));
     }
 }
 
@@ -91,8 +92,8 @@ fn set_up_debian(install: bool) {
         println!("installing {}", packages.join(", "));
         install_packages(&packages);
     }
-    for (program, package, what) in NEEDED.iter().filter(missing) {
-        println!("{program} is missing: its tests are SKIPPED ({what})");
+    for (program, package, purpose) in NEEDED.iter().filter(missing) {
+        println!("{program} is missing: its tests are SKIPPED ({purpose})");
         println!("  to run them, as root: apt-get install {package}");
     }
 }

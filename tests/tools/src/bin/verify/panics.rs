@@ -10,19 +10,19 @@ const CHARACTERS_MAX: usize = 600;
 pub(crate) struct Panics {
     pub(crate) lines: Vec<String>,
     /// Number of lines that are still to be kept of the current panic.
-    left: usize,
+    remaining: usize,
 }
 
 impl Panics {
     pub(crate) fn read(&mut self, line: &str) {
         let line = line.trim_end();
         if line.starts_with("thread '") && line.contains(" panicked at ") {
-            self.left = LINES_EACH;
+            self.remaining = LINES_EACH;
         } else if ["stack backtrace:", "note: ", "-----"].iter().any(|end| line.starts_with(end)) {
-            self.left = 0;
+            self.remaining = 0;
         }
-        if self.left > 0 && self.lines.len() < LINES_MAX {
-            self.left -= 1;
+        if self.remaining > 0 && self.lines.len() < LINES_MAX {
+            self.remaining -= 1;
             self.lines.push(line.chars().take(CHARACTERS_MAX).collect());
         }
     }
@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_panic_is_kept_without_its_backtrace_and_cut_to_size() {
+    fn panic_is_truncated_and_backtrace_dropped() {
         let (head, long) = ("thread 'a::b' (7) panicked at a.rs:1:5:", "é".repeat(700));
         let mut panics = Panics::default();
         let output = ["test a::b ... FAILED\n", head, &long, "stack backtrace:\n", "0: main\n"];

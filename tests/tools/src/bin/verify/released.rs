@@ -22,34 +22,36 @@ pub(crate) fn set_up(releases: Releases, packed: Option<&Path>) -> bool {
         Releases::Newest => old::RELEASED.len() - 1,
         Releases::All => 0,
     };
-    let mut all = true;
+    let mut succeeded = true;
     for commit in old::RELEASED.into_iter().skip(skipped) {
-        let folder = old::folder(commit);
-        let made = match packed {
-            Some(packed) => unpack(&packed.join(commit).join("gslb-node.xz"), &folder),
-            None if folder.join("gslb-node").is_file() => Ok(()),
+        let directory = old::directory(commit);
+        let result = match packed {
+            Some(packed) => unpack(&packed.join(commit).join("gslb-node.xz"), &directory),
+            None if directory.join("gslb-node").is_file() => Ok(()),
             None if !is_known(commit) => {
-                println!("{commit} is not in this clone's history, so the upgrade from it is skipped");
+                println!(
+                    "{commit} is not in this clone's history, so the upgrade from it is skipped"
+                );
                 Ok(())
             }
-            None => build(commit, &folder),
+            None => build(commit, &directory),
         };
-        if let Err(error) = made {
+        if let Err(error) = result {
             println!("{commit}: {error}");
-            all = false;
+            succeeded = false;
         }
     }
-    all
+    succeeded
 }
 
 fn is_known(commit: &str) -> bool {
     let object = format!("{commit}^{{commit}}");
     let mut git = Command::new("git");
     git.current_dir(tree::root()).args(["cat-file", "-e", &object]);
-    git.output().is_ok_and(|told| told.status.success())
+    git.output().is_ok_and(|output| output.status.success())
 }
 
-fn build(commit: &str, folder: &Path) -> Result<()> {
+fn build(commit: &str, directory: &Path) -> Result<()> {
     let sources = tempfile::tempdir()?;
     let archive = sources.path().join("sources.tar");
     let mut git = Command::new("git");
@@ -76,25 +78,27 @@ fn build(commit: &str, folder: &Path) -> Result<()> {
     cargo.args(["build", "--workspace", "--bin", "gslb-node", "--test", "tidy", "--config"]);
     cargo.arg(&profile);
     run(cargo.arg("--target-dir").arg(&target))?;
-    put(folder, |node| fs::copy(target.join("debug/gslb-node"), node).map(drop))
+    install_binaries(directory, |node| fs::copy(target.join("debug/gslb-node"), node).map(drop))
 }
 
-fn unpack(packed: &Path, folder: &Path) -> Result<()> {
+fn unpack(packed: &Path, directory: &Path) -> Result<()> {
     let packed = File::open(packed)?;
-    put(folder, |node| run(Command::new("xz").arg("-dc").stdin(packed).stdout(File::create(node)?)))
+    install_binaries(directory, |node| {
+        run(Command::new("xz").arg("-dc").stdin(packed).stdout(File::create(node)?))
+    })
 }
 
 /// Installs `gslb-node` in a directory, with a `gslbctl` script that calls it. An interrupted call leaves no partial
 /// `gslb-node`.
-fn put(folder: &Path, write: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
-    fs::create_dir_all(folder)?;
-    let (node, ctl) = (folder.join("gslb-node.part"), folder.join("gslbctl"));
+fn install_binaries(directory: &Path, write: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
+    fs::create_dir_all(directory)?;
+    let (node, ctl) = (directory.join("gslb-node.part"), directory.join("gslbctl"));
     write(&node)?;
     fs::write(&ctl, "#!/bin/sh\nexec \"$(dirname \"$0\")/gslb-node\" ctl \"$@\"\n")?;
     for program in [&node, &ctl] {
         fs::set_permissions(program, Permissions::from_mode(0o755))?;
     }
-    fs::rename(node, folder.join("gslb-node"))
+    fs::rename(node, directory.join("gslb-node"))
 }
 
 fn run(command: &mut Command) -> Result<()> {

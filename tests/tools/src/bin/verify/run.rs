@@ -21,11 +21,11 @@ pub(crate) struct Runner {
     pub(crate) slowdown: Option<u32>,
     /// Whether tests upgrade a cluster from every release, not only from the newest.
     pub(crate) all_releases: bool,
-    table: Vec<Took>,
+    results: Vec<StepResult>,
 }
 
 /// The result of a finished step.
-struct Took {
+struct StepResult {
     heading: &'static str,
     passed: bool,
     time: Duration,
@@ -38,30 +38,32 @@ impl Runner {
     /// Runs a step with its output going directly to the terminal.
     pub(crate) fn run(&mut self, step: &Step) {
         let mut command = self.command(step);
-        self.take_down(step.heading, || succeeds(&mut command));
+        self.run_fn(step.heading, || succeeds(&mut command));
     }
 
     /// Runs `work` as a step with the given heading, and records its result and duration.
-    pub(crate) fn take_down(&mut self, heading: &'static str, work: impl FnOnce() -> bool) {
+    pub(crate) fn run_fn(&mut self, heading: &'static str, work: impl FnOnce() -> bool) {
         println!("\n== {heading} ==");
         let start = Instant::now();
-        let took = Took { heading, passed: work(), time: start.elapsed(), panics: Vec::new() };
-        took.tell();
-        self.table.push(took);
+        let result =
+            StepResult { heading, passed: work(), time: start.elapsed(), panics: Vec::new() };
+        result.print();
+        self.results.push(result);
     }
 
     /// Runs several lists of steps in parallel, with lints enabled. The first list prints its output live; other steps
     /// print theirs when they finish.
     pub(crate) fn run_together(&mut self, foreground: &[&[Step]], background: &[&[Step]]) {
         let this = &*self;
-        let took: Vec<Took> = thread::scope(|scope| {
+        let result: Vec<StepResult> = thread::scope(|scope| {
             let mut running = Vec::new();
             for (number, steps) in foreground.iter().chain(background).enumerate() {
-                let yields = number >= foreground.len();
+                let is_low_priority = number >= foreground.len();
                 let (started, has_started) = mpsc::channel();
                 running.push(scope.spawn(move || {
-                    let one = |step| this.run_aside(step, number == 0, yields, &started);
-                    steps.iter().map(one).collect::<Vec<Took>>()
+                    let one =
+                        |step| this.run_captured(step, number == 0, is_low_priority, &started);
+                    steps.iter().map(one).collect::<Vec<StepResult>>()
                 }));
                 // Wait until this list has finished building, or cargo's lock would make it wait for the next list's
                 // build.
@@ -69,19 +71,19 @@ impl Runner {
             }
             running.into_iter().flat_map(|list| list.join().unwrap_or_default()).collect()
         });
-        self.table.extend(took);
+        self.results.extend(result);
     }
 
-    fn run_aside(
+    fn run_captured(
         &self,
         step: &Step,
         is_first: bool,
-        yields: bool,
+        is_low_priority: bool,
         started: &mpsc::Sender<()>,
-    ) -> Took {
+    ) -> StepResult {
         let (start, mut text) = (Instant::now(), format!("\n== {} ==\n", step.heading));
         let (mut has_warnings, mut panics) = (false, Panics::default());
-        let passed = self.piped(step, yields, |line| {
+        let passed = self.piped(step, is_low_priority, |line| {
             // Cargo prints a summary line for each crate that has warnings.
             has_warnings |= line.starts_with("warning: `") && line.contains(" generated ");
             if line.trim_start().starts_with("Running") {
@@ -94,15 +96,15 @@ impl Runner {
             }
         });
         let (passed, time) = (passed && !has_warnings, start.elapsed());
-        let took = Took { heading: step.heading, passed, time, panics: panics.lines };
+        let result = StepResult { heading: step.heading, passed, time, panics: panics.lines };
         let _ = started.send(());
         // Print in one call, so that the output does not interleave with that of other steps.
-        println!("{text}{}", took.in_words());
-        took
+        println!("{text}{}", result.summary_line());
+        result
     }
 
     /// Runs a step, passes each line of its output to `on_line`, and returns whether the step succeeded.
-    fn piped(&self, step: &Step, yields: bool, mut each: impl FnMut(&str)) -> bool {
+    fn piped(&self, step: &Step, is_low_priority: bool, mut on_line: impl FnMut(&str)) -> bool {
         let Ok((reader, writer)) = std::io::pipe() else { return false };
         let mut command = self.command(step);
         command.env("RUSTC_WORKSPACE_WRAPPER", tree::root().join("tests/tools/rustc-wrapper"));
@@ -115,14 +117,14 @@ impl Runner {
         let Ok(mut child) = command.stdout(writer).stderr(errors).spawn() else { return false };
         // Drop the command to close its write ends of the pipe, or the reader would never see EOF.
         drop(command);
-        if yields {
+        if is_low_priority {
             let process = child.id().to_string();
             let _ = Command::new("renice").args(["-n", "19", "-p", &process]).output();
         }
         let mut reader = BufReader::new(reader);
         let mut line = Vec::new();
         while reader.read_until(b'\n', &mut line).is_ok_and(|read| read > 0) {
-            each(&String::from_utf8_lossy(&line));
+            on_line(&String::from_utf8_lossy(&line));
             line.clear();
         }
         child.wait().is_ok_and(|status| status.success())
@@ -135,7 +137,7 @@ impl Runner {
             documentation::set_up(&mut command);
         }
         command.envs(self.are_built.then_some((programs::ARE_BUILT, "1")));
-        command.envs(self.temporary.map(|folder| ("TMPDIR", folder)));
+        command.envs(self.temporary.map(|directory| ("TMPDIR", directory)));
         command.envs(self.slowdown.map(|factor| (gslb_slowdown::VARIABLE, factor.to_string())));
         command.envs(self.all_releases.then_some((old::ALL_RELEASES, "1")));
         // Use three test threads per core. Tests mostly wait for nodes, so this halves the time compared with one
@@ -149,13 +151,13 @@ impl Runner {
 
     /// Prints the table of all steps.
     pub(crate) fn summary(&self) -> ExitCode {
-        let failed = self.table.iter().filter(|took| !took.passed);
-        for took in failed.clone().filter(|took| !took.panics.is_empty()) {
-            println!("\n== failures in {} ==\n{}", took.heading, took.panics.join("\n"));
+        let failed = self.results.iter().filter(|result| !result.passed);
+        for result in failed.clone().filter(|result| !result.panics.is_empty()) {
+            println!("\n== failures in {} ==\n{}", result.heading, result.panics.join("\n"));
         }
         println!("\n== summary ==");
-        self.table.iter().for_each(Took::tell);
-        let failed: Vec<&str> = failed.map(|took| took.heading).collect();
+        self.results.iter().for_each(StepResult::print);
+        let failed: Vec<&str> = failed.map(|result| result.heading).collect();
         if failed.is_empty() {
             println!("\nall passed");
             return ExitCode::SUCCESS;
@@ -165,14 +167,14 @@ impl Runner {
     }
 }
 
-impl Took {
-    fn in_words(&self) -> String {
+impl StepResult {
+    fn summary_line(&self) -> String {
         let mark = if self.passed { "ok    " } else { "FAILED" };
         format!("{mark}  {:<18} {:>7.1} s", self.heading, self.time.as_secs_f64())
     }
 
-    fn tell(&self) {
-        println!("{}", self.in_words());
+    fn print(&self) {
+        println!("{}", self.summary_line());
     }
 }
 

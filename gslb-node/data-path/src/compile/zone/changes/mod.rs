@@ -41,7 +41,7 @@ struct Changes<'i> {
 }
 
 /// Factor by which the overlay may exceed its limit while a full compilation runs in the background.
-const OVER_LIMIT: usize = 2;
+const OVERLAY_OVERSHOOT_FACTOR: usize = 2;
 
 /// Compiles the names incrementally, for inputs that [differ only in records](Inputs::differ_only_in_records) from the
 /// earlier inputs.
@@ -55,12 +55,12 @@ pub(in crate::compile) fn compile(
 ) -> Option<Arc<Names>> {
     let (old, names) = (&earlier.inputs, &earlier.names);
     // Compiling a name incrementally takes many times longer than compiling it as part of a full compilation.
-    let most = names.overlay_limit() / 4;
-    let Changes { owners, whole_zones } = changes(old, inputs, most)?;
+    let limit = names.overlay_limit() / 4;
+    let Changes { owners, whole_zones } = changes(old, inputs, limit)?;
     if owners.is_empty() && whole_zones.is_empty() {
         return Some(Arc::clone(names));
     }
-    if names.overlay_size() > OVER_LIMIT * names.overlay_limit() {
+    if names.overlay_size() > OVERLAY_OVERSHOOT_FACTOR * names.overlay_limit() {
         return None;
     }
     let (mut names, mut due) = (Arc::clone(names), ByZone::new());
@@ -75,24 +75,24 @@ pub(in crate::compile) fn compile(
     }
     let mut builder = NamesBuilder::over(&names);
     for (apex, changed) in owners {
-        let (was, is) = (old.zone(apex)?, inputs.zone(apex)?);
-        if is.signing.failure().is_some() {
+        let (old_zone, new_zone) = (old.zone(apex)?, inputs.zone(apex)?);
+        if new_zone.signing.failure().is_some() {
             continue;
         }
-        if was.soa != is.soa {
-            builder.set_soa(apex.wire(), soa(&is)?);
+        if old_zone.soa != new_zone.soa {
+            builder.set_soa(apex.wire(), soa(&new_zone)?);
         }
         let denials = names.denials_of(apex.wire())?;
-        for name in touched(was.served, is.served, changed, &denials, most)? {
-            ids.set_copy(&name, is.served.answered_as(&name).map(|wildcard| &wildcard.name));
-            for reader in names.readers(name.wire()) {
+        for name in touched(old_zone.served, new_zone.served, changed, &denials, limit)? {
+            ids.set_copy(&name, new_zone.served.answered_as(&name).map(|wildcard| &wildcard.name));
+            for reader in names.dependents(name.wire()) {
                 add_due(&mut due, inputs, DnsName::from_wire(reader).ok()?);
             }
             // The apex of a child zone has a denial record in this zone and its name entry in the child zone, so
             // recompile it in both.
             due.entry(apex).or_default().insert(name.clone());
             add_due(&mut due, inputs, name);
-            if due.values().map(BTreeSet::len).sum::<usize>() > most {
+            if due.values().map(BTreeSet::len).sum::<usize>() > limit {
                 return None;
             }
         }
@@ -103,14 +103,14 @@ pub(in crate::compile) fn compile(
 
 /// Returns the differences between two inputs, or `None` if more than `limit` owners differ or dynamic records are
 /// affected throughout a zone.
-fn changes<'i>(old: &'i Inputs, new: &'i Inputs, most: usize) -> Option<Changes<'i>> {
-    let (mut changed, mut whole_zones, mut room) = (ByZone::new(), Vec::new(), most);
+fn changes<'i>(old: &'i Inputs, new: &'i Inputs, limit: usize) -> Option<Changes<'i>> {
+    let (mut changed, mut whole_zones, mut room) = (ByZone::new(), Vec::new(), limit);
     let mut add = |apex: &'i DnsName, name: DnsName| {
         room = room.checked_sub(changed.entry(apex).or_default().insert(name).into())?;
         Some(())
     };
-    for of in old.single.differing(&new.single) {
-        let (apex, name) = of.key;
+    for difference in old.dynamic.differing(&new.dynamic) {
+        let (apex, name) = difference.key;
         if new.config.zones.contains_key(apex)
             && !(old.is_secondary(apex) && new.is_secondary(apex))
         {
@@ -119,13 +119,14 @@ fn changes<'i>(old: &'i Inputs, new: &'i Inputs, most: usize) -> Option<Changes<
     }
     let zones = old.changed_zones(new);
     for apex in zones.iter().copied() {
-        let (was, is) = (old.zone(apex)?.served, new.zone(apex)?.served);
-        let has_dynamic_records =
-            [was, is].iter().any(|zone| zone.single.at_and_below(apex, apex).next().is_some());
-        let (single, was, is) = (is.single, was.zone, is.zone);
+        let (old_zone, new_zone) = (old.zone(apex)?.served, new.zone(apex)?.served);
+        let has_dynamic_records = [old_zone, new_zone]
+            .iter()
+            .any(|zone| zone.dynamic.at_and_below(apex, apex).next().is_some());
+        let (dynamic, old_zone, new_zone) = (new_zone.dynamic, old_zone.zone, new_zone.zone);
         let rest_of_soa =
-            |zone: &Zone| (zone.soa().map(|of| of.ttl), zone.soa_rdata_with_serial(0));
-        let is_whole = rest_of_soa(was) != rest_of_soa(is);
+            |zone: &Zone| (zone.soa().map(|soa| soa.ttl), zone.soa_rdata_with_serial(0));
+        let is_whole = rest_of_soa(old_zone) != rest_of_soa(new_zone);
         if has_dynamic_records && (is_whole || old.is_secondary(apex) != new.is_secondary(apex)) {
             return None;
         }
@@ -133,14 +134,19 @@ fn changes<'i>(old: &'i Inputs, new: &'i Inputs, most: usize) -> Option<Changes<
             whole_zones.push(apex);
             continue;
         }
-        let records =
-            was.records.missing_in(&is.records).chain(is.records.missing_in(&was.records));
+        let records = old_zone
+            .records
+            .missing_in(&new_zone.records)
+            .chain(new_zone.records.missing_in(&old_zone.records));
         let mut records = records.filter(|record| record.rtype != rtype::SOA).peekable();
         // Declared records determine which dynamic records are served, even at other names, so recheck all dynamic
         // records.
-        let single = records.peek().map(|_| single.at_and_below(apex, apex));
-        let single = single.into_iter().flatten().map(|(name, _)| name.clone());
-        records.map(|of| of.owner_name()).chain(single).try_for_each(|name| add(apex, name))?;
+        let dynamic_names = records.peek().map(|_| dynamic.at_and_below(apex, apex));
+        let dynamic_names = dynamic_names.into_iter().flatten().map(|(name, _)| name.clone());
+        records
+            .map(|record| record.owner_name())
+            .chain(dynamic_names)
+            .try_for_each(|name| add(apex, name))?;
     }
     let serials = old.serials.differing(&new.serials).map(|serial| serial.key);
     for apex in serials.filter(|apex| new.config.zones.contains_key(*apex)).chain(zones) {
@@ -189,21 +195,22 @@ fn compile_due(
     let part = |apex: &DnsName| ZonePart::new(inputs.zone(apex)?, ids, earlier);
     // The zones are in canonical order, so a parent zone comes before its children.
     for (apex, due) in due {
-        let mut above = successors(apex.parent(), DnsName::parent).filter_map(|of| zones.get(&of));
+        let mut above =
+            successors(apex.parent(), DnsName::parent).filter_map(|ancestor| zones.get(&ancestor));
         // DS queries for an apex are answered by the parent zone.
         if let Some(above) =
             above.find(|zone| inputs.is_answered(&zone.name)).filter(|_| due.contains(apex))
         {
-            let mut known = parts.remove(&above.name).or_else(|| part(&above.name))?;
-            known.ask(apex);
-            parts.insert(&above.name, known);
+            let mut parent_part = parts.remove(&above.name).or_else(|| part(&above.name))?;
+            parent_part.request(apex);
+            parts.insert(&above.name, parent_part);
         }
         let is_own =
-            |name: &&DnsName| inputs.config.zone_of(name).is_some_and(|of| of.name == *apex);
+            |name: &&DnsName| inputs.config.zone_of(name).is_some_and(|zone| zone.name == *apex);
         due.iter().filter(is_own).for_each(|name| builder.remove(name.wire()));
-        let mut own = part(apex)?;
-        own.set_due(due).ok()?;
-        parts.insert(apex, own);
+        let mut own_part = part(apex)?;
+        own_part.set_due(due).ok()?;
+        parts.insert(apex, own_part);
     }
     parts.values_mut().for_each(ZonePart::load_neighbours);
     let sources: Vec<_> = parts.values().map(ZonePart::source).collect();

@@ -17,7 +17,7 @@ struct Content<'n> {
 }
 
 impl<'n> Content<'n> {
-    fn of(zone: ServedZone<'n>, name: &'n DnsName) -> Self {
+    fn new(zone: ServedZone<'n>, name: &'n DnsName) -> Self {
         let mut records = zone.records_of(name);
         records.retain(|record| record.rtype != rtype::SOA);
         let copy_of = zone.answered_as(name).map(|wildcard| &wildcard.name);
@@ -32,7 +32,8 @@ impl<'n> Content<'n> {
 
     /// Returns whether the name has NS and DNAME records, which determine how the names below it are answered.
     fn redirections(&self) -> [bool; 2] {
-        [rtype::NS, rtype::DNAME].map(|rtype| self.records.iter().any(|of| of.rtype == rtype))
+        [rtype::NS, rtype::DNAME]
+            .map(|rtype| self.records.iter().any(|record| record.rtype == rtype))
     }
 }
 
@@ -44,42 +45,50 @@ pub(super) fn touched(
     new: ServedZone<'_>,
     changed: BTreeSet<DnsName>,
     denials: &DenialOrder,
-    most: usize,
+    limit: usize,
 ) -> Option<BTreeSet<DnsName>> {
     let apex = &new.zone.name;
     let below = |name: &DnsName| {
         let all = old.all_at_and_below(name).chain(new.all_at_and_below(name));
-        let all: Vec<DnsName> = all.take(most + 1).collect();
-        (all.len() <= most).then(|| all.iter().flat_map(|of| around(of, name)).collect::<Vec<_>>())
+        let all: Vec<DnsName> = all.take(limit + 1).collect();
+        (all.len() <= limit).then(|| {
+            all.iter()
+                .flat_map(|descendant| ancestors_with_wildcards(descendant, name))
+                .collect::<Vec<_>>()
+        })
     };
     let mut candidates = BTreeSet::new();
     for name in &changed {
-        candidates.extend(around(name, apex));
+        candidates.extend(ancestors_with_wildcards(name, apex));
         // Copies of a steered wildcard share its records, so check the names below its parent too.
         if name.is_wildcard() && new.config.names.contains_key(name) {
             candidates.extend(below(&name.parent()?)?);
         }
     }
-    let (mut touched, mut come_or_go) = (BTreeSet::new(), BTreeSet::new());
+    let (mut touched, mut added_or_removed) = (BTreeSet::new(), BTreeSet::new());
     for name in &candidates {
-        let (was, is) = (Content::of(old, name), Content::of(new, name));
-        if was.redirections() != is.redirections() {
-            come_or_go.extend(below(name)?);
-        } else if was.presence() != is.presence() {
-            come_or_go.insert(name.clone());
-        } else if was != is {
+        let (before, after) = (Content::new(old, name), Content::new(new, name));
+        if before.redirections() != after.redirections() {
+            added_or_removed.extend(below(name)?);
+        } else if before.presence() != after.presence() {
+            added_or_removed.insert(name.clone());
+        } else if before != after {
             touched.insert(name.clone());
         }
     }
-    let before = come_or_go.iter().filter_map(|name| denials.previous(name.wire()));
-    touched.extend(before.filter_map(|name| DnsName::from_wire(name).ok()));
-    touched.extend(come_or_go);
+    let predecessors = added_or_removed.iter().filter_map(|name| denials.previous(name.wire()));
+    touched.extend(predecessors.filter_map(|name| DnsName::from_wire(name).ok()));
+    touched.extend(added_or_removed);
     Some(touched)
 }
 
 /// Returns a name and its ancestors up to `top`, each with its wildcard. These names can appear or disappear together
 /// with the name.
-fn around<'n>(name: &DnsName, top: &'n DnsName) -> impl Iterator<Item = DnsName> + use<'n> {
-    let line = successors(Some(name.clone()), DnsName::parent).take_while(|of| of.is_in(top));
-    line.flat_map(|name| [name.wildcard_below(), Some(name)]).flatten()
+fn ancestors_with_wildcards<'n>(
+    name: &DnsName,
+    top: &'n DnsName,
+) -> impl Iterator<Item = DnsName> + use<'n> {
+    let ancestors =
+        successors(Some(name.clone()), DnsName::parent).take_while(|ancestor| ancestor.is_in(top));
+    ancestors.flat_map(|name| [name.wildcard_below(), Some(name)]).flatten()
 }

@@ -59,7 +59,7 @@ fn with_job(
     work: impl FnOnce(Job<'_>) -> Option<()>,
 ) -> Option<()> {
     let (config, zone) = (&inputs.config, inputs.zone(apex)?);
-    let steered = config.steered_names_in(apex).filter_map(|name| ids.of(&name.name));
+    let steered = config.steered_names_in(apex).filter_map(|name| ids.get(&name.name));
     let source = zone.source(zone.served.zone.records.iter(), steered.collect());
     let is_child = |below: &&DnsName| {
         let parent = below.parent().and_then(|above| config.zone_of(&above));

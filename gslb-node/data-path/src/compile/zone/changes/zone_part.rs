@@ -1,7 +1,7 @@
 //! The subset of a zone that is needed to compile some of its names with the same result as a full compilation.
 
 use crate::compile::names::{DenialOrder, Names, NamesBuilder, Negative};
-use crate::compile::zone::build::{Job, Part, ZoneFault, ZoneSource};
+use crate::compile::zone::build::{Job, Part, ZoneError, ZoneSource};
 use crate::compile::zone::inputs::ZoneInputs;
 use crate::compile::zone::steered_ids::SteeredIds;
 use crate::compile::zone::tree::Tree;
@@ -19,7 +19,7 @@ pub(super) struct ZonePart<'i> {
     denials: DenialOrder,
     due: BTreeSet<DnsName>,
     /// The names in `due`, the names that their compilation looks up, and the ancestors of both.
-    asked: BTreeSet<DnsName>,
+    requested: BTreeSet<DnsName>,
     /// The names in `requested`, the descendants that make them exist, their NSEC or NSEC3 neighbours, and all
     /// ancestors.
     loaded: BTreeSet<DnsName>,
@@ -31,23 +31,23 @@ impl<'i> ZonePart<'i> {
         let apex = &zone.served.zone.name;
         let (number, negative) = earlier.zone_at(apex.wire())?;
         let (denials, loaded) = (earlier.denials_of(apex.wire())?, BTreeSet::from([apex.clone()]));
-        let (due, asked) = (BTreeSet::new(), BTreeSet::new());
-        Some(Self { zone, ids, number, negative, denials, due, asked, loaded })
+        let (due, requested) = (BTreeSet::new(), BTreeSet::new());
+        Some(Self { zone, ids, number, negative, denials, due, requested, loaded })
     }
 
     /// Loads the names to recompile and their dependencies. Repeats a trial compilation until it looks up no new name.
-    pub(super) fn set_due(&mut self, due: BTreeSet<DnsName>) -> Result<(), ZoneFault> {
-        due.iter().for_each(|name| self.ask(name));
+    pub(super) fn set_due(&mut self, due: BTreeSet<DnsName>) -> Result<(), ZoneError> {
+        due.iter().for_each(|name| self.request(name));
         self.due = due;
         loop {
-            let known = self.asked.len();
+            let known = self.requested.len();
             for name in self.looked_up()? {
                 // A name that is too long cannot exist, so skip it.
                 if let Ok(name) = DnsName::from_wire(&name) {
-                    self.ask(&name);
+                    self.request(&name);
                 }
             }
-            if self.asked.len() == known {
+            if self.requested.len() == known {
                 return Ok(());
             }
         }
@@ -55,17 +55,17 @@ impl<'i> ZonePart<'i> {
 
     /// Runs a trial compilation and returns the names that it looked up. The trial does not sign, because an observer
     /// would wait for signatures of incomplete data.
-    fn looked_up(&self) -> Result<Vec<Box<[u8]>>, ZoneFault> {
-        let (source, mut scrap) = (self.source(), NamesBuilder::default());
+    fn looked_up(&self) -> Result<Vec<Box<[u8]>>, ZoneError> {
+        let (source, mut scratch) = (self.source(), NamesBuilder::default());
         let Job { children, part, .. } = self.job(&source);
         let tree = Tree::new(&source, &children)?;
-        ZoneCompiler::new(&tree, None, part.as_ref(), &mut scrap)?.try_names(&mut scrap)?;
+        ZoneCompiler::new(&tree, None, part.as_ref(), &mut scratch)?.try_names(&mut scratch)?;
         Ok(tree.take_looked_up())
     }
 
-    pub(super) fn ask(&mut self, name: &DnsName) {
-        for name in self.upwards(name) {
-            if !self.asked.insert(name.clone()) {
+    pub(super) fn request(&mut self, name: &DnsName) {
+        for name in self.ancestors(name) {
+            if !self.requested.insert(name.clone()) {
                 return;
             }
             self.load(&name);
@@ -76,9 +76,9 @@ impl<'i> ZonePart<'i> {
     /// requested names.
     pub(super) fn load_neighbours(&mut self) {
         let denials = self.denials.clone();
-        for name in self.asked.clone() {
-            let beside = denials.following(name.wire()).into_iter();
-            for other in beside.chain([denials.previous(name.wire())]).flatten() {
+        for name in self.requested.clone() {
+            let successors = denials.following(name.wire()).into_iter();
+            for other in successors.chain([denials.previous(name.wire())]).flatten() {
                 if let Ok(other) = DnsName::from_wire(other) {
                     self.load(&other);
                 }
@@ -89,11 +89,11 @@ impl<'i> ZonePart<'i> {
     fn load(&mut self, name: &DnsName) {
         // An empty non-terminal exists only through a descendant, so load one descendant too.
         let below = self.zone.served.one_at_or_below(name);
-        self.loaded.extend(self.upwards(below.as_ref().unwrap_or(name)));
+        self.loaded.extend(self.ancestors(below.as_ref().unwrap_or(name)));
     }
 
     /// Returns a name and its ancestors within the zone.
-    fn upwards(&self, name: &DnsName) -> impl Iterator<Item = DnsName> + use<'i> {
+    fn ancestors(&self, name: &DnsName) -> impl Iterator<Item = DnsName> + use<'i> {
         let apex = &self.zone.served.zone.name;
         successors(Some(name.clone()), DnsName::parent).take_while(|name| name.is_in(apex))
     }
@@ -106,7 +106,7 @@ impl<'i> ZonePart<'i> {
     pub(super) fn source(&self) -> ZoneSource<'_> {
         let records = self.loaded.iter().flat_map(|name| self.zone.served.records_of(name));
         let own = self.loaded.iter().filter(|name| self.is_own(name));
-        self.zone.source(records, own.filter_map(|name| self.ids.of(name)).collect())
+        self.zone.source(records, own.filter_map(|name| self.ids.get(name)).collect())
     }
 
     pub(super) fn job<'a>(&'a self, source: &'a ZoneSource<'a>) -> Job<'a> {
@@ -115,9 +115,9 @@ impl<'i> ZonePart<'i> {
                 && name.parent().is_some_and(|above| self.is_own(&above))
         };
         let children = self.loaded.iter().filter(is_child).map(DnsName::wire).collect();
-        let [due, asked] =
-            [&self.due, &self.asked].map(|of| of.iter().map(DnsName::wire).collect());
-        let part = Part { number: self.number, nodata: self.negative.nodata, due, asked };
+        let [due, requested] =
+            [&self.due, &self.requested].map(|names| names.iter().map(DnsName::wire).collect());
+        let part = Part { number: self.number, nodata: self.negative.nodata, due, requested };
         Job { source, children, part: Some(part) }
     }
 }
