@@ -80,11 +80,13 @@ pub fn biased_km(km: u32, bias: i8) -> u32 {
     u32::try_from(biased).unwrap_or(u32::MAX)
 }
 
+#[inline(always)]
 fn sine(angle_e4: i64) -> f64 {
     sine_of(angle_e4, CIRCLE_E4)
 }
 
 /// Returns the sine of `angle`, where a full circle has `circle` units. `circle` must be a multiple of 8.
+#[inline(always)] // With a constant `circle`, the divisions disappear.
 fn sine_of(angle: i64, circle: i64) -> f64 {
     let angle = angle.rem_euclid(circle);
     let (angle, sign) = if angle >= circle / 2 { (angle - circle / 2, -1.0) } else { (angle, 1.0) };
