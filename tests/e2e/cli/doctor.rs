@@ -113,12 +113,8 @@ fn doctor_reports_each_failure_with_cause() {
     hosts.repair();
     delegate(SERVERS);
     hosts.filter(0, "out tcp sport 53 meta length > 600 drop");
-    wait_for_findings(
-        &operator,
-        &line,
-        1,
-        &["fault dns: node n1 ... a large answer fails over TCP"],
-    );
+    let failure = "fault dns: node n1 ... a large answer fails over TCP";
+    wait_for_findings(&operator, &line, 1, &[failure]);
     hosts.repair();
     doctor_works_without_any_api(&mut cluster, &parent, &line);
 }
