@@ -24,7 +24,7 @@ fn cut_off(scene: &mut Scene<'_>, node: usize, other: usize) {
     let alone = format!("{name} is cut off: check its network");
     scene.expect_warning(
         node,
-        &["changes are refused", "answers continue from the last agreed state", &alone],
+        &["changes are refused", "answers continue from the last committed state", &alone],
     );
     scene.expect_warning(
         other,

@@ -80,7 +80,7 @@ pub(crate) fn data_gone(scene: &mut Scene<'_>) {
     scene.cluster.nodes[node].start();
     scene.expect_warning(
         other,
-        &[&format!("node {name} has the wrong data folder"), "Put the old folder back"],
+        &[&format!("node {name} has the wrong data directory"), "Put the old directory back"],
     );
     scene.expect_warning(other, &["of 3 voters", &format!("stopped: {name}")]);
     saved.restore(scene, node);

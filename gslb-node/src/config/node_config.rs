@@ -128,9 +128,9 @@ impl WhenStale {
     /// Describes what happens to the node's DNS answers without a quorum.
     pub fn describe(self) -> &'static str {
         match self {
-            Self::Serve => "DNS answers continue from the last agreed state",
+            Self::Serve => "DNS answers continue from the last committed state",
             Self::Subtract => {
-                "DNS answers continue from the last agreed state, without endpoints that this node finds down"
+                "DNS answers continue from the last committed state, without endpoints that this node finds down"
             }
             Self::Failover => {
                 "DNS answers continue, and endpoints that fail are still removed from them"

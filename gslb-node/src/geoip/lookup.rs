@@ -67,7 +67,7 @@ pub(crate) async fn diff(
         return Err(wrong_length());
     }
     // Run one comparison at a time, because each needs disk space and memory.
-    let turn = geoip.context.queues.turn("place data diff".to_owned()).await;
+    let turn = geoip.context.queues.turn("GeoIP data diff".to_owned()).await;
     let store_dir = geoip.store.directory().map_err(disk_error)?;
     let reserved_bytes = geoip.context.cluster.status().space.wanted_bytes;
     if let Err(refusal) = check_space(total, reserved_bytes, free_bytes(store_dir)) {

@@ -113,7 +113,7 @@ fn describe_error(error: &NetError) -> String {
             "it has no addresses".to_owned()
         }
         NetError::Dns(DnsError::NoRecordsFound(no_records)) => {
-            format!("the resolver says {}", no_records.response_code)
+            format!("the resolver returned {}", no_records.response_code)
         }
         error => error.to_string(),
     }

@@ -30,7 +30,7 @@ impl Members<'_> {
                 "node {node} lost changes that it had already confirmed. The leader has sent them again, \
                  but the next loss could undo a change for the whole cluster. Either its disk loses writes \
                  when the power fails: turn off the write cache (hdparm -W 0) or use a disk with power-loss \
-                 protection. Or an old copy of its data folder was restored: never do that"
+                 protection. Or an old copy of its data directory was restored: never do that"
             )
         })
     }
@@ -340,7 +340,7 @@ pub(crate) mod tests {
                 "node n2: the disk is full ... Free up ",
                 "node n3 removed f1, f2 from its answers without a quorum, because its own probes fail",
                 "node n3 could not save its backup: no room",
-                "node n3 cannot open the cluster's keys: it has none. ... Copy cluster.key",
+                "node n3 cannot decrypt the cluster's keys: it has none. ... Copy cluster.key",
                 "node n3 lacks part of the audit trail: records 3 to 9 ... gslbctl audit verify",
                 "node n3 is behind: it serves revision 1.39, the cluster is at 1.40",
             ],
@@ -356,7 +356,7 @@ pub(crate) mod tests {
             &cluster,
             &[
                 "1 of 3 voters unreachable or stopped: n2",
-                "node n2 has the wrong data folder ... Put the old folder back ... gslbctl node remove n2",
+                "node n2 has the wrong data directory ... Put the old directory back ... gslbctl node remove n2",
             ],
         );
     }

@@ -55,7 +55,7 @@ pub(crate) fn warnings(observers: &[NodeStatus], revision: Revision) -> Vec<Stri
         }
         if feed.places.as_ref().is_some_and(|upstream| *upstream != report.places.id) {
             warnings.push(format!(
-                "observer {name} uses other place data than the node that it follows: give it the \
+                "observer {name} uses different GeoIP data than the node that it follows: give it the \
                  same files, or set [place] from = \"feed\""
             ));
         }
@@ -95,7 +95,7 @@ mod tests {
                 status(false, Some(report(feed_with("a")))),
                 Some("has been unreachable for 90 s: it is down, or answers from revision 0.7"),
             ),
-            (status(true, Some(report(feed_with("b")))), Some("other place data")),
+            (status(true, Some(report(feed_with("b")))), Some("different GeoIP data")),
             (resynced(Some(0)), Some("had to fetch the whole state again 90 s ago")),
             (resynced(Some(RESYNC_RECENT_MS - 90_001)), Some("(2 times since its start)")),
             (resynced(Some(RESYNC_RECENT_MS - 90_000)), None),

@@ -8,7 +8,7 @@ use gslb_state::Revision;
 /// status is outdated.
 pub(crate) const REMOVED: &str = "this node was removed from the cluster, so this status \
                                               is outdated: use another node (`servers` in ctl.toml), \
-                                              and stop this one. To join again it needs empty folders";
+                                              and stop this one. To join again it needs empty directories";
 
 impl Members<'_> {
     /// Returns an alarm if the cluster has no quorum, or if some voters are lost and the quorum is at risk.

@@ -38,8 +38,8 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
     }
     if report.is_stranger {
         alarms.push(format!(
-            "node {name} has the wrong data folder: not the one with which it joined the cluster. It \
-             gets no updates and cannot vote. Put the old folder back; if it is lost: gslbctl node \
+            "node {name} has the wrong data directory: not the one with which it joined the cluster. It \
+             gets no updates and cannot vote. Put the old directory back; if it is lost: gslbctl node \
              remove {name}, then add a new node (gslbctl node add)"
         ));
     }
@@ -47,7 +47,7 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
         alarms.push(format!(
             "node {stray} still runs although it was removed, or dates from before the cluster was \
              restored. It contacts node {name} and gives outdated answers. Stop it and empty its \
-             folders"
+             directories"
         ));
     }
     match &report.halted {
@@ -55,7 +55,7 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
         Some(_) if report.space.level == SpaceLevel::Full => {}
         Some(reason) if report.role == NodeRole::Stopped => alarms.push(format!(
             "node {name} gets no updates, but still answers DNS queries: {reason}. It retries at least \
-             once a minute; if this persists, check the disk of its data folder (dmesg, smartctl -a, \
+             once a minute; if this persists, check the disk of its data directory (dmesg, smartctl -a, \
              gslb-node data verify)"
         )),
         Some(reason) => alarms.push(format!(
@@ -81,9 +81,9 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
     }
     if let Some(reason) = &report.sealed {
         alarms.push(format!(
-            "node {name} cannot open the cluster's keys: {reason}. No node can join through it, and signed zones may \
-             get SERVFAIL from it, at the latest after a restart. Copy cluster.key to its identity folder (mode 0600): \
-             from a healthy node or, after gslbctl cluster rotate-key, from the cluster's folder. If the keys were lost in \
+            "node {name} cannot decrypt the cluster's keys: {reason}. No node can join through it, and signed zones may \
+             get SERVFAIL from it, at the latest after a restart. Copy cluster.key to its identity directory (mode 0600): \
+             from a healthy node or, after gslbctl cluster rotate-key, from the cluster directory. If the keys were lost in \
              a restore: gslbctl cluster issuer, and for each signed zone gslbctl dnssec disable ZONE --force"
         ));
     }

@@ -48,7 +48,7 @@ impl Members<'_> {
                  exits at once, its log says why (exit code 3: run gslb-node data verify)"
             ),
             Some(Way { missed: Some(Miss::Distrust), why: reason, .. }) => format!(
-                "{address} answers, but {}. Check the clocks (timedatectl) and identity folders of both nodes",
+                "{address} answers, but {}. Check the clocks (timedatectl) and identity directories of both nodes",
                 reason.as_deref().unwrap_or("the certificates do not match")
             ),
             _ => format!(

@@ -70,7 +70,7 @@ impl Serving {
     ) -> Result<(Published, Arc<ZoneKeys>), String> {
         if self.fallback.replaces_part_of(state) {
             return Err(
-                "this node has given up a change that killed it: see gslbctl status".to_owned()
+                "this node has abandoned a change that crashed it: see gslbctl status".to_owned()
             );
         }
         let table = Arc::clone(self.tables.borrow().table_for(state));

@@ -48,7 +48,7 @@ impl<'k> Exchange<'k> {
     /// Fails if the response is a refusal, or lacks a valid signature where one is required.
     pub(crate) fn check(&mut self, message: &[u8], now_s: u64) -> Result<(), String> {
         if !self.is_answer(message) {
-            return Err("it sent what is no answer to the request".to_owned());
+            return Err("its response does not match the request".to_owned());
         }
         let tsig = Tsig::find(message);
         if let Some(reason) = refusal(message, tsig.as_ref()) {

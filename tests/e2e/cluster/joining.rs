@@ -135,7 +135,7 @@ fn founder_without_data_cannot_take_over_members() {
     let alone = only(&cluster, 0);
     wait::until_true("the first node to lead alone", || alone.attempt("status", &[]).code == 0);
     cluster.nodes[1..].iter_mut().for_each(Node::start);
-    alone.wait_for("status", "wrong data folder");
+    alone.wait_for("status", "wrong data directory");
     others_answer(&cluster);
     assert_eq!(alone.json("node list")["nodes"].to_string().matches("\"voter\"").count(), 1);
 }
@@ -376,7 +376,7 @@ fn issuing_key_and_cluster_key_are_rotated() {
         let status = || cluster.operator.run("status", &[]).out;
         wait::until_matches("status to list the nodes without the new key", status, |status| {
             ["n1", "n2"].iter().all(|name| {
-                let warning = format!("node {name} cannot open the cluster's keys");
+                let warning = format!("node {name} cannot decrypt the cluster's keys");
                 status.contains(&warning) == wanted.contains(name)
             })
         });

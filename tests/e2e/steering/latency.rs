@@ -59,7 +59,7 @@ fn reporter_is_limited_to_reports_for_its_region(cluster: &Cluster) -> Operator 
     cluster.operator.run("token add lb --role reporter --region iad --out", &[&out]);
     let lb = Operator::new(&dir.join("ctl.toml"));
     let refused = lb.attempt("status", &[]);
-    assert!(refused.err.contains("it may only report round trips"), "{refused:?}");
+    assert!(refused.err.contains("may only report RTTs"), "{refused:?}");
     let refused = try_report(&lb, "fra", "10.2.7.1 900\n");
     assert!(refused.err.contains("this needs the role reporter for fra"), "{refused:?}");
     lb

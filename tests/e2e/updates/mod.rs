@@ -192,12 +192,12 @@ fn dynamic_records_are_set_undone_and_yield_to_file() {
     let refused = cluster.operator.attempt("record set www-static A 192.0.2.9", &[]);
     assert!(refused.code == 1 && refused.err.contains("in the traffic file"), "{refused:?}");
     let export = cluster.operator.run("export", &[]).out;
-    let listed = "# 1 record was set beside this file: gslbctl record list\n\
+    let listed = "# 1 dynamic record is not part of this file: gslbctl record list\n\
                   #   shop.example. 300 IN TXT \"v=spf1 -all\"\n";
     assert!(export.contains(listed), "{export}");
     let plan =
         cluster.operator.run("apply --plan -f", &[&cluster.write("export.toml", export)]).out;
-    assert!(plan.contains("1 record that was set beside the file stays"), "{plan}");
+    assert!(plan.contains("1 dynamic record stays in place"), "{plan}");
     let second = cluster.operator.run("record set @ TXT --wait", &["v=spf1 ~all", "--json"]).json();
     cluster.operator.run("undo --yes", &[second["revision"].as_str().unwrap()]);
     cluster.wait_for_answer(&[0], &text, |answer| answer.data() == ["v=spf1 -all"]);
@@ -207,9 +207,7 @@ fn dynamic_records_are_set_undone_and_yield_to_file() {
     std::fs::write(&path, file).unwrap();
     let applied = cluster.operator.run("apply --yes -f", &[path.to_str().unwrap()]);
     assert!(
-        applied
-            .out
-            .contains("shop.example. TXT, which was set beside the file, is no longer served"),
+        applied.out.contains("dynamic record shop.example. TXT is no longer served"),
         "{applied:?}"
     );
     cluster.wait_for_answer(&[0], &text, |answer| answer.data() == ["file"]);

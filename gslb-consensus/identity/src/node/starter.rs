@@ -42,17 +42,17 @@ pub fn starter_file(Starter { name, raft, api, dns_port, listen }: Starter<'_>) 
     let parents = match host_of(api).parse::<IpAddr>() {
         Ok(host) if host.is_loopback() => "",
         _ => {
-            "# Warns if the parent of a zone has a DS record that does not fit.\nparents = \"system\"\n"
+            "# Warns if the parent of a zone has a DS record that does not match the zone's key.\nparents = \"system\"\n"
         }
     };
     format!(
         "# Node {name}: gslb-node --config node.toml (paths are relative to this file)\n\
          identity = \".\"\ndata = \"data\"\n\n\
          [dns]\n# If a local resolver already uses port 53 on a loopback address, list the public addresses instead.\n\
-         listen = [{dns}]\n# Without a quorum, go on removing endpoints that fail probes.\n\
-         when_stale = \"failover\"\n# Most equal answers that a /24 or /56 gets in a second over UDP. 0 behind a load balancer, which is one source.\n\
+         listen = [{dns}]\n# Without a quorum, keep removing endpoints that fail probes.\n\
+         when_stale = \"failover\"\n# Maximum identical UDP responses per second to a /24 or /56. Use 0 behind a load balancer that hides client addresses.\n\
          rate_limit = 500\n{parents}{}{}\
-         # If packets between the nodes and back take more than 25 ms: timers = \"continent\"; more than 100 ms: \"global\".\n",
+         # If the RTT between nodes exceeds 25 ms, set timers = \"continent\"; above 100 ms, use \"global\".\n",
         section("api", api),
         section("raft", raft),
     )

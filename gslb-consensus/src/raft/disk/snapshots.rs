@@ -142,7 +142,7 @@ fn files(dir: &Path, extension: &str) -> io::Result<Vec<PathBuf>> {
 pub(crate) fn check_owner(meta: &SnapshotMeta, node: u64, data_uuid: &str) -> Result<(), String> {
     match meta.last_membership.membership().get_node(&node) {
         Some(dial) if dial.data_uuid != data_uuid => Err(format!(
-            "it expects data folder {} for node {node}, not {data_uuid}",
+            "it expects data directory {} for node {node}, not {data_uuid}",
             dial.data_uuid
         )),
         _ => Ok(()),

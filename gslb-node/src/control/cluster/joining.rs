@@ -87,13 +87,13 @@ fn reseal_commands(
         return Ok(Vec::new());
     }
     if state.generation < Generation::THIRTEENTH {
-        let message = "zones are signed, and not all nodes can open their keys with two cluster keys yet: upgrade them first";
+        let message = "zones are signed, and not all nodes can decrypt their keys with two cluster keys yet: upgrade them first";
         return Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message));
     }
     let next = next_cluster_key(&cluster, request).ok_or_else(|| {
         ApiError::conflict(
-            "the cluster has encrypted keys, and this node has another cluster.key than your folder: copy that one to the nodes \
-             first",
+            "the cluster has encrypted keys, and this node has another cluster.key than your directory: copy yours \
+             to the nodes first",
         )
     })?;
     if !(is_allowed_next_key(&state, &next) && tsig::keys::is_valid_next_key(&state, &next)) {
@@ -127,12 +127,12 @@ fn check_issuer(context: &Context, sealed: &[u8], request: &IssuerRequest) -> Re
         [Some(cluster), next].iter().flatten().find_map(|key| IssuingKey::open(key, sealed).ok());
     let key = opened.ok_or_else(|| {
         ApiError::bad_request(
-            "the nodes could not open this key: it is encrypted with another cluster.key than theirs. Nothing was \
-             changed; copy the cluster.key of a node to your folder, or yours to the nodes, and try again",
+            "the nodes could not decrypt this key: it is encrypted with another cluster.key than theirs. Nothing was \
+             changed; copy the cluster.key of a node to your directory, or yours to the nodes, and try again",
         )
     })?;
     let refused = |reason: String| {
-        let problem = "no node would be let in with this key";
+        let problem = "no node could join with this key";
         ApiError::bad_request(format!("{problem}: {reason}; nothing was changed"))
     };
     identity.check_issuing(&key, SystemTime::now()).map_err(|error| refused(error.to_string()))?;

@@ -81,7 +81,10 @@ pub(crate) async fn apply(
     };
     let parsed = changes.context.within_memory("reading this file", parse).await?;
     let (config, notes) = parsed.map_err(|errors| {
-        ApiError::invalid(format!("{} faults; nothing was changed", errors.0.len()), errors)
+        ApiError::invalid(
+            format!("the configuration has {} error(s); nothing was changed", errors.0.len()),
+            errors,
+        )
     })?;
     // The parts that were not sent come from the configuration that was compared, so require that it is still current.
     let base_index = sent.map(|_| before.config_index);

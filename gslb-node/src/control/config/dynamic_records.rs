@@ -32,11 +32,11 @@ pub(crate) fn record_notes(state: &State, next: &Config) -> Vec<String> {
         .iter()
         .take(NOTES_MAX)
         .map(|((name, rtype), effect)| {
-            format!("{name} {}, which was set beside the file, {effect}", type_mnemonic(*rtype))
+            format!("dynamic record {name} {} {effect}", type_mnemonic(*rtype))
         })
         .collect();
     if more > 0 {
-        notes.push(format!("and {more} more records that were set beside the file"));
+        notes.push(format!("and {more} more dynamic records"));
     }
     notes
 }
@@ -47,10 +47,10 @@ pub(crate) fn remaining_note(state: &State, next: &Arc<Config>) -> Option<String
     let (records, stay) =
         match after.dynamic_records().filter(|dynamic| dynamic.hidden.is_none()).count() {
             0 => return None,
-            1 => ("1 record that was".to_owned(), "stays"),
-            many => (format!("{many} records that were"), "stay"),
+            1 => ("1 dynamic record".to_owned(), "stays"),
+            many => (format!("{many} dynamic records"), "stay"),
         };
-    Some(format!("{records} set beside the file {stay}: gslbctl record list"))
+    Some(format!("{records} {stay} in place: gslbctl record list"))
 }
 
 /// Returns the comment lines that list the dynamic records at the top of an exported traffic file.
@@ -58,10 +58,10 @@ pub(crate) fn export_comments(state: &State) -> Vec<String> {
     let count = state.dynamic_records().count();
     let records = match count {
         0 => return Vec::new(),
-        1 => "1 record was".to_owned(),
-        many => format!("{many} records were"),
+        1 => "1 dynamic record is".to_owned(),
+        many => format!("{many} dynamic records are"),
     };
-    let mut lines = vec![format!("{records} set beside this file: gslbctl record list")];
+    let mut lines = vec![format!("{records} not part of this file: gslbctl record list")];
     for dynamic in state.dynamic_records().take(EXPORTED_MAX) {
         let mut line = "  ".to_owned();
         write::line(dynamic.record, &mut line);

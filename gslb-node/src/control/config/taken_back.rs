@@ -19,7 +19,7 @@ pub(crate) fn reverted_changes(
     let Some(exported) = exported else { return Ok(Vec::new()) };
     let since: Revision = exported.parse().map_err(|reason| format!("{exported}: {reason}"))?;
     find(state, actor, since, changed).map_err(|reason| {
-        format!("the file was exported from {since}, and what others changed since cannot be told: {reason}")
+        format!("the file was exported from {since}, and later changes by other users cannot be determined: {reason}")
     })
 }
 

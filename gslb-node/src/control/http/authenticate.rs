@@ -89,7 +89,7 @@ pub(crate) async fn identify(
     let is_open_to_reporters = |path| [REPORTS_PATH, "/v1/whoami"].contains(&path);
     if principal.grant.role == Role::Reporter && !is_open_to_reporters(request.uri().path()) {
         let message = format!(
-            "{} is reporter: it may only report round trips. Reading needs the role viewer, changing the role operator",
+            "{} has the role reporter and may only report RTTs. Reading needs the role viewer, changing the role operator",
             principal.name
         );
         return Err(ApiError::forbidden(message));

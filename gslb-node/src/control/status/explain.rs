@@ -88,7 +88,7 @@ async fn parse_client(features: &Features, text: &str) -> Result<IpAddr> {
     };
     let table = features.geoip.table();
     run_low_priority(FAILED, move || client_in(&table, country)).await?.ok_or_else(|| {
-        ApiError::not_found(format!("the place data has no address in {text}: give an address"))
+        ApiError::not_found(format!("the GeoIP data has no address in {text}: specify an address"))
     })
 }
 

@@ -61,7 +61,7 @@ pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
     if served >= committed {
         lines.add("[+]", "sync", "ok");
     } else {
-        lines.add("[!]", "sync", &format!("agreed {committed}, serving {served}"));
+        lines.add("[!]", "sync", &format!("committed {committed}, serving {served}"));
     }
     let status = if lines.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     (status, lines.text)

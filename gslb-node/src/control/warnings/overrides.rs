@@ -53,9 +53,9 @@ pub(crate) fn forced_warnings(state: &State) -> Vec<String> {
         }
     }
     let warnings = down.into_iter().map(|(region, (count, entry))| {
-        let endpoints = if count == 1 { "endpoint" } else { "endpoints" };
+        let (endpoints, are) = if count == 1 { ("endpoint", "is") } else { ("endpoints", "are") };
         format!(
-            "{count} {endpoints} of region {region} are forced up but fail their health checks: \
+            "{count} {endpoints} of region {region} {are} forced up despite failing health checks: \
              clients are still sent there{}",
             attribution(&entry.owner, &entry.reason)
         )

@@ -53,13 +53,13 @@ fn parse_status(line: &str) -> Result<Passed, Failure> {
             percent => match percent.strip_suffix('%').and_then(|part| part.parse::<u16>().ok()) {
                 Some(0) => return Err(out_of_service(line, false)),
                 Some(part) => level = Some(part.min(100) as u8),
-                None => return Err(format!("{word:?} is no word of an agent").into()),
+                None => return Err(format!("{word:?} is not an agent-check keyword").into()),
             },
         }
     }
     match level {
         Some(_) => Ok(Passed { level, ..Passed::with_reason(line) }),
-        None => Err("the agent said nothing".into()),
+        None => Err("the agent sent no status".into()),
     }
 }
 
@@ -86,8 +86,8 @@ mod tests {
             ("maint", "Doubtful maint"),
             ("down # disk full", "Refusal down # disk full"),
             ("0%", "Doubtful 0%"),
-            ("", "Doubtful the agent said nothing"),
-            ("HTTP/1.1", "Doubtful \"HTTP/1.1\" is no word of an agent"),
+            ("", "Doubtful the agent sent no status"),
+            ("HTTP/1.1", "Doubtful \"HTTP/1.1\" is not an agent-check keyword"),
         ] {
             assert_eq!(describe(parse_status(line)), expected, "{line}");
         }

@@ -101,7 +101,7 @@ fn haproxy(page: &str, backend: Option<&str>) -> Result<Stats, Failure> {
     let text = page.trim_start().trim_start_matches("# ");
     let mut reader = csv::ReaderBuilder::new().flexible(true).from_reader(text.as_bytes());
     let unreadable =
-        || Failure::from("these are no statistics of HAProxy as CSV: is `path` right?");
+        || Failure::from("the response is not HAProxy statistics as CSV: is `path` right?");
     let headers = reader.headers().map_err(|_| unreadable())?.clone();
     let column =
         |name: &str| headers.iter().position(|header| header == name).ok_or_else(unreadable);
@@ -192,7 +192,7 @@ fn nginx_api(page: &str, backend: Option<&str>) -> Result<Stats, Failure> {
         _ => Vec::new(),
     };
     if peers.is_empty() {
-        return Err("the API of NGINX tells of no such upstream: is `path` right?".into());
+        return Err("the NGINX API reports no such upstream: is `path` right?".into());
     }
     let up = peers.iter().filter(|peer| peer.get("state").is_some_and(|state| state == "up"));
     let sum = |field: fn(&Value) -> Option<u64>| peers.iter().filter_map(field).sum::<u64>();
@@ -229,7 +229,7 @@ fn envoy_stats(page: &str, cluster: Option<&str>) -> Result<Stats, Failure> {
         ["healthy", "total"].map(|suffix| sum(&format!("envoy_cluster_membership_{suffix}")));
     let [up, all] = servers.map(|count| usize::try_from(count).unwrap_or(usize::MAX));
     if all == 0 {
-        return Err("Envoy tells of no such cluster with members".into());
+        return Err("Envoy reports no such cluster with members".into());
     }
     Ok(Stats {
         servers: Some((up, all)),

@@ -181,7 +181,7 @@ fn handshake_failure(error: &io::Error) -> Failure {
         Some(TlsError::InvalidCertificate(CertificateError::UnknownIssuer))
             if system_bundle().is_none() =>
         {
-            ("this node trusts no authorities: install ca-certificates", Evidence::Unable)
+            ("this node trusts no CAs: install ca-certificates", Evidence::Unable)
         }
         _ => return failure,
     };

@@ -75,6 +75,6 @@ impl Connection {
 async fn within_idle<T>(work: impl Future<Output = io::Result<T>>) -> Result<T, String> {
     match timeout(IDLE_TIMEOUT, work).await {
         Ok(done) => done.map_err(|_| "the connection broke before its answer was whole".to_owned()),
-        Err(_) => Err(format!("it said nothing for {} s", IDLE_TIMEOUT.as_secs())),
+        Err(_) => Err(format!("it sent nothing for {} s", IDLE_TIMEOUT.as_secs())),
     }
 }

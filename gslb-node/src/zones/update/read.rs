@@ -73,7 +73,12 @@ fn read_conditions(
                 let exist = class == class::ANY;
                 conditions.push(Condition { name: record.name, rtype, data: None, exist });
             }
-            _ => return Err(malformed(&record, "it is no prerequisite of RFC 2136 2.4")),
+            _ => {
+                return Err(malformed(
+                    &record,
+                    "the record is not a valid prerequisite (RFC 2136 2.4)",
+                ));
+            }
         }
     }
     conditions.extend(sets.into_iter().map(|((name, rtype), data)| Condition {
@@ -98,7 +103,7 @@ fn read_edit(reader: &mut Reader<'_>, zone: &DnsName) -> Result<Edit, Refusal> {
         NONE if ttl == 0 && is_data => {
             Edit::Remove { name, rtype: Some(rtype), data: Some(data(&record)?) }
         }
-        _ => return Err(malformed(&record, "it is no update of RFC 2136 2.5")),
+        _ => return Err(malformed(&record, "the record is not a valid update (RFC 2136 2.5)")),
     })
 }
 

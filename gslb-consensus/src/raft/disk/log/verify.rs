@@ -125,7 +125,7 @@ fn check_manifest(
         let (verdict, message) = if names.contains("log.redb") {
             (Verdict::Damaged, "missing, although there is a log")
         } else {
-            (Verdict::Unchecked, "missing: no node has used this folder yet")
+            (Verdict::Unchecked, "missing: no node has used this directory yet")
         };
         report.add("data.toml", verdict, message);
         return None;
@@ -154,7 +154,7 @@ fn check_log(
     }
     if !names.contains("log.redb") {
         if manifest.is_some() {
-            let message = "missing, although a node has used this folder";
+            let message = "missing, although a node has used this directory";
             report.add("log.redb", Verdict::Damaged, message);
         }
         return None;
@@ -182,7 +182,7 @@ pub(in crate::raft) fn verify_log_bytes(
     match uuid {
         Some(uuid) if uuid == manifest.data_uuid => {}
         Some(uuid) => {
-            return Err(format!("it belongs to data folder {uuid}, not {}", manifest.data_uuid));
+            return Err(format!("it belongs to data directory {uuid}, not {}", manifest.data_uuid));
         }
         None => return Err("it is empty".to_owned()),
     }
