@@ -1,10 +1,11 @@
 //! Backup files. A backup holds one committed state, with a metadata header and a checksum.
 //!
 //! ```text
-//! "GSLBBAK1" | about length u32 | about (TOML) |               state length u64 | state | SHA-256 of all before
-//! "GSLBBAK2" | about length u32 | about (TOML) | length u64 | secrets | state length u64 | state | SHA-256
+//! "GSLBBAK1" | metadata length u32 | metadata (TOML) |                        state length u64 | state | SHA-256
+//! "GSLBBAK2" | metadata length u32 | metadata (TOML) | length u64 | secrets | state length u64 | state | SHA-256
 //! "GSLBBAK3" | length u64 | a backup of format 1 or 2 | count u64 | GeoIP files | SHA-256
 //!              a GeoIP file: its SHA-256 | length u64 | name | length u64 | content
+//! Each final SHA-256 covers all preceding bytes.
 //! ```
 //!
 //! The state is the output of `State::encode()`. The secrets are a separate `State`, encrypted with the cluster key.

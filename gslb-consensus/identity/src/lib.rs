@@ -2,8 +2,8 @@
 //!
 //! ```text
 //!   gslbctl cluster init            gslbctl node add
-//!        Authority::create  ----------> issue_node  --> NodeFiles --> identity folder of a node
-//!              |             issue_admin, issue_user -> AdminFiles -> folder of an operator
+//!        Authority::create  ----------> issue_node  --> NodeFiles --> node directory
+//!              |             issue_admin, issue_user -> AdminFiles -> operator directory
 //!              v                                            |
 //!        ca.pem, ca.key (0600, stays here)                  v
 //!            files replaced -> reload -> Identity::load -> server_config / client_config (TLS 1.3)
@@ -11,7 +11,7 @@
 //!   a peer's certificate  --- peer_of ---> Peer::Node(3) | Peer::Admin("ann") | Peer::User("bo")
 //!
 //!  gslbctl cluster issuer                          gslb-node --join
-//!        Authority --> IssuingKey, sealed under ClusterKey --> agreed state --> sign <-- NodeKey
+//!        Authority --> IssuingKey, encrypted with ClusterKey --> replicated state --> sign <-- NodeKey
 //! ```
 //!
 //! A certificate carries its role in a URI: `gslb://<cluster uuid>/node/<id>`, `.../admin/<name>`, `.../user/<name>` or

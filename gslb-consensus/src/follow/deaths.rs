@@ -1,10 +1,10 @@
 //! Counts how often an observer's process dies while it receives, stores or loads a full state.
 //!
 //! ```text
-//! death --> follow without the large objects --> learn the configuration's index --> fetch the complete state
+//! crash --> follow without the large objects --> learn the configuration's index --> fetch the complete state
 //!                        ^                                    ^                        |            | stored
-//!                        `--- stay until the index changes ---|------- death ----------'            v
-//!                                          `------------------'                              deaths forgotten
+//!                        `--- stay until the index changes ---|------- crash ----------'            v
+//!                                          `------------------'                              crash count reset
 //! ```
 //!
 //! The configuration's index arrives after the objects, so it is unknown at the first crash. The file `feed-deaths` is

@@ -1,7 +1,7 @@
 //! Stores an observer's last serving state in a file, so that the observer can start when no other node is reachable.
 //!
 //! ```text
-//! "GSLBSRV1" | frames: Begin, Objects .., Commit, as the feed has them | SHA-256 of all before
+//! "GSLBSRV1" | frames: Begin, Objects .., Commit, in feed format | SHA-256 of all preceding bytes
 //! ```
 //!
 //! A partial state is stored in a separate file, so that it is never mistaken for a complete state.

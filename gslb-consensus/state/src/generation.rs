@@ -1,11 +1,11 @@
 //! Format generations, which ensure that members write only formats that all members can read.
 //!
 //! ```text
-//! generation 1:  commands of the kinds up to 25, states of format 3 and before
-//! generation 2:  commands of the kinds up to 109, states of format 4
-//! generation 13: commands of the kinds up to 169, states of format 11, texts as [`super::wording`] has them
-//! generation 14: commands of the kinds up to 199, states of format 12
-//! generation 15: all commands, states of format 13, backups of format 3
+//! generation 1:  command kinds up to 25, state format 3 and before
+//! generation 2:  command kinds up to 109, state format 4
+//! generation 13: command kinds up to 169, state format 11, texts from [`super::wording`]
+//! generation 14: command kinds up to 199, state format 12
+//! generation 15: all commands, state format 13, backup format 3
 //! ```
 //!
 //! No release wrote generations 3 to 12.

@@ -1,9 +1,9 @@
 //! The DNS data path: compiles the committed state into a serving set, and answers queries from it.
 //!
 //! ```text
-//! state --[steer: which region a client is led to]--> compile --> Published
-//! packet --[wire]--> answer: name, class of the client, row, copy of a prepared body --> packet
-//! demand: what is asked for, and where it would go after a change
+//! state --[steer: chooses the region for each client]--> compile --> Published
+//! packet --[wire]--> answer: look up name, client class and row, then copy a pre-encoded body --> packet
+//! demand: samples queries and predicts the load per region after a change
 //! ```
 //!
 //! The whole crate is pure: it uses no clock, socket, file, thread or random source. Each module may use only the

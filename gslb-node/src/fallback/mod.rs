@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! build begins --> journal: the parts that are new --> build ends: entry removed
-//!                                 `--> node dies twice --> those parts come from the last state that worked
+//!                                 `--> node crashes twice --> those parts come from the last state that worked
 //! ```
 //!
 //! All other parts, and the traffic state, follow the cluster as usual. The node tries again when a failed part is

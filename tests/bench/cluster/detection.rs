@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  dies ------- probe fails --- probe of another node fails: the majority is reached ---- last wrong answer
-//!   |<--------------------------- from its death ------------------------------------------------>|
+//!   |<--------------------------- from the failure ---------------------------------------------->|
 //!                                                  |<---- from the deciding probe --------------->|
 //! ```
 //!

@@ -19,7 +19,10 @@ const ISSUING_KEY_LIFETIME: Duration = Duration::from_secs(2 * 365 * 24 * 3600);
 /// Purpose (associated data) of a sealed issuing key, so that no other secret can be mistaken for it.
 const PURPOSE: &str = "gslb issuing key 1";
 
-/// The key by which the nodes sign certificates of nodes; the cluster's authority signed its own.
+/// The intermediate CA with which nodes sign node certificates. Its certificate is signed by the cluster's CA.
+///
+/// The CA key stays with the operator, whereas the issuing key is stored encrypted in the replicated state. It cannot
+/// issue operator certificates: see [`super::Identity::peer_of`].
 ///
 /// The authority's key stays with the operator. This one lies sealed in the agreed state. It makes no
 /// operators: see [`crate::Identity::peer_of`].

@@ -2,10 +2,10 @@
 //!
 //! ```text
 //!  ca.pem: old          ca.key: old
-//!     | succeed            the old key is kept as ca.key.old
-//!  ca.pem: new, old     ca.key: new     every node gets this ca.pem, then a certificate of the new one
+//!     | rotate             the old key is kept as ca.key.old
+//!  ca.pem: new, old     ca.key: new     every node gets this ca.pem, then a certificate from the new CA
 //!     | retire
-//!  ca.pem: new          ca.key: new     every node gets this ca.pem: the old one is trusted no more
+//!  ca.pem: new          ca.key: new     every node gets this ca.pem and stops trusting the old CA
 //! ```
 
 use std::path::Path;

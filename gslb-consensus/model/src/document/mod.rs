@@ -1,7 +1,7 @@
 //! Reading and writing a configuration as TOML.
 //!
 //! ```text
-//! traffic.toml --[input: tables with positions]--> read --> Config --[check]--> agreed
+//! traffic.toml --[input: tables with positions]--> read --> Config --[check]--> committed
 //!                                                            Config --> write --> canonical TOML
 //! ```
 //!

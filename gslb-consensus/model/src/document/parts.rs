@@ -1,9 +1,9 @@
 //! Splits a large configuration, so that a later apply sends only the parts that changed.
 //!
 //! ```text
-//! node:   agreed configuration --> part: SHA-256 of its canonical text
-//! caller: file                 --> the same --> text of the parts that differ, and which these are
-//! node:   agreed configuration without these parts + that text = the new configuration
+//! node:   committed configuration --> SHA-256 of each part's canonical text
+//! caller: file                    --> SHA-256 of each part --> names and text of the parts that differ
+//! node:   committed configuration with those parts replaced = the new configuration
 //! ```
 //!
 //! Names, pools and small zones are distributed over 256 parts by a hash of their name, and each large zone is a

@@ -1,9 +1,9 @@
 //! Turns the RTT samples from load balancers into the replicated latency table.
 //!
 //! ```text
-//! round trip - usual time for the distance - access line = extra [reading]
-//!   --> median of each country, network in it, and /24 or /48, the widest first
-//!   --> each drawn towards the wider one by how little it rests on, and left out if about equal [draft]
+//! RTT - expected RTT for the distance - access line delay = excess delay [reading]
+//!   --> median per country, per network in the country, and per /24 or /48, widest first
+//!   --> medians with few samples move towards the wider median, and are omitted if about equal to it [draft]
 //! ```
 
 use super::by_clients::{ByClients, Clients};

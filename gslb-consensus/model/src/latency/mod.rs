@@ -4,7 +4,7 @@
 //! a load balancer's connections --[Connections]--> median of each /24 and /48
 //!                                                     | from all regions, with network and country
 //!                                                     v
-//!                          [Sample] --[estimate]--> [Measured], on which the nodes agree
+//!                          [Sample] --[estimate]--> [Measured], replicated to all nodes
 //! ```
 
 mod by_clients;

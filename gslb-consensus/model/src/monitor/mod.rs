@@ -2,11 +2,11 @@
 //!
 //! ```text
 //! Monitor -- check ---- Http  Tcp  Tls  Dns  Grpc  Icmp    one probe
-//!    |          \------ Balancer  Agent                     the same, of what knows the servers behind it
-//!    |          \------ Push                               the endpoint reports in
+//!    |          \------ Balancer  Agent                     one probe of a load balancer or agent
+//!    |          \------ Push                               the endpoint sends heartbeats
 //!    |          \------ Calculated                         from the verdicts of other monitors
-//!    |-- rise, fall, recheck, cooldown, hold               what one probing node makes of its probes
-//!    \-- quorum, vantages                                  what the cluster makes of its probing nodes
+//!    |-- rise, fall, recheck, cooldown, hold               a node's verdict from its probe results
+//!    \-- quorum, vantages                                  the cluster's verdict from the nodes' verdicts
 //! ```
 //!
 //! Each kind of check has one file in this module and one row in `table.rs`.

@@ -3,7 +3,7 @@
 //! ```text
 //!  propose -> leader here?  yes -> gate -> stamp -> log -> applied -> Reply
 //!                 |  no                      |
-//!                 +-> one hop to the leader  +-> cut off: the same (client, seq) again
+//!                 +-> one hop to the leader  +-> interrupted: retry with the same (client, seq)
 //! ```
 
 use std::hash::{BuildHasher, RandomState};

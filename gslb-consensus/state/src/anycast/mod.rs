@@ -5,7 +5,7 @@
 //! an operator drains or withdraws a site,                     |
 //! or starts a drill ------> SetSiteRoute, StartSiteDrill -----+--> decide: `min_sites` stay announced --> Route
 //! an override ends, a node is gone -----------------------------+                                            |
-//!                                                              each node announces or withdraws by it <--'
+//!                                                              each node announces or withdraws BGP <----'
 //! ```
 //!
 //! A node that cannot reach a leader withdraws its routes on its own if it no longer answers queries, or if another

@@ -1,7 +1,7 @@
 //! Anycast site drills, which drain one site for a time to test whether the other sites can serve its clients.
 //!
 //! ```text
-//!  start: the site is drained --its time is over--> announced: completed
+//!  start: the site is drained --the drill expires--> announced: completed
 //!           |--an operator announces it or stops the drill--> announced: stopped
 //!           '--another site is no longer announced-----------> announced: aborted
 //! ```

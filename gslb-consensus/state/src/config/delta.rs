@@ -2,14 +2,14 @@
 //!
 //! ```text
 //! delta   item ...
-//! item    1 | object                         all but the zones, as bytes
-//!         2 | apex | object                  a zone that is new or differs
-//!         3 | apex                           a zone that is gone
-//!         4 | length u32 | difference        all but the zones, object by object
+//! item    1 | object                         everything except zones, as bytes
+//!         2 | apex | object                  a new or changed zone
+//!         3 | apex                           a removed zone
+//!         4 | length u32 | difference        everything except zones, object by object
 //! apex    length u8 | wire form
 //! object  part ... | 0 | SHA-256 of the whole object
 //! part    1 | length u32 | bytes             new bytes
-//!         2 | start u32 | length u32         bytes of the same object before
+//!         2 | start u32 | length u32         bytes copied from the object's previous version
 //! ```
 //!
 //! Numbers are little-endian. The object of a zone is its packed records. The object of item 1 is the serialized

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!            parent has the DS record                  parent has none
-//!  Begin --> CDS: delete it (RFC 8078 4) --DsRemoved--> caches have it, and the keys --End--> unsigned
+//!  Begin --> CDS: delete it (RFC 8078 4) --DsRemoved--> wait for caches to expire -----End--> unsigned
 //!              ^       '--------------------DsBack-------------'  |
 //!              '--> signed as before <--------------Cancel--------'
 //! ```

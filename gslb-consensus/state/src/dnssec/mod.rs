@@ -1,9 +1,9 @@
 //! DNSSEC state: the signed zones and their keys.
 //!
 //! ```text
-//! SignZone --> signed: every node answers with signatures --caches have forgotten the unsigned zone--> the parent may
-//!                |                                            have the DS record (AllowDs)
-//!                '--- DisableZone, once caches have forgotten its DS record and keys; UnsignZone, at once --> unsigned
+//! SignZone --> signed: every node answers with signatures --cached unsigned answers expire--> the parent may
+//!                |                                            publish the DS record (AllowDs)
+//!                '--- DisableZone, after cached DS and DNSKEY records expire; UnsignZone, immediately --> unsigned
 //! ```
 //!
 //! [`rollover`] replaces the KSK, on request or as scheduled by a [`KeyPlan`]. The KSK also signs all records, unless

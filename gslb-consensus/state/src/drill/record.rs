@@ -103,7 +103,7 @@ pub enum End {
 /// ```text
 ///  ramping down --> holding --> returning --> ended
 ///        `--------------`-- stop --ramp --^     ^
-///        `--------------`-------- stop, abort --'   (from every one)
+///        `--------------`-------- stop, abort --'   (from any phase)
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {

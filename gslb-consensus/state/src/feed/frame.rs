@@ -1,7 +1,7 @@
 //! The messages of the observer feed and their encoding.
 //!
 //! ```text
-//! length u32 (little endian) | Frame, as postcard writes it
+//! length u32 (little endian) | Frame, encoded with postcard
 //! ```
 
 use super::difference::FRAME_BYTES;

@@ -1,8 +1,8 @@
 //! Assigns probing nodes to endpoints.
 //!
 //! ```text
-//! nodes that report --> rendezvous hash of (endpoint, node) --> the best of each site
-//!                       --> the second best of each site --> ... the first n of these
+//! reporting nodes --> rendezvous hash of (endpoint, node) --> the top-ranked node of each site
+//!                 --> the second node of each site --> ... the first n nodes in this order
 //! ```
 //!
 //! Every node computes the same assignment from the replicated state. When a node goes silent, only its endpoints are

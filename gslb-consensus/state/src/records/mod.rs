@@ -1,7 +1,7 @@
 //! Dynamic records, which are set individually in addition to the records of the traffic file.
 //!
 //! ```text
-//! gslbctl record set, API --> UpdateRecords --> records by zone and name --+--> what is served
+//! gslbctl record set, API --> UpdateRecords --> records by zone and name --+--> served zones
 //!                                               configuration -------------+
 //! ```
 //!

@@ -1,8 +1,8 @@
 //! Safety rules, which forbid dangerous changes regardless of the sender.
 //!
 //! ```text
-//!  command -> apply -> state after it --judge: worse by a rule than before?--> refused, nothing changed
-//!                                            `--no--> kept
+//!  command -> apply -> new state --is a rule violated more than before?--yes--> refused, state unchanged
+//!                                                                      `--no--> accepted
 //! ```
 //!
 //! Rules are checked inside `apply` with integer arithmetic, so no client, node or schedule can bypass them. Only an

@@ -1,8 +1,8 @@
 //! State that is derived from traffic settings, recomputed after each command.
 //!
 //! ```text
-//! command --> weights, overrides, configuration --+--> regions that wait for an operator after a failover
-//!             health, drills --------------------+--> slow starts of regions that came back
+//! command --> weights, overrides, configuration --+--> regions that await manual failback
+//!             health, drills --------------------+--> slow starts of recovered regions
 //! ```
 
 use crate::command::change::Scope;

@@ -1,9 +1,9 @@
 //! Regions that failed over and stay out until an operator fails back.
 //!
 //! ```text
-//! up --[its probes call it down, and a region behind it is up]--> left --[resume]--> up
+//! up --[probes fail, and a lower-priority region is up]--> awaiting failback --[failback]--> up
 //!  ^                                                               |
-//!  +-------[the others are down too, so it takes the traffic]------+
+//!  +-------[all other regions are down too]------------------------+
 //! ```
 //!
 //! A region fails over only to regions that come later in the policy's order. A standby that fails briefly while the

@@ -1,8 +1,8 @@
 //! Measures the cost of answering a query, in nanoseconds and, if callgrind is available, in instructions.
 //!
 //! ```text
-//! cargo bench -p gslb-data-path --bench answer   a table of every kind of query
-//!   ... -- --check                               holds the counts against ceilings.txt
+//! cargo bench -p gslb-data-path --bench answer   prints a table of all query kinds
+//!   ... -- --check                               compares the counts with ceilings.txt
 //!   ... -- --accept                              writes the counts to ceilings.txt
 //! ```
 //!

@@ -4,7 +4,7 @@
 //! header -> question (lower + hash) -> OPT -> names.find -> static body ---------.
 //!    |           |                                 |                              copy body,
 //!    |           `- FORMERR                        `-> steered: class of the      then OPT,
-//!    `- Slow (odd) / Drop (no query)                    client -> row -> draw --' then header
+//!    `- Slow (unusual) / Drop (no query)                client -> row -> draw --' then header
 //! ```
 //!
 //! TCP, the slow path, tests and fuzzers call [`answer()`]. UDP runs the same two phases separately: it parses a whole

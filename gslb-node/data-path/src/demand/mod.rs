@@ -1,11 +1,11 @@
 //! Measures demand and predicts which regions receive it, now or after a planned change.
 //!
 //! ```text
-//! workers --[one steered query in so many: name, client prefix, type]--> ring --[each second]--> Sample
+//! workers --[1 in N steered queries: name, client prefix, query type]--> ring --[each second]--> Sample
 //!                                                          Tallies of the other nodes --> Tally <--'
 //!                                                                                           |
-//!     state of now  ----[the filters and the choice that answers are made by]--> shares ----+-> Forecast
-//!     state of then ----[the same]---------------------------------------------> shares ----'
+//!     current state --[the same filters and region choice as for answers]------> shares ----+-> Forecast
+//!     planned state --[the same filters and region choice]---------------------> shares ----'
 //! ```
 //!
 //! A **SampledQuery** is one query as it arrived, before steering. A **Sample** holds the sampled queries of the last

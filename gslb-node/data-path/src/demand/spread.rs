@@ -1,7 +1,7 @@
 //! Computes how much load each region must shed so that no region exceeds its capacity.
 //!
 //! ```text
-//! loads of now --> over its capacity: keeps less --> what it gives away leads elsewhere --> loads of then --+
+//! current loads --> overloaded regions shed load --> the shed load moves to other regions --> new loads ----+
 //!                    ^                                                                                      |
 //!                    +--------------------------------------------------------------------------------------+
 //! ```

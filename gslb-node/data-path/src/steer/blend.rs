@@ -2,8 +2,8 @@
 //! of service.
 //!
 //! ```text
-//! all --[the choice has a region that keeps 300 of 1,000]--> 300: as if it kept all
-//!                                                       `--> 700: as if it was out; the next may keep a part too
+//! all --[a chosen region keeps 300 of 1,000]--> 300: chosen with the region in service
+//!                                          `--> 700: chosen without the region; the next region may be split too
 //! ```
 
 use super::choice::{Choice, Health, RegionStatus, Selection, choose};

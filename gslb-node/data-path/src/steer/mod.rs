@@ -1,13 +1,13 @@
 //! Chooses the region for a client.
 //!
 //! ```text
-//! place --[classifier: ranks by place, one u8 a region and filter]--> class
-//! class + policy --[tiers: each filter splits what the ones before left tied]--> tiers, best first
+//! location --[classifier: ranks the regions, one u8 per region and filter]--> class
+//! class + policy --[tiers: each filter breaks the ties left by earlier filters]--> tiers, best first
 //! tiers + health --[choice: the first tier with a region that is up]--> weighted regions
-//! while a drill ramps --[blend: a part with its region, a part without]--> two choices
-//! tiers that share --[stages: what each keeps, the rest to the next]--> choices in parts
-//! a weight is turned down --[dial: what each group keeps, the rest to the next]--> choices in parts
-//! round trips are measured --[decision: a few answers to the second choice]--> choices in parts
+//! while a drill ramps --[blend: one share with the drilled region, one without]--> two choices
+//! tiers share traffic --[stages: each tier keeps a share and passes the rest on]--> weighted choices
+//! a weight is reduced --[dial: each group keeps a share and passes the rest on]--> weighted choices
+//! RTTs are measured --[decision: sends a few answers to the second choice]--> weighted choices
 //! ```
 //!
 //! This module is pure, and computing a client's [`Decision`] never allocates. For a region set with its own table,

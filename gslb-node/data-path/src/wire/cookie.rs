@@ -1,7 +1,7 @@
 //! DNS cookies (RFC 7873), in the interoperable server cookie format of RFC 9018.
 //!
 //! ```text
-//! client cookie (8) | version 1, reserved (3), time (4), SipHash-2-4 of all of it and the client's address (8)
+//! client cookie (8) | version 1, reserved (3), time (4), SipHash-2-4 of these fields and the client IP (8)
 //! ```
 
 use serde::{Deserialize, Serialize};

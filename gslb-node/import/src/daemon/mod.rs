@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! sources: files and includes -> zone_lines: static records into the draft, dynamic ones to the reader
-//! reader -> views: an answer for each kind of clients -> rules: an order of regions for each -> filters
+//! reader -> views: one answer per client group -> rules: one region order per client group -> filters
 //! ```
 
 mod rules;

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! pdns.conf --settings--> named.conf --> zone files --> LUA records --lua--+
-//!           '--> geoip YAML --> records and services ----------------------+--> branches: an answer for each kind of
+//!           '--> geoip YAML --> records and services ----------------------+--> branches: one answer per group of
 //!                                                                               clients --> names
 //! ```
 

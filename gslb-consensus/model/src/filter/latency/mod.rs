@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! table: CSV --[read]--> rows by clients and region --+
-//! measured, see `crate::latency` ---------------------+--> ms for each region --> ranks: what is about as near is equal
+//! measured, see `crate::latency` ---------------------+--> RTT per region --> ranks (similar RTTs tie)
 //! distance to the region --> estimate ----------------+
 //! ```
 

@@ -1,8 +1,8 @@
 //! Parsing and formatting of RDATA for each record type.
 //!
 //! ```text
-//! words -> record_data::read -> types (the registry) -> the fields of the type, one by one -> RDATA
-//! RDATA -> record_data::write -> the same fields -> text; without one: TYPE731 \# 2 0A0B (RFC 3597)
+//! tokens -> record_data::read -> types (the registry) -> the fields of the type, one by one -> RDATA
+//! RDATA -> record_data::write -> the same fields -> text; unknown types: TYPE731 \# 2 0A0B (RFC 3597)
 //! ```
 //!
 //! Each record type is one line in [`types`] that lists its fields. Each field has a [`kind`], which defines both

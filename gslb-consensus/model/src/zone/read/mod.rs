@@ -1,9 +1,9 @@
 //! Parses zone files: all of RFC 1035 section 5, plus the extensions of BIND and Windows DNS.
 //!
 //! ```text
-//! bytes -> encoding -> lexer: entries of words -> directive, or record: owner, TTL, class, type, data
-//!             ^                                      |
-//!             +-- $INCLUDE, $GENERATE ---------------+
+//! bytes -> encoding -> lexer: tokenized entries -> directive, or record: owner, TTL, class, type, data
+//!             ^                                       |
+//!             +-- $INCLUDE, $GENERATE ----------------+
 //! ```
 //!
 //! Every invalid line is reported as an error. Content that can safely be dropped produces a warning and is never

@@ -1,9 +1,9 @@
 //! The optional separate ZSK, which is rolled over without involving the parent zone (RFC 6781 4.1.1.1).
 //!
 //! ```text
-//!  SetZoneSigning: the next key is published --caches know it--> it signs, the one before stays published
-//!                                                                  '--caches need that no more--> it is gone
-//!  without a next key: the key of the zone signs again, and the one before goes in the same way
+//!  SetZoneSigning: the next ZSK is published --caches have it--> the new ZSK signs, the old ZSK stays published
+//!                                                                  '--old signatures leave caches--> old ZSK removed
+//!  without a next ZSK: the KSK signs the zone again, and the old ZSK is removed in the same way
 //! ```
 //!
 //! `StepZoneSigning` advances the rollover whenever a step is due.

@@ -1,8 +1,8 @@
 //! The answers that clients are led to, encoded. Who is led to which is told by a [`Table`](crate::compile::Table).
 //!
 //! ```text
-//! names of equal pool, policy and TTL --> one table --> AnswerId --+--> bodies that these names share
-//!                                                                  +--> bodies of one name, as signatures make them
+//! names with same pool, policy, TTL   --> one table --> AnswerId --+--> bodies shared by these names
+//!                                                                  +--> signed bodies, separate for each name
 //! ```
 //!
 //! Compression pointers in a body refer only to the query name, so different names can share the body.

@@ -2,8 +2,8 @@
 //! cluster.
 //!
 //! ```text
-//! agreed: up, own probes: down --+-- a sound region stays in the pool --> counts as down
-//!                                +-- none does ------------------------> stays up, with all of its pool
+//! committed: up, own probes: down --+-- a healthy region remains in the pool --> the endpoint counts as down
+//!                                   +-- no healthy region remains -------------> the pool keeps its committed health
 //! ```
 //!
 //! The probes of a single cut-off node are unreliable, because its own network may be broken. They can therefore only

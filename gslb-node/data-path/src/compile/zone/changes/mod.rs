@@ -1,9 +1,9 @@
 //! Incremental compilation: recompiles only the names that are affected by changed records.
 //!
 //! ```text
-//! two states --> owners whose records differ --> touched: these, what comes or goes with them, the NSEC before
-//!            --> due: these, and the names whose answers follow from one of them (aliases, referrals)
-//!            --> the part of each zone that it takes to compile them --> the compiler of whole zones --> overlay
+//! two states --> owners whose records differ --> touched: those owners, names added or removed with them, previous NSEC
+//!            --> names to recompile: touched names, and names whose answers depend on them (aliases, referrals)
+//!            --> the part of each zone needed to compile those names --> zone compiler --> overlay
 //! ```
 //!
 //! Dependencies between names are not computed here. The compiler records each name that it looks up, whether or not
