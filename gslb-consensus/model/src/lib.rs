@@ -39,7 +39,7 @@ pub mod zone;
 
 pub use dns::{name, record, server_address, signing, wire_name};
 pub use traffic::{
-    all_down, endpoint, load_limits, looked_up, policy, pool, region, region_records, share,
+    all_down, endpoint, host_name, load_limits, policy, pool, region, region_records, share,
     steered,
 };
 

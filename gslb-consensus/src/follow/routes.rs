@@ -12,8 +12,8 @@ use serde::Deserialize;
 use tokio::sync::watch;
 
 use super::broadcast::FeedBroadcast;
+use super::geoip_files::PlaceFileStore;
 use super::observer_reports::{ObserverReport, ObserverReports};
-use super::place_file_store::PlaceFileStore;
 use super::signature_store::SignatureStore;
 use super::stream::stream;
 use gslb_identity::Peer;

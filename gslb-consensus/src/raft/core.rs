@@ -23,7 +23,7 @@ use crate::raft::disk::log::LogStore;
 use crate::raft::disk::snapshots::SnapshotDir;
 use crate::raft::disk::space::SpaceLimits;
 use crate::raft::disk::write_latency::Stopwatch;
-use crate::raft::leader::agreed_time::Timekeeper;
+use crate::raft::leader::cluster_time::Timekeeper;
 use crate::raft::leader::wall_clock::ms;
 use crate::raft::transport::address_book::AddressBook;
 use crate::raft::transport::client::Messenger;

@@ -1,10 +1,10 @@
 //! Sends DNS queries to other servers.
 //!
-//! [`transport`] exchanges one message over UDP or TCP. [`ask`] adds timeouts, a retry and the fallback to TCP.
+//! [`transport`] exchanges one message over UDP or TCP. [`exchange`] adds timeouts, a retry and TCP fallback.
 //! [`parent`] uses these queries to look up a zone's delegation and DS records.
 
-pub mod ask;
 mod error;
+pub mod exchange;
 pub mod parent;
 pub mod transport;
 

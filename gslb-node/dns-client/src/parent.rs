@@ -1,7 +1,7 @@
 //! Finds the servers of the parent zone and queries them for the delegation.
 
 use crate::QueryError;
-use crate::ask::{QueryMode, error_rcode, lookup};
+use crate::exchange::{QueryMode, error_rcode, lookup};
 use futures::future::join_all;
 use gslb_model::DnsName;
 use hickory_proto::op::ResponseCode;

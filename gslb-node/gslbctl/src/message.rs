@@ -4,7 +4,7 @@ use geo::Prefix;
 use gslb_data_path::wire::code::{option, rcode, rtype};
 use gslb_data_path::wire::last_opt::LastOpt;
 use gslb_data_path::wire::{header, records};
-use gslb_dns_client::ask::UDP_PAYLOAD_SIZE;
+use gslb_dns_client::exchange::UDP_PAYLOAD_SIZE;
 use gslb_model::zone::write::presentation;
 use gslb_model::{DnsName, RecordRef};
 use std::net::IpAddr;

@@ -2,7 +2,7 @@
 
 use super::Anycast;
 use crate::context::reports::{Reports, known_nodes};
-use crate::context::words::node_name;
+use crate::context::text::node_name;
 use crate::context::{ApiError, Params, Result, now_ms};
 use axum::extract::Path;
 use axum::{Extension, Json};

@@ -7,7 +7,7 @@
 //! ```
 
 use super::AuditTrail;
-use crate::context::words::node_name;
+use crate::context::text::node_name;
 use gslb_consensus::trail::{FillError, Gap};
 use gslb_model::digest::hex;
 use gslb_sync::IgnorePoison;

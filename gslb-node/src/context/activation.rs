@@ -62,7 +62,7 @@ mod tests {
     use gslb_api::PendingBuilds;
     use gslb_state::Revision;
     use gslb_state::feed::GeoIpFileInfo;
-    use gslb_state::places::Rollout;
+    use gslb_state::geoip::Rollout;
     use std::sync::Arc;
 
     const SECOND: Duration = Duration::from_secs(1);

@@ -18,7 +18,7 @@ mod lenient_json;
 pub(crate) mod peers;
 mod proposals;
 pub(crate) mod reports;
-pub(crate) mod words;
+pub(crate) mod text;
 
 use crate::config::{BudgetConfig, WhenStale};
 use gslb_api::PendingChange;

@@ -12,11 +12,11 @@
 
 mod card;
 mod child;
+mod demo_dir;
 mod dns_query;
 mod ending;
 mod endpoints;
 mod files;
-mod folder;
 mod ports;
 mod run;
 mod switch;

@@ -14,10 +14,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::card::Card;
 use super::child::Node;
+use super::demo_dir::DemoDir;
 use super::ending::shutdown_signals;
 use super::endpoints::{Endpoints, REGIONS};
 use super::files::{NODES, ZONE, clients, write_commands, write_node, write_traffic};
-use super::folder::DemoDir;
 use super::ports::{CONTROL_ADDRESS, Ports};
 use super::switch::{ControlState, fetch_more, no_demo_error, routes};
 use super::visitors::visit;

@@ -1,7 +1,7 @@
 //! Disables DNSSEC for a zone. The zone stays signed until its DS record and keys have expired from caches. This module
 //! has the leader's steps and the messages that operators see in the meantime.
 
-use crate::context::words::format_span;
+use crate::context::text::format_span;
 use gslb_api::{ParentLine, ds_seen_absent, ds_ttl_ms};
 use gslb_model::DnsName;
 use gslb_state::dnssec::{DisableStep, DisableZone, SignZone, SignedZone, UnsignZone};

@@ -1,6 +1,6 @@
 //! Builds drill reports, and warnings about running and aborted drills.
 
-use crate::context::words::{format_span, node_name};
+use crate::context::text::{format_span, node_name};
 use crate::context::{Context, Params, Result, now_ms};
 use axum::Json;
 use gslb_api::{DrillEnd, DrillRefusal, DrillReport, DrillStep, DrillsReply, ReadParams};

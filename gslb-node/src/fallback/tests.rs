@@ -1,7 +1,7 @@
 use super::*;
 use crate::probe::parse_config;
 use gslb_state::feed::GeoIpFileInfo;
-use gslb_state::places::Rollout;
+use gslb_state::geoip::Rollout;
 use gslb_state::{EndpointState, Health};
 
 const OLD: &str = r#"

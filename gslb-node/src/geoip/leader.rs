@@ -4,7 +4,7 @@ use crate::context;
 use crate::context::activation::Pending;
 use crate::context::reports::Reports;
 use gslb_api::NodeReport;
-use gslb_state::places::{Rollout, UsePlaces};
+use gslb_state::geoip::{Rollout, UsePlaces};
 use gslb_state::{Command, State};
 use std::time::Duration;
 use tokio::time::sleep;

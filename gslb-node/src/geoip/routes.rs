@@ -24,7 +24,7 @@ use gslb_consensus::raft::Cluster;
 use gslb_model::digest::{hex, unhex_hash};
 use gslb_state::Command;
 use gslb_state::feed::GeoIpFileInfo;
-use gslb_state::places::{RollOutPlaces, Rollout, names};
+use gslb_state::geoip::{RollOutPlaces, Rollout, names};
 use serde::Deserialize;
 use std::path::PathBuf;
 use std::slice::from_ref;

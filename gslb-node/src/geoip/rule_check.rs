@@ -1,6 +1,6 @@
 //! Checks the subdivisions and cities in a configuration's geo rules against this node's GeoIP data.
 
-use crate::context::words::first_and_more;
+use crate::context::text::first_and_more;
 use geo::{Country, Place, PlaceTable, Selector};
 use gslb_model::document::input::closest;
 use gslb_model::{Config, Filter, Geo};

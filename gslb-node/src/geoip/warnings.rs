@@ -3,7 +3,7 @@
 use crate::context::reports::reachable_reports;
 use gslb_api::{NodeReport, NodeStatus};
 use gslb_state::State;
-use gslb_state::places::names;
+use gslb_state::geoip::names;
 use std::collections::BTreeSet;
 
 pub(crate) fn differing_warnings(nodes: &[NodeStatus]) -> Vec<String> {

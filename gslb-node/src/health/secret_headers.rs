@@ -1,7 +1,7 @@
 //! Warnings and notes about endpoints that are probed without their monitor's secret headers, which can make their
 //! health checks fail.
 
-use crate::context::words::first_and_more;
+use crate::context::text::first_and_more;
 use gslb_model::{EndpointId, MonitorId};
 use gslb_state::command::PutConfig;
 use gslb_state::{Grant, State};

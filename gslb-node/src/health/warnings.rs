@@ -1,7 +1,7 @@
 //! Warnings about health checks: probing nodes that disagree, paused probes and frozen verdicts.
 
 use super::routes::frozen;
-use crate::context::words::{attribution, first_and_more, format_span, node_name};
+use crate::context::text::{attribution, first_and_more, format_span, node_name};
 use gslb_api::{FrozenPool, NodeStatus};
 use gslb_model::{EndpointId, PoolId, RegionId};
 use gslb_state::{ProbePause, State};

@@ -1,8 +1,8 @@
 //! Resolves host names repeatedly, each when its TTL expires.
 
-use super::found::HostNames;
+use super::results::HostNames;
 use crate::config::DnsServer;
-use gslb_model::looked_up::HostName;
+use gslb_model::host_name::HostName;
 use gslb_model::{Config, DnsName};
 use gslb_state::State;
 use gslb_sync::IgnorePoison;

@@ -7,14 +7,14 @@
 //! A DNS query never waits for a lookup. A wrong or missing answer from one node's resolver does not change the
 //! addresses.
 
-mod agree;
-mod found;
 pub(crate) mod leader;
 mod lookup;
+mod merge;
 pub(crate) mod peers;
+mod results;
 pub(crate) mod warnings;
 
-pub(crate) use agree::merge_lookups;
-pub use found::{HostNames, LookupResult};
 pub(crate) use lookup::foreign_names;
 pub use lookup::run_lookups;
+pub(crate) use merge::merge_lookups;
+pub use results::{HostNames, LookupResult};

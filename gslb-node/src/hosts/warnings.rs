@@ -2,7 +2,7 @@
 
 use super::HostNames;
 use gslb_model::DnsName;
-use gslb_model::looked_up::HostName;
+use gslb_model::host_name::HostName;
 use gslb_state::State;
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 use super::Members;
 use super::upgrade::upgrade_alarms;
-use crate::context::words::format_span;
+use crate::context::text::format_span;
 use gslb_api::MemberKind;
 use gslb_state::{Generation, Revision};
 use std::collections::BTreeSet;

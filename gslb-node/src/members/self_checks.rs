@@ -1,7 +1,7 @@
 //! Alarms for problems that nodes report about themselves, each with advice for the operator.
 
 use super::Members;
-use crate::context::words::format_span;
+use crate::context::text::format_span;
 use crate::serving::warnings::has_failed_build;
 use gslb_api::{DiskPace, NodeReport, NodeRole, SIGNATURES_LOW_S, SpaceLevel};
 use gslb_state::Revision;

@@ -8,7 +8,7 @@
 //! ```
 
 use super::Members;
-use crate::context::words::format_span;
+use crate::context::text::format_span;
 use gslb_api::{MemberKind, Miss, NodeStatus, Way};
 use gslb_consensus::raft::Timers;
 use std::collections::BTreeMap;

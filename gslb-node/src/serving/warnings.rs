@@ -1,7 +1,7 @@
 //! Warnings about nodes that crashed twice while building a change, or whose build is late.
 
 use crate::context::reports::reachable_reports;
-use crate::context::words::format_span;
+use crate::context::text::format_span;
 use gslb_api::{NodeReport, NodeStatus, ServingPart};
 use gslb_state::State;
 
@@ -87,7 +87,7 @@ fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<String> 
 mod tests {
     use super::*;
     use gslb_api::PendingBuilds;
-    use gslb_state::places::Rollout;
+    use gslb_state::geoip::Rollout;
     use std::sync::Arc;
 
     #[test]

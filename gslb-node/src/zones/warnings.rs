@@ -1,7 +1,7 @@
 //! Warnings about secondary zones that cannot be refreshed, and about secondary servers that may be out of date.
 
 use super::Zones;
-use crate::context::words::format_span;
+use crate::context::text::format_span;
 use gslb_api::released_text::HAS_EXPIRED;
 use gslb_model::DnsName;
 use gslb_state::State;

@@ -1,8 +1,9 @@
 //! The `Invariant` trait, and the list of all invariants.
 
 use super::{
-    acknowledged, agreed_health, agreed_time, commit_monotonic, election_safety, equal_state, feed,
-    flap_storm, leader_completeness, log_matching, lone_probing_node, observers, safety_rules,
+    acknowledged, cluster_time, commit_monotonic, committed_health, election_safety, equal_state,
+    feed, flap_storm, leader_completeness, log_matching, lone_probing_node, observers,
+    safety_rules,
 };
 use crate::checker::{ClusterSample, Published};
 use crate::lab::Lab;
@@ -36,10 +37,10 @@ pub(crate) fn all(plan: &Plan) -> Vec<Box<dyn Invariant>> {
         Box::new(equal_state::EqualState::default()),
         Box::new(feed::Feed::default()),
         Box::new(observers::Observers::default()),
-        Box::new(agreed_health::AgreedHealth::default()),
+        Box::new(committed_health::CommittedHealth::default()),
         Box::new(lone_probing_node::LoneProbingNode::new(&plan.endpoints)),
         Box::new(flap_storm::FlapStorm::default()),
-        Box::new(agreed_time::AgreedTime::default()),
+        Box::new(cluster_time::ClusterTime::default()),
         Box::new(safety_rules::SafetyRules::default()),
         Box::new(acknowledged::Acknowledged),
     ]

@@ -8,9 +8,9 @@
 //! ```
 
 mod acknowledged;
-mod agreed_health;
-mod agreed_time;
+mod cluster_time;
 mod commit_monotonic;
+mod committed_health;
 mod election_safety;
 mod equal_state;
 mod feed;

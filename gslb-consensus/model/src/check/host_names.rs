@@ -5,7 +5,7 @@ use crate::config::Config;
 use crate::dns::name::DnsName;
 use crate::error::Faults;
 use crate::traffic::endpoint::Target;
-use crate::traffic::looked_up::HostName;
+use crate::traffic::host_name::HostName;
 use std::collections::BTreeSet;
 
 /// Characters that indicate a URL or a list rather than a single host name.

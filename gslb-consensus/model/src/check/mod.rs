@@ -12,7 +12,7 @@ mod pool_weights;
 mod region_records;
 mod same_endpoints;
 mod since;
-mod unheard_limits;
+mod unmonitored_limits;
 mod whole;
 
 pub use since::{required_generation, unsupported_by};

@@ -2,7 +2,7 @@
 
 use super::{
     equal_regions, fences, held_fallbacks, host_names, names, pool_weights, same_endpoints,
-    unheard_limits,
+    unmonitored_limits,
 };
 use crate::config::Config;
 use crate::error::{Fault, Faults};
@@ -80,7 +80,7 @@ pub fn warnings(config: &Config) -> Vec<Fault> {
     let pool_warnings =
         same_endpoints::warnings(config).into_iter().chain(held_fallbacks::warnings(config));
     let other_warnings =
-        equal_regions::warnings(config).into_iter().chain(unheard_limits::warnings(config));
+        equal_regions::warnings(config).into_iter().chain(unmonitored_limits::warnings(config));
     zone_warnings.chain(pool_warnings).chain(other_warnings).collect()
 }
 

@@ -14,22 +14,22 @@ pub mod read;
 pub mod units;
 pub mod write;
 
-mod doubts;
 mod hidden;
 mod one_zone;
+pub(super) mod read_location;
 mod read_monitor;
 mod read_names;
-pub(super) mod read_place;
 mod read_policy;
 pub(super) mod read_pool;
+mod tolerated_errors;
 mod whole;
 mod write_monitor;
 mod zone_aliases;
 mod zone_lines;
 
-pub use doubts::ToleratedErrors;
 pub use hidden::{HIDDEN, has_secrets, hide, remove_hidden, reveal, without_secrets};
 pub use read::{Document, Sources, read, read_new, read_one_zone, read_parts};
+pub use tolerated_errors::ToleratedErrors;
 pub use write::{write, write_portable};
 
 #[cfg(test)]

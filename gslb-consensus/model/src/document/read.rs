@@ -4,7 +4,7 @@ use super::input::{DocumentParser, Fields};
 use super::parts::{Part, merge};
 use super::whole::ErrorLocator;
 use super::{
-    one_zone, read_monitor, read_names, read_place, read_policy, read_pool, zone_aliases,
+    one_zone, read_location, read_monitor, read_names, read_policy, read_pool, zone_aliases,
     zone_lines,
 };
 use crate::DnsName;
@@ -128,8 +128,11 @@ fn read_with_base(
         insert(&mut config.policies, &fields, "id", policy.map(|p| (p.id.clone(), p)));
     }
     read_names::names(&root.tables("names", "name"), &mut config.names);
-    let mut places: Vec<LocationOverride> =
-        root.tables("places", "prefix").iter().filter_map(read_place::location_override).collect();
+    let mut places: Vec<LocationOverride> = root
+        .tables("places", "prefix")
+        .iter()
+        .filter_map(read_location::location_override)
+        .collect();
     places.sort_by_key(|p| p.prefix);
     config.places = Arc::new(places);
     let clashes = match base {
@@ -270,7 +273,7 @@ fn read_zone(
 
 fn read_region(fields: &Fields<'_, '_>) -> Option<Region> {
     let id = fields.required("id");
-    let location = read_place::point(fields);
+    let location = read_location::point(fields);
     let weight = fields.number("weight", 0, i64::from(limits::WEIGHT_MAX), 100) as u16;
     let bias =
         fields.number("bias", -i64::from(limits::BIAS_MAX), i64::from(limits::BIAS_MAX), 0) as i8;

@@ -3,7 +3,7 @@
 use super::client::Client;
 use super::{Kind, KindInfo};
 use crate::document::input::Fields;
-use crate::document::read_place;
+use crate::document::read_location;
 use crate::document::write::{quoted, region_list};
 use crate::id::RegionId;
 use crate::limits;
@@ -75,7 +75,7 @@ fn rule(fields: &Fields<'_, '_>) -> Option<GeoRule> {
 /// Reads the location selector of a rule.
 pub(super) fn read_selector(fields: &Fields<'_, '_>) -> Option<Selector> {
     let continent: Option<Continent> = fields.parsed("continent");
-    let (country, subdivision) = read_place::country_and_subdivision(fields);
+    let (country, subdivision) = read_location::country_and_subdivision(fields);
     let city = fields.text("city").map(|city| city.trim().to_owned());
     let anywhere = fields.flag("anywhere", false);
     if fields.has_errors() {

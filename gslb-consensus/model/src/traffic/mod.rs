@@ -6,8 +6,8 @@
 pub mod all_down;
 pub mod endpoint;
 pub(crate) mod geoip_patch;
+pub mod host_name;
 pub mod load_limits;
-pub mod looked_up;
 pub mod policy;
 pub mod pool;
 pub mod region;

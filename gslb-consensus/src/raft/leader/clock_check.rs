@@ -10,7 +10,7 @@ use openraft::ServerState;
 use reqwest::{Method, StatusCode};
 use tokio::time::{Instant, sleep};
 
-use super::agreed_time::ClockStatus;
+use super::cluster_time::ClockStatus;
 use super::membership_steps::{Liveness, has_caught_up, may_lead};
 use super::wall_clock::has_jumped;
 use crate::raft::core::{Core, Metrics};

@@ -1,8 +1,8 @@
 //! The leader's duties: membership, leadership transfer, cluster time and format upgrades.
 
-pub(in crate::raft) mod agreed_time;
 pub(in crate::raft) mod autopilot;
 pub(in crate::raft) mod clock_check;
+pub(in crate::raft) mod cluster_time;
 pub(in crate::raft) mod format_upgrade;
 pub(in crate::raft) mod membership;
 pub(in crate::raft) mod membership_steps;

@@ -17,17 +17,17 @@
 
 mod disk;
 mod fault_injector;
-mod post;
-mod sight;
+mod observation;
 mod start;
+mod transport;
 
 pub use disk::Disk;
 pub use fault_injector::{FaultInjector, force_voters};
-pub use post::{
+pub use observation::{EntrySummary, RaftObservation, observe_raft};
+pub use start::{World, crash, start};
+pub use transport::{
     Call, CallFuture, CallResult, DeliveryError, OpenFuture, ResponseStream, Routes, Transport,
 };
-pub use sight::{EntrySummary, RaftObservation, observe_raft};
-pub use start::{World, crash, start};
 
 pub(super) use disk::Backend;
-pub(super) use post::deliver_request;
+pub(super) use transport::deliver_request;

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 
 use super::disk::Disk;
 use super::fault_injector::FaultInjector;
-use super::post::{Routes, SimulatedFeed, Transport};
+use super::transport::{Routes, SimulatedFeed, Transport};
 use crate::follow::SimulatedUpstream;
 use crate::raft::cluster::{Cluster, ClusterConfig, Owner};
 use crate::raft::disk::log::DataDir;

@@ -5,8 +5,8 @@ use super::change::{Change, InLog, Rules, Scope};
 use super::codec::UnknownFormat;
 use crate::{
     Generation, NodeRecord, ObserverRecord, Report, Revert, State, access, anycast,
-    audit_retention, config, dnssec, drill, generation, health, hosts, joining, latency, nodes,
-    places, records, safety, secondaries, secondary_zones, traffic, tsig,
+    audit_retention, config, dnssec, drill, generation, geoip, health, hosts, joining, latency,
+    nodes, records, safety, secondaries, secondary_zones, traffic, tsig,
 };
 
 /// Generates the `Command` enum, its codec and its dispatch from rows `number = Name(Type): RULES scope undo why`.
@@ -163,8 +163,8 @@ commands! {
     173 = PutMeasured(latency::PutMeasured): REPORT cluster final silent;
     175 = UseMeasured(latency::UseMeasured): REPORT cluster final silent;
     174 = HoldLatency(latency::HoldLatency): OPERATING cluster final reason;
-    176 = RollOutPlaces(places::RollOutPlaces): OPERATING cluster undo reason;
-    177 = UsePlaces(places::UsePlaces): REPORT cluster final silent;
+    176 = RollOutPlaces(geoip::RollOutPlaces): OPERATING cluster undo reason;
+    177 = UsePlaces(geoip::UsePlaces): REPORT cluster final silent;
     179 = PutServerShares(health::PutServerShares): REPORT cluster final silent;
     178 = PutHosts(hosts::PutHosts): REPORT cluster final silent;
     180 = UpdateRecords(records::UpdateRecords): OPERATING own undo reason;

@@ -1,6 +1,6 @@
 //! The history of applied configurations.
 
-use super::back::{ReverseDelta, UndoRecord};
+use super::reverse_delta::{ReverseDelta, UndoRecord};
 use super::revert::RevertTarget;
 use crate::command::PutConfig;
 use crate::config::changes::Objects;

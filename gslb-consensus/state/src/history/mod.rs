@@ -15,14 +15,14 @@
 //! that restores the previous value.
 
 mod applied;
-mod back;
 mod inverse;
+mod reverse_delta;
 mod revert;
 
 #[cfg(test)]
 mod tests;
 
 pub use applied::{AppliedConfig, AppliedConfigs};
-pub(crate) use back::ReverseDelta;
 pub use inverse::{Inverse, Inverses};
+pub(crate) use reverse_delta::ReverseDelta;
 pub use revert::{Revert, RevertTarget};

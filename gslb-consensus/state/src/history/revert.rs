@@ -1,6 +1,6 @@
 //! Undoes one applied configuration, or restores an earlier one.
 
-use super::back::{UndoRecord, describe_weight};
+use super::reverse_delta::{UndoRecord, describe_weight};
 use crate::Generation;
 use crate::audit::cluster_action;
 use crate::command::PutConfig;

@@ -8,7 +8,7 @@ mod put_hosts;
 pub use put_hosts::PutHosts;
 
 use crate::State;
-use gslb_model::looked_up::HostName;
+use gslb_model::host_name::HostName;
 use gslb_model::{DnsName, Endpoint, Pool, Target};
 use std::collections::BTreeMap;
 use std::net::IpAddr;

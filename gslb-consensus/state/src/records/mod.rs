@@ -11,10 +11,10 @@
 
 mod clash;
 mod condition;
+mod dynamic_records;
 mod edited_name;
 mod served;
 mod served_zone;
-mod single_records;
 mod update_rcode;
 mod update_records;
 
@@ -22,8 +22,8 @@ mod update_records;
 mod reference_tests;
 
 pub use condition::Condition;
+pub use dynamic_records::DynamicRecords;
 pub use served::DynamicRecordRef;
 pub use served_zone::{ServedZone, ZoneAdditions};
-pub use single_records::DynamicRecords;
 pub use update_rcode::UpdateRcode;
 pub use update_records::{Edit, UpdateRecords};

@@ -9,7 +9,7 @@ use futures::{StreamExt, stream};
 use geo::Prefix;
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_data_path::wire::header;
-use gslb_dns_client::ask::{is_truncated, over_tcp, over_udp, random_id};
+use gslb_dns_client::exchange::{is_truncated, over_tcp, over_udp, random_id};
 use gslb_model::DnsName;
 use std::cell::Cell;
 use std::collections::BTreeSet;

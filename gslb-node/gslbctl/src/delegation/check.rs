@@ -11,7 +11,7 @@ use clap::Args;
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use gslb_api::{NodeStatus, StatusReply};
-use gslb_dns_client::ask::{QueryMode, error_rcode, lookup};
+use gslb_dns_client::exchange::{QueryMode, error_rcode, lookup};
 use gslb_dns_client::parent::{self, ns_host};
 use gslb_dns_client::{QueryError, QueryErrorKind};
 use gslb_model::DnsName;

@@ -5,7 +5,7 @@ use super::ports::{connect, is_private, report_unreachable, resolve};
 use crate::context::Context;
 use crate::delegation::{Check, Finding, Findings, Served};
 use futures::{StreamExt, stream};
-use gslb_dns_client::ask::{QueryMode, UDP_PAYLOAD_SIZE, exchange_tcp, exchange_udp, query};
+use gslb_dns_client::exchange::{QueryMode, UDP_PAYLOAD_SIZE, exchange_tcp, exchange_udp, query};
 use gslb_model::{DnsName, RecordRef, Zone};
 use hickory_proto::op::Message;
 use hickory_proto::rr::{Name, RecordType};

@@ -1,7 +1,7 @@
 //! The `gslbctl clear` command.
 
+use super::active_settings::{active_settings, clear_weight_command, with_hints};
 use super::set_weight::SetWeight;
-use super::standing::{active_settings, clear_weight_command, with_hints};
 use super::target::Target;
 use crate::change::{Expect, PlanOrWait};
 use crate::{Result, Session};

@@ -1,6 +1,6 @@
 //! The `gslbctl failback` command.
 
-use super::standing::add_hints_if_not_found;
+use super::active_settings::add_hints_if_not_found;
 use crate::change::PlanOrWait;
 use crate::{Result, Session};
 use clap::Args;

@@ -1,5 +1,6 @@
 //! Commands that steer clients to other regions immediately: weights, overrides and failback.
 
+mod active_settings;
 pub(crate) mod clear;
 pub(crate) mod drain;
 pub(crate) mod failback;
@@ -7,10 +8,9 @@ pub(crate) mod force;
 pub(crate) mod overrides;
 pub(crate) mod pause_probes;
 pub(crate) mod set_weight;
-mod standing;
 mod target;
 pub(crate) mod unfreeze;
 pub(crate) mod weights;
 
+pub(crate) use active_settings::active_setting_hints;
 pub(crate) use overrides::{describe_override, target, word};
-pub(crate) use standing::active_setting_hints;

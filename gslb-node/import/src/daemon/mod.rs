@@ -9,13 +9,13 @@ mod rules;
 mod sources;
 mod views;
 mod zone_lines;
-mod zone_words;
+mod zone_tokens;
 
 pub(crate) use rules::{Rules, Tiers, add_filters, rule_for};
 pub(crate) use sources::{Position, Sources};
 pub(crate) use views::{Answer, Pick, Views, steer_by_weight, steer_views};
 pub(crate) use zone_lines::{Dialect, DynamicLine, read_zone};
-pub(crate) use zone_words::{absolute, parse_seconds, take_tokens, txt_strings, unescaped};
+pub(crate) use zone_tokens::{absolute, parse_seconds, take_tokens, txt_strings, unescaped};
 
 use crate::{Draft, Origin};
 

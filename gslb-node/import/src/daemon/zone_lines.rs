@@ -3,7 +3,7 @@
 //! Lines with those types are returned to the importer of the format. All other lines are parsed as `apply` parses zone
 //! files. A record that `apply` would reject is left out.
 
-use super::zone_words::{absolute, parse_seconds, take_tokens, txt_strings};
+use super::zone_tokens::{absolute, parse_seconds, take_tokens, txt_strings};
 use super::{Position, Sources};
 use crate::Draft;
 use gslb_model::zone::read::{ZoneText, read_all};

@@ -1,7 +1,7 @@
 //! Notes for the caller that sets a weight or an override.
 
 use crate::context::now_ms;
-use crate::context::words::format_span;
+use crate::context::text::format_span;
 use gslb_model::{Endpoint, Pool};
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, OverrideKind, OverrideTarget, State};

@@ -4,7 +4,7 @@ use super::apply;
 use super::apply::{Replacement, parse_expect, replace};
 use super::diff::diff;
 use crate::context::budget::run_low_priority;
-use crate::context::words::format_span;
+use crate::context::text::format_span;
 use crate::context::{ApiError, Context, Operator, Params, Principal, Result, now_ms};
 use crate::control::changes::Changes;
 use crate::trial::admission::rollback_warning;

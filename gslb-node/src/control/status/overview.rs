@@ -7,7 +7,7 @@ use super::regions::{regions, runtime_weight_line};
 use super::summary::SummaryInputs;
 use crate::context::consistency::config_revision;
 use crate::context::reports::{Reports, known_nodes, refresh_reports};
-use crate::context::words::format_span;
+use crate::context::text::format_span;
 use crate::context::{Context, Params, Result, now_ms};
 use crate::control::changes::staying::staying;
 use crate::control::warnings::ClusterView;

@@ -3,7 +3,7 @@
 use super::clients::CurrentAnswers;
 use crate::config::WhenStale;
 use crate::context::reports::reachable_reports;
-use crate::context::words::format_span;
+use crate::context::text::format_span;
 use gslb_api::released_text::ALL_WELL;
 use gslb_api::{ClientsState, DownEndpoint, HealthState, NodeStatus, RegionStatus, WarningCode};
 use gslb_consensus::raft::RaftStatus;

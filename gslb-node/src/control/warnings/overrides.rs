@@ -1,6 +1,6 @@
 //! Warnings about overrides that are forgotten or end soon, and about runtime weights that predate traffic dials.
 
-use crate::context::words::{attribution, format_span};
+use crate::context::text::{attribution, format_span};
 use gslb_model::{PoolId, RegionId};
 use gslb_state::{Generation, Override, OverrideKind, OverrideTarget, State};
 use std::collections::BTreeMap;

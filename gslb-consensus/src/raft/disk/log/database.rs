@@ -7,7 +7,7 @@ use std::path::Path;
 use redb::backends::InMemoryBackend;
 use redb::{Builder, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition};
 
-use super::folder::DataDir;
+use super::data_dir::DataDir;
 use super::log_file::LogFile;
 use super::record::{open_entry, open_meta, seal_entry, seal_meta};
 use crate::raft::disk::log::OpenError;

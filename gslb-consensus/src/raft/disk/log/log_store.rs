@@ -10,8 +10,8 @@ use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use tokio::sync::oneshot;
 
+use super::data_dir::DataDir;
 use super::database::{Change, Contents, Database};
-use super::folder::DataDir;
 use super::writer::{Done, Writer};
 use crate::raft::disk::log::OpenError;
 use crate::raft::disk::write_latency::Stopwatch;

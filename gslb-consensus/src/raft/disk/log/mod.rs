@@ -13,9 +13,9 @@
 //! that is missing, foreign, corrupt or older than the node's last vote is rejected with a specific [`OpenError`]. Such
 //! a node must never vote again with the same ID. [`verify_data`] runs the same checks without modifying the directory.
 
+mod data_dir;
 mod database;
-mod folder;
-mod folder_lock;
+mod dir_lock;
 mod inline;
 mod log_file;
 mod log_store;
@@ -29,11 +29,11 @@ mod damage_tests;
 #[cfg(test)]
 mod fault_tests;
 
-pub use folder_lock::is_in_use;
+pub use dir_lock::is_in_use;
 pub use open_error::OpenError;
 pub use verify::{DataReport, FileReport, NON_RAFT_ENTRIES, Verdict, verify_data};
 
+pub(crate) use data_dir::DataDir;
 pub(crate) use database::{is_as_restored, last_entry, write_restored};
-pub(crate) use folder::DataDir;
-pub(in crate::raft) use folder_lock::lock;
+pub(in crate::raft) use dir_lock::lock;
 pub(crate) use log_store::LogStore;

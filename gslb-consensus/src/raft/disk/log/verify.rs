@@ -14,9 +14,9 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::data_dir::Manifest;
 use super::database::{Contents, Database};
-use super::folder::Manifest;
-use super::folder_lock;
+use super::dir_lock;
 use crate::raft::disk::snapshots::{SnapshotFile, check_owner, file_name};
 use crate::raft::types::LogId;
 
@@ -79,8 +79,8 @@ pub fn verify_data(dir: &Path) -> io::Result<DataReport> {
     let mut report = DataReport { folder: dir.to_path_buf(), files: Vec::new() };
     let names = names(dir)?;
     // Hold the lock until the end, so that no file changes during the check.
-    let lock = File::open(dir.join(folder_lock::NAME)).ok();
-    let is_used = lock.as_ref().is_some_and(folder_lock::is_held);
+    let lock = File::open(dir.join(dir_lock::NAME)).ok();
+    let is_used = lock.as_ref().is_some_and(dir_lock::is_held);
     let manifest = check_manifest(dir, &names, &mut report);
     let log = check_log(dir, &names, is_used, manifest.as_ref(), &mut report);
     let newest = check_snapshots(dir, manifest.as_ref(), &mut report)?;
@@ -93,7 +93,7 @@ pub fn verify_data(dir: &Path) -> io::Result<DataReport> {
         );
         report.add("snapshots", Verdict::Damaged, reason);
     }
-    let known = [folder_lock::NAME, "data.toml", "log.redb", "snapshots"];
+    let known = [dir_lock::NAME, "data.toml", "log.redb", "snapshots"];
     let known = [&known[..], &NON_RAFT_ENTRIES].concat();
     for name in names.iter().filter(|name| !known.contains(&name.as_str())) {
         report.add(name, Verdict::Foreign, describe_foreign_file(name));

@@ -12,8 +12,8 @@ use openraft::storage::IOFlushed;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use super::data_dir::Watermarks;
 use super::database::{Change, Database};
-use super::folder::Watermarks;
 use super::inline::Inline;
 use crate::raft::disk::write_latency::Stopwatch;
 use crate::raft::simulation::Disk;

@@ -4,7 +4,7 @@ use crate::PlaceFileLine;
 use crate::changes::{RequestContext, RequestError, Result, sha256};
 use gslb_state::Command;
 use gslb_state::feed::GeoIpFileInfo;
-use gslb_state::places::RollOutPlaces;
+use gslb_state::geoip::RollOutPlaces;
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of GeoIP files in a rollout.

@@ -18,11 +18,11 @@ const BEHIND_MS: u64 = 5_000;
 
 /// The cluster time at each log index, collected from all nodes.
 #[derive(Default)]
-pub(super) struct AgreedTime {
+pub(super) struct ClusterTime {
     at: BTreeMap<u64, u64>,
 }
 
-impl Invariant for AgreedTime {
+impl Invariant for ClusterTime {
     fn name(&self) -> &'static str {
         "agreed time"
     }

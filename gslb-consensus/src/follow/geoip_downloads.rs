@@ -17,11 +17,11 @@ use futures::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
 use super::error::FollowError;
-use super::place_file_store::{PIECE_BYTES, hash_file, read_piece};
+use super::geoip_files::{PIECE_BYTES, hash_file, read_piece};
 use gslb_identity::write_atomic;
 use gslb_model::digest::hex;
 use gslb_state::feed::GeoIpFileInfo;
-use gslb_state::places::GeoIpRollouts;
+use gslb_state::geoip::GeoIpRollouts;
 
 /// Maximum size of a GeoIP file, in bytes.
 pub const PLACE_FILE_BYTES_MAX: u64 = 1 << 30;

@@ -10,11 +10,11 @@ use gslb_state::State;
 use std::collections::BTreeMap;
 
 #[derive(Default)]
-pub(super) struct AgreedHealth {
+pub(super) struct CommittedHealth {
     last: BTreeMap<u64, (u64, State)>,
 }
 
-impl Invariant for AgreedHealth {
+impl Invariant for CommittedHealth {
     fn name(&self) -> &'static str {
         "agreed health"
     }

@@ -29,7 +29,7 @@ impl Change for UsePlaces {
         let is_rollback = places.before.as_ref() == Some(&next.files);
         let files = std::mem::take(&mut places.active.files);
         places.before = (!is_rollback).then_some(files);
-        places.active = crate::places::Rollout { at_ms, ..next };
+        places.active = crate::geoip::Rollout { at_ms, ..next };
         Ok(None)
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::database::Contents;
-use super::folder_lock::lock;
+use super::dir_lock::lock;
 use super::log_file::LogFile;
 use crate::raft::disk::log::OpenError;
 use crate::raft::simulation::Disk;

@@ -1,6 +1,6 @@
 //! Merges the lookup results of all nodes into the addresses that the whole cluster uses for a host name.
 
-use super::found::LookupResult;
+use super::results::LookupResult;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 

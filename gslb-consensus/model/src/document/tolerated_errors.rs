@@ -1,6 +1,6 @@
 //! Checks that apply to a new traffic file only, not to a stored configuration.
 
-use super::read_place::unassigned_codes;
+use super::read_location::unassigned_codes;
 use crate::check;
 use crate::config::Config;
 use crate::error::Fault;

@@ -51,7 +51,7 @@ impl RollOutPlaces {
 mod tests {
     use super::*;
     use crate::bench::Bench;
-    use crate::places::UsePlaces;
+    use crate::geoip::UsePlaces;
     use crate::{RefusalCode, State};
 
     #[test]

@@ -3,9 +3,9 @@
 use crate::anycast::{Anycast, SiteDrills};
 use crate::audit_retention::AuditRetention;
 use crate::dnssec::SignedZones;
+use crate::geoip::GeoIpRollouts;
 use crate::history::{AppliedConfigs, Inverses};
 use crate::latency::Latency;
-use crate::places::GeoIpRollouts;
 use crate::records::DynamicRecords;
 use crate::secondaries::{Secondaries, TransferDigests};
 use crate::secondary_zones::SecondaryZones;

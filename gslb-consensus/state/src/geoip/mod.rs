@@ -7,11 +7,11 @@
 //!
 //! Only file names and hashes are replicated. The nodes transfer the files among themselves.
 
-mod roll_out_places;
-mod use_places;
+mod activate_rollout;
+mod start_rollout;
 
-pub use roll_out_places::RollOutPlaces;
-pub use use_places::UsePlaces;
+pub use activate_rollout::UsePlaces;
+pub use start_rollout::RollOutPlaces;
 
 use crate::feed::GeoIpFileInfo;
 use serde::{Deserialize, Serialize};
