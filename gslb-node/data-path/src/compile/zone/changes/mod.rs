@@ -1,7 +1,7 @@
 //! Incremental compilation: recompiles only the names that are affected by changed records.
 //!
 //! ```text
-//! two states --> owners whose records differ --> touched: those owners, names added or removed with them, previous NSEC
+//! two states --> owners whose records differ --> touched: those owners, names added or removed, previous NSEC
 //!            --> names to recompile: touched names, and names whose answers depend on them (aliases, referrals)
 //!            --> the part of each zone needed to compile those names --> zone compiler --> overlay
 //! ```
