@@ -101,11 +101,11 @@ fn documentation(source: &str, function: &str) -> Option<String> {
     Some(above.split(|line| line.is_empty()).next().unwrap_or_default().join(" "))
 }
 
-/// The routes for operators: path, method and handler, as `apply::export`.
+/// Returns the operator routes as tuples of path, method and handler, such as `apply::export`.
 pub(crate) fn routes() -> Vec<(String, String, String)> {
     let source =
         std::fs::read_to_string(tree::root().join(DAEMON).join("control/routes.rs")).unwrap();
-    let source = source.split("/// `/livez`, `/readyz` and `/metrics` for").next().unwrap();
+    let source = source.split_once("fn probe_routes(").expect("routes.rs defines probe_routes").0;
     let mut found = Vec::new();
     for call in source.split(".route(").skip(1) {
         let Some((path, rest)) =
