@@ -166,7 +166,7 @@ fn steered(file: &mut TrafficFile, kind: &str, pool: &str, policy: &str) {
 }
 
 fn flipping(file: &mut TrafficFile, probes: &[SocketAddr]) {
-    // Probes that notice in a fifth of a second.
+    // The monitor detects a failure within 200 ms.
     file.monitor("http", "http")
         .path("/health")
         .interval("200ms")

@@ -86,7 +86,7 @@ pub fn with_zone(zone: &str, servers: &[Endpoint]) -> String {
     if servers.is_empty() {
         file.pool("web");
     } else {
-        // Probes that notice soon.
+        // The monitor has short intervals, so that failures are detected quickly.
         file.monitor("http", "http")
             .path("/health")
             .interval("400ms")

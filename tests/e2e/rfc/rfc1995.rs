@@ -1,4 +1,5 @@
-//! Transfers of differences (IXFR). How they are read is tested in `gslb-node/src/zones/secondary/received.rs`.
+//! Incremental zone transfers (IXFR). The parsing of received transfers is tested in
+//! `gslb-node/src/zones/secondary/received.rs`.
 
 use crate::dns::secondary_zones::{secondary_zone_toml, wait_for_serial, with_key, zone};
 use crate::traffic;

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! Raft          election_safety  log_matching  leader_completeness  commit_monotonic
-//! state         equal_state  observers  agreed_time  agreed_health  feed  safety_rules
+//! state         equal_state  observers  cluster_time  committed_health  feed  safety_rules
 //! health        lone_probing_node  flap_storm (and two in converge.rs)
 //! clients       acknowledged (at the end)
 //! ```

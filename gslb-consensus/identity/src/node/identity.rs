@@ -38,7 +38,7 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// Reads the folder written by [`crate::NodeFiles::save`] and checks that its parts fit.
+    /// Loads the directory written by [`crate::NodeFiles::save`] and checks that its files match each other.
     pub fn load(dir: &Path) -> Result<Self, IdentityError> {
         let metadata: NodeMetadata = read_toml(dir, "identity.toml")?;
         let identity = Self {

@@ -65,7 +65,7 @@ impl Record {
     }
 }
 
-/// One static resource record of class IN, where it lies in its zone's [`Records`](crate::zone::Records).
+/// A static resource record of class IN, borrowed from its zone's [`Records`](crate::zone::Records).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordRef<'a> {
     /// The owner name, in lower-case wire format.

@@ -1,4 +1,5 @@
-//! The answers that clients are led to, encoded. Who is led to which is told by a [`Table`](crate::compile::Table).
+//! The pre-encoded answers of steered names. A [`Table`](crate::compile::Table) determines which client gets which
+//! answer.
 //!
 //! ```text
 //! names with same pool, policy, TTL   --> one table --> AnswerId --+--> bodies shared by these names

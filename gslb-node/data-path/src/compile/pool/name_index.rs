@@ -8,7 +8,7 @@ use std::sync::Arc;
 /// An index of the steered names of one configuration.
 #[derive(Debug)]
 pub(in crate::compile) struct NameIndex {
-    /// In the order of [`Published::steered`](crate::compile::Published::steered).
+    /// The entries, in the order of [`Published::steered`](crate::compile::Published::steered).
     pub(in crate::compile) entries: Vec<Entry>,
     /// The names whose alias endpoints are resolved to addresses.
     pub(in crate::compile) resolved: HashSet<DnsName>,

@@ -20,7 +20,7 @@ pub struct SteeredSource<'a> {
     pub owner: &'a [u8],
     /// The record types that the name serves. They are the same for every client and never depend on health.
     pub kind: Families,
-    /// Its index in [`Published::steered`](crate::compile::Published::steered).
+    /// The name's index in [`Published::steered`](crate::compile::Published::steered).
     pub id: SteeredId,
     /// The types of the name's per-region records, each with its own steered ID.
     pub records: &'a [(u16, SteeredId)],

@@ -1,4 +1,4 @@
-//! Which entry of [`Published::steered`](crate::compile::Published::steered) answers for a name.
+//! Assigns each steered name its index in [`Published::steered`](crate::compile::Published::steered).
 //!
 //! ```text
 //! | declared names | their records by region | copies of wildcards, each with its records by region |
