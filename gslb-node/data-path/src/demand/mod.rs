@@ -1,11 +1,11 @@
 //! Measures demand and predicts which regions receive it, now or after a planned change.
 //!
 //! ```text
-//! workers --[one steered query in so many: name, client prefix, type]--> ring --[each second]--> Sample
+//! workers --[1 in N steered queries: name, client prefix, query type]--> ring --[each second]--> Sample
 //!                                                          Tallies of the other nodes --> Tally <--'
 //!                                                                                           |
-//!     state of now  ----[the filters and the choice that answers are made by]--> shares ----+-> Forecast
-//!     state of then ----[the same]---------------------------------------------> shares ----'
+//!     current state --[the same filters and region choice as for answers]------> shares ----+-> Forecast
+//!     planned state --[the same filters and region choice]---------------------> shares ----'
 //! ```
 //!
 //! A **SampledQuery** is one query as it arrived, before steering. A **Sample** holds the sampled queries of the last
@@ -21,8 +21,8 @@ mod clients;
 mod decider;
 mod flows;
 mod forecast;
+mod geoip_diff;
 mod moved;
-mod other_places;
 mod projector;
 mod sample;
 mod sampled_query;
@@ -36,8 +36,8 @@ pub use clients::{ClientAnswers, ClientShares};
 pub use decider::Shares;
 pub use flows::{Flows, flows};
 pub use forecast::forecast;
+pub use geoip_diff::geoip_diff;
 pub use moved::{Moved, moved};
-pub use other_places::geoip_diff;
 pub use projector::Projector;
 pub use sample::{SAMPLE_MAX, Sample, WINDOW_S};
 pub use sampled_query::{ClientPrefix, SampledQuery};
