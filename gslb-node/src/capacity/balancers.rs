@@ -257,8 +257,6 @@ endpoints = [{ id = "f3", region = "fra", address = "192.0.2.1" }]
         // A load balancer that is down has no clients. A balancer that merely does not answer may have many.
         probes.push(probe_result("i1", "down", None));
         assert_eq!(summary(&probes), [fra(160, 20)]);
-        probes.push(probe_result("i1", "falling", None));
-        probes.pop();
         probes[4] = probe_result("f2", "falling", None);
         assert_eq!(summary(&probes), []);
     }

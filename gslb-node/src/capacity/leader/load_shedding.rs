@@ -107,7 +107,7 @@ async fn shed_load(
             false => "full traffic would exceed their capacity".to_owned(),
         })
     };
-    tracing::warn!(?kept, "load shedding changed: regions keep only part of their traffic");
+    tracing::warn!(?kept, reason, "load shedding changed");
     let command = Command::SetLoadShedding(SetLoadShedding { kept, reason });
     capacity.context.propose_as_leader(command).await
 }
