@@ -38,7 +38,7 @@ fn measure(places: &PlaceTable) {
     let (v4, v6) = places.ranges();
     println!("{}: {v4} + {v6} ranges, {} places", places.edition().label, places.places().len());
     println!("{:<44} {:>10.1} MB", "  memory of places", places.memory_bytes() as f64 / 1e6);
-    // Nine classes by longitude, which approximates the spacing of real regions.
+    // Group the locations into nine classes by longitude, which approximates the spacing of real regions.
     let class = |place: &Place| place.location.map_or(9, |p| (p.lon() as i16 + 180) as u16 / 40);
     let table = timed("  classes built", || ClassTable::build(places, class));
     println!("{:<44} {:>10.1} MB", "  memory of classes", table.memory_bytes() as f64 / 1e6);

@@ -6,7 +6,7 @@
 use std::fmt::Display;
 use std::sync::OnceLock;
 
-/// An object that work is attributed to.
+/// An object, such as a zone, to which the work of a computation is attributed.
 #[derive(Clone, Copy)]
 pub struct Object<'a> {
     /// The user-facing name of the object's kind, such as `zone`.

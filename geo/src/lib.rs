@@ -1,4 +1,4 @@
-//! Maps IP addresses to locations, and locations to classes.
+//! Maps IP addresses to locations, and locations to classes (groups of locations that the caller treats alike).
 //!
 //! ```text
 //!   MaxMind DB files --load--> PlaceTable <--builtin-- data/*.gz

@@ -1,4 +1,5 @@
-//! Looks up clients in GeoIP and network tables that many region sets share.
+//! Looks up the location and network of a client. The tables do not depend on a pool's regions, so many pools can share
+//! them.
 
 use crate::address::networks::NetworkTable;
 use crate::address::prefix::Prefix;
@@ -36,7 +37,8 @@ pub struct Located<'l> {
     pub network: Option<Prefix>,
 }
 
-/// The values of all tables for one address. The lowest entry wins a tie, like the lowest class in a class table.
+/// The location and the networks that the tables hold for one address. If entries tie for the majority of a subnet, the
+/// lowest entry wins, as the lowest class does in a class table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Entry {
     /// Whether the address is private and has neither a location nor a network.
@@ -53,7 +55,8 @@ struct Family<'l, K> {
 }
 
 impl Locator {
-    /// Combines GeoIP data with two sets of networks, which are shared independently of each other.
+    /// Combines GeoIP data with two tables of client networks. The two tables stay separate, so that each can be shared
+    /// with other locators.
     #[must_use]
     pub fn new(places: Arc<PlaceTable>, networks: [Arc<NetworkTable>; 2]) -> Self {
         // The built-in table is unpacked on first use. Trigger that now, so that no query pays for the unpacking.
@@ -130,8 +133,8 @@ impl Locator {
 }
 
 impl<K: Key> Family<'_, K> {
-    /// Returns the entry for a key, and the prefix length of an aligned block around the key whose keys all have that
-    /// entry.
+    /// Returns the entry for an address key, and the length of a prefix around the key. All keys in that prefix have
+    /// the same entry.
     fn lookup(&self, key: K) -> (Entry, u8) {
         let (place, length) = value_and_length(self.places, key);
         let [(first, first_length), (second, second_length)] =
@@ -152,7 +155,7 @@ impl<K: Key> Family<'_, K> {
         (if scope <= length { entry } else { self.majority(first, length, class) }, scope)
     }
 
-    /// Returns an entry of the class with the most addresses in a block of at most 256 keys.
+    /// Finds the class with the most addresses in a subnet of at most 256 keys, and returns one entry of that class.
     fn majority(&self, first: K, length: u8, class: impl Fn(Entry) -> Option<u64>) -> Entry {
         let mut entries = [(Entry::default(), 0_u64); 1 << SUBNET_HOST_BITS];
         let (last, mut next) = (last_of_block(first, length), Some(first));

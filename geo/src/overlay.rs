@@ -152,7 +152,7 @@ impl PlaceTable {
     /// Fails on the first duplicate or unsupported prefix.
     pub fn with_overlay(&self, overlay: &[(Prefix, PlacePatch)]) -> Result<Self, OverlayError> {
         let mut sorted: Vec<_> = overlay.iter().collect();
-        // A wider prefix sorts before the prefixes that it contains.
+        // Sort so that a wider prefix comes before the prefixes that it contains.
         sorted.sort_by_key(|(prefix, _)| (prefix.address(), prefix.length()));
         for pair in sorted.windows(2) {
             if let [(first, _), (second, _)] = pair
@@ -212,15 +212,18 @@ pub(crate) fn v6_key(address: Ipv6Addr) -> u64 {
     (address.to_bits() >> 64) as u64
 }
 
-/// Flattens nested prefixes, sorted by start and then by length, into numbered ranges. Addresses outside all prefixes
-/// get 0. The `number` callback computes a prefix's number from the number of the enclosing prefix and the prefix's
-/// value.
+/// Flattens nested prefixes into disjoint ranges, each with a number. `prefixes` must be sorted by start and then by
+/// length.
+///
+/// The `number` callback receives the number of the enclosing prefix and a prefix's value, and returns the number for
+/// that prefix. Addresses outside all prefixes get 0.
 pub(crate) fn flatten_prefixes<K: Key, T: Copy>(
     prefixes: &[(K, u8, T)],
     mut number: impl FnMut(u32, T) -> u32,
 ) -> Runs<K, u32> {
     let mut runs = Runs::whole(0);
-    // The last key and the number of each prefix that contains the current start address, widest first.
+    // A stack of the prefixes that contain the current start address, widest first. Each item holds the prefix's last
+    // key and its number.
     let mut open: Vec<(K, u32)> = Vec::new();
     for (start, length, value) in prefixes {
         close(&mut open, &mut runs, |last| last < *start);
@@ -233,8 +236,8 @@ pub(crate) fn flatten_prefixes<K: Key, T: Copy>(
     runs
 }
 
-/// Pops the innermost open prefixes for which `has_ended` is true. The enclosing prefix resumes after each popped
-/// prefix.
+/// Pops prefixes from the `open` stack while `has_ended` is true for their last key. The keys after a popped prefix get
+/// the number of its enclosing prefix.
 fn close<K: Key>(open: &mut Vec<(K, u32)>, runs: &mut Runs<K, u32>, has_ended: impl Fn(K) -> bool) {
     while let Some((last, _)) = open.pop_if(|(last, _)| has_ended(*last)) {
         let outer = open.last().map_or(0, |(_, number)| *number);

@@ -15,7 +15,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 #[derive(Clone, Debug)]
 pub struct PlaceTable {
     edition: Edition,
-    /// ID of the edition before any overlay was applied.
+    /// ID of the GeoIP edition before any overlay of operator-defined locations was applied.
     pub(crate) base: EditionId,
     storage: Storage,
 }
@@ -104,7 +104,7 @@ impl PlaceTable {
         &self.edition
     }
 
-    /// Returns the id that the table's edition had before any overlay was applied.
+    /// Returns the ID that the table's GeoIP edition had before any overlay of operator-defined locations was applied.
     #[must_use]
     pub fn base_edition(&self) -> EditionId {
         self.base

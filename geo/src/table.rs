@@ -1,4 +1,5 @@
-//! Compiled tables that map a client address to its class, for lookups on the data path.
+//! Compiled tables that map a client address to its class, for lookups on the data path. A class is a group of
+//! locations that the caller treats alike.
 
 use crate::address::networks::NetworkTable;
 use crate::address::prefix::Prefix;
@@ -13,8 +14,8 @@ use std::net::IpAddr;
 /// bits of an IPv6 address (RFC 7871 11.1).
 pub(crate) const SUBNET_HOST_BITS: u8 = 8;
 
-/// Maximum number of leading key bits that select a root in the index. The index has about one root per run, up to a
-/// million.
+/// Maximum number of leading key bits that select a root (a bucket of the index). The index has about one root per
+/// address range, up to a million.
 const MAX_ROOT_BITS: u8 = 20;
 
 /// Sentinel class for private addresses to which the operator has assigned no location.
@@ -46,9 +47,11 @@ impl ClassTable {
         Self::from_runs(places.v4(), places.v6(), places.places().iter().map(classify).collect())
     }
 
-    /// Like `build`, but the class may also depend on the client's network. `classify` also receives the longest of
-    /// `prefixes` that contains the address. It is first called once for each location with no prefix, starting with
-    /// the unknown location, and then once for each combination of location and prefix that occurs.
+    /// Builds a class table like `build`, but the class may also depend on the client's network. The second argument of
+    /// `classify` is the longest of `prefixes` that contains the address.
+    ///
+    /// `classify` is first called without a prefix for each location, starting with the unknown location. It is then
+    /// called once for each combination of location and prefix that occurs.
     ///
     /// Unsupported prefixes ([`OverlayError::of`](crate::OverlayError::of)) are ignored.
     #[must_use]
@@ -185,15 +188,17 @@ impl ClassTable {
         }
     }
 
-    /// Returns the position at which the lookup of an address will start. This is the first of a lookup's two dependent
-    /// memory loads. To overlap the cache misses of a batch, call this for all addresses, then [`warm`](Self::warm) all
+    /// Returns the table position at which the lookup of an address will start. A lookup makes two dependent memory
+    /// loads, and this function makes the first.
+    ///
+    /// To overlap the cache misses of a batch, call this function for all addresses, then [`warm`](Self::warm) all
     /// positions, then do the lookups.
     ///
     /// `subnet` indicates whether the address is that of a client subnet.
     #[must_use]
     #[inline]
     pub fn home(&self, address: IpAddr, subnet: bool) -> Home {
-        // Source addresses and client subnets are looked up in the same ranges.
+        // Ignore `subnet`, because source addresses and client subnets are looked up in the same ranges.
         let _ = subnet;
         let run = match address {
             IpAddr::V4(v4) => self.source_v4.home(v4.to_bits()),
@@ -202,15 +207,15 @@ impl ClassTable {
         Home { run, v4: address.is_ipv4() }
     }
 
-    /// Loads the memory that a lookup starting at `home` will read into the CPU cache. The return value has no meaning.
+    /// Prefetches the memory that a lookup starting at `home` will read. The return value has no meaning.
     #[must_use]
     #[inline]
     pub fn warm(&self, home: Home) -> u64 {
         if home.v4 { self.source_v4.warm(home.run) } else { self.source_v6.warm(home.run) }
     }
 
-    /// Returns the number of single-class ranges: for IPv4 and IPv6 source addresses, then for IPv4 and IPv6 client
-    /// subnets.
+    /// Returns the number of address ranges in the table, in this order: IPv4 sources, IPv6 sources, IPv4 client
+    /// subnets and IPv6 client subnets.
     #[must_use]
     pub fn ranges(&self) -> [usize; 4] {
         [
@@ -231,11 +236,11 @@ impl ClassTable {
     }
 }
 
-/// The majority classes of client subnets that span several classes. Such subnets are rare, so only the differences are
-/// stored.
+/// The majority class of each client subnet that spans several classes. Such subnets are rare, so the majority class is
+/// stored only for the addresses that belong to a different class.
 #[derive(Clone, Debug)]
 struct SplitSubnets<K> {
-    /// The subnet's majority class, set only for keys whose own class differs.
+    /// The majority class of the subnet around each key. `None` if the key itself belongs to the majority class.
     majority: Runs<K, Option<u16>>,
     /// The number of ranges after each subnet is reduced to its majority class.
     ranges: usize,
@@ -250,7 +255,7 @@ impl<K: Key> SplitSubnets<K> {
         Self { majority, ranges: subnets.len() }
     }
 
-    /// Returns the class of the subnet around a key whose own class is `own`.
+    /// Returns the majority class of the client subnet that contains `key`. `own` is the class of the key itself.
     fn class(&self, key: K, own: u16) -> u16 {
         self.majority.value(self.majority.find(key)).flatten().unwrap_or(own)
     }
@@ -260,7 +265,7 @@ impl<K: Key> SplitSubnets<K> {
 fn collapse<K: Key>(runs: &Runs<K, u16>) -> Runs<K, u16> {
     let length = K::BITS - SUBNET_HOST_BITS;
     let mut out = Runs::whole(runs.value(0).unwrap_or(0));
-    // Number of keys per class in the current subnet, if several runs share that subnet.
+    // Number of keys per class in the current subnet, if the subnet spans several ranges.
     let mut shares: Vec<(u16, u64)> = Vec::new();
     for (first, last, class) in runs.iter() {
         let mut from = first;
@@ -289,7 +294,7 @@ fn collapse<K: Key>(runs: &Runs<K, u16>) -> Runs<K, u16> {
     out
 }
 
-/// Adds `keys` to the share of the current subnet that belongs to `class`.
+/// Adds `keys` to the number of keys that `class` has in the current subnet.
 fn add_share(shares: &mut Vec<(u16, u64)>, class: u16, keys: u64) {
     match shares.iter_mut().find(|(known, _)| *known == class) {
         Some((_, sum)) => *sum += keys,
@@ -297,18 +302,18 @@ fn add_share(shares: &mut Vec<(u16, u64)>, class: u16, keys: u64) {
     }
 }
 
-/// Returns the class with the largest share, and clears `shares`. The lowest class wins a tie.
+/// Returns the class with the most keys in `shares`, and clears `shares`. The lowest class wins a tie.
 fn take_largest(shares: &mut Vec<(u16, u64)>) -> u16 {
     let best = shares.drain(..).max_by_key(|(class, keys)| (*keys, std::cmp::Reverse(*class)));
     best.map_or(0, |(class, _)| class)
 }
 
-/// A key type whose leading bits can select a root in an `Index`.
+/// A key type whose leading bits can select a root (a bucket) in an `Index`.
 trait Rooted: Key {
-    /// Number of leading bits that precede the root bits. It is 0 for IPv4, and 3 for IPv6, where only 2000::/3 is
-    /// routed (RFC 4291 2.4).
+    /// Number of leading key bits that are skipped before the bits that select an index bucket. It is 0 for IPv4, and 3
+    /// for IPv6, where only 2000::/3 is routed (RFC 4291 2.4).
     const SKIPPED: u8;
-    /// Value of the skipped bits in the part of the key space that has roots.
+    /// The value that the skipped leading bits must have for the index to cover a key.
     const TOP: u64;
 }
 
@@ -322,21 +327,22 @@ impl Rooted for u64 {
     const TOP: Self = 0b001;
 }
 
-/// Sorted ranges with a root for each value of the leading key bits. A lookup searches only the few ranges under one
-/// root.
+/// Sorted address ranges, divided into buckets ("roots") by the leading key bits. A lookup searches only the few ranges
+/// in one bucket.
 #[derive(Clone, Debug)]
 struct Index<K> {
     runs: Runs<K, u16>,
-    /// For each root, the index of the first run that starts at or after the root. A final entry marks the end.
+    /// For each root (bucket), the index of the first range that starts at or after the bucket's first key. A final
+    /// entry marks the end.
     roots: Vec<u32>,
-    /// Number of key bits that follow the root bits.
+    /// Number of key bits after the bits that select a root (bucket).
     shift: u8,
 }
 
 impl<K: Rooted> Index<K> {
     fn new(mut runs: Runs<K, u16>) -> Self {
         runs.shrink();
-        // Aim for about one run per root, so that a small table has few roots.
+        // Aim for about one range per root (bucket), so that a small table has a small index.
         let root_bits = (runs.len().max(1).ilog2() as u8).min(MAX_ROOT_BITS);
         let shift = K::BITS - K::SKIPPED - root_bits;
         let region = K::TOP.checked_shl(u32::from(K::BITS - K::SKIPPED)).unwrap_or(0);
@@ -354,7 +360,7 @@ impl<K: Rooted> Index<K> {
         Self { runs, roots, shift }
     }
 
-    /// Returns the root index of `key`, or `None` if the key is outside the indexed part of the key space.
+    /// Returns the number of the root (bucket) for `key`, or `None` if the index does not cover the key.
     #[inline]
     fn root(&self, key: K) -> Option<usize> {
         let number = key.number();
@@ -363,13 +369,13 @@ impl<K: Rooted> Index<K> {
         inside.then_some((root >> self.shift) as usize)
     }
 
-    /// Returns the index of the first run that a search for `key` examines.
+    /// Returns the index of the first range that a search for `key` examines.
     #[inline]
     fn home(&self, key: K) -> u32 {
         self.root(key).and_then(|root| self.roots.get(root)).copied().unwrap_or(0)
     }
 
-    /// Reads the start and the class of a run, to load them into the CPU cache.
+    /// Reads the start and the class of a range, to load them into the CPU cache.
     #[inline]
     fn warm(&self, run: u32) -> u64 {
         let start = self.runs.starts().get(run as usize).map_or(0, |start| start.number());
@@ -387,7 +393,7 @@ impl<K: Rooted> Index<K> {
             Some(starts) => starts.partition_point(|start| *start <= key),
             None => 0,
         };
-        // Run 0 starts at key 0, so at least one run starts at or before any key.
+        // The first range starts at key 0, so at least one range starts at or before any key.
         (low + offset).saturating_sub(1)
     }
 

@@ -48,7 +48,7 @@ fn overlay(entries: &[(&str, u32)]) -> Vec<(Prefix, PlacePatch)> {
     entries.iter().map(|(prefix, asn)| (prefix.parse().unwrap(), patch(*asn))).collect()
 }
 
-/// Builds a GeoIP table in which each prefix has its class as AS number.
+/// Builds a GeoIP table that stores the class of each prefix in the AS number field.
 fn places(prefixes: &BTreeMap<Prefix, u16>) -> PlaceTable {
     let patch = |class: &u16| PlacePatch { asn: Some((*class).into()), ..PlacePatch::default() };
     let entries: Vec<_> = prefixes.iter().map(|(prefix, class)| (*prefix, patch(class))).collect();
@@ -168,8 +168,8 @@ fn embedded_ipv4_scope_includes_bit_offset() {
     assert_eq!(table.class_of_subnet(ip("2002:c000:0200::"), 56), (5, 40));
     assert_eq!(table.class_of_subnet(ip("2001:0:1:2::3fff:fdff"), 128), (5, 120));
     assert_eq!(table.class_of_source(ip("2001:0:1:2::3fff:fdff")), 5);
-    // A source length that cuts off the embedded IPv4 address carries no information about it. The lookup uses 0.0.0.0,
-    // and the scope shows how narrow that match is.
+    // The source prefix length 56 ends before the embedded IPv4 address, so the lookup uses 0.0.0.0 instead. The scope
+    // shows how narrow that match is.
     assert_eq!(table.class_of_subnet(ip("::ffff:192.0.2.0"), 56).0, 0);
 }
 
@@ -390,8 +390,8 @@ proptest! {
             };
             prop_assert!(length <= widest);
             if let Some(shorter) = length.checked_sub(1).and_then(|l| Prefix::containing(*address, l)) {
-                // The scope cannot be wider: the sibling prefix has another class, is split, or is looked up
-                // differently.
+                // Check that the scope cannot be one bit wider. The sibling prefix must have another class, span
+                // several classes, or differ in being private or embedding IPv4.
                 let sibling = [shorter.address(), last_of(shorter)];
                 let sibling = sibling.into_iter().find(|end| !around.contains(*end)).unwrap();
                 let other = lookup(sibling);

@@ -49,7 +49,8 @@ fn lookups_return_the_written_records_in_every_nested_schema() {
             for address in [network.prefix.network(), network.prefix.broadcast()] {
                 let (place, prefix) = table.place_of(address);
                 let mut wanted = expected(&network);
-                // The loader derives missing fields from the country, which has its own test.
+                // Accept the coordinates and the continent that the loader derives from the country. A separate test
+                // checks that derivation.
                 if wanted.location.is_none() && wanted.country.is_some() {
                     (wanted.location, wanted.radius_km) = (place.location, place.radius_km);
                 }

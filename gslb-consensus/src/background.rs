@@ -24,7 +24,7 @@ pub(crate) async fn in_background<T: Send + 'static>(
     }
 }
 
-/// Runs CPU-heavy work that failover must not wait for. Fails as [`on_thread`] does.
+/// Runs CPU-heavy work at low priority, so that it does not delay failover. Fails in the same cases as [`on_thread`].
 pub(crate) async fn in_low_priority<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
@@ -39,8 +39,8 @@ pub enum Priority {
     Low,
 }
 
-/// Runs `work` on a new thread. A pooled thread is unsuitable, because it could not raise its priority again
-/// afterwards.
+/// Runs `work` on a new thread with the given priority. A pooled thread is unsuitable, because a thread cannot raise
+/// its priority again after lowering it.
 ///
 /// # Errors
 /// Fails if no thread can be started, or if `work` panics.
@@ -53,7 +53,7 @@ pub async fn on_thread<T: Send + 'static>(
         if priority == Priority::Low {
             lower_priority();
         }
-        // The receiver is gone if the node is stopping.
+        // Ignore a send error, because the receiver is gone if the node is stopping.
         let _ = done.send(work());
     };
     thread::Builder::new().name("background".to_owned()).spawn(run)?;

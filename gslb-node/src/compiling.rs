@@ -1,4 +1,7 @@
-//! The compiler of a node. The fast lane uses it directly; builds and trials use a copy.
+//! The compiler that turns the replicated state into a node's serving set.
+//!
+//! The fast lane, which publishes changes of health, drains and weights, uses the compiler directly. Background builds
+//! use a copy. So do trial builds, which check a proposed state before it is committed.
 
 use geo::PlaceTable;
 use gslb_consensus::background::{Priority, on_thread};
@@ -25,7 +28,7 @@ pub(crate) struct LocalInputs<'a> {
 pub(crate) struct SharedCompiler {
     /// The compiler of the active serving set.
     compiler: Arc<Mutex<Compiler>>,
-    /// The compiler of the last trial, whose results the next build reuses.
+    /// The compiler of the last trial build of a proposed state. The next real build reuses its results.
     last_trial: Arc<Mutex<Option<Compiler>>>,
 }
 
@@ -35,12 +38,13 @@ impl SharedCompiler {
         Self { compiler: Arc::new(Mutex::new(Compiler::new(seed))), last_trial: Arc::default() }
     }
 
-    /// Runs `work` on the compiler of the active serving set. Only the fast lane may call it, and only briefly.
+    /// Runs `work` on the compiler of the active serving set. Only the fast lane, which publishes changes of health,
+    /// drains and weights, may call this method. `work` must be brief.
     pub(crate) fn with_active<T>(&self, work: impl FnOnce(&mut Compiler) -> T) -> T {
         work(&mut self.lock())
     }
 
-    /// Returns a copy of the compiler, with the results of the last trial.
+    /// Returns a copy of the compiler that includes the results of the last trial build of a proposed state.
     pub(crate) fn for_next_build(&self) -> Compiler {
         let mut copy = self.copy();
         let tried = self.last_trial.lock().ignore_poison().take();
@@ -51,8 +55,8 @@ impl SharedCompiler {
     /// Checks that a proposed state can be compiled. Keeps the result, so that the build of that state can reuse it.
     pub(crate) fn try_next(&self, state: &State, table: &Arc<PlaceTable>) -> Result<(), String> {
         let mut copy = self.copy();
-        // The leader reuses its trial when it builds a pending table. A trial itself must not reuse results, because it
-        // has to measure the whole cost.
+        // Reuse the last trial build, so that the leader does not build a pending latency table twice. Skip this while
+        // the resource use is being measured, because the measurement must cover the whole cost.
         if !gslb_budget::is_measuring() {
             let tried = self.last_trial.lock().ignore_poison().clone();
             tried.into_iter().for_each(|tried| copy.adopt_trial(tried));
@@ -67,7 +71,8 @@ impl SharedCompiler {
         self.lock().clone()
     }
 
-    /// Recompiles all names on a copy while other builds continue. Returns the copy, whose names a build can reuse.
+    /// Recompiles all names on a copy of the compiler, so that other builds can continue. Returns the copy, so that a
+    /// later build can reuse the compiled names.
     pub(crate) fn compile_all_names(&self) -> Result<Compiler, String> {
         let mut copy = self.copy();
         copy.compile_all_names().map_err(|error| error.to_string())?;
@@ -95,7 +100,8 @@ impl SharedCompiler {
         copy.sign_ahead(state, is_cancelled);
     }
 
-    /// Compiles `state` with other keys, so that their signers see every signature that it needs. Discards the result.
+    /// Compiles `state` with the zone keys in `keys` and discards the result. The purpose is that the signers of those
+    /// keys receive a request for every signature that the state needs.
     pub(crate) fn try_keys(
         &self,
         keys: Arc<ZoneKeys>,
@@ -125,7 +131,8 @@ fn compile(
     compiler.compile(state, table).map_err(|error| error.to_string())
 }
 
-/// Builds the maps that the compiler lacks for `state`.
+/// Builds the class tables that `state` needs and the compiler lacks. A class table maps client addresses to groups of
+/// clients that are steered alike.
 pub(crate) fn build_maps(
     compiler: &mut Compiler,
     state: &State,
@@ -140,10 +147,12 @@ pub(crate) fn build_maps(
     }
 }
 
-/// Builds maps on all cores. With many regions, the maps take most of the time until a node's first answer.
+/// Builds the missing class tables (`Map`) on all cores. With many regions, these tables take most of the time between
+/// a node's start and its first answer.
 fn build_in_parallel(missing: Vec<MissingMap>) -> Vec<Map> {
     let cores = thread::available_parallelism().map_or(1, NonZero::get).min(missing.len());
-    // A trial measures only its own thread.
+    // Use a single thread while a trial build is being measured, because the measurement covers only the calling
+    // thread.
     let cores = if gslb_budget::is_measuring() { 1 } else { cores };
     let (queue, built) = (Mutex::new(missing.into_iter()), Mutex::new(Vec::new()));
     let work = || {
@@ -153,7 +162,7 @@ fn build_in_parallel(missing: Vec<MissingMap>) -> Vec<Map> {
             built.lock().ignore_poison().push(map);
         }
     };
-    // The calling thread builds maps too, and the spawned threads inherit its priority.
+    // The calling thread builds tables too, and the spawned threads inherit its priority.
     thread::scope(|scope| {
         (1..cores).for_each(|_| drop(scope.spawn(work)));
         work();
@@ -227,7 +236,8 @@ mod tests {
         assert!(!Arc::ptr_eq(&first, &active.maps[0]), "the new table needs a new map");
         assert!(!Arc::ptr_eq(&first, &second), "a trial must measure the whole cost");
 
-        // The pending table is decoded from the log, so it equals the tried one without being the same allocation.
+        // A pending latency table is decoded from the Raft log, so it is an equal copy of the table in the trial build.
+        // The result of the trial build must still be reused.
         Arc::make_mut(&mut state.latency).measured = Arc::new(latency_table());
         compiling.try_next(&state, &places).unwrap();
         assert!(Arc::ptr_eq(&tried_map(&state), &second), "the pending table was built again");

@@ -23,8 +23,8 @@ impl WatchedFiles {
         Self { paths, read: current.clone(), seen: current }
     }
 
-    /// Returns whether the files have been replaced. They must be unchanged across two polls, because a file may still
-    /// be being written and several files are replaced one at a time.
+    /// Returns whether the files have been replaced. A replacement is only reported once two consecutive polls find the
+    /// same files. A file may still be incomplete, and several files are replaced one at a time.
     pub(crate) fn poll_replaced(&mut self) -> bool {
         let before = replace(&mut self.seen, fingerprints(&self.paths));
         self.seen == before && self.seen != self.read
@@ -44,7 +44,8 @@ impl WatchedFiles {
 fn fingerprints(paths: &[PathBuf]) -> Vec<Fingerprint> {
     let fingerprint = |path: &PathBuf| {
         let metadata = fs::metadata(path).ok()?;
-        // The ctime also changes with the owner and mode, which may have made an unreadable file readable.
+        // Include the ctime, which also changes with the owner and mode. Such a change may make an unreadable file
+        // readable.
         let times =
             [metadata.mtime(), metadata.mtime_nsec(), metadata.ctime(), metadata.ctime_nsec()];
         Some(([metadata.dev(), metadata.ino(), metadata.len()], times))

@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 
 /// Time after which an unanswered query counts as lost.
 const QUERY_TIMEOUT: Duration = Duration::from_millis(500);
-/// A longer gap between two polls of the sockets means that the client itself was paused, so the delay is not
-/// attributed to the server.
+/// Longest normal gap between two polls of the sockets, in ns. A longer gap means that the client itself was paused, so
+/// the delay is not attributed to the server.
 const PAUSE_NS: u64 = 1_000_000;
 /// Interval between two checks for timed-out queries.
 const SWEEP_NS: u64 = 50_000_000;

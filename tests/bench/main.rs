@@ -74,6 +74,7 @@ fn main() -> ExitCode {
     };
     print!("{table}");
     report::write(&options.json_file(), &json);
-    // Speed is only reported, except for the limits that `--size` enforces. A wrong or missing answer fails the run.
+    // A wrong or missing answer fails the benchmark. Poor speed is only reported, except for the limits that `--size`
+    // enforces.
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -1,4 +1,5 @@
-//! Measures memory and startup time with many region sets, each of which partitions the clients differently.
+//! Measures memory and startup time with many pools that each have a different set of regions. Each set of regions
+//! partitions the clients differently.
 
 use crate::options::Options;
 use crate::size::{Figure, SingleNode, settled_mib};
@@ -7,7 +8,7 @@ use gslb_tests::programs;
 use serde_json::{Value, json};
 
 const POOLS: usize = 2_000;
-/// Limit for the node's memory, in MiB. The next constant limits the time until its first answer, in seconds.
+/// Limit for the node's memory, in MiB. `START_S_MAX` limits the time until its first answer, in seconds.
 const MEMORY_MIB_MAX: f64 = 300.0;
 const START_S_MAX: f64 = if cfg!(debug_assertions) { 15.0 } else { 2.0 };
 

@@ -84,7 +84,8 @@ struct Bench {
     scenario: Scenario,
     node: Side,
     bare: Side,
-    /// Baseline that sends the `static` scenario to the node. `None` if that is the scenario being measured.
+    /// A baseline client that sends the `static` scenario to the node. `None` if `static` is itself the scenario being
+    /// measured.
     plain: Option<Side>,
 }
 
@@ -110,7 +111,7 @@ impl Bench {
         for round in 0..rounds {
             let mut sides: Vec<&mut Side> = vec![&mut self.bare, &mut self.node];
             sides.extend(&mut self.plain);
-            // Reverse the order in every other round, so that a steady drift in machine speed favours no side.
+            // Reverse the order in every other round, so that a steady drift in machine speed favours neither server.
             if round % 2 == 1 {
                 sides.reverse();
             }

@@ -20,12 +20,12 @@ const FEW_NAMES: u64 = 1000;
 /// Number of steered names that are added to the static names.
 const STEERED: usize = 10_000;
 
-/// Memory limit of the large node, in MiB. The next constant is added for each million names.
+/// Base memory limit of the large node, in MiB. `MILLION_MIB` is added for each million names.
 const LARGE_MIB: f64 = 60.0;
 const MILLION_MIB: f64 = 340.0;
 /// Limit for the additional memory of the steered names, in MiB.
 const STEERED_MIB: f64 = 100.0;
-/// Limit for the large node's time from start to first answer on an idle machine, in seconds. The next constant is the
+/// Limit for the large node's time from start to first answer on an idle machine, in seconds. `START_SLOW_S` is the
 /// limit on a busy machine.
 const START_S: f64 = if cfg!(debug_assertions) { 15.0 } else { 5.0 };
 const START_SLOW_S: f64 =
@@ -214,7 +214,8 @@ pub(crate) struct Figure {
     label: String,
     value: f64,
     limit: Option<f64>,
-    /// A higher limit that still passes, for results that depend on the machine. 0 if there is no such limit.
+    /// A second, higher limit for results that depend on the machine. A result up to this limit still passes. 0 if
+    /// there is no second limit.
     tolerated: f64,
 }
 

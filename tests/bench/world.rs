@@ -135,7 +135,8 @@ pub(crate) fn region_sets(pools: usize, filter: &str) -> String {
         let id = format!("own-{pool}");
         file.pool(&id);
         for index in 0..8 {
-            // Each octal digit of the pool's number selects one of the eight regions in a column of the grid.
+            // The 64 regions form an 8 by 8 grid. Each octal digit of the pool's number selects one region from one
+            // column.
             let region = index * 8 + (pool >> (index * 3)) % 8;
             let address = format!("10.{index}.{}.{}", pool / 250, pool % 250);
             file.endpoint(format!("{id}-{index}"), format!("r{region}")).address(address);

@@ -14,7 +14,8 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// A longer gap between two loop iterations, in ns, means that the test process itself was paused.
+/// Threshold for the gap between two loop iterations, in ns. A longer gap means that the test process itself was
+/// paused.
 const PAUSE_NS: u64 = 50_000_000;
 
 /// Size of the socket receive buffer, in bytes. It is large so that the test does not drop a burst of responses.

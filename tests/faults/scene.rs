@@ -22,7 +22,8 @@ pub(crate) const NODES: usize = 3;
 const DISK_MIB: u32 = 40;
 /// Number of clients that change and read weights. Each node is the first choice of two clients.
 const CLIENTS: usize = 2 * NODES;
-/// Interval between two operations of one client. At this rate, the unique weight values last for a ten-minute run.
+/// Interval between two operations of one client. Every write needs a new weight value, and at this rate the values
+/// last for ten minutes.
 const STEP_INTERVAL: Duration = Duration::from_millis(400);
 /// Factor by which recovery may exceed its guaranteed time before the test fails. It allows for a busy machine.
 const TOLERANCE_FACTOR: u32 = 3;
@@ -71,8 +72,7 @@ pub(crate) fn play(options: &Options, faults: &[&'static Fault]) -> Report {
     };
     let cluster = Cluster::form(&setup);
     cluster.apply(&traffic::file(&[]));
-    // Nodes recognise repeated requests by their content only after all nodes have announced support for the newest
-    // format.
+    // Wait for the newest format generation, because only then do nodes recognise repeated requests by their content.
     cluster.operator.until("the cluster to write the newest formats", "status", |status| {
         status["generation"] == Generation::NEWEST.number()
     });

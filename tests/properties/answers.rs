@@ -41,8 +41,8 @@ fn states(tape: &mut Tape) -> [State; 2] {
     [first, state]
 }
 
-/// Returns each region's share of the answers to a client, in units of 1/10,000, and the class and ECS scope of the
-/// client's subnet.
+/// Returns each region's share of the answers to a client, in units of 1/10,000. Also returns the client's class (the
+/// group of locations that are steered alike) and its ECS scope.
 fn served_shares(
     published: &Published,
     number: usize,

@@ -295,8 +295,8 @@ pub(crate) fn by_clients<V: Copy>(
     ByClients::new(regions.to_vec(), rows)
 }
 
-/// Randomises how the tiers of a failover filter share traffic. Applies only if the policy has exactly one failover
-/// filter, and no filter that distributes traffic precedes it.
+/// Randomises how the tiers of a failover filter share traffic. Does nothing unless the policy has exactly one failover
+/// filter, which must come before all filters that distribute traffic.
 fn randomize_tiers(tape: &mut Tape, filters: &mut [Filter]) {
     let is_failover = |filter: &&Filter| matches!(filter, Filter::Failover(_));
     if filters.iter().filter(is_failover).count() != 1 {

@@ -1,5 +1,5 @@
-//! Checks drills and safety rules mixed with all other commands. The state must be equal on every node, and no drill
-//! step may be overdue or half applied.
+//! Checks drills and safety rules in sequences that include all other commands. The state must be equal on every node,
+//! and no drill step may be overdue or half applied.
 
 use crate::agreement::{caller, command, name};
 use crate::configs;

@@ -8,8 +8,8 @@ use gslb_state::{Command, Generation, Proposal};
 use proptest::prelude::*;
 use std::sync::Arc;
 
-/// The traffic file tables, fields and kinds that members of generation 13 support. Do not add new ones here; declare
-/// their generation in `gslb_model::check::since`.
+/// The traffic file tables, fields and kinds that members of format generation 13 support. Do not add new ones here;
+/// declare their format generation in `gslb_model::check::since`.
 const KNOWN: [&str; 10] = [
     "zones name file records",
     "regions id weight location bias capacity clients_per_answer",
@@ -25,7 +25,7 @@ const KNOWN: [&str; 10] = [
     "kind http https tcp tls dns grpc grpcs icmp push calculated geo proximity failover weighted asn",
 ];
 
-/// Returns the first field or kind in `value` that generation 13 does not support.
+/// Returns the first field or kind in `value` that format generation 13 does not support.
 fn first_unknown(table: &str, value: &toml::Value) -> Option<String> {
     let known = KNOWN.iter().find_map(|line| line.strip_prefix(table)?.strip_prefix(' '))?;
     let is_known = |word: &str| known.split(' ').any(|known| known == word);

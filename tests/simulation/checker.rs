@@ -46,7 +46,7 @@ pub(crate) struct Checker {
 
 #[derive(Default)]
 struct Previous {
-    /// For each node: its start number, its commit index, and whether Raft was running.
+    /// For each node: how often it has been started, its commit index, and whether Raft was running.
     nodes: BTreeMap<u64, (u64, u64, bool)>,
     /// The Raft vote (term and node) of the most recent leader.
     leader_vote: Option<(u64, u64)>,

@@ -146,7 +146,8 @@ impl Client {
             let pending = propose((&self.lab, node.id), cluster, proposal.clone(), origin.clone());
             let mut attempt: Attempt = while_it_runs(&node, start, pending).await;
             if renumbers && !unknown {
-                // Drop the first reply deliberately, because random loss might never trigger the planted fault.
+                // Drop the first reply deliberately, so that the client retries. The fault that this run plants needs a
+                // retry, which random loss might never cause.
                 attempt = None;
             }
             match attempt {
@@ -193,7 +194,7 @@ async fn propose(
     reply
 }
 
-/// Runs `work` and returns its result, or `None` if this start of the node ends first.
+/// Runs `work` and returns its result. Returns `None` if the node stops or restarts first.
 pub(crate) async fn while_it_runs<T>(
     node: &Node,
     start: u64,

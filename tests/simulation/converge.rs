@@ -71,7 +71,8 @@ async fn write_everywhere(lab: &Lab) -> Result<(), String> {
 /// must be committed promptly.
 pub(crate) async fn check_endpoint_health(lab: &Lab) {
     let label = "committed health matches the endpoints";
-    // Runs with a planted fault have no silent nodes, so a shorter timeout is enough and detects the fault sooner.
+    // Use a shorter timeout in runs with a planted (deliberate) fault, to detect the fault sooner. These runs have no
+    // silent nodes whose votes could delay a verdict.
     let stale_timeout =
         if lab.plan.plant.is_some() { STALE_VERDICT_TIMEOUT / 3 } else { STALE_VERDICT_TIMEOUT };
     for (invariant, within) in [("true health", stale_timeout), ("prompt fall", DETECTION_TIMEOUT)]

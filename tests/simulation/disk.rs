@@ -19,7 +19,8 @@ struct DiskState {
     /// Writes since the last sync, in order, as offset and bytes. An entry without bytes sets the file length.
     unsynced: Vec<(u64, Vec<u8>)>,
     random: Random,
-    /// The node start that may use the disk. Handles from before the last crash get I/O errors.
+    /// The number of crashes so far. A handle that was opened before the last crash has a lower number, and gets I/O
+    /// errors.
     start: u64,
     delay_ms: (u64, u64),
     slower_ms: u64,

@@ -63,8 +63,8 @@ impl Endpoints {
         }
     }
 
-    /// Adapts the endpoints for a run with a planted fault: flapping is fast, all nodes probe, and the failed endpoints
-    /// recover.
+    /// Adapts the endpoints for a run with a planted (deliberate) fault. Flapping is fast, all nodes probe, and the
+    /// failed endpoints recover.
     pub(crate) fn for_a_plant(self) -> Self {
         Self { flaps_ms: 400, ends_up: (true, true), vantages: None, ..self }
     }

@@ -48,8 +48,8 @@ async fn run_round(lab: &Arc<Lab>, events: &[Event]) {
             lab.journal.log(format_args!("fault ends: {fault:?}"));
         });
     }
-    // A round with a single fault ends with that fault. Other rounds last for the whole phase, so that clients and
-    // probes keep running.
+    // If the round has a single fault, it ends with that fault. Otherwise wait for the whole fault phase, so that
+    // clients and probes keep running.
     if events.len() != 1 {
         sleep_ms(lab.plan.phase_ms).await;
     }
@@ -150,7 +150,7 @@ async fn end(lab: &Lab, fault: &Fault) {
         Fault::DeadDisk(id) => node(id).disk.set_fails(false),
         Fault::Skew(id, _) => node(id).set_clock_offset(0),
         Fault::Lead(_) | Fault::Add(_) => {}
-        // A voter that was replaced, and so became a learner, also gets its vote back.
+        // Promote the node to voter again, whether it became a learner by demotion or by replacement.
         Fault::Demote(id) | Fault::Replace(id, _) => {
             lab.propose_once(set_role(*id, Some(false), None, None)).await;
         }

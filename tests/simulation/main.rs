@@ -12,9 +12,8 @@
 //! proposals with their encoded messages and routes, and probes with their verdicts and reports. Only the network, the
 //! log's storage, the clocks and the endpoints are simulated. Time is paused and advances when all tasks are idle.
 //!
-//! Every invariant is also shown to be able to fail: `plant` violates each one on purpose. A seed always gives the same
-//! plan, but only a similar trace, because openraft's election timeouts, tokio's polling order and generated IDs are
-//! random.
+//! `plant` violates each invariant on purpose, to prove that its check can fail. A seed always gives the same plan but
+//! only a similar trace, because openraft's election timeouts, tokio's polling order and generated IDs are random.
 
 #![allow(
     clippy::unwrap_used,

@@ -47,10 +47,12 @@ pub(crate) struct Network {
 struct State {
     seed: u64,
     conditions: NetworkConditions,
-    /// The start number of each running node. Only that start of the node may send.
+    /// The start number of each running node, which increases at each restart. Calls with an older start number cannot
+    /// be sent.
     starts: BTreeMap<u64, u64>,
     listeners: BTreeMap<u64, (u64, Routes)>,
-    /// The cut links, each with its number of active cuts. The flag is true if calls are refused rather than dropped.
+    /// The links that are cut, each with the number of faults that currently cut it. The flag is true if calls are
+    /// refused rather than dropped.
     cuts: BTreeMap<(u64, u64), (usize, bool)>,
     extra_delay_ms: u64,
     extra_loss: u64,
@@ -66,7 +68,7 @@ struct Delivery {
     duplicate_ms: Option<u64>,
 }
 
-/// The connection of one start of one node to the network.
+/// A node's connection to the network, which is valid until the node stops or restarts.
 struct Attachment {
     network: Arc<Network>,
     node: u64,
@@ -101,7 +103,7 @@ impl Network {
         self.state.lock().unwrap()
     }
 
-    /// Connects a starting node to the network. Earlier starts of that node can no longer send.
+    /// Connects a starting node to the network. Connections from before its restart can no longer send.
     pub(crate) fn attach(self: &Arc<Self>, node: u64, start: u64) -> Arc<dyn Transport> {
         self.lock().starts.insert(node, start);
         Arc::new(Attachment { network: Arc::clone(self), node, start })
@@ -214,7 +216,8 @@ impl Network {
         answered
     }
 
-    /// Opens a stream through the target node's routes. Returns the start number of that node, and its response.
+    /// Opens a stream through the target node's request handlers. Returns the response, and the target's start number,
+    /// which increases at each restart.
     async fn connect(
         &self,
         from: u64,
@@ -310,7 +313,7 @@ type Opened = (StatusCode, ResponseStream);
 
 type Piece = <ResponseStream as Stream>::Item;
 
-/// Corrupts an append request by changing the first reason text `plan` in it, if there is one.
+/// Corrupts an append request by changing the first occurrence of `plan`, the reason text of a command, to `plat`.
 fn altered(body: &[u8]) -> Vec<u8> {
     let mut bytes = body.to_vec();
     if let Some(at) = bytes.windows(4).position(|four| four == b"plan") {

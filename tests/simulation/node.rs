@@ -19,7 +19,8 @@ use tokio::sync::watch;
 /// The time on all clocks at the start of a run, in ms since the Unix epoch.
 pub(crate) const EPOCH_MS: u64 = 1_800_000_000_000;
 
-/// The start number and cluster handle of a running node. `None` while the node is down.
+/// The start number, which increases at each restart, and the cluster handle of a running node. `None` while the node
+/// is down.
 pub(crate) type Running = Option<(u64, Cluster)>;
 
 /// A copy of all of a node's stored data at one moment.
@@ -107,7 +108,7 @@ impl Node {
         self.is_enabled.store(is_enabled, Ordering::Relaxed);
     }
 
-    /// Returns the node's start number and cluster handle, or `None` if the node is down.
+    /// Returns how often the node has been started, and its cluster handle. Returns `None` if the node is down.
     pub(crate) fn running(&self) -> Running {
         self.running.borrow().clone()
     }

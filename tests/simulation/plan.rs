@@ -10,7 +10,8 @@ use std::fmt;
 /// Length of the period in which faults may begin, in simulated ms.
 const PHASE_MS: u64 = 20_000;
 
-/// Length of the period in which faults may begin between two crashes of a node whose disk ignores syncs, in ms.
+/// Length of the fault phase between two crashes of a node whose disk ignores syncs, in ms. Other faults may begin
+/// during that phase.
 const BETWEEN_MS: u64 = 6_000;
 
 /// Duration of the client workload in a run with a planted fault, in ms.
@@ -103,7 +104,7 @@ pub(crate) struct Plan {
     pub(crate) log_entries: u64,
     /// The faults, grouped into rounds. The nodes must converge between two rounds.
     pub(crate) rounds: Vec<Vec<Event>>,
-    /// Length of the period in which faults may begin in a round with several faults, in ms.
+    /// Length of the fault phase, in ms. In a round with several faults, all faults begin during that phase.
     pub(crate) phase_ms: u64,
     pub(crate) endpoints: Endpoints,
     pub(crate) plant: Option<Plant>,
@@ -145,8 +146,9 @@ impl Plan {
         };
         match liar {
             None => plan.rounds.push(plan.round(&mut draw)),
-            // Raft guarantees nothing if a node loses synced data while another fault is active, so that node crashes
-            // in a separate round. Ignored syncs are harmless until the crash, so any other fault may occur in between.
+            // Crash the node whose disk ignores syncs in a separate round, because Raft guarantees nothing if a node
+            // loses synced data during another fault. Ignored syncs are harmless until the crash, so the other rounds
+            // may contain any fault.
             Some(liar) => {
                 for _ in 0..3 {
                     plan.rounds.push(plan.round(&mut draw));

@@ -155,7 +155,7 @@ async fn roll_back_disks(lab: &Arc<Lab>, which: &[u64]) {
     }
     sleep_ms(3_000).await;
     for id in [1, 3, 1, 3] {
-        // Transfer leadership several times, so that the rollback loses some votes.
+        // Transfer leadership several times, so that the disks hold new Raft votes that the rollback then loses.
         if let Some((_, cluster)) = lab.leader() {
             let _ = cluster.transfer_leader(id).await;
         }

@@ -1,4 +1,5 @@
-//! Runs the product's probe scheduler, board and reporter on a simulated node, against simulated endpoints.
+//! Runs the product's code for scheduling probes, collecting their results and reporting them. It runs on a simulated
+//! node, against simulated endpoints.
 
 use crate::lab::Lab;
 use crate::node::Node;
@@ -41,8 +42,8 @@ async fn probe(lab: &Arc<Lab>, node: &Node, cluster: &Cluster) {
     };
     let scheduler = Scheduler::simulated(node.id, outlets, checker(lab, node.id));
     let sink = report_sink(cluster, &Metrics::default());
-    // As in the product, the reporter starts from the node's wall clock, which may be wrong. The reference checks
-    // always succeed, because a simulated node that loses its network cannot report anything anyway.
+    // As in the product, the reporter starts from the node's wall clock, which may be wrong. The node's checks of its
+    // own network always succeed, because a simulated node without a network cannot report anything anyway.
     let references: ReferenceCheck = Arc::new(|| Box::pin(async { Some(true) }));
     let hears: PeerCheck = Arc::new(|_| Box::pin(async { false }));
     let states = cluster.watch();

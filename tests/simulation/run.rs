@@ -97,7 +97,8 @@ async fn phases(lab: &Arc<Lab>) -> Result<String, String> {
     while clients.join_next().await.is_some() {}
     converge(lab).await?;
     check_endpoint_health(lab).await;
-    // Cluster time advances only with log entries, so commit one after the wait above.
+    // Commit an entry to bring cluster time up to date after the health check, because cluster time advances only with
+    // log entries.
     lab.apply_with_retries(Command::PassTime(PassTime {})).await?;
     lab.until("the nodes stay converged", Duration::from_secs(30), || has_converged(lab)).await?;
     checker.finish();

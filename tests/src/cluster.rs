@@ -149,7 +149,7 @@ impl Cluster {
     }
 
     /// Adds and starts an observer with the upstream nodes `from` (`host:port`). The observer is not added to `nodes`.
-    /// With separate hosts, it uses the host after the last node's.
+    /// If the nodes have separate network namespaces, the observer runs in the one that follows the last node's.
     pub fn add_observer(
         &mut self,
         name: &str,

@@ -9,9 +9,9 @@
 //! order step by step, backtracks when a step does not fit, and never retries a set of steps that led to the same
 //! value.
 //!
-//! An operation with an unknown outcome may take effect at any time after its start, or never. It is placed only where
-//! the next operation would not fit without it. An unobserved operation is equivalent to one that never happened, and
-//! trying all positions would take too long.
+//! An operation with an unknown outcome may take effect at any time after its start, or never. Trying all its positions
+//! would take too long, so it is placed only directly before an operation whose result requires it. That is enough,
+//! because an operation that no client observed is equivalent to one that never happened.
 
 use std::collections::HashSet;
 
@@ -163,13 +163,14 @@ pub fn check(operations: &[Operation]) -> Result<(), String> {
         let operation = event.operation;
         if event.begins {
             let (action, lost) = (operations[operation].action, operations[operation].is_lost());
-            // An operation may follow one with an unknown outcome only if it would not fit without that operation.
+            // After an operation with an unknown outcome, place only an operation whose result would be impossible
+            // without it.
             let preceding_lost = order.last().filter(|(last, _)| operations[*last].is_lost());
             let is_needed = preceding_lost.is_none_or(|(_, before)| action.step(*before).is_none());
             let next = action.step(value).filter(|_| is_needed).filter(|next| {
                 placed.flip(operation);
-                // Include the value before an operation with an unknown outcome, because it decides which operations
-                // may follow.
+                // If this operation has an unknown outcome, add the register's previous value to the cache key. That
+                // value determines which operations may follow.
                 let key = (placed.clone(), *next, lost.then_some(value));
                 placed.flip(operation);
                 tried.insert(key)

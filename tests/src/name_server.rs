@@ -61,8 +61,8 @@ pub struct NameServer {
     /// The primaries that the server transfers its zones from. If empty, the server is itself the primary.
     pub primaries: Vec<SocketAddr>,
     pub notify: Vec<SocketAddr>,
-    /// Extra configuration for BIND or Knot that goes before the zones. The next two fields go into each zone, and into
-    /// BIND's `options` block.
+    /// Extra configuration for BIND or Knot that goes before the zones. In contrast, `zone_options` goes into each
+    /// zone, and `options` into BIND's `options` block.
     pub extra_config: String,
     pub zone_options: String,
     pub options: String,

@@ -36,8 +36,8 @@ pub struct Node {
     /// Size of a small separate disk for the node's data, in MiB. If `None`, the data is stored in the node's
     /// directory.
     ///
-    /// The disk is a tmpfs. In the node's own mount namespace, it is empty at each start. If the test runs in a mount
-    /// namespace, the disk is mounted there and survives restarts of the node.
+    /// The disk is a tmpfs. If the test runs in a mount namespace, the disk is mounted there and survives restarts of
+    /// the node. Otherwise the node gets a private mount namespace, and the disk is empty at each start.
     pub disk_mib: Option<u32>,
     process: Option<Process>,
     /// The API address and token file with which the node joins a cluster. `None` if the node already has an identity.
@@ -177,8 +177,8 @@ impl Node {
             command.args(["--join", address, "--token-file"]).arg(token);
         }
         command.envs(self.environment.iter().cloned());
-        // Use a separate process group, because the kernel wakes stopped processes in the shell's group when the shell
-        // exits. The node still exits when its stdin closes.
+        // Use a separate process group, so that a frozen node stays frozen. The kernel would wake stopped processes in
+        // the shell's group when the shell exits. The node still exits when its stdin closes.
         command.process_group(0);
         self.process = Some(Process::start(&self.name, &mut command, &self.log_path()));
     }

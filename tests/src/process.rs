@@ -19,8 +19,8 @@ impl Process {
         let file = file.unwrap_or_else(|e| panic!("{}: {e}", log.display()));
         let copy = file.try_clone().expect("a log can be opened twice");
         let child = command
-            // The pipe stays open as long as this value exists, so a node that watches its stdin exits even if the test
-            // is killed.
+            // Connect stdin to a pipe that stays open as long as this `Process` exists. A node that watches its stdin
+            // then exits even if the test is killed.
             .stdin(Stdio::piped())
             .stdout(file)
             .stderr(copy)

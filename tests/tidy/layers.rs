@@ -16,7 +16,7 @@ const DATA_PATH: &[Row] = &[
 ];
 
 const NODE: &[Row] = &[
-    // Shared parts.
+    // These modules are shared by the features.
     ("compiling", &[]),
     ("config", &[]),
     ("probe", &[]),
@@ -24,7 +24,7 @@ const NODE: &[Row] = &[
     ("watched_files", &[]),
     ("fallback", &["compiling"]),
     ("context", &["config"]),
-    // Features.
+    // Each of these modules implements one feature.
     ("audit", &["context"]),
     ("backups", &["config", "context", "telemetry"]),
     ("certificates", &["config", "context", "telemetry", "watched_files"]),
@@ -46,7 +46,7 @@ const NODE: &[Row] = &[
     ("latency", &["compiling", "context", "fallback", "geoip", "trial"]),
     ("members", &["config", "context", "serving", "telemetry"]),
     ("zones", &["context", "geoip", "probe", "serving", "telemetry", "trial", "tsig"]),
-    // Code that spans all features.
+    // These modules combine all features.
     (
         "features",
         &[
@@ -200,7 +200,7 @@ const IMPURE: &[&str] = &[
     "thread_rng",
 ];
 
-/// Types that the replicated state must also avoid, because it must be identical on every node.
+/// Additional types that the replicated state must avoid, because the state must be identical on every node.
 const NONDETERMINISTIC: &[&str] = &["HashMap", "HashSet", "RandomState", "f32", "f64"];
 
 /// Returns the top-level module of `package` that a file belongs to, or `None` if the file is in another crate.

@@ -94,8 +94,8 @@ fn change(stage: &Stage, board: &Board, act: Action, until_ms: u64) {
     });
 }
 
-/// Runs a change command once, and returns its JSON output on success. After `None`, the change may still have been
-/// applied.
+/// Runs a change command once, and returns its JSON output on success. Returns `None` on failure, in which case the
+/// change may still have been applied.
 fn attempt(stage: &Stage, board: &Board, line: &str) -> Option<Value> {
     let output = run_gslbctl(stage, board, line);
     if output.code == 0 {
@@ -176,7 +176,8 @@ fn follow(stage: &Stage, board: &Board, (region, number, for_ms): (usize, u64, u
     }
 }
 
-/// Registers the drill's region as excluded, from the revision of the step that removed its last traffic.
+/// Records that answers must not contain the drilled region. This applies from the revision of the drill step that
+/// removed the region's last traffic.
 fn exclude_region(board: &Board, region: usize, drill: &Value) -> Option<Arc<Exclusion>> {
     let step = drill["steps"].as_array()?.iter().find(|step| step["kept_per_mille"] == 0)?;
     let exclusion = Arc::new(Exclusion {

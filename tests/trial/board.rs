@@ -1,4 +1,4 @@
-//! The state that the threads of a trial share, including the violations found.
+//! The state that the threads of this fault injection test share, including the violations found.
 
 use crate::plan::FaultKind;
 use crate::revision::Revision;
@@ -37,7 +37,7 @@ pub(crate) struct Board {
 struct NodeStatus {
     /// A counter that is incremented whenever the node goes up or down. An odd value means that the node is live.
     epoch: AtomicU64,
-    /// The revision that the node was last seen to serve, and the node's epoch at that time.
+    /// The value of `epoch` when the node was last seen, and the revision that the node served then.
     served: Mutex<(u64, Revision)>,
 }
 
@@ -45,8 +45,8 @@ pub(crate) struct Exclusion {
     pub(crate) description: String,
     pub(crate) addresses: Vec<String>,
     pub(crate) since: Revision,
-    /// Whether a drill caused the exclusion. A drill ends by itself, so whether it was still active is known only
-    /// afterwards.
+    /// Whether the addresses are excluded from answers by a drill. A drill ends by itself, so the test learns only
+    /// afterwards whether it was still active at a given time.
     pub(crate) is_drill: bool,
     pub(crate) is_ending: AtomicBool,
 }
@@ -167,7 +167,8 @@ impl Board {
         lock(&self.exclusions).push(Arc::clone(exclusion));
     }
 
-    /// Records an answer that is a violation unless the running drill had already ended at `at_ms`.
+    /// Records a suspected violation at time `at_ms`. It counts as a violation only if the drill was still running
+    /// then.
     pub(crate) fn suspect(&self, at_ms: u64, message: String) {
         lock(&self.suspects).push((at_ms, message));
     }

@@ -71,7 +71,8 @@ fn take_sample(
             let returned: AddressSet = answer.data().into_iter().collect();
             let mut allowed = states.answers(name);
             if drill {
-                // During a drill's ramp, some clients are answered as if one region were excluded.
+                // While a drill gradually shifts traffic, also allow the answers that result from excluding any one
+                // region.
                 (0..REGIONS.len()).for_each(|r| allowed.extend(states.without(r).answers(name)));
             }
             if !allowed.contains(&returned) {

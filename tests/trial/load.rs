@@ -72,7 +72,8 @@ fn check_answer(name: &Name, declared: &BTreeSet<String>, answer: &Response) -> 
     }
 }
 
-/// Checks that an answer contains no address that was excluded from before the query until after the response.
+/// Checks that an answer contains no excluded address, such as a drained one. Only an exclusion that lasted from before
+/// the query until after the response counts.
 fn check_exclusion(
     board: &Board,
     exclusion: &crate::board::Exclusion,

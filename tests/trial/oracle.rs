@@ -57,8 +57,8 @@ impl States {
             };
             (0..ENDPOINTS).filter(is_eligible).map(address_of).collect()
         };
-        // Use the regions with an endpoint that is up. If there are none, also allow endpoints that are down, and
-        // finally all endpoints.
+        // Use the endpoints that are up. If no region has any, also allow endpoints that are down. If there are still
+        // none, also allow endpoints that are drained or forced down.
         for worst in [State::Up, State::Down, State::Excluded] {
             let regions = (0..REGIONS.len()).map(|region| addresses_in(region, worst));
             let mut candidates: Vec<AddressSet> =

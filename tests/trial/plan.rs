@@ -75,7 +75,7 @@ pub(crate) enum Action {
     Drill(usize),
 }
 
-/// A card in the deck from which faults are dealt at random.
+/// A kind of fault to schedule. Faults are drawn at random, like cards from a shuffled deck.
 #[derive(Clone, Copy, Debug)]
 enum Card {
     One(FaultKind, bool),
@@ -127,8 +127,8 @@ impl<'a> Dealer<'a> {
         let mut at_ms = CALM_MS;
         for round in 1.. {
             let mut deck = DECK.to_vec();
-            // A failure of all endpoints takes a long time, so add it only to every third deck, which short runs do not
-            // reach.
+            // Add the failure of all endpoints only to every third pass through the deck, because it takes a long time.
+            // Short runs end before the first such pass.
             if round % 3 == 2 {
                 deck.push(Card::Everywhere);
             }
@@ -143,7 +143,7 @@ impl<'a> Dealer<'a> {
         self.faults
     }
 
-    /// Schedules the faults of a card, and returns the earliest time for the next card.
+    /// Schedules the faults that `card` stands for, and returns the earliest time for the next fault.
     fn deal(&mut self, card: Card, at_ms: u64) -> u64 {
         match card {
             Card::One(kind, by_one) => {
@@ -169,8 +169,8 @@ impl<'a> Dealer<'a> {
         }
     }
 
-    /// Schedules the same fault for all eligible endpoints at once, when all of them are free. Returns the earliest
-    /// time for the next card.
+    /// Schedules the same fault for all eligible endpoints at once, after their earlier faults are over. Returns the
+    /// earliest time for the next fault.
     fn deal_to_all(
         &mut self,
         at_ms: u64,
@@ -188,8 +188,8 @@ impl<'a> Dealer<'a> {
         at_ms + 3_000
     }
 
-    /// Picks a random free endpoint, or else the endpoint that becomes free first. Returns it with the fault's start
-    /// time.
+    /// Picks a random endpoint whose earlier faults are over, or else the endpoint whose faults end first. Returns the
+    /// endpoint and the start time for its next fault.
     fn pick_endpoint(&mut self, at_ms: u64, is_eligible: impl Fn(&usize) -> bool) -> (usize, u64) {
         let eligible: Vec<usize> = (0..ENDPOINTS).filter(is_eligible).collect();
         let free: Vec<usize> =

@@ -94,8 +94,8 @@ fn required_events(plan: &Plan) -> Vec<&'static str> {
     if plan.faults.iter().any(|fault| fault.everywhere) {
         wanted.push("sample while the brake was active");
     }
-    // An aborted drill may be too short for any query to fall into it, so require this event only if there are many
-    // drills.
+    // Require an answer during a drill only if the plan has many drills, because an aborted drill may end before any
+    // query is sent.
     let drills = plan.acts.iter().filter(|act| matches!(act.event, Action::Drill(_))).count();
     if drills > 4 {
         wanted.push("answer during a drill");

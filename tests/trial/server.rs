@@ -14,8 +14,7 @@ use std::time::{Duration, Instant};
 /// Interval at which a flapping endpoint changes its health. It is just long enough for a verdict to change.
 const FLAP_INTERVAL: Duration = Duration::from_millis(1_200);
 
-/// Response delay of an endpoint that exceeds the probe timeout of 1 s. The next constant is a delay within the
-/// timeout.
+/// Response delay of an endpoint that exceeds the probe timeout of 1 s. `SLOWER_DELAY` stays within that timeout.
 const TOO_SLOW_DELAY: Duration = Duration::from_millis(2_500);
 const SLOWER_DELAY: Duration = Duration::from_millis(250);
 

@@ -27,7 +27,7 @@ pub(crate) const ENDPOINTS: usize = 2 * REGIONS.len() * PER_REGION;
 
 pub(crate) const POOLS: [&str; 2] = ["web", "shop"];
 
-/// Initial hold-down time of an endpoint that has failed, in ms. The next constant is the maximum hold-down time.
+/// Initial hold-down time of an endpoint that has failed, in ms. `HOLD_MS` is the maximum hold-down time.
 pub(crate) const COOLDOWN_MS: u64 = 2_000;
 pub(crate) const HOLD_MS: u64 = 10_000;
 

@@ -15,8 +15,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// seen the fault, and its report may have waited for a new leader.
 const LATE_MS: u64 = 8_000;
 
-/// Duration after which a fault that affects all nodes must have changed the committed health, in ms, even if the
-/// leader dies meanwhile.
+/// Time within which an endpoint fault that all nodes see must change the committed health, in ms. This holds even if
+/// the leader dies meanwhile.
 const NOTICED_MS: u64 = 6_000;
 
 /// Maximum number of transitions that one fault explains: down, and up again.
@@ -110,8 +110,8 @@ impl Transitions {
                 .filter(|cause| cause.endpoint == endpoint)
                 .map(explained_transitions)
                 .sum();
-            // The first verdict also counts as a transition. An endpoint that the brake has reverted changes once more
-            // afterwards.
+            // The first verdict also counts as a transition. Each transition that the mass-failure brake caused allows
+            // two: itself, and one more afterwards.
             let allowed =
                 1 + explained + 2 * by_brake + TRANSITIONS_PER_FAULT * lock(&board.stalls_ms).len();
             if transitions.len() > allowed {
@@ -124,7 +124,8 @@ impl Transitions {
     }
 }
 
-/// Checks that a fault caused a transition to down, if it was long and clear enough that it must have.
+/// Checks that a fault caused a transition to down. Skips faults that were short, seen by only one node, flapping, or
+/// within the probe timeout.
 fn check_detected(board: &Board, cause: &Cause, turns: &[&Transition]) {
     let Span { from_ms, to_ms: Some(to_ms) } = cause.span else { return };
     let is_plain = cause.by_all && !matches!(cause.kind, FaultKind::Slower | FaultKind::Flapping);

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 const TICK: Duration = Duration::from_millis(50);
 
-/// Delay of a tick that counts as a pause of the test process. The mock endpoints are threads of this process, so they
-/// answer late or not at all during a pause.
+/// If a watchdog tick is late by more than this, the test process counts as paused. The mock endpoints are threads of
+/// this process, so they answer late or not at all during a pause.
 const STALL_THRESHOLD: Duration = Duration::from_millis(500);
 
 /// Interval between progress messages.

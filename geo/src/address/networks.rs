@@ -9,7 +9,8 @@ use std::net::IpAddr;
 #[derive(Clone, Debug)]
 pub struct NetworkTable {
     prefixes: Vec<Prefix>,
-    /// Prefix numbers by address, starting at 1. The number 0 marks addresses outside all prefixes.
+    /// The longest prefix for each address, as a position in `prefixes` counted from 1. The number 0 marks addresses
+    /// outside all prefixes.
     pub(crate) v4: Runs<u32, u32>,
     pub(crate) v6: Runs<u64, u32>,
 }
@@ -20,7 +21,7 @@ impl NetworkTable {
     pub fn new(prefixes: impl IntoIterator<Item = Prefix>) -> Self {
         let is_supported = |prefix: &Prefix| OverlayError::of(*prefix).is_none();
         let mut prefixes: Vec<Prefix> = prefixes.into_iter().filter(is_supported).collect();
-        // A wider prefix sorts before the prefixes that it contains.
+        // Sort so that a wider prefix comes before the prefixes that it contains.
         prefixes.sort_by_key(|prefix| (prefix.address(), prefix.length()));
         prefixes.dedup();
         let (mut v4, mut v6) = (Vec::new(), Vec::new());

@@ -109,7 +109,7 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
         self.values.get(index).copied()
     }
 
-    /// Iterates over the runs as (first key, last key, value).
+    /// Iterates over the ranges, and yields the first key, the last key and the value of each.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (K, K, V)> + '_ {
         let ends = self.starts.iter().skip(1).map(|next| next.before());
         let ends = ends.chain(std::iter::once(None));
@@ -120,12 +120,12 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
             .map(|((start, end), value)| (*start, end.unwrap_or(last_of_block(*start, 0)), *value))
     }
 
-    /// Returns the index of the run that contains `key`.
+    /// Returns the index of the range that contains `key`.
     pub(crate) fn find(&self, key: K) -> usize {
         self.starts.partition_point(|start| *start <= key).saturating_sub(1)
     }
 
-    /// Returns the prefix length of the widest aligned block around `key` that fits within the run at `index`.
+    /// Returns the length of the widest prefix that contains `key` and fits within the range at `index`.
     pub(crate) fn block_length(&self, index: usize, key: K) -> u8 {
         let below = self.starts.get(index).and_then(|start| start.before());
         let above = self.starts.get(index + 1);
@@ -134,7 +134,7 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
         below.max(above)
     }
 
-    /// Maps the value of each run, and merges adjacent runs that become equal.
+    /// Maps the value of each range, and merges adjacent ranges whose values become equal.
     pub(crate) fn map<W: Copy + PartialEq>(&self, mut change: impl FnMut(V) -> W) -> Runs<K, W> {
         let mut out = Runs { starts: Vec::new(), values: Vec::new() };
         for (start, value) in self.starts.iter().zip(&self.values) {
@@ -170,7 +170,7 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
         out
     }
 
-    /// Returns the first key of the widest run whose value satisfies the predicate.
+    /// Returns the first key of the widest range whose value satisfies the predicate.
     pub(crate) fn widest(&self, is_wanted: impl Fn(V) -> bool) -> Option<K> {
         let wanted = self.iter().filter(|(.., value)| is_wanted(*value));
         let widest = wanted.max_by_key(|(first, last, _)| last.number() - first.number());

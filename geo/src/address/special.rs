@@ -8,13 +8,14 @@ pub(crate) struct Embedded {
     pub(crate) host: Ipv4Addr,
     /// Number of bits before the IPv4 address. Adding it to an IPv4 prefix length gives the IPv6 prefix length.
     offset: u8,
-    /// Prefix length of the special IPv6 range. In Teredo, other bits separate this prefix from the IPv4 address.
+    /// Prefix length of the IPv6 range that embeds the address. In a Teredo address, the IPv4 address does not directly
+    /// follow this prefix.
     range_length: u8,
 }
 
 impl Embedded {
-    /// Converts the length of an IPv4 prefix around the embedded address to an IPv6 prefix length. Length 0 maps to the
-    /// whole special range.
+    /// Converts an IPv4 prefix length for the embedded address to the matching IPv6 prefix length. Length 0 maps to the
+    /// whole IPv6 range that embeds the address.
     pub(crate) fn length(self, v4_length: u8) -> u8 {
         if v4_length == 0 { self.range_length } else { self.offset + v4_length }
     }

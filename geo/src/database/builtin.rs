@@ -37,7 +37,8 @@ fn unpack() -> Result<Places, LoadFault> {
     Ok(Places::assemble(&interner, &v4, &v6))
 }
 
-/// Decompresses and parses one range file. Each unit in the file covers `2^unit_bits` keys.
+/// Decompresses and parses one built-in file of address ranges. The file counts in units of `2^unit_bits` table keys,
+/// that is, in /24 or /48 networks.
 fn parse_ranges<K: Key>(
     packed: &[u8],
     unit_bits: u8,
@@ -47,7 +48,8 @@ fn parse_ranges<K: Key>(
     GzDecoder::new(packed).read_to_end(&mut text).map_err(LoadFault::Read)?;
     let mut runs = Runs::whole(0);
     let mut previous_end: u64 = 0;
-    // Location numbers indexed by the two-letter country code, which avoids hashing for each of the 200,000 lines.
+    // Cache the location numbers in an array indexed by the two-letter country code. This avoids a hash lookup for each
+    // of the 200,000 lines.
     let mut numbers = vec![0u32; 1 << 16];
     for line in text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
         let bad = || LoadFault::Format(format!("line \"{}\"", String::from_utf8_lossy(line)));
@@ -71,8 +73,8 @@ fn parse_ranges<K: Key>(
     Ok(runs)
 }
 
-/// Parses a `gap,len,CC` line, whose numbers are hexadecimal and whose gap counts from `previous_end`. Returns the
-/// first unit, the exclusive end and the country code.
+/// Parses a `gap,len,CC` line, and returns the start, the exclusive end and the country code of its range. The numbers
+/// are hexadecimal, and `gap` is the distance from `previous_end` to the start.
 fn parse_range(line: &[u8], previous_end: u64) -> Option<(u64, u64, [u8; 2])> {
     let mut fields = line.split(|byte| *byte == b',');
     let mut number = || {

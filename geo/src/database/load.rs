@@ -59,7 +59,7 @@ impl PlaceTable {
 /// of it.
 fn read_file(path: &Path) -> Result<Vec<u8>, LoadFault> {
     let mut file = File::open(path).map_err(LoadFault::Read)?;
-    // A pipe reports a length of 0.
+    // A pipe reports a length of 0, so the size limit is checked again after reading.
     let length = file.metadata().map_err(LoadFault::Read)?.len();
     if length > MAX_FILE_BYTES {
         return Err(LoadFault::TooLarge(MAX_FILE_BYTES));

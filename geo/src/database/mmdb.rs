@@ -11,7 +11,7 @@ use serde::de::IgnoredAny;
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 
-/// Limits on the number of field names in an error message, and on the characters of each name.
+/// Maximum number of field names that an error message shows. The next constant limits the length of each name.
 const MAX_FIELDS_SHOWN: usize = 20;
 const MAX_FIELD_NAME_CHARS: usize = 40;
 
@@ -45,8 +45,9 @@ pub(crate) fn read(bytes: &[u8], interner: &mut Interner) -> Result<Layer, LoadF
     let format = |error: MaxMindDbError| LoadFault::Format(error.to_string());
     let reader = Reader::from_source(bytes).map_err(format)?;
     let metadata = reader.metadata();
-    // A tree of n nodes has n + 1 leaves, and the IPv4 leaves are visited again from each IPv6 range that embeds IPv4
-    // addresses. A corrupt tree with cycles exhausts this step limit.
+    // Limit the number of steps, so that a corrupt tree with cycles causes an error. A valid tree of n nodes has n + 1
+    // leaves. The limit is higher, because the IPv4 leaves are visited again from each IPv6 range that embeds IPv4
+    // addresses.
     let mut steps_left = u64::from(metadata.node_count) * 8 + 1024;
     let mut walk =
         Walk { numbers: HashMap::new(), interner, v4: Runs::whole(0), v6: Runs::whole(0) };

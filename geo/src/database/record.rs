@@ -19,9 +19,9 @@ const MAX_LOCATION_RADIUS_KM: f64 = 500.0;
 /// The recognised fields of a database record or of a value nested in a record.
 #[derive(Debug, Default)]
 pub(crate) struct Record<'a> {
-    /// The value itself, if it is a string.
+    /// The decoded value, if it is a string rather than a map.
     text: Option<&'a str>,
-    /// The value itself, if it is a number.
+    /// The decoded value, if it is a number rather than a map.
     number: Option<f64>,
     /// The `iso_code` or `code` field.
     code: Option<&'a str>,
@@ -48,7 +48,8 @@ impl<'a> Record<'a> {
         };
         let radius = self.accuracy_radius.unwrap_or(0.0);
         let point = self.latitude.zip(self.longitude).filter(|_| radius <= MAX_LOCATION_RADIUS_KM);
-        // Nobody lives at 0, 0. Some databases use these coordinates for an unknown position.
+        // Treat the coordinates 0, 0 as unknown. Nobody lives there, and some databases use them for an unknown
+        // position.
         let point = point.filter(|point| *point != (0.0, 0.0));
         let location = point.and_then(|(lat, lon)| Point::from_degrees(lat, lon));
         // IP2Location uses a hyphen for unknown values.
@@ -108,8 +109,8 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// Returns the code from a nested map or a flat field. Returns `known` if the value is not a code, for example a
-    /// name field next to a code field.
+    /// Returns the code, such as a country code, from a nested map or a flat field. If this value is not a code but,
+    /// for example, a country name, returns the previously found code `known`.
     fn code_or_text(&self, known: Option<&'a str>) -> Option<&'a str> {
         self.code.or(self.text.filter(|text| text.len() == 2)).or(known)
     }

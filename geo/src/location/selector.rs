@@ -1,4 +1,4 @@
-//! Selectors, with which a rule matches a set of locations.
+//! Selectors, which describe the set of locations that a routing rule matches.
 
 use crate::location::place::{Continent, Country, Place, Subdivision};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Reads and writes backup files, with the GeoIP files that format 3 adds to the state.
+//! Reads and writes backup files. A file of backup format 3 contains GeoIP files in addition to the state.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
@@ -94,7 +94,7 @@ impl BackupFile {
         self.geoip.iter().map(|(file, _)| file)
     }
 
-    /// Returns the GeoIP files of the active rollout that the backup does not contain.
+    /// Returns the GeoIP files that belong to the active rollout but are missing from the backup.
     pub fn missing_geoip_files(&self) -> impl Iterator<Item = &GeoIpFileInfo> {
         let active = self.backup.state.places.active.files.iter();
         active.filter(|wanted| !self.geoip_files().any(|file| file == *wanted))

@@ -35,7 +35,7 @@ pub struct About {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Backup {
     pub about: About,
-    /// The replicated state. Its secrets are removed while they are sealed.
+    /// The replicated state. It lacks its secrets while they are stored encrypted in `sealed`.
     pub state: State,
     /// The state's secrets, encrypted with the cluster key. `None` if there are no sealed secrets.
     sealed: Option<Vec<u8>>,

@@ -21,8 +21,8 @@ pub(super) fn take(state: &mut State) -> Option<State> {
         Arc::make_mut(&mut secrets.config).monitors = with_secrets.collect();
         hide(Arc::make_mut(&mut state.config));
     }
-    // Move all audit entries up to the newest entry with a secret, so that the remaining entries form a hash chain
-    // without gaps.
+    // Move the newest audit entry with a secret together with all older entries. The remaining entries then still form
+    // a hash chain without gaps.
     let last_with_secret = state.audit.entries.iter().rposition(|entry| may_contain_secret(entry));
     if let Some(newest) = last_with_secret {
         let audit = Arc::make_mut(&mut state.audit);

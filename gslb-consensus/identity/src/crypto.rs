@@ -83,7 +83,7 @@ impl ActiveKeyExchange for Exchange {
         if peer.len() != 32 {
             return Err(refused());
         }
-        // `agree` rejects points of small order.
+        // No check for points of small order is needed here, because `agree` rejects them.
         let peer = UnparsedPublicKey::new(&X25519, peer);
         agree(&self.key, peer, refused(), |secret| Ok(SharedSecret::from(secret)))
     }

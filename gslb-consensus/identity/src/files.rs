@@ -104,7 +104,8 @@ pub(super) fn replace_pair(
 
 /// Completes a pending [`replace_pair`], including one that a crash interrupted.
 pub(super) fn finish_pair(dir: &Path, cert: &str, key: &str) -> Result<(), IdentityError> {
-    // The certificate is staged last and renamed last, so if it is staged, its key is complete too.
+    // The certificate is staged last and renamed last. If a staged certificate exists, its key has therefore been
+    // written completely.
     if !dir.join(format!("{cert}{NEXT_SUFFIX}")).exists() {
         return Ok(());
     }

@@ -24,7 +24,8 @@ pub fn decode(bytes: &[u8]) -> (Cow<'_, [u8]>, Encoding) {
         [0xef, 0xbb, 0xbf, text @ ..] => Cow::Borrowed(text),
         [0xff, 0xfe, text @ ..] => Cow::Owned(utf_16(text, u16::from_le_bytes)),
         [0xfe, 0xff, text @ ..] => Cow::Owned(utf_16(text, u16::from_be_bytes)),
-        // Detect UTF-16 without a byte order mark: text starts with ASCII and otherwise contains no zero bytes.
+        // Detect UTF-16 without a byte order mark by the zero bytes of its first two characters. This assumes that the
+        // text starts with ASCII, and that text in other encodings has no zero bytes.
         [1..=0xff, 0, 1..=0xff, 0, ..] => Cow::Owned(utf_16(bytes, u16::from_le_bytes)),
         [0, 1..=0xff, 0, 1..=0xff, ..] => Cow::Owned(utf_16(bytes, u16::from_be_bytes)),
         text => Cow::Borrowed(text),

@@ -73,7 +73,7 @@ impl std::error::Error for Faults {}
 
 /// Maximum number of diagnostics that are displayed individually.
 pub(super) const SHOWN_MAX: usize = 50;
-/// Maximum number of kinds that are counted separately in the summary of the remaining diagnostics.
+/// Maximum number of message kinds that get their own count in the summary of the diagnostics that are not displayed.
 const KINDS_MAX: usize = 10;
 
 /// Formats diagnostics for display, one per line. Beyond the first `SHOWN_MAX`, only a count for each kind is shown.
@@ -94,7 +94,7 @@ pub fn lines(diagnostics: &[Fault]) -> Vec<String> {
     lines
 }
 
-/// Returns whether `line` belongs to the summary that [`lines`] appends for the diagnostics that it omits.
+/// Returns whether `line` is part of the summary of omitted diagnostics that [`lines`] appends.
 pub fn is_summary_line(line: &str) -> bool {
     line.starts_with("  ") || (line.starts_with("and ") && line.ends_with(" more:"))
 }

@@ -106,7 +106,8 @@ impl Index<PoolId, Pool> for EndpointIndex {
 pub struct PoliciesInUse(BTreeMap<PoolId, BTreeSet<PolicyId>>);
 
 impl PoliciesInUse {
-    /// Returns each pool that a steered name uses with a policy, together with those policies.
+    /// Returns each pool with the policies that steered names use for it. Pools that are never used with a policy are
+    /// omitted.
     pub fn iter(&self) -> impl Iterator<Item = (&PoolId, &BTreeSet<PolicyId>)> {
         self.0.iter()
     }

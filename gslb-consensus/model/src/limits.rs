@@ -34,7 +34,8 @@ pub const SUBNET_RULES_MAX: usize = 1_000;
 pub const LATENCY_ROWS_MAX: usize = 1_000_000;
 /// Maximum number of rows in the table of RTTs measured by load balancers.
 pub const MEASURED_ROWS_MAX: usize = 250_000;
-/// Maximum share of answers that a `latency` filter sends to a second choice in order to measure it, in percent.
+/// Maximum share of answers that a `latency` filter sends to a region other than the fastest in order to measure its
+/// RTT, in percent.
 pub const EXPLORE_MAX: u8 = 5;
 /// Maximum number of `tiers` in a `failover` filter. The limit does not apply to a plain `order`.
 pub const TIERS_MAX: usize = 16;
@@ -45,7 +46,7 @@ pub const FILTERS_MAX: usize = 16;
 pub const PLACES_MAX: usize = 100_000;
 /// Maximum number of addresses in one answer.
 pub const ANSWERS_MAX: u8 = 8;
-/// Maximum time for which resolvers cache an answer regardless of its TTL, in ms.
+/// Longest time for which resolvers are assumed to cache an answer, even if its TTL is longer, in ms.
 pub const CACHED_MS_MAX: u64 = 7 * 86_400_000;
 /// Minimum TTL of a steered name, in seconds.
 pub const TTL_MIN: u32 = 1;
@@ -75,7 +76,7 @@ pub const CHECK_TEXT_MAX: usize = 4_096;
 pub const REDIRECTS_MAX: u8 = 5;
 /// Maximum size of the compiled regular expression of an HTTP check, in bytes.
 pub const REGEX_BYTES_MAX: usize = 1 << 20;
-/// Maximum lead time of a certificate expiry warning, in days.
+/// Maximum number of days before a certificate expires at which a check can start to warn.
 pub const EXPIRY_DAYS_MAX: u16 = 365;
 /// Maximum length of a site name, in bytes.
 pub const SITE_LEN_MAX: usize = 63;
@@ -126,7 +127,7 @@ pub const RULE_REGIONS_MAX: usize = 100;
 pub const DOCUMENT_BYTES_MAX: usize = 64 << 20;
 /// Maximum number of client commands that one node has in flight.
 pub const PROPOSALS_MAX: usize = 256;
-/// Maximum number of clients whose last reply is remembered.
+/// Maximum number of clients for which the replicated state stores the reply to their last command.
 pub const SESSIONS_MAX: usize = 10_000;
 pub const OBSERVERS_MAX: usize = 1_000;
 /// Maximum number of users with a role in the replicated state.
@@ -161,7 +162,7 @@ pub const STAGED_BYTES_MAX: usize = 256 << 20;
 pub const STAGED_MS: u64 = 600_000;
 /// Maximum size of a configuration assembled from chunks, in bytes.
 pub const CONFIG_BYTES_MAX: usize = 512 << 20;
-/// Maximum number of applied configurations kept in the history, each with its rollback data.
+/// Maximum number of applied configurations kept in the configuration history, each with its rollback data.
 pub const APPLIED_MAX: usize = 50;
 /// Maximum total size of the rollback data for applied configurations, in bytes. The newest entry is kept regardless of
 /// its size.
@@ -176,7 +177,7 @@ pub const UPDATE_INVERSE_BYTES_MAX: usize = 256 << 10;
 pub const CAPACITY_MAX: u32 = 1_000_000_000;
 /// Maximum value of a region's limit on open connections.
 pub const CONNECTIONS_MAX: u32 = 1_000_000_000;
-/// Maximum number of clients that one answer can be declared to represent.
+/// Maximum value of the setting for how many clients one DNS answer brings to a region.
 pub const CLIENTS_PER_ANSWER_MAX: u32 = 1_000_000;
 /// Maximum absolute value of a region's bias, in percent.
 pub const BIAS_MAX: i8 = 99;

@@ -3,7 +3,7 @@
 /// The rule that decides whether a percentage has one decimal or none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rounding {
-    /// One decimal.
+    /// Always one decimal.
     Tenths,
     /// One decimal below 10 %, unless the value is within 0.05 of a whole number.
     TenthsIfSmall,

@@ -1,21 +1,21 @@
 //! The factor by which tests extend their deadlines on a slow machine.
 //!
-//! Test nodes inherit the environment variable and apply the factor to the `patient` Raft timers. Nothing else in the
-//! product depends on it.
+//! Test nodes inherit the environment variable `GSLB_TEST_SLOWDOWN` and apply the factor to the `patient` Raft timers.
+//! Nothing else in the product depends on the factor.
 
 use std::sync::OnceLock;
 use std::time::Duration;
 
-/// The environment variable that holds the factor.
+/// The environment variable that holds the slowdown factor.
 pub const VARIABLE: &str = "GSLB_TEST_SLOWDOWN";
 
-/// The largest factor.
+/// The largest allowed slowdown factor.
 pub const MAX: u32 = 10;
 
-/// Returns the factor in the environment, or `None` if the variable is not set.
+/// Returns the slowdown factor from the environment, or `None` if the variable is not set.
 ///
 /// # Errors
-/// The value is not a whole number from 1 to [`MAX`].
+/// Fails if the value is not a whole number from 1 to [`MAX`].
 pub fn configured() -> Result<Option<u32>, String> {
     std::env::var_os(VARIABLE).map(|value| parse(&value.to_string_lossy())).transpose()
 }
@@ -26,18 +26,18 @@ fn parse(text: &str) -> Result<u32, String> {
         .ok_or_else(|| format!("{VARIABLE} is {text:?}: set it to a whole number from 1 to {MAX}"))
 }
 
-/// Returns the factor, which is 1 if the variable is missing or invalid.
+/// Returns the slowdown factor, which is 1 if the environment variable is missing or invalid.
 pub fn factor() -> u32 {
     static FACTOR: OnceLock<u32> = OnceLock::new();
     *FACTOR.get_or_init(|| configured().ok().flatten().unwrap_or(1))
 }
 
-/// Multiplies a timeout by the factor.
+/// Multiplies a timeout by the slowdown factor.
 pub fn scaled(timeout: Duration) -> Duration {
     timeout * factor()
 }
 
-/// Multiplies a timeout by the factor. The result has the unit of the argument.
+/// Multiplies a timeout by the slowdown factor. The result has the unit of the argument.
 pub fn scaled_count(timeout: u64) -> u64 {
     timeout * u64::from(factor())
 }

@@ -31,11 +31,12 @@ pub(crate) struct FeederStatus {
     pub(crate) path: Vec<FeedHop>,
 }
 
-/// A callback that returns the node's quorum age and upstream path. It returns `None` if the node has no state to feed,
-/// or is too many hops from a member.
+/// A callback that returns the node's quorum age (the time since it last knew of a quorum) and the nodes that relayed
+/// its state. It returns `None` if the node has no state to feed, or is too many hops from a member.
 pub(crate) type FeederStatusSource = Arc<dyn Fn() -> Option<FeederStatus> + Send + Sync>;
 
-/// The results of a node's own probes, for the endpoints where the node bases its answers on them.
+/// The results of a node's own probes. Only endpoints for which the node bases its DNS answers on those results are
+/// included.
 pub(crate) type Probes = BTreeMap<EndpointId, bool>;
 
 #[derive(Clone, Debug)]
@@ -127,7 +128,8 @@ impl FeedBroadcast {
         })
     }
 
-    /// Sets the source of the quorum age and upstream path. Later calls are ignored.
+    /// Sets the callback that returns the time since the node last knew of a quorum, and the nodes that relayed its
+    /// state. Later calls are ignored.
     pub(crate) fn set_status_source(&self, source: FeederStatusSource) {
         let _ = self.status_source.set(source);
     }
@@ -190,10 +192,10 @@ impl FeedBroadcast {
 
     fn beat(&self) {
         let sent = self.sent();
-        // Skip the heartbeat if there is no checksum: either there are no followers, or they get the full state once
-        // the checksum is ready.
+        // Skip the heartbeat if there is no state checksum. In that case there are no followers, or the followers are
+        // waiting for the checksum and will then get the full state.
         let Some(mark) = sent.mark() else { return };
-        // If the node cannot feed, send an empty message. It wakes the follower streams so that they can end.
+        // If the node cannot serve the feed, send an empty message. It wakes the follower streams so that they can end.
         let _ = self.sender.send(FeedMessage::new(self.beat_at(mark).unwrap_or_default()));
     }
 
@@ -256,7 +258,8 @@ impl FeedBroadcast {
 
     /// Subscribes a new follower. `have` identifies the state that the follower already has, if any.
     pub(super) async fn join(&self, have: Option<Mark>) -> Joined {
-        // Count as a follower while waiting, so that the checksum is not discarded once it is computed.
+        // Subscribe already while waiting for the checksum. This counts as a follower, so the checksum is not discarded
+        // once it is computed.
         let placeholder = self.sender.subscribe();
         let (messages, sent, mark) = loop {
             {
@@ -283,8 +286,8 @@ impl FeedBroadcast {
         Joined { messages, first, probes: sent.probes, follower_state }
     }
 
-    /// Resubscribes a follower that has missed messages, and sends it one delta from its last state. Resending the full
-    /// state would take as long as before, so the follower would fall behind again.
+    /// Resubscribes a follower that has missed messages, and sends it one delta from its last state. The full state is
+    /// not resent, because the follower would fall behind again during that transfer.
     pub(super) async fn rejoin(&self, last: FollowerState) -> Joined {
         let (messages, sent) = {
             let sent = self.sent();

@@ -33,13 +33,13 @@ async fn read_until(
     read
 }
 
-/// Starts a feed broadcast, and returns it with the sender of its states.
+/// Starts a feed broadcast. Also returns the channel sender through which the test publishes new states.
 fn start() -> (Arc<FeedBroadcast>, watch::Sender<Arc<State>>) {
     let (broadcast, states, _) = start_with_probes();
     (broadcast, states)
 }
 
-/// Like `start`, but also returns the sender of the node's probe results.
+/// Like `start`, but also returns the channel sender through which the test publishes the node's probe results.
 fn start_with_probes() -> (Arc<FeedBroadcast>, watch::Sender<Arc<State>>, watch::Sender<Probes>) {
     let (_, places) = watch::channel(GeoIpEdition::default());
     let probes = watch::Sender::default();

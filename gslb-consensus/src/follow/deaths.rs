@@ -7,8 +7,9 @@
 //!                                          `------------------'                              crash count reset
 //! ```
 //!
-//! The configuration's index arrives after the objects, so it is unknown at the first crash. The file `feed-deaths` is
-//! overwritten in place without fsync, because it only has to survive a process crash, not a machine crash.
+//! The feed sends the configuration's index after the objects, so the index is unknown at the first crash. The file
+//! `feed-deaths` is overwritten in place without fsync, because it only has to survive a process crash, not a machine
+//! crash.
 
 use gslb_sync::IgnorePoison;
 use std::fs::{File, OpenOptions};
@@ -21,8 +22,8 @@ use serde::{Deserialize, Serialize};
 
 const FORMAT: u8 = 1;
 const FILE_BYTES: usize = 32;
-/// Number of crashes after which the observer skips large objects. A single crash may have another cause, such as an
-/// operator or another process.
+/// Number of crashes after which the observer stops fetching the large objects of a configuration, such as large zones.
+/// A single crash may have another cause, such as an operator or another process.
 const DEATHS_MAX: u8 = 2;
 
 /// A shared handle to the crash counter. The default value is not backed by a file.
@@ -39,7 +40,7 @@ struct Journal {
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Record {
     deaths: u8,
-    /// The number of attempts in progress.
+    /// The number of attempts to receive, store or load a full state that are in progress.
     running: u8,
     /// Index of the configuration that was last fetched after a crash.
     config_index: Option<u64>,
@@ -50,7 +51,7 @@ struct Record {
 pub(super) struct Attempt(Deaths);
 
 impl Deaths {
-    /// Opens the journal file, and counts a crash if the previous process did not finish an attempt.
+    /// Opens the file of the crash counter. Counts a crash if the previous process died while it handled a full state.
     pub(super) fn open(path: &Path) -> Self {
         let mut options = OpenOptions::new();
         let file = options.read(true).write(true).create(true).truncate(false).open(path);
@@ -79,13 +80,13 @@ impl Deaths {
         self.lock().record.deaths >= DEATHS_MAX
     }
 
-    /// Returns whether the next feed stream should be read without its large objects.
+    /// Returns whether the next feed stream should be read without its large objects, such as large zones.
     pub(super) fn skips_large(&self) -> bool {
         self.lock().skips_large
     }
 
-    /// Returns whether to try fetching the full state for this configuration. After one more crash, the observer gives
-    /// up on that configuration.
+    /// Returns whether to try fetching the full state for this configuration. If that attempt crashes too, the observer
+    /// does not try the same configuration again.
     pub(super) fn should_retry(&self, config_index: u64) -> bool {
         let mut journal = self.lock();
         let record = &mut journal.record;

@@ -58,7 +58,8 @@ impl Dialer {
         };
         let factory = move |tls: &NodeTls| {
             dial::builder(tls, Arc::clone(&resolver), timeouts)?
-                // An adaptive window keeps HTTP/2 flow control from throttling a full state with many zones.
+                // Use an adaptive window, so that HTTP/2 flow control does not slow down the transfer of a full state
+                // with many zones.
                 .http2_adaptive_window(true)
                 .build()
                 .map_err(|error| IdentityError::Crypto(with_causes(&error)))

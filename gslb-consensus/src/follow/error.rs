@@ -16,7 +16,7 @@ pub enum FollowError {
     CutOff,
     /// The received frames cannot be assembled into a state.
     Assembly(FeedError),
-    /// The stream was read without its large objects, and the full state must now be fetched.
+    /// The stream was read without its large objects, such as large zones, and the full state must now be fetched.
     Partial,
 }
 

@@ -31,16 +31,18 @@ use gslb_state::{Revision, State};
 /// A feed stream that delivers no data for this long is considered lost.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Quorum age, in ms, beyond which the observer leaves an upstream node for a node that has a quorum.
+/// Maximum time since an upstream node last knew of a quorum, in ms. Beyond it, the observer switches to a node that
+/// has a quorum.
 const MAX_QUORUM_AGE_MS: u64 = 10_000;
 
-/// How long a cut-off upstream node is followed as a last resort before the other nodes are tried again.
+/// How long an upstream node without a quorum is followed as a last resort before the other nodes are tried again.
 const LAST_RESORT_DURATION: Duration = Duration::from_secs(15);
 
 /// Maximum number of nodes that the feed may pass through before it reaches this node.
 const HOPS_MAX: usize = 2;
 
-/// Size in bytes above which a crash while receiving a change is blamed on that change.
+/// Number of received bytes above which a change counts as large. If the observer dies while it receives a large
+/// change, the crash counter is increased.
 const LARGE_BYTES: usize = 256 << 10;
 
 /// The current status of an observer's feed.
@@ -54,7 +56,7 @@ pub struct FeedStatus {
     pub failed: Option<String>,
     /// Number of times that the full state was requested again because of a checksum mismatch or a gap.
     pub resyncs: u64,
-    /// Time since the last resync.
+    /// Time since the full state was last requested again because of a checksum mismatch or a gap.
     pub resynced: Option<Duration>,
 }
 
@@ -62,7 +64,8 @@ pub struct FeedStatus {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FeedProgress {
     pub(crate) status: FeedStatus,
-    /// Arrival time of the last heartbeat that carried a quorum age, and that age.
+    /// Arrival time of the last heartbeat that carried a quorum age (the time since the sender last knew of a quorum),
+    /// and that age.
     quorum: Option<(Instant, Duration)>,
     resynced: Option<Instant>,
 }
@@ -89,7 +92,8 @@ pub(crate) struct Follower {
     pub(crate) to_store: watch::Sender<Option<Arc<Serving>>>,
     pub(crate) progress: Arc<watch::Sender<FeedProgress>>,
     pub(crate) places: watch::Sender<GeoIpEdition>,
-    /// The revision at which the upstream node's probe results last changed, and the results that it bases answers on.
+    /// The revision at which the upstream node's probe results last changed, and those results. They include only the
+    /// results on which the upstream node bases its answers.
     pub(crate) probes: watch::Sender<(Revision, Probes)>,
     /// The last logged failure reason for each upstream node.
     pub(crate) logged_failures: BTreeMap<String, String>,
@@ -290,7 +294,7 @@ impl Follower {
 struct Stream {
     response: Response,
     decoder: FrameDecoder,
-    /// The crash counter. `None` while large objects are skipped.
+    /// The counter of crashes during large transfers. `None` while this stream skips large objects.
     deaths: Option<Deaths>,
     /// Number of bytes received since the last complete state or heartbeat.
     received_bytes: usize,

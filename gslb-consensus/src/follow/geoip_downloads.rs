@@ -28,7 +28,8 @@ pub const PLACE_FILE_BYTES_MAX: u64 = 1 << 30;
 
 const EDITIONS_KEPT: usize = 2;
 
-/// How long a file that belongs to no edition is kept, because its rollout may not be committed yet.
+/// How long a GeoIP file that belongs to no edition is kept. Such a file is not removed at once, because its rollout
+/// may not be committed yet.
 const UPLOAD_LIFETIME: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone, Debug)]
@@ -106,7 +107,7 @@ impl PlaceStore {
     /// Adds a file from a backup.
     ///
     /// # Errors
-    /// The name is invalid, the content does not match the hash, or the file cannot be written.
+    /// Fails if the name is invalid, the content does not match the hash, or the file cannot be written.
     pub fn insert(&self, file: &GeoIpFileInfo, content: &mut dyn Read) -> io::Result<()> {
         let target = self.root.join(relative_path(file).map_err(io::Error::other)?);
         let part = self.directory()?.join(format!("{}.part", hex(&file.sha256)));
@@ -123,7 +124,7 @@ impl PlaceStore {
     /// Records the rollouts of a restored state as the newest editions, so that the next fetch keeps their files.
     ///
     /// # Errors
-    /// The list of editions cannot be written.
+    /// Fails if the list of editions cannot be written.
     pub fn adopt(&self, places: &GeoIpRollouts) -> io::Result<()> {
         let is_stored = |files: &&[GeoIpFileInfo]| files.iter().all(|file| self.contains(file));
         let lines = |files: &[GeoIpFileInfo]| files.iter().flat_map(relative_path).collect();
@@ -146,10 +147,11 @@ impl PlaceStore {
         Ok(paths)
     }
 
-    /// Records `files` as the newest edition, and removes the files of older editions unless they are `needed`.
+    /// Records `files` as the newest edition. Removes the files that are older than the previous edition, unless they
+    /// are in `needed`.
     ///
     /// # Errors
-    /// A name is invalid, or the disk fails.
+    /// Fails if a name is invalid, or on an I/O error.
     pub async fn add_edition(
         &self,
         files: &[GeoIpFileInfo],
@@ -164,7 +166,7 @@ impl PlaceStore {
     /// Downloads the files that are missing and returns all paths. Unlike [`Self::fetch`], it removes no older files.
     ///
     /// # Errors
-    /// A file is incomplete.
+    /// Fails if a file cannot be downloaded completely.
     pub async fn download(
         &self,
         files: &[GeoIpFileInfo],
@@ -220,7 +222,8 @@ impl PlaceStore {
         }
     }
 
-    /// Records the newest edition, and removes the files that are not in it, in the previous edition or in `needed`.
+    /// Records the newest edition. Keeps the files of that edition, of the previous edition and of `needed`, as well as
+    /// recent uploads. Removes all other files.
     fn record_edition_and_prune(
         &self,
         lines: Vec<String>,

@@ -1,4 +1,4 @@
-//! Serves the GeoIP files that a node uses to its followers, addressed by hash.
+//! Serves a node's GeoIP files to the observers that follow the node. Observers request each file by its hash.
 
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ pub(super) const PIECE_BYTES: usize = 256 << 10;
 
 #[derive(Debug, Default)]
 pub struct PlaceFileStore {
-    /// The path of each file by hash, with a stamp that detects later modification.
+    /// The path of each file, by hash. The file's size and modification time are stored too, to detect later changes.
     files: Mutex<BTreeMap<[u8; 32], (PathBuf, Stamp)>>,
     places: watch::Sender<GeoIpEdition>,
 }
@@ -30,7 +30,7 @@ impl PlaceFileStore {
 
     /// Announces the GeoIP files that the node now uses. Reads the files to compute their hashes.
     pub fn offer(&self, edition: &str, label: &str, paths: &[PathBuf]) -> io::Result<()> {
-        // Take the stamp before hashing, so that a write during hashing is detected later.
+        // Read the file's size and modification time before hashing, so that a write during hashing is detected later.
         let name = |path: &PathBuf| {
             let stamp = stamp(path)?;
             hash_file(path).map(|file| (file, (path.clone(), stamp)))

@@ -1,4 +1,4 @@
-//! The feed that carries the state from a node to observers, with both the sending and the receiving side.
+//! The feed, which carries the replicated state from a node to observers. This module both sends and receives it.
 //!
 //! ```text
 //! state --> FeedBroadcast (encodes once) --> routes: stream per follower ----HTTP/2, mutual TLS--+
@@ -13,7 +13,8 @@
 //! their certificate and must be recorded in the state. A removed observer is disconnected within a second.
 //!
 //! A relay is an observer that feeds other observers. The feed passes through at most two nodes, and never forms a
-//! loop. An observer that has crashed twice on a state follows without the large objects; see `deaths`.
+//! loop. If an observer has crashed twice while handling the same state, it skips large objects such as zones; see
+//! `deaths`.
 
 mod broadcast;
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
-/// Backoff after the first round in which no upstream node could be followed.
+/// Delay after the first round of connection attempts in which every upstream node failed.
 const PAUSE: Duration = Duration::from_millis(200);
 
 const PAUSE_MAX: Duration = Duration::from_secs(10);

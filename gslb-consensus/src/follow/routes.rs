@@ -20,7 +20,8 @@ use gslb_identity::Peer;
 use gslb_model::digest::unhex_hash;
 use gslb_state::feed::{Mark, Versions};
 
-/// Maximum size of a request that carries the reports of an observer and of the observers that it feeds.
+/// Maximum size of a request with status reports. An observer sends its own report and those of its downstream
+/// observers.
 const REPORT_MAX_BYTES: usize = 8 << 20;
 
 /// Maximum size of one observer's report. Larger reports are dropped, because there may be hundreds of observers.
@@ -131,7 +132,7 @@ async fn report(call: ObserverRequest) -> Result<(), Refusal> {
     record_reports(&call, &call.server.observer_reports)
 }
 
-/// Receives the query demand of an observer and of the observers that it feeds.
+/// Receives reports of DNS query demand from an observer. They cover that observer and its downstream observers.
 async fn demand(call: ObserverRequest) -> Result<(), Refusal> {
     record_reports(&call, &call.server.demands)
 }

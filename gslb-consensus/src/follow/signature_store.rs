@@ -15,7 +15,7 @@ use bytes::Bytes;
 use gslb_model::digest::sha256;
 use tokio::sync::watch;
 
-/// Number of signatures that are kept in addition to the number that the signed zones need.
+/// Spare capacity of the cache, in signatures, beyond the number that the signed zones need.
 const EXTRA_CAPACITY: usize = 10_000;
 
 /// Size of a signature in bytes, which is the same for all supported algorithms (RFC 6605, RFC 8080).
@@ -34,7 +34,8 @@ pub struct SignatureStore {
     zones: watch::Sender<Bytes>,
 }
 
-/// Two generations of cached signatures. When the current generation is full, it replaces the previous one.
+/// The signature cache, split into a current and a previous map. When the current map is full, it replaces the previous
+/// map and a new map is started.
 #[derive(Debug, Default)]
 struct Generations {
     current: HashMap<SignedDataHash, Arc<[u8]>>,
@@ -68,7 +69,8 @@ impl SignatureStore {
     }
 
     fn add(&self, cache: &mut Generations, hash: SignedDataHash, signature: &Arc<[u8]>) {
-        // A generation is large enough that all signatures used in one pass over the zones stay in the cache.
+        // Start a new map when the current map is full. One map is large enough to keep every signature that one pass
+        // over the zones uses.
         if cache.current.len() >= self.needed.load(Ordering::Relaxed) + EXTRA_CAPACITY {
             cache.previous = take(&mut cache.current);
         }

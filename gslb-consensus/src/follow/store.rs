@@ -4,7 +4,8 @@
 //! "GSLBSRV1" | frames: Begin, Objects .., Commit, in feed format | SHA-256 of all preceding bytes
 //! ```
 //!
-//! A partial state is stored in a separate file, so that it is never mistaken for a complete state.
+//! A partial state lacks large objects such as zones. It is stored in a separate file, so that it is never mistaken for
+//! a complete state.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -35,7 +36,8 @@ impl Store {
         Self { path: data.join("serving.gslb"), deaths: Deaths::default() }
     }
 
-    /// Returns a store that counts crashes across restarts. The data directory must be locked.
+    /// Returns a store that also counts the observer's crashes across restarts. The caller must hold the lock on the
+    /// data directory.
     pub(crate) fn counting_deaths(&self) -> Self {
         let deaths = Deaths::open(&self.path.with_file_name("feed-deaths"));
         Self { path: self.path.clone(), deaths }
@@ -89,7 +91,8 @@ impl Store {
     }
 }
 
-/// Reads a state file in chunks, skipping its large objects. Returns `None` if the file is missing or corrupt.
+/// Reads a state file in chunks, skipping large objects such as zones. Returns `None` if the file is missing or
+/// corrupt.
 fn read_partial(path: &Path) -> Option<Serving> {
     let mut file = File::open(path).ok()?;
     let frame_bytes =

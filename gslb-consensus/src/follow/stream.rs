@@ -18,7 +18,7 @@ struct FollowerStream {
     version: u16,
     queue: VecDeque<Bytes>,
     messages: broadcast::Receiver<FeedMessage>,
-    /// The follower's state once it has received all messages sent so far.
+    /// The state that the follower will have after it receives all messages sent so far.
     follower_state: FollowerState,
 }
 

@@ -49,7 +49,8 @@ pub struct ClusterConfig {
     pub timers: Timers,
     /// The daemon's own routes for other nodes and operators, served on the Raft listener.
     pub extra: Router,
-    /// Free-space thresholds for the data directory's file system, below which the node takes protective steps.
+    /// Free-space thresholds for the data directory's file system. Below them, the node compacts its log, transfers
+    /// leadership or stops Raft.
     pub space: SpaceLimits,
     pub clock: WallClock,
     pub gate: Option<Gate>,
@@ -182,8 +183,8 @@ impl Cluster {
             return Err(ProposeError::Stopped { reason: "the node is stopping".to_owned() });
         }
         let (core, proposal) = (Arc::clone(&self.core), proposal.into());
-        // Limit only operator commands. Each kind of node report comes from a single task, and must get through even
-        // during a flood of API calls.
+        // Limit the number of concurrent commands only for operators. Node reports must get through even during a flood
+        // of API calls, and each kind of report comes from a single task anyway.
         let permit = match origin.caller.is_operator() {
             false => None,
             true => match Arc::clone(&core.operator_permits).try_acquire_owned() {

@@ -63,7 +63,7 @@ async fn write_through_follower_reaches_every_node() {
         wait_for_index(node, revision.index).await;
         assert!(node.linearizable().await.unwrap().index >= revision.index);
     }
-    // The daemon's own routes receive the caller's identity.
+    // A handler of the daemon's own HTTP routes can identify the calling node.
     let (status, body) = nodes[1].peer(3).get("/node/v1/who").await.unwrap();
     assert_eq!((status, &body[..]), (200, &b"node 2"[..]));
     shutdown(nodes).await;
@@ -117,7 +117,7 @@ async fn removed_node_is_refused_on_existing_connection() {
         !state.nodes.contains_key(&2) && s.members.len() == 2
     })
     .await;
-    // Use the same client, whose connection was opened before the removal.
+    // The removed node is refused even on the connection that it opened before the removal.
     for (status, body) in [get("/node/v1/who").await, get("/cluster/v1/clock").await, vote().await]
     {
         let reason = String::from_utf8_lossy(&body).into_owned();
@@ -138,7 +138,7 @@ async fn node_without_quorum_refuses_writes_and_keeps_state() {
         matches!(error, ProposeError::NoQuorum { .. } | ProposeError::Unknown { .. }),
         "{error:?}"
     );
-    // The node has now detected the loss of the quorum, so it refuses immediately.
+    // The node has now detected the loss of the quorum, so it refuses the next write immediately.
     let error = pass_time(&three, scaled(STEP_TIMEOUT)).await.unwrap_err();
     assert!(matches!(error, ProposeError::NoQuorum { .. }), "{error:?}");
     assert!(three.linearizable().await.is_err());
@@ -273,7 +273,7 @@ async fn raft_restarts_after_disk_failure() {
     wait_until_founded(&one).await;
     let index = write(&one).await;
     one.fail_disk_for_test();
-    // The node reports the halt only briefly, so watch for it during the write.
+    // The node reports only briefly that Raft has halted, so watch its status during the write.
     let (written, ()) = tokio::join!(
         pass_time(&one, Duration::from_millis(500)),
         until(&one, "the node reports why Raft halted", |s, _| s.halted.is_some()),
@@ -299,7 +299,7 @@ async fn unknown_command_halts_and_is_never_skipped() {
     assert!(matches!(error, ProposeError::Stopped { .. }), "{error:?}");
     assert!(one.state().index >= index);
     one.shutdown().await;
-    // After a restart, the node serves the state up to the unknown command and still does not skip it.
+    // After a restart, the node again halts at the unknown command, and serves the state from before that command.
     let one = lab.start(1);
     assert!(one.state().index >= index);
     assert!(halted(&one.status()), "{:?}", one.status());
@@ -418,7 +418,7 @@ async fn leader_with_skewed_clock_expires_nothing_and_steps_down() {
     let begun = one.state().time_ms;
     assert!(begun > 0);
     for far in [FAR_MS, -FAR_MS] {
-        // Skew the clock of a leader whose clock has matched the other nodes so far.
+        // Make node 1 the leader while its clock is correct, and then skew its clock.
         if one.status().leader != Some(1) {
             lab.ahead_ms[1].store(0, Ordering::Relaxed);
             let in_order = |s: &RaftStatus| s.role == Role::Leader && s.clocks_apart_s.is_empty();
@@ -436,8 +436,8 @@ async fn leader_with_skewed_clock_expires_nothing_and_steps_down() {
             reported_skew(s).is_some_and(|s| (s - far / 1_000).abs() < 600)
         })
         .await;
-        // When the node becomes leader again, it uses the other nodes' time from its first command on. It may step down
-        // again before the transfer is observed, so ignore the result.
+        // When the skewed node becomes leader again, even its first command carries the other nodes' time. Ignore the
+        // result of the transfer, because the node may step down again before the transfer is observed.
         let _ = two.transfer_leader(1).await;
         write(&one).await;
         let cluster_time_ms = three.linearizable().await.unwrap().time_ms;

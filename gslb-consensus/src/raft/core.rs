@@ -78,9 +78,9 @@ pub(crate) struct Core {
     pub(crate) sending: Arc<Semaphore>,
     /// Permit for staging a configuration in chunks.
     pub(crate) staging: Semaphore,
-    /// The last chunked configuration for which this node ran a trial.
+    /// The last chunked configuration that this node checked in a dry run.
     pub(crate) last_tried: Mutex<Option<PutStaged>>,
-    /// Time of the last confirmed quorum, as one plus the ms since `started`. 0 if there has been no quorum yet.
+    /// Time of the last confirmed quorum, in ms since `started`, plus one. 0 means that there has been no quorum yet.
     pub(crate) last_quorum_ms: AtomicU64,
     /// Number of log entries between snapshots, which is also the number of entries kept for lagging nodes.
     pub(crate) log_entries: u64,
@@ -107,8 +107,8 @@ impl Core {
         self.read_metrics(Metrics::clone)
     }
 
-    /// Reads Raft's metrics. `read` must not block or take a lock, because Raft cannot publish metrics while it runs
-    /// (openraft #1238).
+    /// Passes Raft's metrics to `read`. That closure must not block or take a lock, because Raft cannot publish metrics
+    /// while the closure runs (openraft #1238).
     fn read_metrics<T>(&self, read: impl FnOnce(&Metrics) -> T) -> Option<T> {
         self.raft.borrow().as_ref().map(|raft| read(&raft.metrics().borrow_watched()))
     }
@@ -156,8 +156,8 @@ impl Core {
         *stray = Some((id, Instant::now()));
     }
 
-    /// Returns the ID of a node that recently contacted this node, although it was removed or belongs to the cluster
-    /// from before a restore.
+    /// Returns the ID of a former member that recently contacted this node. Such a node was either removed or left
+    /// behind by a restore.
     fn stray(&self) -> Option<u64> {
         let stray = *self.last_stray.lock().ignore_poison();
         stray.filter(|(_, at)| at.elapsed() < STRAY_REPORT_DURATION).map(|(id, _)| id)

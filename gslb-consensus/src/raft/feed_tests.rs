@@ -155,7 +155,8 @@ async fn feed_reaches_two_hops_but_not_three() {
     assert!(matches!(refused, Err(ProposeError::Observer { .. })), "{refused:?}");
     near.linearizable().await.unwrap_err();
 
-    // A third observer in the chain is refused. It never receives a state, so it cannot discover the member either.
+    // An observer that follows two chained observers is refused. It never receives a state, so it cannot learn the
+    // member's address either.
     let third = lab.start_observer("third", third, &far);
     until_refused(&third, "follow a member").await;
 

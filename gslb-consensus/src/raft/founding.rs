@@ -20,7 +20,8 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 pub(in crate::raft) const PATH: &str = "/cluster/v1/hello";
 
 impl Core {
-    /// Returns whether another initial member knows this node with a different data directory, or has seen it removed.
+    /// Returns whether the cluster was already founded with another copy of this node. That is the case if another
+    /// initial member has recorded a different data directory for this node, or its removal.
     pub(in crate::raft) async fn has_begun_elsewhere(&self) -> bool {
         let others =
             self.identity.founders.iter().filter(|member| member.id != self.identity.node_id);
@@ -30,7 +31,8 @@ impl Core {
         answers.iter().flatten().any(|(status, _)| refuses(status))
     }
 
-    /// Requests a node's data directory UUID. The node refuses if it knows this node with a different data directory.
+    /// Requests another node's data directory UUID. The other node refuses if it has recorded a different data
+    /// directory for this node.
     pub(in crate::raft) async fn send_hello(
         &self,
         id: u64,

@@ -210,8 +210,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 }
 
-/// Runs work on `weight` bytes. For heavy work, first moves this thread's other tasks to another worker, because they
-/// include the heartbeats.
+/// Runs `work`, which processes `weight` bytes. Before heavy work, moves this thread's other tasks to another worker
+/// thread, so that Raft heartbeats are not delayed.
 fn run_by_weight<T>(weight: usize, work: impl FnOnce() -> T) -> T {
     if weight < HEAVY_COMMAND_BYTES { work() } else { in_place(work) }
 }
@@ -235,7 +235,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         let file = in_low_priority(move || snapshots.write(&meta, &state)).await??;
         let built = Snapshot { meta: self.meta.clone(), snapshot: file };
         let mut newest = self.newest.lock().ignore_poison();
-        // A snapshot that was installed in the meantime may be newer.
+        // Keep the current snapshot if it is newer. It may have been installed while this snapshot was being built.
         if newest.as_ref().is_none_or(|current| current.meta.last_log_id <= built.meta.last_log_id)
         {
             *newest = Some(built.clone());

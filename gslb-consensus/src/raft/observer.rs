@@ -28,7 +28,7 @@ use gslb_model::EndpointId;
 use gslb_state::feed::{Assembly, FeedHop, GeoIpEdition, GeoIpFileInfo};
 use gslb_state::{Revision, State};
 
-/// Maximum length of the feed path, including this node, for which this node still feeds others.
+/// A node feeds observers only if the feed has passed through at most this many nodes, counting the node itself.
 const FED_HOPS_MAX: usize = 2;
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -159,8 +159,8 @@ impl Core {
         let (core, at_stop) = (Arc::clone(self), deaths.clone());
         tasks.spawn(async move {
             saver.run(core.closed()).await;
-            // Reset the crash count on a clean shutdown, so that the observer retries the full state, perhaps with more
-            // memory.
+            // Reset the crash count on a clean shutdown, so that the next start tries to load the full state again. The
+            // observer may have more memory by then.
             at_stop.reset();
             // Release the lock on the data directory last.
             drop(data_dir);
@@ -248,7 +248,8 @@ impl Cluster {
         self.core.feed_server.demands.all()
     }
 
-    /// Stores the demand that observers reported to other members, so that it survives the loss of those members.
+    /// Stores the query demand that observers reported to other members, so that the reports survive the loss of those
+    /// members.
     pub fn remember_demands(&self, reports: Vec<ObserverReport>) {
         let state = self.state();
         let is_known_observer =
@@ -290,8 +291,8 @@ impl Cluster {
         self.core.observer.as_ref().map(|part| part.places.subscribe())
     }
 
-    /// Returns a receiver for the probe results on which the upstream node bases its answers, with the revision from
-    /// which they apply. `None` on a member.
+    /// Returns a receiver for the probe results that the upstream node uses for its answers. Each value includes the
+    /// revision from which the results apply. Returns `None` on a member.
     pub fn fed_probes(&self) -> Option<watch::Receiver<(Revision, BTreeMap<EndpointId, bool>)>> {
         self.core.observer.as_ref().map(|part| part.probes.subscribe())
     }

@@ -116,8 +116,8 @@ impl Running {
                 tracing::warn!(%error, "cannot record that this data directory is in use, so its loss would go unnoticed");
             }
         }
-        // A sole voter starts an election immediately. It cannot disrupt another leader, and DNS service is waiting for
-        // a leader.
+        // If this node is the only voter, start an election immediately. There is no other leader to disrupt, and the
+        // DNS service is waiting for a leader.
         let alone = raft
             .with_raft_state(move |state| state.membership_state.effective().voter_ids().eq([id]));
         if alone.await.map_err(|error| raft_error(&error))? {
@@ -228,8 +228,8 @@ async fn monitor(core: &Core, running: &Running) -> Option<String> {
                 }
             }
             _ = applied.changed() => {
-                // Allow for staged chunks. They are also part of the state, so a snapshot that contains them would soon
-                // be obsolete.
+                // Raise the snapshot threshold by the size of the staged chunks. The chunks are part of the state only
+                // briefly, so a snapshot that contains them would soon be obsolete.
                 let staged = core.view.state().staged.bytes() as u64;
                 if core.view.unsaved_bytes() > SNAPSHOT_BYTES + staged {
                     core.view.reset_unsaved();

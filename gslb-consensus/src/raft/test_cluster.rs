@@ -41,8 +41,8 @@ impl TestCluster {
     pub(super) fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let authority = Authority::create("lab").unwrap();
-        // Give each cluster its own loopback address, so that no other test can take a port between its release here
-        // and the node's bind.
+        // Give each cluster its own loopback address. The test releases each port before the node binds it, and another
+        // test could otherwise take the port in between.
         static LABS: AtomicU8 = AtomicU8::new(1);
         let [_, _, high, low] = std::process::id().to_be_bytes();
         let host = Ipv4Addr::new(127, 1 + high % 128, low, LABS.fetch_add(1, Ordering::Relaxed));
@@ -134,7 +134,7 @@ impl TestCluster {
         }
         for cluster in [&one, &two, &three] {
             until(cluster, "all three vote", |s, _| voters(s) == [1, 2, 3]).await;
-            // Wait for joint consensus to end. Until then, the cluster cannot lose either of the two previous voters.
+            // Wait for joint consensus to end. Until then, a quorum still needs both of the two previous voters.
             let is_over = |raft: &Metrics| {
                 let configs = raft.committed_membership_config.membership().get_joint_config();
                 matches!(&configs[..], [all] if all.len() == 3)

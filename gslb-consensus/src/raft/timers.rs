@@ -34,8 +34,8 @@ impl Timers {
         }
     }
 
-    /// Returns the `Patient` timers for a slowdown factor. They never exceed the `Global` timers, because the fixed
-    /// timeouts of requests do not allow for slower elections.
+    /// Returns the timers of the `Patient` test profile, multiplied by a slowdown factor. They are capped at the
+    /// `Global` profile, because the fixed request timeouts do not allow for slower elections.
     fn patient_ms(factor: u64) -> (u64, u64, u64) {
         let (heartbeat, min, max) = Self::Global.ms();
         (heartbeat.min(200 * factor), min.min(1_000 * factor), max.min(2_000 * factor))
@@ -108,17 +108,19 @@ impl Timers {
             election_timeout_max: max,
             // Pre-vote keeps a returning node from deposing a working leader.
             enable_pre_vote: Some(true),
-            // A leader restored from disk would serve a partly restored state (#1511).
+            // Do not resume leadership after a restart, because the leader would serve a partly restored state
+            // (openraft #1511).
             enable_leader_restore: Some(false),
-            // A leader that cannot reach a quorum must step down, or a third node may never win an election (#2080).
+            // A leader that cannot reach a quorum must step down. Otherwise a third node may never win an election
+            // (openraft #2080).
             quorum_loss_probe_interval: Some(2 * max),
-            // With the default of 200 ms, the transfer of a large snapshot would restart forever.
+            // Use a long timeout. With the default of 200 ms, the transfer of a large snapshot would restart forever.
             install_snapshot_timeout: 60_000,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(entries),
-            // Keep entries for lagging followers, so that they need no snapshot (#1706).
+            // Keep log entries for lagging followers, so that they need no snapshot (openraft #1706).
             max_in_snapshot_log_to_keep: entries,
             max_payload_entries: 300,
-            // The default queue of 65,536 proposals would hold minutes of work.
+            // Shorten the proposal queue, because the default of 65,536 proposals would hold minutes of work.
             api_channel_size: Some(1_024),
             // Keep the backoff short, so that a returning node receives missed entries before it stops waiting for
             // them.

@@ -18,13 +18,13 @@ pub(crate) struct View {
     halted: watch::Sender<Option<String>>,
     /// Command bytes applied since the last snapshot. Counting them lets a few large commands trigger a snapshot too.
     unsaved_bytes: AtomicU64,
-    /// The configuration that the leader has announced as the next one.
+    /// The next configuration, which this node has prepared before its command is applied.
     prepared: Mutex<Option<PreparedConfig>>,
 }
 
 impl View {
-    /// Publishes a state, unless a later state is already published. That happens while a restarted Raft replays its
-    /// log.
+    /// Publishes a state, unless a later state is already published. A restarted Raft produces such outdated states
+    /// while it replays its log.
     pub(crate) fn publish(&self, state: &State, applied: Applied) {
         if applied < *self.applied.borrow() {
             return;

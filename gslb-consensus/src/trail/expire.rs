@@ -12,7 +12,8 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-/// A file is rewritten only if at least one in this many of its records has expired, which bounds write amplification.
+/// A file is rewritten only if at least 1 in `REWRITE_ONE_IN` of its records has expired. This limits write
+/// amplification.
 const REWRITE_ONE_IN: usize = 10;
 
 /// The position of the record that will be the first in the audit trail after the deletion.
@@ -22,9 +23,11 @@ pub(super) struct Start {
     line: Option<usize>,
 }
 
-/// Finds the newest record with which the trail may start. Returns `None` if there is nothing to delete.
+/// Finds the record that will start the audit trail once the expired records are deleted. Returns `None` if there is
+/// nothing to delete.
 pub(super) fn find_start(dir: &Path, cutoff: &Cutoff) -> io::Result<Option<Start>> {
-    // After a restore, the chain continues from an earlier record. The start must precede that fork.
+    // After a restore, the hash chain forks and continues from an earlier record. Never start the trail after such a
+    // fork, so require a lower number than that of every later record.
     let mut lowest_later = u64::MAX;
     let mut is_start = |entry: &AuditEntry| {
         let precedes_later = entry.number < lowest_later;

@@ -22,7 +22,8 @@ pub(super) const MAX_GAP_RECORDS: u64 = 10_000_000;
 
 pub(super) const PAGE_RECORDS: usize = 500;
 
-/// Approximate maximum size of a page in bytes. A page always has at least one record.
+/// Approximate maximum size in bytes of a page, which is a batch of records sent to another node. A page always has at
+/// least one record.
 pub(super) const PAGE_BYTES: usize = 512 << 10;
 
 /// A range of audit records that is missing from the local files.
@@ -96,7 +97,8 @@ pub(super) fn find(dir: &Path, cutoff: Cutoff) -> io::Result<Vec<Gap>> {
 }
 
 impl Gap {
-    /// Parses a page that ends with the gap's last record, and verifies every record against the hash chain.
+    /// Parses a page of records from another node, and verifies every record against the hash chain. The page must end
+    /// with the gap's last record.
     pub(super) fn check(&self, page: &[u8]) -> Result<Vec<AuditEntry>, FillError> {
         let forged = |reason: String| Err(FillError::Forged(reason));
         let read = read::lines(page).into_iter().map(|(line, record)| {
@@ -133,8 +135,8 @@ impl Gap {
     }
 }
 
-/// Returns a page with the newest records of the range `numbers`, in the file format. The last record must have the
-/// given hash. The result is empty if this node lacks that record.
+/// Returns a page: the newest records of the range `numbers`, encoded as in an audit file. The last record of the range
+/// must have the hash `hash`. The page is empty if this node lacks that record.
 pub(super) fn page(
     dir: &Path,
     numbers: &RangeInclusive<u64>,

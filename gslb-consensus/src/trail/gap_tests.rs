@@ -68,8 +68,8 @@ async fn gaps_are_filled_from_complete_trail() {
         ranges.iter().flat_map(|(from, to)| all[*from..*to].to_vec()).collect()
     };
     for ranges in [
-        // The cases: one long absence, two absences, a late join, a late join and an absence, and only the newest
-        // records.
+        // Each case lists the ranges of records that the node holds. In order, the node was absent once, was absent
+        // twice, joined late, joined late and was absent, or has only the newest records.
         &[(0, 50), (1_100, 1_600)][..],
         &[(0, 50), (300, 320), (1_100, 1_600)],
         &[(800, 1_600)],
@@ -152,7 +152,8 @@ async fn forged_page_is_refused_and_not_written() {
 async fn page_must_link_to_local_records() {
     let (all, _) = chain(300);
     let (_whole, other) = trail(&all, 1 << 20);
-    // The records before the gap are a separate, forged chain.
+    // The local records before the gap come from a separate, forged chain, so the fetched records must fail to link to
+    // them.
     let mut foreign = Audit::default();
     (0..20).for_each(|index| {
         foreign.add(AuditEntry { index, actor: "eve".to_owned(), ..AuditEntry::default() });

@@ -24,13 +24,15 @@ const RENUMBER_OFFSET: u64 = 10_000;
 /// The extension that older releases gave to incomplete files. Such files are deleted after a crash.
 const OLD_PART: &str = "part";
 
-/// The extension of the copy of a file's tail, until the original file has been truncated.
+/// The extension of a temporary file that holds the second half of a split file. It is used until the original file has
+/// been truncated.
 const TAIL: &str = "tail";
 
 impl Writer {
     /// Writes records into the newest part of a gap, and returns the number of the new file.
     pub(super) fn insert(&mut self, gap: &Gap, entries: &[AuditEntry]) -> io::Result<u64> {
-        // The records after the gap must start a file, so split the file otherwise. Line 1 is the header.
+        // The records after the gap must start a file. If they start in the middle of a file, split that file. Line 1
+        // is the header.
         let next_file = if gap.line > 2 { self.split(gap.file, gap.line)? } else { gap.file };
         let number = self.free_below(next_file)?;
         let mut text = line::head();

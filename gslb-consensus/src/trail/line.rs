@@ -96,7 +96,7 @@ pub(super) fn read(text: &str) -> Result<AuditEntry, String> {
     })
 }
 
-/// The name of each kind of proof in the audit files. A name is never reused for another kind.
+/// The name of each authentication method in the audit files. A name is never reused for another method.
 const PROOFS: [(Proof, &str); 4] = [
     (Proof::Node, "node"),
     (Proof::AdminCertificate, "admin certificate"),

@@ -165,9 +165,11 @@ impl Trail {
         spawn_blocking(delete).await.map_err(io::Error::other)?
     }
 
-    /// Moves the files of a stopped node to `target` if they start after the oldest record of a restored state.
+    /// Moves the audit files of a stopped node to `target` if their first record is newer than the oldest record in
+    /// `restored`.
     ///
-    /// The restored chain could not be linked to such files. The node starts a new trail from the state.
+    /// Such files cannot be linked to the restored hash chain. The node then starts a new trail from the restored
+    /// state.
     pub fn move_if_newer(dir: &Path, restored: &Audit, target: &Path) -> io::Result<()> {
         if !dir.exists() {
             return Ok(());
@@ -190,8 +192,8 @@ impl Trail {
         self.read(move |dir| read::newest(dir, since_ms, limit)).await
     }
 
-    /// Verifies the hash chain of the files in a directory without a state, whether or not a node is using the
-    /// directory.
+    /// Verifies the hash chain of the audit files in a directory, without comparing it with the replicated state. Works
+    /// even while a node is using the directory.
     pub fn verify_files(dir: &Path) -> io::Result<TrailVerification> {
         verify(dir, &Audit::default(), &Cutoff::default())
     }
@@ -211,8 +213,8 @@ impl Trail {
         self.read(move |dir| gap::find(dir, cutoff)).await
     }
 
-    /// Returns a page with the newest records of the range `numbers`, for another node that lacks them. The last record
-    /// must have the given hash. The result is empty if this node lacks that record.
+    /// Returns the newest records of the range `numbers` as one page, for another node that lacks them. The last record
+    /// of the range must have the given hash. The page is empty if this node lacks that record.
     pub async fn page(&self, numbers: RangeInclusive<u64>, hash: AuditHash) -> io::Result<Vec<u8>> {
         self.read(move |dir| gap::page(dir, &numbers, hash)).await
     }

@@ -66,7 +66,8 @@ struct Chain {
 impl Chain {
     fn add(&mut self, entry: &AuditEntry) -> Result<(), (u64, String)> {
         let before = match self.last {
-            // A restore has rolled the cluster back to a record that is in the chain.
+            // This is the first record after a restore. It links to the earlier record that the cluster was rolled back
+            // to.
             Some(_) if entry.history > self.history && entry.number > self.first => {
                 let number = entry.number - 1;
                 self.hash_of(number).map(|hash| (number, *hash)).or(self.last)

@@ -73,7 +73,8 @@ impl Writer {
         if let Some((number, current_length)) =
             self.file.as_mut().filter(|(number, _)| *number == from)
         {
-            // Only the newest file is appended to. That is the tail, unless a later file exists.
+            // Always append to the newest file. If no later file exists, continue in the new file that holds the
+            // split-off tail.
             (*number, *current_length) =
                 if tail > self.newest_file { (tail, length) } else { (from, cut) };
         }
@@ -166,7 +167,7 @@ impl Writer {
 
 /// Removes an incomplete line from the end of a file, and returns the remaining length.
 ///
-/// A file without a complete line has no header and cannot be appended to, so it is reported as full.
+/// Returns `u64::MAX` if no complete line remains. Such a file lacks its header, so the writer must treat it as full.
 fn cut_to_whole_lines(path: &Path) -> io::Result<u64> {
     let bytes = fs::read(path)?;
     let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);

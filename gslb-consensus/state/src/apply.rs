@@ -15,7 +15,8 @@ impl State {
         self.apply_prepared(index, envelope, None)
     }
 
-    /// Like [`State::apply`], and with the same result, but faster if `prepared` belongs to this command.
+    /// Applies a command with the same result as [`State::apply`]. It is faster if `prepared` was computed for this
+    /// command.
     pub fn apply_prepared(
         &mut self,
         index: u64,
@@ -34,7 +35,7 @@ impl State {
         {
             Ok(None) => None,
             Ok(Some(proposal)) => Some(Envelope { proposal, ..envelope.clone() }),
-            // Do not cache a refusal that a retry could overcome.
+            // Do not cache a refusal for missing chunks, because a retry can succeed once they are staged again.
             Err(refused) if is_not_staged(&refused) => return refused,
             Err(refused) => return self.finish_command(index, envelope, refused),
         };
@@ -51,11 +52,12 @@ impl State {
         self.finish_command(index, envelope, reply)
     }
 
-    /// Resolves a command that refers to staged chunks or to an earlier revision into the actual change. Returns `None`
-    /// for commands that need no resolution.
+    /// Converts a staged configuration or a rollback into the change that it stands for. Returns `None` for all other
+    /// commands.
     pub fn resolved(&self, proposal: &Proposal) -> Result<Option<Proposal>, Reply> {
         Ok(match &proposal.command {
-            // Staged configurations and rollbacks with these conditions are refused later, when they are applied.
+            // Leave a proposal with a precondition or a safety override unresolved. A staged configuration or a
+            // rollback with either is refused later, when it is applied.
             _ if proposal.expect.is_some() || proposal.override_safety.is_some() => None,
             Command::PutStaged(put) => Some(Command::PutConfig(self.resolve_staged(put)?).into()),
             Command::Revert(revert) => Some(self.resolve_revert(revert)?),
@@ -71,12 +73,12 @@ impl State {
         self.dry_run_as("", proposal)
     }
 
-    /// Like `dry_run`, but attributes the command to `actor`.
+    /// Returns the state that a command would produce, as `dry_run` does, but attributes the command to `actor`.
     pub fn dry_run_as(&self, actor: &str, proposal: impl Into<Proposal>) -> Result<Self, Reply> {
         let mut copy = self.clone();
         let envelope = Envelope {
             client: 0,
-            // Use a new sequence number, so that a dry run on the result of another is not treated as a retry.
+            // Use a new sequence number, so that a second dry run on the resulting state is not mistaken for a retry.
             seq: self.index + 1,
             actor: actor.to_owned(),
             caller: None,
@@ -107,8 +109,8 @@ impl State {
         reply
     }
 
-    /// Applies an authorized command and adds it to the audit trail. `sent` is the proposal as it was before
-    /// resolution.
+    /// Applies an authorized command and adds it to the audit trail. `sent` is the original proposal, before a rollback
+    /// or a staged configuration was converted into the actual change.
     fn apply_authorized(&mut self, envelope: &Envelope, role: String, sent: &Proposal) -> Reply {
         let proposal = &envelope.proposal;
         let before = proposal.command.is_audited().then(|| self.clone());
@@ -193,8 +195,8 @@ impl State {
             ..AuditEntry::default()
         };
         let Some(caller) = &envelope.caller else {
-            // Old entries have no caller and stay outside the hash chain. Every node must hold the same record, whether
-            // it applied the entry or loaded it from a snapshot.
+            // Keep log entries of the old format, which have no caller, outside the hash chain. Every node must hold
+            // the same audit record, whether it applied the entry or loaded the record from a snapshot.
             Arc::make_mut(&mut self.audit).add_unchained(entry);
             return;
         };
@@ -204,7 +206,7 @@ impl State {
     }
 }
 
-/// Returns whether the reply is a refusal that only requires staging the chunks again.
+/// Returns whether a command was refused only because its chunks must be staged again.
 fn is_not_staged(reply: &Reply) -> bool {
     matches!(reply, Reply::Refused { code: RefusalCode::NotStaged, .. })
 }

@@ -1,8 +1,8 @@
 //! The retention of the audit trail: which records the nodes may delete from their files.
 //!
-//! Only the limits are replicated. Each node derives the same [`Cutoff`] from them and deletes its own old records. The
-//! remaining records are still linked to the head of the chain in the state, and the oldest of them proves by its number
-//! or time that all records before it had expired.
+//! Only the retention limits are replicated. Each node derives the same [`Cutoff`] from them and deletes its own old
+//! records. The remaining records still link to the head of the hash chain in the state. The number or time of the
+//! oldest remaining record proves that all earlier records had expired.
 
 use crate::command::change::{Change, Sender, describe_both};
 use crate::{AuditEntry, Generation, Reply, State};
@@ -14,7 +14,8 @@ use std::fmt;
 /// Minimum number of records to retain. The state holds this many records, and the files must contain them all.
 pub const RECORDS_MIN: u64 = AUDIT_MAX as u64;
 
-/// Minimum retention period: one day, so that `6m` meant as six months is refused instead of deleting the trail.
+/// Minimum retention period: one day. If `6m` (six minutes) is mistyped for six months, it is refused instead of
+/// deleting the trail.
 pub const AGE_MS_MIN: u64 = 86_400_000;
 
 /// A record expires when it exceeds either limit. Without limits, all records are kept.
@@ -51,7 +52,8 @@ pub struct AuditRetention {
 pub struct Cutoff {
     /// Records up to this number have expired.
     pub through: u64,
-    /// Records older than this time (ms since 1970) have expired, but only up to the number `by_age_through`.
+    /// Records older than this time (ms since 1970) have expired, provided that their number is at most
+    /// `by_age_through`.
     pub before_ms: u64,
     pub by_age_through: u64,
 }
@@ -84,8 +86,8 @@ impl State {
         cutoff
     }
 
-    /// Sets the default retention limits if the cluster is new, meaning that it is at generation 1 and has no
-    /// configuration.
+    /// Sets the default retention limits if the cluster is new. A new cluster is at format generation 1, has no
+    /// configuration and has never been restored.
     pub(crate) fn limit_audit_if_new(&mut self) {
         let is_new = self.generation == Generation::FIRST && self.config_index == 0;
         if is_new && self.history == 0 {

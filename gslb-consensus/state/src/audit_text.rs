@@ -1,4 +1,5 @@
-//! Reads removals from stored audit records, which describe a change only as text.
+//! Parses the text of audit records to find removed nodes and expired tokens and invites. The records describe changes
+//! only as text.
 
 use crate::AuditEntry;
 
@@ -14,7 +15,7 @@ pub enum Removal<'a> {
 }
 
 impl AuditEntry {
-    /// Returns the removal that this record describes, in the wording of any generation.
+    /// Returns the removal that this record describes, if any. Recognizes the wording of every format generation.
     pub fn removal(&self) -> Option<Removal<'_>> {
         let change = &self.change;
         if let Some(id) = change.strip_prefix("node remove ") {

@@ -1,4 +1,4 @@
-//! Expiry of timed objects in cluster time, with one table row per kind of object.
+//! Expires timed objects in cluster time. A table lists each kind of timed object.
 
 use super::State;
 use super::audit::cluster_action;
@@ -33,8 +33,8 @@ impl State {
             .min()
     }
 
-    /// Removes expired objects and executes the due steps of drills, slow starts and brakes. Expiries other than those
-    /// of staged chunks are audited if `is_audited` is set.
+    /// Removes expired objects and executes the due steps of drills, slow starts and mass-failure brakes. If
+    /// `is_audited` is set, adds each expiry to the audit trail, except for staged chunks.
     pub(crate) fn process_expiries(&mut self, is_audited: bool) {
         if self.next_expiry().is_none_or(|at| at > self.time_ms) {
             return;
@@ -49,7 +49,8 @@ impl State {
         self.advance_drills();
         self.advance_slow_starts();
         self.release_brakes();
-        // Evaluate drills here, because the command that advanced the time may be refused or may be a retry.
+        // Check the abort conditions of drills here. The command that advanced the time may be refused or may be a
+        // retry, and would then skip that check.
         self.evaluate_drills();
     }
 }

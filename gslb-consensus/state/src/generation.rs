@@ -30,13 +30,13 @@ use std::sync::Arc;
 pub struct Generation(u16);
 
 impl Generation {
-    /// Readable by every release. Assumed for nodes that report no generation.
+    /// The format generation that every release can read. It is assumed for nodes that report no generation.
     pub const FIRST: Self = Self(1);
     pub const SECOND: Self = Self(2);
     pub const THIRTEENTH: Self = Self(13);
     pub const FOURTEENTH: Self = Self(14);
     pub const FIFTEENTH: Self = Self(15);
-    /// The newest generation that this version can read.
+    /// The newest format generation that this version can read.
     pub const NEWEST: Self = Self::FIFTEENTH;
 
     pub fn is_known(self) -> bool {
@@ -47,7 +47,7 @@ impl Generation {
         self.0
     }
 
-    /// Returns the generation that introduced a command kind. See `command::table` for the kinds.
+    /// Returns the format generation that introduced a command kind. See `command::table` for the kinds.
     pub(super) fn of_kind(kind: u16) -> Self {
         match kind {
             0..30 => Self::FIRST,
@@ -58,7 +58,7 @@ impl Generation {
         }
     }
 
-    /// Returns the first generation that supports all settings in `config`.
+    /// Returns the first format generation that supports all settings in `config`.
     pub(super) fn for_config(config: &Config) -> Self {
         Self(check::required_generation(config))
     }
@@ -86,7 +86,7 @@ impl FromStr for Generation {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetGeneration {
-    /// The new generation, which must be higher than the current one.
+    /// The new format generation, which must be higher than the current generation.
     pub to: Generation,
 }
 
@@ -95,8 +95,8 @@ impl InLog for SetGeneration {
         60
     }
 
-    /// Decodes the command. An unsupported generation fails like an unknown kind, because this node could not apply
-    /// later entries.
+    /// Decodes the command. An unsupported format generation fails like an unknown command kind, because this node
+    /// could not apply the log entries that follow.
     fn read(kind: u16, body: &[u8]) -> Result<Self, UnknownFormat> {
         let set: Self = from_bytes(kind, body)?;
         if set.to.is_known() {
@@ -128,7 +128,8 @@ impl Change for SetGeneration {
             state.limit_audit_if_new();
         }
         state.generation = self.to;
-        // Compute the disputed endpoints, which generation 1 did not track.
+        // Find the disputed endpoints, for which a node's probe result differs from the committed health. Format
+        // generation 1 does not track them.
         let health = Arc::clone(&state.health);
         health.votes.keys().for_each(|endpoint| state.update_dispute(endpoint));
         Ok(None)

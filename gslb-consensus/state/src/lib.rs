@@ -20,7 +20,7 @@
     reason = "numbers are read within their declared bounds"
 )]
 
-// Declared first because the other modules use its macros for replicated texts.
+// This module is declared first, because the other modules use its macros to word refusals and audit records.
 #[macro_use]
 mod wording;
 

@@ -65,9 +65,9 @@ pub struct State {
     /// Endpoints for which a probing node's vote differs from the committed health.
     pub disputed: Arc<BTreeSet<EndpointId>>,
     /// Endpoints that failed while an operator or a drill had taken them out of service, for example during a restart.
-    /// They do not count as lost.
+    /// These failures do not make a region await a manual failback.
     pub failed_while_out: Arc<BTreeSet<EndpointId>>,
-    // Old snapshot formats lack the remaining fields, so snapshots store them separately after the fields above.
+    // Snapshots store the following fields separately, because old snapshot formats lack them.
     /// History of the most recently applied configurations.
     #[serde(skip)]
     pub applied: Arc<AppliedConfigs>,
@@ -83,8 +83,8 @@ pub struct State {
     /// For each zone, the time at which changed or removed records have expired from caches, in ms of cluster time.
     #[serde(skip)]
     pub replaced_until_ms: Arc<SharedMap<DnsName, u64>>,
-    /// Endpoints that get no secret headers, because they were configured by a user who may not change their monitor.
-    /// See `access`.
+    /// Endpoints whose probes omit the monitor's secret headers. A user who may not change that monitor configured
+    /// these endpoints. See `access`.
     #[serde(skip)]
     pub secrets_withheld: Arc<BTreeSet<EndpointId>>,
     #[serde(skip)]

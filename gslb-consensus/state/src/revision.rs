@@ -9,7 +9,7 @@ use std::str::FromStr;
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Revision {
-    /// History number, which increases with each restore of the cluster.
+    /// History number, which increases each time the cluster is restored from a backup.
     pub history: u32,
     /// Raft log index of the last command.
     pub index: u64,

@@ -11,10 +11,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// Maximum number of entries in a piece of the map. A change copies one piece and a pointer for each other piece.
+/// Maximum number of entries in each of the pieces that the map is split into. A change copies one piece, and only a
+/// pointer for every other piece.
 const PIECE_LEN_MAX: usize = if cfg!(test) { 4 } else { 512 };
 
-/// A sorted, non-empty run of entries.
+/// A sorted, non-empty sequence of consecutive entries.
 type Piece<K, V> = Arc<Vec<(K, V)>>;
 
 pub struct SharedMap<K, V> {

@@ -262,7 +262,8 @@ fn preconditions_are_checked_per_object() {
         Reply::Done { revision, .. } => Ok(revision),
         Reply::Refused { code, .. } => Err(code),
     };
-    // Expecting an unset weight succeeds the first time and conflicts the second time.
+    // A precondition that the weight is unset holds for the first change. The second change with that precondition is a
+    // conflict.
     let first = at(bench.send(if_seen(None, weigh(Some(10))))).unwrap();
     assert_eq!(at(bench.send(if_seen(None, weigh(Some(11))))), Err(RefusalCode::Conflict));
     assert_eq!(bench.weight(), 10);
@@ -272,7 +273,8 @@ fn preconditions_are_checked_per_object() {
     let second = at(bench.send(if_seen(Some(first), weigh(Some(12))))).unwrap();
     assert_eq!(at(bench.send(if_seen(Some(first), weigh(Some(13))))), Err(RefusalCode::Conflict));
     assert_eq!(bench.weight(), 12);
-    // A change without a precondition also causes a conflict. A cleared weight counts as never set.
+    // A change made without a precondition still invalidates the revision that a later change expects. A cleared weight
+    // counts as never set.
     bench.done(weigh(Some(14)));
     assert_eq!(at(bench.send(if_seen(Some(second), weigh(Some(15))))), Err(RefusalCode::Conflict));
     bench.done(weigh(None));
@@ -282,6 +284,6 @@ fn preconditions_are_checked_per_object() {
     let again = bench.send(if_seen(Some(drained), drain(None)));
     assert_eq!(at(again), Err(RefusalCode::Conflict));
     assert!(at(bench.send(if_seen(None, drain(None)))).is_ok());
-    // A configuration does not accept this kind of precondition.
+    // The precondition used for weights and overrides is invalid on a command that applies a configuration.
     assert_eq!(at(bench.send(if_seen(None, put(DOCUMENT)))), Err(RefusalCode::Invalid));
 }

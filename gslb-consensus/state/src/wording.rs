@@ -3,8 +3,8 @@
 //! Older versions word some of these texts differently, and all members must reach the same state. A reworded text
 //! therefore keeps its old form in clusters that have such members.
 
-/// Selects a text by generation: `worded!(generation, "current text", "text up to generation 2")`. Both texts may
-/// contain variable names in braces.
+/// Selects a text by format generation: `worded!(generation, "current text", "text up to generation 2")`. Both texts
+/// may contain variable names in braces.
 macro_rules! worded {
     ($generation:expr, $now:literal, $before:literal) => {
         if $generation >= $crate::Generation::THIRTEENTH { format!($now) } else { format!($before) }
@@ -12,7 +12,7 @@ macro_rules! worded {
 }
 
 /// Returns a refusal from the enclosing function: `refuse!(NotFound, "there is no region {id}")`. It also accepts a
-/// generation and two texts, like `worded!`.
+/// format generation and two texts, like `worded!`.
 macro_rules! refuse {
     ($code:ident, $what:literal $(, $value:expr)* $(,)?) => {
         refuse!($code, format!($what $(, $value)*))

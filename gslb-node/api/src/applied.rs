@@ -13,8 +13,8 @@ pub struct Effect {
     pub summary: String,
     /// The fraction of all answers that moves to another region, from 0 to 1.
     pub moved: f64,
-    /// The fraction of all answers that, after the change, contains failing endpoints, a fallback or no address, from 0
-    /// to 1.
+    /// The fraction of all answers that will contain failing endpoints, a fallback or no address after the change, from
+    /// 0 to 1.
     #[serde(default)]
     pub failing: f64,
     /// True if no queries have been observed yet, so the estimate gives every country the same weight.
@@ -49,7 +49,7 @@ pub struct Applied {
     /// Human-readable notes about the change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// The names that no other region can take over from a region that is taken out of service.
+    /// The names whose clients stay on a region that is taken out of service, because no other region can serve them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
 }

@@ -37,7 +37,7 @@ pub struct LeaderHint {
 }
 
 string_enum! {
-    /// The stable code of an error. The codes from `Usage` on come from `gslbctl`, not from a node.
+    /// The stable code of an error. `Usage` and the codes listed after it come from `gslbctl`, not from a node.
     pub enum ErrorCode {
         BadRequest = "bad_request",
         Unauthorized = "unauthorized",

@@ -10,8 +10,8 @@ pub const REMOVED_HEADER: &str = "gslb-removed";
 /// The start of the first line of an exported traffic file. The revision of the exported configuration follows.
 pub const EXPORT_HEADER_PREFIX: &str = "# exported from configuration ";
 
-/// The header in which a console passes on the address of its user, and of the proxy that the user came through, if
-/// any.
+/// The header in which a console forwards its user's address. If the user came through a proxy, it also has the proxy's
+/// address.
 pub const PERSON_HEADER: &str = "gslb-person";
 
 /// The OpenAPI 3.1 document of the API, generated from this crate and the routes.

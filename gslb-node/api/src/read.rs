@@ -26,7 +26,7 @@ pub struct ReadParams {
 pub struct ReadLabel {
     /// The consistency level of the read.
     pub consistency: Consistency,
-    /// The maximum staleness of the response, in ms: it includes every change accepted longer ago than this. null if
-    /// the node has not reached a quorum since it started, so the age is unknown.
+    /// The maximum staleness of the response, in ms. The response includes every change that is older than this. The
+    /// value is null if the node has not reached a quorum since it started.
     pub age_ms: Option<u64>,
 }

@@ -5,16 +5,16 @@
 
 use crate::{ErrorBody, ErrorCode, ExplainedEndpoint};
 
-/// Follows the name of an expired certificate or secondary zone in a warning.
+/// The text that follows the name of an expired certificate or secondary zone in a warning.
 pub const HAS_EXPIRED: &str = "has expired";
 
-/// Starts the summary of a cluster without warnings.
+/// The prefix of the status summary of a cluster without warnings.
 pub const ALL_WELL: &str = "All well: ";
 
-/// Starts the error message for a path that a node does not route.
+/// The prefix of the error message for an unknown API path.
 pub const NO_SUCH_PATH: &str = "there is no such path";
 
-/// Starts the state of an endpoint that is in answers although it fails its health checks.
+/// The prefix of the state text of an endpoint that is in answers although it fails its health checks.
 pub const FAILING: &str = "failing";
 
 /// Returns whether a warning reports that a certificate or secondary zone has expired.

@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-/// Once this many objects are recorded, further objects are recorded only if they are large or slow.
+/// Number of objects whose cost is recorded unconditionally. Further objects are recorded only if they need much memory
+/// or time.
 const OBJECTS_MAX: usize = 10_000;
 const LARGE_BYTES: i64 = 64 << 10;
 const SLOW: Duration = Duration::from_millis(10);
@@ -20,7 +21,7 @@ pub struct Cost {
     pub objects: HashMap<String, Share>,
 }
 
-/// The part of a cost that one object causes.
+/// The memory and time that one object, such as a zone, adds to the total cost.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Share {
     /// Bytes allocated minus bytes freed.

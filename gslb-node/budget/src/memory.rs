@@ -14,7 +14,8 @@ const RESERVED_PERCENT: u64 = 10;
 /// headroom checks.
 const RESERVED_MIN_BYTES: u64 = 24 << 20;
 
-/// How long a limit that was read from files is reused. It can change, since a container can be resized.
+/// How long a memory limit that was read from files stays cached. The limit can change, because a container can be
+/// resized.
 const LIMIT_MAX_AGE: Duration = Duration::from_secs(1);
 
 /// A function that returns the contents of a file, or an empty string if the file cannot be read.
@@ -32,7 +33,7 @@ pub fn memory_limit() -> Option<u64> {
     rlimits.into_iter().chain([system]).flatten().min()
 }
 
-/// The cached minimum of the physical memory and the cgroup limits. Every zone transfer needs it.
+/// The smaller of the physical memory and the cgroup memory limit. It is cached, because every zone transfer needs it.
 struct SystemLimit {
     bytes: Option<u64>,
     read_at: Option<Instant>,

@@ -75,7 +75,8 @@ pub fn run<T: Send>(limits: Limits, work: impl FnOnce() -> T + Send) -> Measured
         METER.set(Some(Meter::new(limits)));
         let outcome = catch_unwind(AssertUnwindSafe(work));
         let (stop, cost) = METER.take()?.finish();
-        // Check the meter instead of the outcome, because the work may have caught the unwind.
+        // Read the stop reason from the meter, not from the result of the work. The work may have caught the unwind
+        // that was meant to stop it.
         let result = match stop {
             Some(stop) => Err(stop),
             None => Ok(outcome.unwrap_or_else(|panic| resume_unwind(panic))),
@@ -91,7 +92,7 @@ pub fn run<T: Send>(limits: Limits, work: impl FnOnce() -> T + Send) -> Measured
 
 fn on_checkpoint(event: Event<'_>) {
     let must_stop = |meter: &RefCell<Option<Meter>>| {
-        // Formatting the name of an object may reach another checkpoint.
+        // Ignore a nested checkpoint. One can occur while the meter formats the name of an object.
         let Ok(mut meter) = meter.try_borrow_mut() else { return false };
         meter.as_mut().is_some_and(|meter| uncounted(|| meter.must_stop(event)))
     };
@@ -119,7 +120,7 @@ struct Meter {
     section: Section,
 }
 
-/// The work done since the last [`Event::Begin`].
+/// A section of the measured work: everything since the last [`Event::Begin`].
 struct Section {
     /// Names of the objects being worked on, one per line. The buffer is reused, since there may be 100,000 sections.
     objects: String,
@@ -177,7 +178,8 @@ impl Meter {
         }
         IN_PROGRESS_BYTES.fetch_add(net - self.published_bytes, Ordering::Relaxed);
         self.published_bytes = net;
-        // The largest block may belong to a vector that doubles before the next checkpoint.
+        // Require enough headroom for the largest reallocated block. It may belong to a vector that doubles before the
+        // next checkpoint.
         let needed = unsigned(reserved.max(thread.largest_block));
         (headroom() < needed.max(unsigned(HEADROOM_EVERY_BYTES))).then_some(Stop::OutOfMemory)
     }
@@ -194,8 +196,8 @@ impl Meter {
         None
     }
 
-    /// Charges the current section to its objects and starts a new section. `reserved` is the number of bytes that the
-    /// current section requested but was not allowed to allocate.
+    /// Adds the cost of the current section of work to that section's objects, and starts a new section. `reserved` is
+    /// the number of bytes that the current section requested but was not allowed to allocate.
     fn begin_section(&mut self, objects: &[Object<'_>], reserved: i64) {
         let (net_bytes, now, section) = (self.net_bytes(), Instant::now(), &mut self.section);
         let bytes = net_bytes - section.net_bytes + reserved;

@@ -37,7 +37,7 @@ pub(crate) fn uncounted<T>(bookkeeping: impl FnOnce() -> T) -> T {
 #[inline]
 fn count(freed: usize, block: usize) {
     let Allocated { net, peak, largest_block } = ALLOCATED.get();
-    // The casts cannot overflow, because a layout has at most `isize::MAX` bytes.
+    // The casts cannot overflow, because an allocation has at most `isize::MAX` bytes.
     let (freed, block) = (freed as i64, block as i64);
     let net = net.wrapping_add(block - freed);
     let largest_block = if freed > 0 { largest_block.max(block) } else { largest_block };

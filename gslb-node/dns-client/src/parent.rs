@@ -145,7 +145,8 @@ pub async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryEr
     if ds.authorities.iter().any(|r| r.record_type() == RecordType::SOA && r.name == *zone) {
         return Err(format!("it answers for {zone} alone, not for its parent zone").into());
     }
-    // Do not mistake a referral for the absence of DS records.
+    // Reject an empty, non-authoritative response such as a referral, because it does not prove that there are no DS
+    // records.
     if ds.answers.is_empty() && !ds.metadata.authoritative {
         return Err(format!("it is not a server of the parent zone of {zone}").into());
     }

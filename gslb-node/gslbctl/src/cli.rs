@@ -138,8 +138,8 @@ commands! {
 
 /// Runs `gslbctl` with `args`, which start with the binary name. Must not be called from within a Tokio runtime.
 ///
-/// If `restore` is `None`, `snapshot restore` looks for a `gslb-node` binary to run instead. This function is not
-/// generic, so that each calling binary does not compile all of `gslbctl` again.
+/// `restore` is the function that `snapshot restore` calls. If it is `None`, that command runs a `gslb-node` binary
+/// instead. `run` is not generic, so that each calling binary does not compile all of `gslbctl` again.
 pub fn run(args: Vec<OsString>, restore: Option<Restore>) -> ExitCode {
     let cli = match Cli::try_parse_from(&args) {
         Ok(cli) => cli,

@@ -24,7 +24,8 @@ use std::time::Duration;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Default request timeout. It is longer than the time for which the cluster retries internally.
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
-/// The timeout of a large change, which includes its trial.
+/// The request timeout for a large change. It includes the time in which the cluster test-compiles the change before
+/// committing it.
 const LARGE_CHANGE_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// The timeout for transferring a file of up to a gigabyte.
@@ -32,8 +33,8 @@ const FILE_TIMEOUT: Duration = Duration::from_secs(1_800);
 /// A download fails if no data arrives for this long.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The timeout of a status request to one node. It is short enough to try another node before a console page must
-/// report that no node responds.
+/// The timeout of a status request to one node. It is short, so that a console page has time to try another node before
+/// it reports that no node responds.
 pub(super) const STATUS_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// The HTTP status which means that the outcome of a change is unknown.
@@ -76,7 +77,8 @@ impl Client {
         let http = reqwest::Client::builder()
             .tls_backend_preconfigured(context.tls()?)
             .connect_timeout(CONNECT_TIMEOUT)
-            // A request would fail if it were sent just as the node closes the idle connection.
+            // Drop idle connections before the node does. A request would fail if it were sent just as the node closes
+            // the connection.
             .pool_idle_timeout(gslb_listener::HEADER_TIMEOUT / 2)
             .redirect(reqwest::redirect::Policy::none())
             .no_proxy()
@@ -99,7 +101,8 @@ impl Client {
         Self { output: Some(output), ..self }
     }
 
-    /// Returns the shared slot for the IP address of the console user on whose behalf changes are sent.
+    /// Returns the shared variable that holds the IP address of the console user. Changes are sent on behalf of that
+    /// user.
     pub(super) fn user_address(&self) -> Arc<Mutex<Option<String>>> {
         Arc::clone(&self.user_address)
     }
@@ -258,7 +261,8 @@ impl Client {
                 };
                 let pause = retry_after(response.headers());
                 let (status, body) = refusal(server, response).await;
-                // The caller is rate limited, and the next node would limit the caller too.
+                // If the caller is rate limited, do not try the next node, because that node would limit the caller
+                // too.
                 let is_rate_limited = body.code == ErrorCode::TooManyRequests;
                 match (status, pause) {
                     (429 | 503, Some(pause)) => {
@@ -314,8 +318,8 @@ impl Client {
     }
 }
 
-/// Generates a random ID for one change. Released nodes detect a client's duplicates only by increasing sequence
-/// numbers, so concurrent changes need separate IDs or they would be mistaken for retries.
+/// Generates a random ID for one change. Released nodes expect increasing sequence numbers under each ID, and treat any
+/// other request as a retry. Concurrent changes therefore need separate IDs.
 fn change_id() -> Result<u128> {
     let mut id = [0; 16];
     random(&mut id).map_err(|error| CtlError::File(error.to_string()))?;
@@ -330,8 +334,8 @@ struct Failures {
 }
 
 impl Failures {
-    /// Records an error response. An earlier "unknown outcome" is kept, because the change may have been applied
-    /// despite later refusals.
+    /// Records an error response, unless an earlier response reported an unknown outcome. That response is kept,
+    /// because the change may have been applied despite later refusals.
     fn record_refusal(&mut self, status: u16, body: ErrorBody) {
         if self.refused.as_ref().is_none_or(|(before, _)| *before != STATUS_UNKNOWN_OUTCOME) {
             self.refused = Some((status, body));

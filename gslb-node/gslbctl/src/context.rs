@@ -161,8 +161,8 @@ impl Context {
         Ok(())
     }
 
-    /// Removes the API address of a node that leaves the cluster, and saves the file. If none of `others` is listed,
-    /// adds them all.
+    /// Removes the API address of a node that leaves the cluster, and saves the file. `others` are the API addresses of
+    /// the remaining nodes. They are added if the file lists none of them.
     pub(super) fn drop_server(&mut self, api: &str, others: &[String]) -> Result<()> {
         let server = format!("https://{api}");
         if !self.fields.servers.contains(&server) {
@@ -199,7 +199,7 @@ impl Context {
     /// Builds the TLS configuration that verifies the nodes and presents the operator's certificate, if there is one.
     pub fn tls(&self) -> Result<ClientConfig> {
         let mut roots = RootCertStore::empty();
-        // The file has two CA certificates during a CA rotation.
+        // Trust every certificate in the CA file, because the file has two during a CA rotation.
         for ca in self.certificates("ca", &self.fields.ca)? {
             roots.add(ca).map_err(|e| self.field_error("ca", &self.resolve(&self.fields.ca), e))?;
         }
@@ -353,7 +353,8 @@ mod tests {
         context.drop_server(&four, &[]).unwrap();
         context.drop_server("10.0.0.1:8053", &[two.clone(), three.clone()]).unwrap();
         assert_eq!(context.servers(), [format!("https://{two}")]);
-        // Drop the last current node while a stale server is still listed: the other nodes are added.
+        // Remove the last listed member while the context still lists a stale server. The address of the remaining
+        // member must be added.
         context.add_server(&three).unwrap();
         context.drop_server(&two, std::slice::from_ref(&four)).unwrap();
         let read = Context::load(context.path()).unwrap();

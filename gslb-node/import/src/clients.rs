@@ -67,8 +67,8 @@ impl Clients {
         }
     }
 
-    /// Returns the location that encloses this location. Returns `None` for networks, for AS numbers, and for a city,
-    /// whose subdivision is not known here.
+    /// Returns the location that encloses this location. Returns `None` for a network or an AS number. Also returns
+    /// `None` for a city, because its subdivision (such as a state) is not known here.
     pub(crate) fn enclosing_location(&self) -> Option<Self> {
         match self {
             Self::Location(Selector::City(..)) | Self::Asn(_) | Self::Network(_) => None,

@@ -1,14 +1,14 @@
 //! Converts per-client rankings of individual endpoints into filters, which rank regions.
 //!
-//! Endpoints of a site that every client ranks equally become one region. The filters are kept minimal: a rule omits
-//! any part of the order that the wider rules already produce.
+//! Endpoints of one site become one region if every client gives them the same rank. The filters are kept minimal: a
+//! rule omits the end of its order if the rules for wider client groups already produce it.
 
 use crate::clients::Clients;
 use crate::draft::{Endpoint, Filter, GeoRule, Rule, Steered};
 use geo::{Prefix, Selector};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// Maximum length of the region order of a subnet. Each choice needs its own filter, and a policy has at most 16
+/// Maximum number of ordered region choices for a subnet. Each choice needs its own filter, and a policy has at most 16
 /// filters for both address families together.
 const SUBNET_CHOICES_MAX: usize = 6;
 
@@ -19,7 +19,7 @@ const SUBNET_TIES_NOTE: &str =
 const SUBNET_DEPTH_NOTE: &str =
     "after their sixth choice, subnets follow the order of other clients";
 
-/// The rank of each candidate for each client group. Lower ranks are preferred.
+/// The rank of each endpoint or region for each client group. Lower ranks are preferred.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Ranks(pub(crate) BTreeMap<Clients, Vec<u64>>);
 
@@ -47,7 +47,8 @@ impl Ranks {
         let column = |at: usize| -> Vec<u64> {
             self.0.values().map(|ranks| ranks.get(at).copied().unwrap_or(0)).collect()
         };
-        // The sort key starts with the default rank, so the best endpoints of a site keep the site's name.
+        // Group the endpoints by their ranks and site. The groups are sorted by the default rank first, so a site's
+        // best group becomes the region that keeps the site's name.
         let mut groups: BTreeMap<(Vec<u64>, String), Vec<Endpoint>> = BTreeMap::new();
         for (at, endpoint) in endpoints.into_iter().enumerate() {
             groups.entry((column(at), endpoint.region.clone())).or_default().push(endpoint);
@@ -77,8 +78,8 @@ impl Ranks {
 
     fn subnet_filters(&self, regions: &[String], guesses: &mut Vec<&'static str>) -> Vec<Filter> {
         let default_ranks = self.for_clients(&Clients::ALL);
-        // After the choices of a subnet rule, the client's location decides. The subnet can be in any location, so
-        // consider all of them.
+        // Regions that a subnet rule does not order are ordered by the client's location. The subnet can be in any
+        // location, so consider the ranks of all locations.
         let location_rules =
             self.0.iter().filter(|(clients, _)| matches!(clients, Clients::Location(_)));
         let location_ranks: BTreeSet<&Vec<u64>> = location_rules.map(|(_, ranks)| ranks).collect();
@@ -102,7 +103,8 @@ impl Ranks {
         let filter = |choice: usize| {
             let mut rules: BTreeMap<Vec<usize>, Vec<Prefix>> = BTreeMap::new();
             for (prefix, tiers, is_nested) in &choices {
-                // A rule that lists all regions prevents the rule of a wider prefix from applying.
+                // If a nested prefix has no more choices, give it a rule that lists all regions. That rule prevents the
+                // rule of a wider prefix from applying.
                 let all = || is_nested.then(|| (0..regions.len()).collect());
                 if let Some(tier) = tiers.get(choice).cloned().or_else(all) {
                     rules.entry(tier).or_default().push(*prefix);
@@ -132,7 +134,8 @@ impl Ranks {
                 rules.push(rule(only, false));
                 continue;
             }
-            // An `order` cannot express ties, but regions at the same position in two rules for one location are tied.
+            // Emit several rules for the location if regions are tied. One `order` cannot express a tie, but regions at
+            // the same position in two rules for one location are tied.
             for column in 0..tiers.iter().map(Vec::len).max().unwrap_or(0) {
                 let order = tiers.iter().filter_map(|tier| tier.get(column).or(tier.last()));
                 rules.push(rule(&order.copied().collect::<Vec<_>>(), true));
@@ -173,7 +176,8 @@ fn tiers(ranks: &[u64], candidates: impl Iterator<Item = usize>) -> Vec<Vec<usiz
     tiers.into_values().collect()
 }
 
-/// Returns the leading tiers of `ranks`, omitting the trailing tiers that `wider` already orders in the same way.
+/// Groups the regions into tiers of equal rank, best first. Omits the trailing tiers that `wider`, the ranks of a wider
+/// client group, already orders in the same way.
 fn leading_tiers(ranks: &[u64], wider: &[u64]) -> Vec<Vec<usize>> {
     let mut leading = tiers(ranks, 0..ranks.len());
     let is_same_from = |first: &usize| {

@@ -122,7 +122,8 @@ impl Imported {
         }
     }
 
-    /// Returns the first `length` answers that a client gets as each answer fails in turn.
+    /// Returns the failover order for a client, as a list of `length` answers. Each answer is computed with the
+    /// addresses of all earlier answers marked as down.
     pub(crate) fn preference(&self, name: &str, client: &str, length: usize) -> Vec<String> {
         let mut order: Vec<String> = Vec::new();
         for _ in 0..length {

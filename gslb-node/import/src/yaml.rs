@@ -33,7 +33,7 @@ pub(crate) struct YamlError {
     pub(crate) message: String,
 }
 
-/// A function that returns the node that `!include PATH` expands to, or an error message.
+/// A callback that resolves `!include PATH`. It returns the included YAML node, or an error message.
 pub(crate) type Include<'i> = &'i mut dyn FnMut(&str) -> Result<Node, String>;
 
 /// Parses all YAML documents in `text`.

@@ -33,7 +33,7 @@ struct OpenConnection {
     end: Arc<Notify>,
 }
 
-/// The slot of one open connection. Dropping the slot frees it.
+/// A guard that counts one open connection against the connection limits until the guard is dropped.
 pub(crate) struct ConnectionSlot {
     number: u64,
     slots: ConnectionSlots,

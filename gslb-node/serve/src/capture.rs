@@ -1,4 +1,4 @@
-//! Captures hickory's response as bytes.
+//! Captures a response from the hickory DNS library as bytes.
 
 use gslb_sync::IgnorePoison;
 use hickory_net::NetError;
@@ -32,7 +32,7 @@ impl ResponseHandler for Capture {
     ) -> Result<ResponseInfo, NetError> {
         let mut bytes = Vec::with_capacity(512);
         let mut encoder = BinEncoder::new(&mut bytes);
-        // The engine has already applied the client's size limit.
+        // Encode without a size limit, because the query engine has already applied the client's limit.
         encoder.set_max_size(u16::MAX);
         let info = response.destructive_emit(&mut encoder)?;
         *self.0.lock().ignore_poison() = Some(bytes);

@@ -17,8 +17,8 @@ pub struct ServeConfig {
     pub workers: usize,
     /// Whether to pin UDP thread n to the n-th CPU that the process may use.
     pub pin_workers: bool,
-    /// Whether the kernel delivers each query to the thread on the CPU that received it. This is for network cards that
-    /// spread their queues over the CPUs. Otherwise a hash of the client address selects the thread.
+    /// Whether the kernel delivers each query to the thread on the CPU that received the query. This suits network
+    /// cards that spread their receive queues over the CPUs. If false, a hash of the client address selects the thread.
     pub steer_by_cpu: bool,
     /// Anycast addresses, which other sites also serve. Queries to these addresses are counted separately.
     pub anycast: Vec<IpAddr>,
@@ -27,7 +27,7 @@ pub struct ServeConfig {
     pub tcp: TcpLimits,
     pub tls: Option<Tls>,
     pub proxies: Proxies,
-    /// One tap for each query log.
+    /// One tap for each query log. A tap passes copies of sampled queries and their answers to its log.
     pub taps: Vec<Arc<Tap>>,
     pub rate_limit: RateLimit,
     /// Handler for updates, notifications and transfers. If `None`, these requests are refused.
@@ -39,7 +39,7 @@ pub struct ServeConfig {
 pub struct RateLimit {
     /// Maximum number of identical answers per second. 0 means unlimited.
     pub answers: u32,
-    /// Whether answers above the limit are truncated or dropped. Otherwise they are only counted.
+    /// If true, answers above the limit are truncated or dropped. If false, they are sent and only counted.
     pub is_enforced: bool,
 }
 

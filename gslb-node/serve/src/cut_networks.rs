@@ -1,4 +1,5 @@
-//! Tracks the networks that are rate-limited, so that a real resolver among them can be reported.
+//! Tracks the client networks that are rate-limited. They are reported to operators, because one of them may be a
+//! legitimate resolver.
 
 use gslb_sync::IgnorePoison;
 use std::collections::HashMap;
@@ -31,8 +32,8 @@ struct LimitEvent {
 pub(super) struct LimitedNetworks(Mutex<HashMap<IpAddr, LimitEvent>>);
 
 impl LimitedNetworks {
-    /// Records that only `unlimited` of `answers` answers to `source` were sent in full within one second. Skips the
-    /// update if the lock is busy, so that workers never block.
+    /// Records that `source` was rate-limited. `answers` is its number of answers within one second, and `unlimited` is
+    /// how many of them were sent in full. Skips the update if the lock is busy, so that workers never block.
     pub(super) fn record(&self, source: IpAddr, answers: u32, unlimited: u32, at: Instant) {
         let Ok(mut networks) = self.0.try_lock() else { return };
         let network = network_of(source);

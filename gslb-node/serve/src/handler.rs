@@ -81,7 +81,8 @@ impl Handler {
         (records || is_malformed).then_some(ResponseCode::FormErr)
     }
 
-    /// Rebuilds the request as a plain query without its unusual parts, and returns the engine's answer.
+    /// Rebuilds the request as a plain query that keeps only the ID, the RD flag, the question and EDNS. Returns the
+    /// query engine's answer to that query.
     fn answer_with_engine(&self, request: &Request) -> Option<Message> {
         let query = request.queries.queries().first()?;
         let mut clean = Message::query();

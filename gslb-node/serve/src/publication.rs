@@ -32,7 +32,7 @@ pub struct Reader {
     cache: Cache<Shared, Arc<Published>>,
 }
 
-/// Adapter that gives the `arc_swap` cache access to the cell inside the shared publication.
+/// Adapter that lets the `arc_swap` cache read the current serving set through an `Arc<Publication>`.
 #[derive(Debug)]
 struct Shared(Arc<Publication>);
 

@@ -27,8 +27,8 @@ const COUNTED_BYTES: usize = 512;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RateAction {
     Send,
-    /// The answer is above the limit but is sent anyway, because the limit is not enforced. It represents [`SAMPLE`]
-    /// answers.
+    /// Send the answer although it is above the limit, because the limit is not enforced. Only a sample of the answers
+    /// is checked in this mode, so the answer counts as [`SAMPLE`] answers.
     CountOnly,
     /// Send a truncated answer, so that the client retries over TCP.
     Truncate,
@@ -46,7 +46,7 @@ pub(super) struct RateLimiter {
     total: (u64, u32),
     /// Number of identical answers in the current second for the network that was checked last.
     last_count: u32,
-    /// Number of units that the last checked answer counted as.
+    /// Cost of the last checked answer: its size in units of `COUNTED_BYTES`, rounded up.
     last_cost: u32,
     limited_networks: Arc<LimitedNetworks>,
 }
@@ -131,9 +131,11 @@ impl RateLimiter {
         }
     }
 
-    /// Records for reporting that the last checked answer was rate-limited. Only a sample of the calls is recorded.
+    /// Records that the last checked answer was rate-limited, so that its network is reported to operators. Only a
+    /// sample of the calls is recorded.
     pub(super) fn record_limited(&self, source: IpAddr) {
-        // A large answer advances the count by several units, so test a range of remainders.
+        // Record once per `REPORT_EVERY` counts above the limit. A large answer advances the count by more than 1 and
+        // could skip an exact multiple, so accept a range of remainders.
         if self.last_count.saturating_sub(self.max_answers + 1) % REPORT_EVERY < self.last_cost {
             self.limited_networks.record(source, self.last_count, self.max_answers, Instant::now());
         }
@@ -162,8 +164,8 @@ mod tests {
         let mut limiter =
             RateLimiter::new(RateLimit { answers: 100, is_enforced: true }, 1, &Arc::default());
         assert_eq!(count_actions(&mut limiter, "192.0.2.1", (100, 100), 1), [100, 0, 0, 0]);
-        // Answers are not counted per network until the total exceeds the limit, so this network starts counting only
-        // now.
+        // The same /24 network gets another 100 full answers before it is limited. Counting per network starts only
+        // once the total of all answers exceeds the limit.
         assert_eq!(count_actions(&mut limiter, "192.0.2.9", (200, 100), 1), [100, 0, 50, 50]);
         assert_eq!(count_actions(&mut limiter, "192.0.3.1", (50, 100), 1), [50, 0, 0, 0]);
         assert_eq!(count_actions(&mut limiter, "192.0.2.1", (100, 100), 2), [100, 0, 0, 0]);

@@ -187,7 +187,7 @@ impl Running {
         &self.samples
     }
 
-    /// Returns the rings in which the workers sample queries for names that are not steered.
+    /// Returns the ring buffers in which the workers store samples of queries for non-steered names.
     pub fn statics(&self) -> &[Arc<SampleRing>] {
         &self.statics
     }

@@ -27,7 +27,7 @@ const CONCURRENT_UPDATES_MAX: usize = 256;
 pub(super) struct SlowJob {
     pub(super) query: Vec<u8>,
     pub(super) source: SocketAddr,
-    /// Destination of the answer: the source, or the proxy that relayed the query.
+    /// Destination of the answer: the client, or the proxy that relayed the query.
     pub(super) sender: SocketAddr,
     /// Control message with the local address to answer from.
     pub(super) control: Control,

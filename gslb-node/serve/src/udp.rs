@@ -24,7 +24,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// must neither starve the other addresses nor prevent the worker from stopping.
 const BATCHES_PER_ROUND: usize = 8;
 
-// The parser must cover a whole batch. Otherwise the remaining datagrams would be answered from stale parse results.
+// The parser's batch size must be at least the receive batch size. Otherwise the extra datagrams would be answered from
+// stale parse results.
 const _: () = assert!(WIDTH <= BATCH_MAX);
 
 pub(super) struct UdpWorker {
@@ -94,7 +95,8 @@ impl UdpWorker {
                 *ready = true;
             }
         });
-        // Refresh the reader even without a query, so that an idle worker does not hold on to a replaced serving set.
+        // Load the current serving set even if no query arrived, so that an idle worker releases a serving set that was
+        // replaced.
         reader.current();
         for (lane, _) in lanes.iter_mut().zip(ready).filter(|(_, ready)| *ready) {
             for _ in 0..BATCHES_PER_ROUND {
@@ -192,7 +194,8 @@ impl UdpWorker {
         }
     }
 
-    /// Answers each datagram separately after parsing the batch panicked, so that only the offending query fails.
+    /// Answers each datagram of a batch separately. This is the fallback after a panic in the batch parser, so that
+    /// only the offending query fails.
     #[cold]
     fn answer_individually(&mut self, lane: &mut Lane, count: usize, context: BatchContext<'_>) {
         for n in 0..count {

@@ -56,7 +56,8 @@ impl ZoneVersions {
         // A DS record belongs to the parent zone, if this node also serves the parent.
         let is_ds = u16::from_be_bytes([t0, t1]) == rtype::DS;
         let mut apexes = name::ancestry(name).skip(is_ds.into()).chain(is_ds.then_some(name));
-        // Ignore staleness, because a SERVFAIL response must also include the zone version.
+        // Look up the serial as if the node's state were fresh. A stale node may answer with SERVFAIL, and that
+        // response must also include the zone version.
         let meta = Meta { stale: Staleness::Fresh, tcp: true, ..meta };
         apexes.find_map(|apex| {
             let serial = self.serial(apex, published, &meta)?.to_be_bytes();

@@ -82,7 +82,8 @@ impl Announcer {
         }));
         tasks.spawn(announcer.clone().run_checks());
         tasks.spawn(other_sites::request_promises(announcer.clone()));
-        // Observers send their anycast condition as part of their node report instead.
+        // Only members run the task that reports their anycast condition. Observers send the condition as part of their
+        // node report.
         if !announcer.0.params.cluster.is_observer() {
             tasks.spawn(reporting::report(announcer.clone()));
         }
@@ -96,7 +97,8 @@ impl Announcer {
         let mut zone: Option<DnsName> = None;
         loop {
             let state = cluster.state();
-            // Keep querying the previous zone until the node serves the newest configuration.
+            // The self-check queries one of the configured zones. Keep using the previous zone until the node serves
+            // the newest configuration.
             if served.borrow().index >= state.config_index {
                 zone = state.apexes().find(|apex| state.zone(apex).is_some()).cloned();
             }
@@ -153,7 +155,8 @@ impl Announcer {
         self.0.levels.borrow().clone()
     }
 
-    /// Returns the promises to stay announced that this node has given and received.
+    /// Returns the promises that this node has given to other nodes and received from them. Each is a promise to keep
+    /// announcing routes.
     pub(super) fn promises(&self) -> &watch::Sender<Promises> {
         &self.0.promises
     }
@@ -162,8 +165,8 @@ impl Announcer {
         self.0.params.cluster.status().quorum_age_ms.is_some_and(|age| age > NO_QUORUM_MS)
     }
 
-    /// Promises another node that this node stays announced. Returns the duration of the promise, or `None` if this
-    /// node cannot promise that.
+    /// Promises another node that this node keeps announcing the routes of `family`. Returns the duration of the
+    /// promise, or `None` if this node is not healthy and fully announced.
     pub fn promise_to_stay(&self, family: Family) -> Option<Duration> {
         if !self.is_fully_announced(family) {
             return None;
@@ -211,7 +214,8 @@ impl Announcer {
         }
     }
 
-    /// Passes new announcement levels to the BGP sessions, unless the node is shutting down.
+    /// Passes the new announcement levels (such as announced, draining or withdrawn) to the BGP sessions. Does nothing
+    /// while the node is shutting down.
     pub(super) fn set_levels(&self, levels: Levels) {
         if !self.is_leaving() {
             self.publish_levels(levels);

@@ -11,7 +11,8 @@ pub(super) fn is_condition_committed(node: u64, own: &Condition, committed: &Any
     match (recorded, own) {
         (Some(Condition::Well), Condition::Well) => true,
         (Some(Condition::Failing(_)), Condition::Failing(_)) => true,
-        // A node that has not passed its checks yet announces nothing, regardless of the committed state.
+        // A node that has not passed its self-checks yet announces nothing, so it need not wait for the cluster to
+        // commit its condition.
         (_, Condition::Gone) => true,
         _ => false,
     }
@@ -21,7 +22,7 @@ pub(super) struct RouteInputs<'s> {
     pub(super) node: u64,
     pub(super) own: &'s OwnHealth,
     pub(super) committed: &'s Anycast,
-    /// Whether the timeout for the cluster to commit the node's condition has expired.
+    /// Whether the node has given up waiting for the cluster to commit its anycast condition.
     pub(super) has_waited: bool,
     /// Whether this node may withdraw, because another site has promised to stay announced.
     pub(super) may_leave: ByFamily<bool>,
@@ -62,7 +63,9 @@ impl RouteInputs<'_> {
         }
     }
 
-    /// Returns whether this site may be the best one left for clients of `family`, based on local information only.
+    /// Returns whether this site should keep announcing `family`, based on local information only. This is true if the
+    /// family is healthy. It is also true if the family still answers some queries and no promise from another site
+    /// allows a withdrawal.
     pub(super) fn is_needed(&self, family: Family) -> bool {
         let health = self.own.families.get(family);
         match health.condition {
@@ -126,7 +129,8 @@ mod tests {
             (2, &partly, false, Route::Kept),
             (2, &partly, true, Route::Withdrawn),
             (2, &silent, false, Route::Withdrawn),
-            // The first announced node always stays announced.
+            // Node 1 keeps its routes even if it fails. Without the cluster, the first announced node in site order is
+            // the last resort.
             (1, &partly, true, Route::Kept),
             (1, &silent, true, Route::Kept),
         ] {
@@ -139,7 +143,8 @@ mod tests {
         let facts =
             RouteInputs { node: 2, own: &own, committed: &agreed, has_waited: false, may_leave };
         assert_eq!(facts.route(Family::Ipv4), None, "the cluster may still respond");
-        // With no announcers in the committed state, this node may be the only one.
+        // If the committed state lists no announcing node, a partly failing node keeps its routes, because it may be
+        // the only one.
         let empty = Anycast::default();
         assert_eq!(routes(9, &own, false, &empty)[0], Some(Route::Kept));
     }

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 pub(super) const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// The queries count as moved once their rate has dropped by this factor since the drain began.
 const RATE_DROP_FACTOR: f64 = 100.0;
-/// Number of consecutive quiet samples that end a drain. One is not enough, because a distant router may not have
-/// switched yet.
+/// Number of consecutive samples with a low query rate that end a drain. One sample is not enough, because a distant
+/// router may not have switched yet.
 const QUIET_SAMPLES: u32 = 2;
 
 #[derive(Debug)]
@@ -23,9 +23,9 @@ pub(super) struct Drain {
 
 /// The query rates at the start of a drain, in queries per second.
 pub(super) struct QueryRates {
-    /// The rate of all queries so far.
+    /// The rate of all queries at the anycast addresses just before the drain.
     pub(super) before: f64,
-    /// The rate of this node's own checks.
+    /// The rate of the queries that this node's self-checks send.
     pub(super) own: f64,
 }
 

@@ -27,7 +27,8 @@ const HOLD_DOWN_MAX: Duration = Duration::from_secs(15 * 60);
 pub(super) struct Health {
     config: AnycastCheck,
     condition: Condition,
-    /// Number of consecutive results that contradict the current condition.
+    /// Number of consecutive self-check results that contradict the current condition, such as failures while the
+    /// condition is `Well`.
     contrary_results: usize,
     /// Number of consecutive checks that got no answer at all.
     unanswered_checks: usize,
@@ -180,7 +181,8 @@ mod tests {
     #[test]
     fn rise_fall_and_growing_hold_down() {
         let (mut health, mut now) = (Health::new(config()), Instant::now());
-        // A node that has never answered has no routes to withdraw.
+        // Failed checks leave a node that has never answered in the condition `Gone`, because it has no routes to
+        // withdraw.
         assert_eq!(health.add(fails("refused", false), now), config().interval);
         health.add(fails("refused", false), now);
         assert_eq!(health.condition, Condition::Gone);

@@ -13,7 +13,8 @@ use tokio::time::sleep;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval for polling the observers' reports while no observer announces routes.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// Time after startup by which the leader must have received a report from every running observer.
+/// Time that running observers get to report after this node starts. Until then, a silent observer is not marked as
+/// gone.
 const STARTUP_GRACE: Duration = Duration::from_secs(30);
 
 pub(crate) async fn record_observers(context: &Context) {

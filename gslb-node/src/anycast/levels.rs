@@ -1,4 +1,4 @@
-//! The announcement level of each prefix.
+//! The announcement level of each prefix: whether its route is announced, draining or withdrawn.
 
 use super::bgp::Level;
 use crate::config::Family;
@@ -54,7 +54,8 @@ impl Levels {
         if is_absent && level != Level::Closed { Level::Withdrawn } else { level }
     }
 
-    /// Returns the higher of the IPv4 and IPv6 levels.
+    /// Returns the more active of the IPv4 and IPv6 announcement levels. Announced ranks above draining, and draining
+    /// ranks above withdrawn.
     pub(super) fn best(&self) -> Level {
         let Self { families: ByFamily { v4, v6 }, .. } = self;
         let is_any = |level| *v4 == level || *v6 == level;

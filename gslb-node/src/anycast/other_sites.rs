@@ -103,7 +103,8 @@ async fn request_promise(announcer: &Announcer, family: Family, id: u64) {
             let for_ms: Option<u64> = serde_json::from_slice(&body).unwrap_or_default();
             for_ms.map(|ms| requested_at + Duration::from_millis(ms))
         }
-        // The peer's process has exited, so its routes are gone too.
+        // The peer rejected the request or refused the connection, so discard its promise. A refused connection means
+        // that its process has exited and its routes are gone.
         Ok(Ok(_) | Err(PeerError::Refused(_))) => None,
         // The peer is unreachable, so its previous promise stays valid until it expires.
         Ok(Err(_)) | Err(_) => return,

@@ -66,7 +66,8 @@ pub(crate) fn site_lines(state: &State, nodes: &[NodeStatus]) -> Vec<SiteLine> {
     anycast.sites.iter().map(line).collect()
 }
 
-/// Returns the reason why a site is withdrawn, or why it should be although it is kept announced.
+/// Returns the reason why a site is withdrawn. For a site that is kept announced as a last resort, returns the reason
+/// why it would otherwise be withdrawn.
 fn withdrawal_reason(state: &State, site: &str, route: Route, nodes: &[SiteNode]) -> String {
     if route == Route::Announced {
         return String::new();

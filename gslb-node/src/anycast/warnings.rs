@@ -4,8 +4,8 @@ use super::status::site_lines;
 use gslb_api::{AnycastReport, NodeStatus, RouteState, SiteCondition};
 use gslb_state::State;
 
-/// Returns a warning for a node that fails for one address family or address, but counts as healthy because it answers
-/// at another.
+/// Returns a warning if a node fails at some of its anycast addresses. Such a node still counts as healthy, because it
+/// answers at another address or in the other address family.
 fn partly_failing(node: &str, report: &AnycastReport) -> Option<String> {
     let family = report.families.iter().find(|line| line.fails)?;
     let reason =
@@ -16,8 +16,8 @@ fn partly_failing(node: &str, report: &AnycastReport) -> Option<String> {
     ))
 }
 
-/// Returns warnings about sites that are not announced, sites that are kept announced only because too few would
-/// remain, and routers with session problems.
+/// Returns warnings about sites that are not announced, and about routers with session problems. Also warns about each
+/// site that is kept announced only because too few other sites would remain.
 pub(crate) fn anycast_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
     let mut warnings = Vec::new();
     for site in site_lines(state, nodes) {
@@ -70,7 +70,8 @@ mod tests {
             warning.contains("over IPv6, whose routes are withdrawn: no answer at [2001"),
             "{warning}"
         );
-        // If the whole node fails, the warning for its site covers the failure.
+        // If the whole node fails, there is no warning for the address family, because the warning for the site covers
+        // the failure.
         report.condition = Some(SiteCondition::Failing);
         assert_eq!(partly_failing("n1", &report), None);
     }

@@ -28,8 +28,8 @@ pub(crate) struct AuditRepair(Mutex<Option<UnrepairedGap>>);
 pub(crate) struct UnrepairedGap {
     /// Message that names the missing records and the reason why they have not been fetched.
     pub(crate) message: String,
-    /// Whether the gap deserves a warning. It does not if only the oldest records are missing and no other node has
-    /// them.
+    /// Whether operators are warned about the gap. This is false if the missing records are the oldest ones and no
+    /// other node has them either.
     pub(crate) needs_warning: bool,
 }
 

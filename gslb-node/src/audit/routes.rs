@@ -86,7 +86,7 @@ pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>>
     let mut missing = audit.repair.unrepaired_gap().map(|gap| gap.message);
     let absent = verdict.first.saturating_sub(1);
     if missing.is_none() && absent > verdict.expired {
-        // The trail files lost their oldest records while the node was running.
+        // Report a gap, because the trail files lost unexpired records from their start while the node was running.
         trail.report_gap();
         missing =
             Some(format!("records up to {absent} are missing, and not all of them have expired"));

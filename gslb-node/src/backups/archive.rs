@@ -70,10 +70,11 @@ impl Write for ChunkSender {
     }
 }
 
-/// Builds a backup archive from a state and the state's GeoIP files that this node has. Blocks while it verifies the
-/// files.
+/// Builds a backup archive from a state and the rolled-out GeoIP files that the state refers to. Files that this node
+/// lacks are omitted. Blocks while it verifies the files.
 ///
-/// The GeoIP files are left out until an upgrade is finished, because earlier versions cannot restore backup format 3.
+/// The GeoIP files are included only from format generation 15 on, because earlier versions cannot restore backup
+/// format 3, which holds them.
 pub(crate) fn build_archive(
     identity: &Identity,
     state: &State,
@@ -87,8 +88,8 @@ pub(crate) fn build_archive(
     Ok(Archive { geoip: geoip.collect(), backup: build_backup(identity, state)? })
 }
 
-/// Returns a backup of a state, with its secrets encrypted by the cluster key. Only a node that predates the cluster
-/// key leaves them unencrypted.
+/// Returns a backup of a state, with its secrets encrypted by the cluster key. The secrets stay unencrypted only if
+/// this node has no cluster key, because it was set up by an older version.
 fn build_backup(identity: &Identity, state: &State) -> Result<Backup, BackupError> {
     let about = About {
         cluster: identity.cluster.clone(),

@@ -1,4 +1,4 @@
-//! `gslbctl`: see the crate of that name.
+//! The `gslbctl` binary. The `gslbctl` crate implements the commands.
 
 use std::process::ExitCode;
 

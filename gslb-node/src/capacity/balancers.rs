@@ -111,7 +111,7 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
         let mut loads: Vec<BalancerLoad> =
             results.iter().filter_map(|result| result.load).collect();
         if loads.is_empty() && results.iter().all(|result| result.is_down) {
-            // A load balancer that is down has no clients.
+            // Skip a load balancer that is down, because it has no clients.
             continue;
         }
         // Use the median of the loads that the nodes measured.
@@ -131,7 +131,8 @@ struct LoadSum {
     connections: Option<u64>,
     queue: Option<u64>,
     requests: Option<u64>,
-    /// The weighted sum of the error rates, and the sum of the weights. `response` has the same form.
+    /// The weighted sum of the error rates, and the sum of the weights. The field `response` holds the same two sums
+    /// for the response times.
     errors: Option<(u64, u64)>,
     response: Option<(u64, u64)>,
 }
@@ -254,7 +255,8 @@ endpoints = [{ id = "f3", region = "fra", address = "192.0.2.1" }]
         probes.push(probe_result("f2", "up", Some((50, 10, 50))));
         let fra = |connections, errors| ("fra".to_owned(), Some(connections), Some(errors));
         assert_eq!(summary(&probes), [fra(160, 20)]);
-        // A load balancer that is down has no clients. A balancer that merely does not answer may have many.
+        // A load balancer that is down has no clients, so the region's load stays known. A balancer that reports no
+        // load but is not down may have many clients, so its region is omitted.
         probes.push(probe_result("i1", "down", None));
         assert_eq!(summary(&probes), [fra(160, 20)]);
         probes[4] = probe_result("f2", "falling", None);

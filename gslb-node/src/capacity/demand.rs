@@ -18,9 +18,11 @@ use tokio::time::sleep;
 
 /// Path at which a member serves its own demand and the demand of its observers to other members.
 pub(crate) const PEER_PATH: &str = "/v1/demand";
-/// Maximum number of lines in a member's tally. A line takes about 40 bytes.
+/// Maximum number of lines in a member's demand tally. A line holds the query rate for one name from one location, and
+/// takes about 40 bytes.
 const MEMBER_LINES_MAX: usize = 4_096;
-/// Total number of tally lines for all observers, so that hundreds of observers cost no more than a few.
+/// Number of lines that the demand tallies of all observers share, so that hundreds of observers cost no more than a
+/// few.
 const OBSERVER_LINES_TOTAL: usize = 8_192;
 /// How long the last report of an unresponsive member is still used, in ms. The member may just be busy.
 const MEMBER_REPORT_MAX_AGE_MS: u64 = 60_000;
@@ -33,8 +35,8 @@ const OBSERVER_GONE_AFTER_MS: u64 = 3_600 * 1_000;
 pub(crate) struct MemberDemandCache(Mutex<BTreeMap<u64, (Instant, ObserverReport)>>);
 
 impl MemberDemandCache {
-    /// Caches the report of member `id` if `reports` contains it. Otherwise returns the cached report, unless it is too
-    /// old.
+    /// Caches the report of member `id` and returns `None` if `reports` contains that report. Otherwise returns the
+    /// member's cached report, unless it is too old.
     fn store_or_recall(&self, id: u64, reports: &[ObserverReport]) -> Option<ObserverReport> {
         let mut known = self.0.lock().ignore_poison();
         if let Some(own) = reports.iter().find(|report| report.id == id) {
@@ -60,8 +62,8 @@ pub(crate) struct ClusterDemand {
 }
 
 impl ClusterDemand {
-    /// Combines the reports of all nodes. An observer without a report counts as silent for `up_ms`, the uptime of this
-    /// node.
+    /// Combines the demand reports of all nodes. An observer that has never reported is assumed to have been silent
+    /// since this node started, `up_ms` ago.
     fn new(state: &State, reports: impl Iterator<Item = ObserverReport>, up_ms: u64) -> Self {
         let mut newest: BTreeMap<u64, ObserverReport> = BTreeMap::new();
         for report in reports {
@@ -108,7 +110,7 @@ impl Capacity {
         let work = move || {
             let cluster = &context.cluster;
             let max_lines = if cluster.is_observer() {
-                // Each observer gets at most 1,024 lines and at least 32.
+                // Divide the tally size limit among the observers. Each observer may send between 32 and 1,024 lines.
                 OBSERVER_LINES_TOTAL / cluster.state().observers.len().clamp(8, 256)
             } else {
                 MEMBER_LINES_MAX
@@ -201,7 +203,8 @@ mod tests {
 
     #[test]
     fn only_newest_observer_report_counts() {
-        // Observer 7 has switched to another member. Observer 9 has been removed.
+        // Observer 7 has switched to another member, so it has several reports, and only the newest counts. Observer 9
+        // has been removed, so its report is ignored.
         let reports =
             [report(7, 40, 1_000), report(1, 0, 1), report(7, 3, 20), report(7, 9, 4_000)];
         let reports = reports.into_iter().chain([report(9, 1, 8_000), report(8, 5, 300)]);
@@ -218,7 +221,8 @@ mod tests {
             (Some(600), 9_000, missed),
             (Some(3_599), 9_000, missed),
             (Some(3_600), 9_000, gone),
-            // No report was ever received, either by a node that has just started or by a long-running node.
+            // An observer that has never reported counts as missing while this node has just started, and as gone once
+            // this node has run for an hour.
             (None, 10, missed),
             (None, 3_600, gone),
         ] {

@@ -104,7 +104,7 @@ struct Step<'m> {
     rtt_us: BTreeMap<&'m str, (u64, u64)>,
     /// Number of answers for each pool in the requested region.
     pools: BTreeMap<&'m str, u64>,
-    /// The last load that each region's load balancers reported during the step.
+    /// The last load that each region's load balancers reported during this time interval.
     balancers: BTreeMap<&'m str, BalancerLoad>,
 }
 
@@ -156,7 +156,7 @@ pub(crate) async fn load(
     let span_s = u64::from(params.hours) * 3_600;
     let step_s = (u64::from(params.step_minutes) * 60).max(span_s.div_ceil(STEPS_MAX));
     let step_s = step_s.min(span_s).next_multiple_of(60);
-    // The last step is the current, incomplete step.
+    // Align the time intervals so that the last one contains the current time and is still incomplete.
     let from_s =
         (clock::unix_ms() / 1_000 / step_s + 1) * step_s - span_s.div_ceil(step_s) * step_s;
     let history = capacity.history.clone();

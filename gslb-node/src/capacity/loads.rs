@@ -24,7 +24,8 @@ const QUERIES_MIN: f64 = 100.0;
 #[derive(Clone)]
 pub(crate) struct Demand {
     pub(crate) cells: Arc<Cells>,
-    /// The demand by name and location, which can be regrouped into cells for another configuration.
+    /// The demand by name and client location. It does not depend on the configuration, so `cells` can be recomputed
+    /// from it for another configuration.
     pub(crate) tally: Arc<Tally>,
     /// Which nodes the queries of each country reached.
     pub(crate) arrivals: Arc<Arrivals>,
@@ -57,7 +58,8 @@ impl Capacity {
         demand
     }
 
-    /// Returns the recent demand by client class. Returns `None` if there were no queries or the collection timed out.
+    /// Returns the recent demand by client class, which is a group of clients that a policy steers alike. Returns
+    /// `None` if there were no queries or collecting the demand timed out.
     pub(crate) async fn recent_demand(&self, time_limit: Duration) -> Option<Arc<Cells>> {
         let cells = timeout(time_limit, self.demand()).await.ok()?.cells;
         (cells.queries() > 0.0).then_some(cells)
@@ -77,7 +79,8 @@ impl Capacity {
         let state = self.context.cluster.state();
         let is_declared = match command {
             Command::PutConfig(put) => declares(&put.config),
-            // The restored configuration may declare capacities that the current configuration does not.
+            // Always check a rollback, because the restored configuration may declare capacities that the current
+            // configuration lacks.
             Command::Revert(_) => true,
             _ => moves_clients(command) && declares(&state.config),
         };
@@ -125,7 +128,8 @@ pub(crate) fn shares_per_mille(cells: &Cells, state: &State) -> BTreeMap<String,
 /// Returns the state that a manual change leads to. Returns `None` if the state machine will refuse the change anyway.
 fn resulting_state(now: &State, proposal: &Proposal) -> Option<State> {
     match &proposal.command {
-        // Do not apply the command: a scheduled drill is not yet due by the last committed cluster time.
+        // Take the region out of service directly instead of applying the command. The command would treat a scheduled
+        // drill as not yet due, because it uses the last committed cluster time.
         Command::StartDrill(start) => {
             Some(with_region_out(now, 0, &start.region, start.pool.as_ref()))
         }
@@ -145,7 +149,7 @@ pub(crate) fn moves_clients(command: &Command) -> bool {
     )
 }
 
-/// A state, and the demand that it steers.
+/// A replicated state, together with the query demand to steer under that state.
 pub(crate) struct Scenario<'a> {
     pub(crate) demand: &'a Cells,
     pub(crate) state: &'a State,

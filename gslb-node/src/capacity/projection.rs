@@ -22,8 +22,8 @@ pub(crate) fn with_region_out(
     state
 }
 
-/// Returns the final state after a change: slow starts have finished, or a new drill has taken its region out of
-/// service.
+/// Returns the state once a change has taken full effect. For a new drill, the drill's region is out of service. For
+/// any other change, all slow starts have finished.
 pub(crate) fn state_after(now: &State, proposal: &Proposal) -> Result<State, Reply> {
     let tried = now.dry_run(proposal)?;
     Ok(match &proposal.command {
@@ -68,7 +68,8 @@ pub(crate) async fn check_abort_shares(
     Err(ApiError::refused(RefusalCode::Drill, message))
 }
 
-/// Compiles `state` and returns the shares of the regions, assuming equal traffic from every client class of a name.
+/// Compiles `state` and returns the traffic shares of the regions. Assumes equal traffic from every client class of a
+/// name, which is a group of clients that the policy steers alike.
 async fn compiled_shares(capacity: &Capacity, state: State) -> Result<BTreeMap<String, u16>> {
     let geoip = capacity.geoip.table();
     let compile = move || Compiler::new(0).compile(&state, &geoip);

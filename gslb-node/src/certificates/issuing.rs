@@ -80,8 +80,8 @@ pub(crate) async fn certify(context: &Context, id: u64, request: &str) -> Result
     Ok(sign_granted(context, id, request).await?.1)
 }
 
-/// Obtains a new certificate for this node. Tries the leader first, then the other members, and finally signs it
-/// locally.
+/// Obtains a new certificate for this node. Requests it from the leader first and then from the other members. If all
+/// requests fail, this node signs the certificate itself.
 pub(crate) async fn new_certificate(context: &Context, request: &str) -> Result<String, String> {
     let own = context.node_id();
     let status = context.cluster.status();

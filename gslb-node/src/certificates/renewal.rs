@@ -56,8 +56,8 @@ mod tests {
         for (now_s, due) in [(0, false), (299, false), (300, true), (400, true), (9_000, true)] {
             assert_eq!(is_due(validity, now_s), due, "{now_s}");
         }
-        // With the lifetime that the cluster grants, renewal is due 30 days before expiry, before the status shows a
-        // warning.
+        // A certificate that the cluster issues is valid for 90 days. Its renewal is due 30 days before expiry, so it
+        // is renewed before the status shows a warning.
         let day = 86_400;
         let granted = Validity { begins_s: -day, ends_s: 90 * day, authority_ends_s: 0 };
         assert!(!is_due(granted, 59 * day) && is_due(granted, 60 * day));

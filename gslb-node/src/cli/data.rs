@@ -63,7 +63,8 @@ fn add_non_raft_files(dir: &Path, report: &mut DataReport) {
                     }
                 },
             },
-            // The node validates these files when it reads them, and ignores damaged ones.
+            // Skip the load history, the GeoIP files and the stored signatures. The node validates these files when it
+            // reads them, and ignores damaged ones.
             "load" => (Verdict::Skipped, "the load of the last days".to_owned()),
             "places" => (Verdict::Skipped, "rolled-out GeoIP files".to_owned()),
             _ => (Verdict::Skipped, "DNSSEC signatures that were made before".to_owned()),

@@ -107,7 +107,8 @@ fn restore_files(
     file.extract_geoip_files(|geoip, content| store.insert(geoip, content))
         .and_then(|()| store.adopt(&state.places))
         .map_err(|error| failed("the GeoIP files", error))?;
-    // A node that was in use may still have the files that the backup lacks.
+    // Report only the GeoIP files that both the backup and this node lack. A node that has run before may still have
+    // them.
     let missing = file.missing_geoip_files().filter(|geoip| store.open(geoip).is_none());
     Ok(missing.map(|geoip| geoip.name.clone()).collect())
 }

@@ -32,7 +32,8 @@ pub struct AnycastConfig {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AnycastCheck {
     pub interval: Duration,
-    /// The check interval while the results contradict the current condition.
+    /// The interval between self-checks while their results contradict the current condition, for example after a
+    /// healthy node fails a check.
     pub fast_interval: Duration,
     pub timeout: Duration,
     /// Number of consecutive successful checks after which the routes are announced.
@@ -53,8 +54,8 @@ impl AnycastConfig {
             .filter(move |prefix| router.families.contains(&Family::from_prefix(prefix)))
     }
 
-    /// Returns a warning if a router in another, public AS would get a prefix longer than /24 or /48, which other
-    /// networks ignore.
+    /// Returns a warning if the router would get a prefix longer than /24 (IPv4) or /48 (IPv6), because other networks
+    /// ignore such prefixes. Applies only to a router in another AS with a public AS number.
     pub fn too_long_for(&self, router: &RouterConfig) -> Option<String> {
         let max_length = |prefix: &&Prefix| if prefix.address().is_ipv4() { 24 } else { 48 };
         let long = self.prefixes_for(router).find(|prefix| prefix.length() > max_length(prefix))?;
@@ -246,7 +247,7 @@ mod tests {
             (vec!["192.0.2.53/32".into()], vec!["2001:db8:53::53/128".into()])
         );
         assert!(config.warnings().is_empty());
-        // Without the second session, no router gets the IPv6 route.
+        // Removing the second router causes a warning, because no router then gets the IPv6 route.
         let first = AnycastConfig { routers: config.routers[..1].into(), ..config.clone() };
         assert_eq!(first.warnings().len(), 1, "{:?}", first.warnings());
         assert_eq!(config.routers[0].families, [Family::Ipv4]);

@@ -66,7 +66,7 @@ impl NodeConfig {
 /// The resources that the node allows for building a large change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BudgetConfig {
-    /// `None`: derived from the memory limit of the node.
+    /// The memory budget in bytes. If `None`, it is derived from the memory limit of the node.
     pub memory_bytes: Option<u64>,
     pub cpu: Duration,
 }
@@ -118,7 +118,7 @@ pub enum WhenStale {
     Serve,
     /// Like `Serve`, but the node also omits endpoints that fail its own probes.
     Subtract,
-    /// Like `Subtract`, but starts as soon as the node cannot get a verdict committed.
+    /// Like `Subtract`, but the node omits failed endpoints as soon as it cannot commit a health check result.
     Failover,
     /// The node answers with SERVFAIL.
     Servfail,

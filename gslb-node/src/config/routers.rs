@@ -157,7 +157,7 @@ pub(super) fn read_router(
         password: read_password(fields, dir),
         med: optional("med", 0, u32::MAX),
         prepend: u8::try_from(fields.number("prepend", 0, 10, 0)).unwrap_or_default(),
-        // The minimum is 1, because the routes of a draining site use 0.
+        // The minimum LOCAL_PREF is 1, because 0 is reserved for the routes of a draining site.
         local_pref: optional("local_pref", 1, u32::MAX),
         communities,
     };

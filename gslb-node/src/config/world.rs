@@ -73,7 +73,8 @@ fn check_advertised(config: &NodeConfig, errors: &mut Faults) {
         ("api.advertise", api.listen, &api.advertise),
         ("raft.advertise", raft.listen, &raft.advertise),
     ] {
-        // Only compare the ports if the IPs match. On another address, a different port may be forwarded here.
+        // Compare the ports only if the advertised IP is the listen IP. With another advertised IP, port forwarding may
+        // map a different port to the listener.
         let advertised =
             advertise.parse::<SocketAddr>().ok().filter(|address| address.ip() == listen.ip());
         if advertised.is_some_and(|address| address.port() != listen.port()) {

@@ -43,7 +43,8 @@ pub(crate) async fn wait<P: Pending>(reports: &Reports, change: &P) -> bool {
     false
 }
 
-/// Returns the number of members that have not built `change` if it is time to activate it, or `None` to keep waiting.
+/// Decides whether to activate `change` now. If so, returns the number of members that have not built it yet. Returns
+/// `None` to keep waiting.
 fn activation(
     change: &impl Pending,
     reports: &[Option<NodeReport>],
@@ -81,7 +82,8 @@ mod tests {
     fn latency_table_waits_for_members_until_timeout() {
         let built = Some(member(7, None));
         assert_eq!(activation(&table(), &[built.clone(), built.clone()], Duration::ZERO), Some(0));
-        // The other member is still building, has not received the table yet, or has not reported yet.
+        // The activation waits until the timeout if the second member is still building, has not received the latency
+        // table, or has not reported yet.
         for other in [Some(member(8, Some(0))), Some(member(6, None)), None] {
             let reports = [built.clone(), other];
             assert_eq!(activation(&table(), &reports, TIMEOUT - SECOND), None);

@@ -46,8 +46,8 @@ impl ClusterBudget {
         self
     }
 
-    /// Returns higher limits for work that only this node does and that may exceed the budget, such as measuring the
-    /// size of an overrun.
+    /// Returns limits that allow more memory than the budget. They are for work that only this node does, such as
+    /// measuring by how much a change exceeds the budget.
     pub(crate) fn exploring_limits(&self) -> Limits {
         let memory_bytes = self.memory_bytes.saturating_mul(2).max(4 * memory_in_use());
         Limits { memory_bytes, cpu: self.cpu }

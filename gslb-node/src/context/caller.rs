@@ -38,7 +38,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Operator {
 }
 
 impl Operator {
-    /// Returns the same operator without the request's ID, for an additional change that the request needs.
+    /// Returns the same operator without the ID that identifies retries of the request. Used when one request needs a
+    /// second change.
     pub(crate) fn for_additional_change(&self) -> Self {
         let Origin { actor, caller, .. } = self.origin.clone();
         Self { principal: self.principal.clone(), origin: Origin { caller, ..Origin::new(actor) } }

@@ -20,8 +20,8 @@ impl Context {
         let cluster = &self.cluster;
         match consistency {
             Consistency::Local => {
-                // Read the age first, so that an update between the two reads can only make the state newer than its
-                // label.
+                // Read the age before the state. An update between the two reads then makes the state newer than the
+                // reported age, never older.
                 let age_ms = cluster.status().quorum_age_ms;
                 Ok((cluster.state(), ReadLabel { consistency, age_ms }))
             }
@@ -54,8 +54,8 @@ pub(crate) fn has_recent_quorum(raft: &RaftStatus) -> bool {
 }
 
 impl Context {
-    /// Returns whether this node was removed from the cluster, according to its own log or, while it has no quorum,
-    /// according to another node.
+    /// Returns whether this node was removed from the cluster. The node's own log normally shows the removal. While the
+    /// node has no quorum, a reply from another node that reports the removal also counts.
     pub(crate) fn was_removed(&self) -> bool {
         let (state, raft) = (self.cluster.state(), self.cluster.status());
         let is_refused = || {

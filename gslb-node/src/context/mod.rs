@@ -40,7 +40,7 @@ pub(crate) struct Context {
     pub(crate) identity: Arc<Identity>,
     /// Revision from which this node answers DNS queries.
     pub(crate) served: watch::Receiver<Revision>,
-    /// Progress of this node on a later revision that it does not serve in full yet.
+    /// The progress of this node in building a newer revision that it does not fully serve yet.
     pub(crate) pending: watch::Receiver<PendingChange>,
     pub(crate) when_stale: WhenStale,
     /// Memory and CPU time limits of this node for large changes.

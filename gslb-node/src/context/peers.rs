@@ -53,7 +53,8 @@ impl Heartbeats {
 
     /// Records the outcome of a request to a peer. A success includes the RTT if the request was a plain heartbeat.
     ///
-    /// Returns true for a new trust failure: a failed authentication, or a reply that this node was removed.
+    /// Returns true if the outcome is a new trust failure, which is a failed authentication or a reply that this node
+    /// was removed.
     fn record_outcome(
         &self,
         id: u64,
@@ -178,7 +179,7 @@ impl Context {
         let (peer, start) = (self.cluster.peer(id), Instant::now());
         let response = timeout(time_limit, peer.get(path)).await;
         let outcome = match &response {
-            // Only plain heartbeats yield an RTT sample, because other requests may wait on the peer.
+            // Only plain heartbeats yield an RTT sample, because the peer may delay its response to other requests.
             Ok(Ok((403, _))) => Err((Miss::Removed, None)),
             Ok(Ok(_)) => Ok((path == HEARTBEAT_PATH).then(|| start.elapsed())),
             Ok(Err(error)) => Err(classify_error(error)),
@@ -230,7 +231,7 @@ mod tests {
             heartbeats.record_outcome(2, Ok(Some(ms(rtt_ms))));
         }
         assert_eq!(link().unwrap().rtt_ms, None, "too few samples");
-        // A request that waited on the peer yields no RTT sample.
+        // A request that is not a plain heartbeat yields no RTT sample.
         heartbeats.record_outcome(2, Ok(None));
         heartbeats.record_outcome(2, Ok(Some(ms(99))));
         assert_eq!(link().unwrap().rtt_ms, Some(90));

@@ -62,7 +62,8 @@ impl Context {
 /// The reports of all nodes, including this one.
 pub(crate) struct Reports {
     pub(crate) context: Arc<Context>,
-    /// Builds the report of this node. Every feature contributes to it, so it is assembled in a layer above them.
+    /// Builds the report of this node. It is a callback because every feature contributes to the report, and this
+    /// module cannot depend on the features.
     own: Box<dyn Fn() -> NodeReport + Send + Sync>,
 }
 
@@ -151,7 +152,7 @@ fn node_status(reports: &Reports, line: NodeLine) -> NodeStatus {
     }
 }
 
-/// Returns the entry for this node in a node list, given that it is an observer.
+/// Returns the entry for this node in a node list. This node must be an observer.
 pub(crate) fn own_observer_line(reports: &Reports) -> NodeLine {
     let (id, name) = (reports.context.node_id(), reports.context.identity.name.clone());
     let (member, certificate_ends_s) = (MemberKind::Observer, reports.certificate_expiry(id));
@@ -161,7 +162,8 @@ pub(crate) fn own_observer_line(reports: &Reports) -> NodeLine {
 /// How long a status request waits for a node to serve the latest revision, in ms.
 const CATCH_UP_MS: u64 = 500;
 
-/// Requests a fresh report from every member. Returns the revision that the members were given time to serve.
+/// Requests a fresh report from every member, and gives each member a moment to serve the latest revision. Returns that
+/// revision.
 pub(crate) async fn refresh_reports(context: &Context) -> Revision {
     // Give the nodes a moment to serve the latest revision, so that a change in flight does not show up as lag.
     let revision = context.cluster.state().revision();
@@ -178,7 +180,7 @@ pub(crate) fn member_lines(state: &State, raft: &RaftStatus) -> Vec<NodeLine> {
     let member = |id: u64| match raft.members.iter().find(|m| m.id == id) {
         Some(member) if member.voter => MemberKind::Voter,
         Some(_) => MemberKind::Learner,
-        // Observers do not receive the Raft membership.
+        // An observer does not receive the Raft membership, so it cannot distinguish voters from learners.
         None if is_observer => MemberKind::Member,
         None => MemberKind::Added,
     };

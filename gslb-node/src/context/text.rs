@@ -21,7 +21,8 @@ pub(crate) fn first_and_more(items: &[impl Display]) -> String {
     }
 }
 
-/// Formats a duration in a single unit: the largest of which it spans at least two.
+/// Formats a duration in a single unit. Uses the largest unit that gives a value of at least 2, so 90 seconds is `90
+/// s`.
 pub(crate) fn format_span(seconds: u64) -> String {
     match seconds {
         172_800.. => format!("{} days", seconds / 86_400),

@@ -64,7 +64,8 @@ impl Control {
     }
 }
 
-/// Holds the [`Control`] once the node has started. The routes for peers must exist before the cluster does.
+/// Holds the [`Control`] once the node has started. It is empty at first, because the routes for peers must be built
+/// before the node's cluster handle exists.
 pub(crate) type ControlSlot = Arc<OnceLock<Control>>;
 
 /// Router state for the peer routes, which exist before the node has started.
@@ -78,7 +79,7 @@ impl Starting {
     }
 }
 
-/// Makes `Arc<Part>` an extractor, given the path of its field in [`Control`].
+/// Implements the axum extractor for `Arc<T>`, for each listed type `T` and the path of its field in [`Control`].
 macro_rules! extractors {
     ($($part:ty => $($field:ident).+,)*) => {$(
         impl FromRequestParts<Control> for Arc<$part> {

@@ -223,8 +223,8 @@ impl Card {
     }
 }
 
-/// Appends commands to `text`. Each note follows its command, or goes above it if the lines would be wider than a
-/// terminal.
+/// Appends commands and their notes to `text`. Each note is on the same line as its command. If any line would be wider
+/// than a terminal, the notes go above their commands instead.
 fn add_lines(text: &mut String, lines: &[Line]) {
     let width = lines.iter().map(|(line, _)| line.len()).max().unwrap_or(0);
     let is_wide = lines.iter().any(|(_, note)| width + note.len() + 7 > COLUMNS);

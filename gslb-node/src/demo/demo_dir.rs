@@ -57,8 +57,8 @@ impl DemoDir {
     }
 }
 
-/// Creates and locks the lock file. The file gets its final name only once it is locked, or another demo could mistake
-/// this one for dead.
+/// Creates and locks the lock file. The file gets its final name only after it is locked. Otherwise another demo could
+/// find the file unlocked and remove this directory as abandoned.
 fn lock(dir: &Path) -> io::Result<File> {
     let unnamed = dir.join("lock.new");
     let file = File::create(&unnamed)?;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
-/// The window for the current rate.
+/// The time window over which the current answer rate is measured.
 pub(crate) const CURRENT_WINDOW: Duration = Duration::from_secs(5);
 
 /// Samples of monotonic counters, taken once per second and kept for one minute.
@@ -22,14 +22,14 @@ impl Rates {
     pub(crate) fn sample(&self, now: Instant, counters: BTreeMap<String, u64>) {
         let mut samples = self.samples.lock().ignore_poison();
         samples.push_back((now, counters));
-        // Keep one sample that is older than the window, as the baseline for the newest sample.
+        // Keep one sample that is at least a minute old. It is the baseline for the increase over the last minute.
         while samples.get(1).is_some_and(|(at, _)| now.duration_since(*at) >= MINUTE) {
             samples.pop_front();
         }
     }
 
-    /// Returns the increase of each counter during the last `window`. Assumes a constant rate since the baseline
-    /// sample.
+    /// Returns the increase of each counter during the last `window`. If the baseline sample is older than `window`,
+    /// the increase is scaled down, assuming a constant rate.
     pub(crate) fn within(
         &self,
         window: Duration,

@@ -31,7 +31,8 @@ pub(crate) async fn sync_secrets(
     offered: Arc<watch::Sender<Bytes>>,
     configured: Option<CookieSecret>,
 ) {
-    // Fallback for a node without the cluster key, and for an observer that has not received secrets yet.
+    // Create a random fallback key. It is used by a node that lacks the cluster key, and by an observer that has not
+    // received secrets yet.
     let fallback_key = match ClusterKey::create() {
         Ok(own) => own,
         Err(error) => return tracing::warn!(%error, "cannot generate a secret for DNS cookies"),

@@ -13,7 +13,7 @@ use gslb_data_path::demand::{SAMPLE_MAX, Sample, SampledQuery, WINDOW_S};
 
 /// Interval at which the workers' samples are collected.
 const COLLECT_INTERVAL: Duration = Duration::from_secs(1);
-/// Number of samples per second that fills the sample exactly within its window.
+/// Number of queries to sample per second, so that `SAMPLE_MAX` queries are collected within the sampling window.
 const SAMPLES_PER_SECOND: u64 = SAMPLE_MAX as u64 / WINDOW_S;
 
 /// The query samples of this node. Clones share the samples.
@@ -95,8 +95,8 @@ impl Rate {
         total.saturating_sub(since)
     }
 
-    /// Returns `n` such that sampling one in `n` queries just fills the sample. The value rises immediately and decays
-    /// slowly.
+    /// Returns `n` such that sampling one in `n` queries yields at most `SAMPLES_PER_SECOND` samples per second. `n`
+    /// rises immediately with the query rate, and decays slowly.
     fn one_in(&mut self, queries: u64) -> u32 {
         self.smooth = queries.max(self.smooth - self.smooth.div_ceil(8));
         u32::try_from(self.smooth.div_ceil(SAMPLES_PER_SECOND).max(1)).unwrap_or(u32::MAX)

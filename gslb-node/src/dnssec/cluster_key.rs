@@ -1,4 +1,5 @@
-//! Checks that the nodes can decrypt the secrets in the replicated state. A zone is signed only if all of them can.
+//! Checks that the nodes can decrypt the secrets in the replicated state. A zone is signed only if every member can
+//! decrypt them.
 
 use crate::certificates::issuing::issuing_key;
 use crate::context::Context;
@@ -28,8 +29,8 @@ pub(crate) fn decryption_error(context: &Context, state: &State) -> Option<Strin
     opened.err().map(|error| error.to_string())
 }
 
-/// Returns the name of a member whose latest report shows that it cannot decrypt the replicated secrets, and the
-/// reason.
+/// Finds a member that cannot decrypt the replicated secrets, according to its latest report. Returns the member's name
+/// and the reason.
 pub(crate) fn member_unable_to_decrypt(context: &Context) -> Option<(String, String)> {
     let state = context.cluster.state();
     state.nodes.iter().find_map(|(id, node)| {

@@ -8,7 +8,7 @@ use gslb_state::dnssec::{DisableStep, DisableZone, SignZone, SignedZone, UnsignZ
 use gslb_state::{Command, State};
 use std::collections::BTreeMap;
 
-/// Returns the disable steps that are due, given the DS records observed at the parent zones.
+/// Returns the commands for the due steps of disabling DNSSEC, given the DS records observed at the parent zones.
 pub(crate) fn disable_steps(
     state: &State,
     parents: &BTreeMap<DnsName, ParentLine>,

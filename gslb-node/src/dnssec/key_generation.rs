@@ -13,7 +13,8 @@ use gslb_state::State;
 use gslb_state::dnssec::{SealZoneKeys, Zsk};
 use std::collections::BTreeSet;
 
-/// Maximum number of keys to generate when key tags collide. A tag has only 16 bits.
+/// Maximum number of attempts to generate a key with an unused key tag. Tags can collide, because they have only 16
+/// bits.
 const ATTEMPTS: usize = 8;
 
 fn cannot_sign(message: impl ToString) -> RequestError {
@@ -116,8 +117,8 @@ pub(crate) fn seal_for_both(
     seal_all(state, cluster, reason, |key| key.seal_for_both(cluster, next))
 }
 
-/// Returns whether `next` may become the next cluster key. While a rotation is in progress, only the key of that
-/// rotation may.
+/// Returns whether `next` may become the next cluster key. While a rotation is in progress, only the new key of that
+/// rotation is allowed.
 pub(crate) fn is_allowed_next_key(state: &State, next: &ClusterKey) -> bool {
     let opens = |(public, sealed): (&[u8], &[u8])| {
         !ClusterKey::is_for_both(sealed)
@@ -126,8 +127,8 @@ pub(crate) fn is_allowed_next_key(state: &State, next: &ClusterKey) -> bool {
     state.zone_secrets().into_iter().all(opens)
 }
 
-/// Re-encrypts the zone keys for this node's cluster key only. Returns `None` if no key is encrypted for two cluster
-/// keys, or on failure.
+/// Re-encrypts the zone keys for this node's cluster key only, to finish a rotation of the cluster key. Returns `None`
+/// on failure, or if no zone key is encrypted for two cluster keys.
 pub(crate) fn seal_for_one(state: &State, identity: &Identity) -> Option<SealZoneKeys> {
     if !state.zone_secrets().iter().any(|(_, sealed)| ClusterKey::is_for_both(sealed)) {
         return None;

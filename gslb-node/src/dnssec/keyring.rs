@@ -40,15 +40,15 @@ struct Inner {
     confirmed_s: AtomicU64,
 }
 
-/// Returns an upper bound for the number of signatures that the signed zones need: one for each RRset and its denial
-/// record, and those of every region for each steered name.
+/// Returns an upper bound for the number of signatures that the signed zones need. Each RRset needs one signature, and
+/// so does its denial record. Each steered name needs signatures for the answers of every region.
 pub(crate) fn signatures_needed(state: &State, keys: &ZoneKeys) -> usize {
     let signed = |zone: &DnsName| keys.contains_key(zone);
     let zones = keys.keys().filter_map(|apex| state.zone(apex));
     let declared: usize = zones.map(|zone| 2 * zone.records.len() + 8).sum();
     let records = declared + 2 * state.dynamic_records.record_count();
-    // Leave room for changes. The signatures of unchanged names are not used again until all names are recompiled, and
-    // must not be evicted before then.
+    // Leave room in the signature store for changed names. The signatures of unchanged names are next used when all
+    // names are recompiled, and must not be evicted before then.
     let records =
         records + 2 * (records / 4).clamp(Names::LARGEST_OVERLAY / 4, Names::LARGEST_OVERLAY);
     let regions = |name: &SteeredName| {
@@ -79,7 +79,8 @@ impl Keyring {
     pub(crate) fn keys_for(&self, state: &State, from_upstream: Option<ZoneKeys>) -> Arc<ZoneKeys> {
         let keys = from_upstream.unwrap_or_else(|| {
             let keys = self.decrypt_keys(state);
-            // Without a state, the signed zones are unknown. Observers must not mistake that for an empty list.
+            // Publish no zone list until this node has a state, because observers would take an empty list to mean that
+            // no zone is signed.
             let is_known = state.index > 0;
             let encoded = if is_known { feed::encode_zones(&keys) } else { Bytes::new() };
             self.0.store.set_zones(encoded);
@@ -169,7 +170,7 @@ impl Keyring {
     }
 
     fn signing_time(&self, state: &State) -> SigningTime {
-        // A clock that is behind the cluster time is wrong.
+        // Never use a time before the cluster time, because a clock that is behind the cluster time is wrong.
         let seconds = |ms: u64| ms.max(state.time_ms) / 1_000;
         if let Some(now_s) = self.0.clock.confirmed_ms().map(seconds) {
             self.0.confirmed_s.store(now_s, Ordering::Relaxed);
@@ -226,7 +227,7 @@ mod tests {
     #[test]
     fn signed_zones_unknown_until_first_state() {
         let keyring = Keyring::default();
-        // A list loaded from the data directory may be outdated.
+        // A zone list from the data directory may be outdated, so it is cleared while the node has no state.
         keyring.0.store.set_zones(Bytes::from_static(b"before"));
         keyring.keys_for(&State::default(), None);
         assert!(keyring.0.store.zones().borrow().is_empty());

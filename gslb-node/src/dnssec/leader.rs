@@ -34,8 +34,8 @@ fn planned_rollovers(state: &State, now_ms: u64) -> impl Iterator<Item = &DnsNam
     due.map(|(zone, _)| zone)
 }
 
-/// Returns a `ConfirmDs` command for each rollover whose parent has the DS record of the new key but not that of the
-/// old key.
+/// Returns a `ConfirmDs` command for each rollover in which the parent zone has replaced the old key's DS record with
+/// the new key's DS record.
 fn ds_confirmations(state: &State, parents: &BTreeMap<DnsName, ParentLine>) -> Vec<Command> {
     let confirm = |(zone, signed): (&DnsName, &SignedZone)| {
         let old = signed.rollover.as_ref().filter(|rollover| rollover.stage == Stage::Previous)?;
@@ -43,8 +43,8 @@ fn ds_confirmations(state: &State, parents: &BTreeMap<DnsName, ParentLine>) -> V
         let new = key_tag(&signed.dnskey());
         let old = key_tag(&old.dnskey());
         let has = |tag| at_parent.keys.contains(&tag);
-        // If the parent has no DS record, the operator may be about to add one, possibly for the old key. In that case
-        // only `gslbctl dnssec roll` ends the wait.
+        // Keep waiting if the parent has no DS record, because the operator may be about to add one, possibly for the
+        // old key. In that case only `gslbctl dnssec roll` ends the wait.
         let is_done = at_parent.failed.is_none() && has(new) && !has(old);
         let ds_ttl_ms = u64::from(at_parent.ttl_s) * 1_000;
         let reason = "the parent has the new DS record".to_owned();
@@ -53,9 +53,9 @@ fn ds_confirmations(state: &State, parents: &BTreeMap<DnsName, ParentLine>) -> V
     state.dnssec.iter().filter_map(confirm).collect()
 }
 
-/// Takes each step of the signed zones once it is due.
+/// Takes each key step of the signed zones once it is due.
 ///
-/// `passes_trial` returns whether a scheduled change of keys fits into the budget.
+/// `passes_trial` returns whether a scheduled key change fits into the memory and CPU budget.
 pub(crate) async fn run<F: Future<Output = bool>>(
     dnssec: &Dnssec,
     reports: &Reports,
@@ -114,9 +114,10 @@ pub(crate) async fn run<F: Future<Output = bool>>(
     }
 }
 
-/// Returns the commands that finish a rotation of the cluster key, during which secrets are encrypted for two keys.
-/// Also returns the expiry time of the issuing key, which identifies the rotation. Returns `None` if no rotation is in
-/// progress.
+/// Returns the commands that finish a rotation of the cluster key, or `None` if no rotation is in progress. During a
+/// rotation, secrets are encrypted for both the old and the new cluster key.
+///
+/// Also returns the expiry time of the certificate issuing key, which identifies the rotation.
 fn finish_cluster_key_rotation(context: &Context, state: &State) -> Option<(u64, Vec<Command>)> {
     let (issuer, identity) = (state.joining.issuer.as_ref()?, &context.identity);
     let zone_keys = seal_for_one(state, identity).map(Command::SealZoneKeys);
@@ -136,7 +137,7 @@ fn planned_keys(context: &Context, state: &State) -> Vec<Command> {
             }
         };
     let reason = || "planned".to_owned();
-    // Skip the ZSK during a KSK rollover, because each key change restarts the other's wait for caches.
+    // Do not change the ZSK during a KSK rollover, because every key change restarts the wait for caches to expire.
     let settled = state.dnssec.iter().filter(|(_, signed)| signed.rollover.is_none());
     let signings = settled.filter_map(|(zone, signed)| Some((zone, signed.zone_signing.as_ref()?)));
     for (zone, signing) in signings.filter(|(_, signing)| signing.is_due(now_ms)) {

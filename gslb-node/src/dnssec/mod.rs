@@ -45,7 +45,8 @@ impl Dnssec {
         Arc::clone(&self.parent_records.borrow())
     }
 
-    /// Returns how many served zones get SERVFAIL because their key is missing, or `None` if none does.
+    /// Returns the number of served zones that are answered with SERVFAIL because their key is missing. Returns `None`
+    /// instead of 0.
     pub(crate) fn zones_without_key(&self, state: &State) -> Option<usize> {
         let without = self.keys.zones_without_key();
         let served = without.iter().filter(|zone| state.config.zones.contains_key(*zone)).count();

@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Maximum number of zones that are reported individually. The keys of all other zones are at least as old as those of
-/// the oldest listed zone.
+/// Maximum number of zones whose key age is reported individually. An unlisted zone has had its keys at least as long
+/// as any listed zone.
 const CHANGED_MAX: usize = 1_000;
 /// Longest time for which any record is cached. Older key changes need not be reported individually.
 const CACHE_TIME_MAX: Duration = Duration::from_millis(CACHED_MS_MAX);
@@ -19,8 +19,8 @@ const CACHE_TIME_MAX: Duration = Duration::from_millis(CACHED_MS_MAX);
 #[derive(Default)]
 pub(crate) struct ServedKeys {
     keys: Arc<ZoneKeys>,
-    /// Time since when the keys of the zones outside `changed` have been served. `None` before the first keys are
-    /// served.
+    /// The time since which the zones that are not in `changed` have been served with their current keys. `None` before
+    /// the first keys are served.
     since: Option<Instant>,
     /// The zones whose keys changed most recently, newest first.
     changed: VecDeque<(DnsName, Instant)>,
@@ -130,7 +130,7 @@ mod tests {
         served.record(&Arc::new(keys.clone()), at(70));
         assert_eq!(ages(&served, at(100)), [40, 100, 100]);
         assert_eq!(served.report(100, at(100)).unwrap().ends_in_s, 400);
-        // Change more zones than are reported individually.
+        // Change the keys of more zones than the report can list. The report must never overstate the age of a key.
         (2..3_000).for_each(|number| drop(keys.insert(zone(number), key(3, 900))));
         served.record(&Arc::new(keys), at(100));
         let report = served.report(100, at(130)).unwrap();

@@ -13,7 +13,7 @@ use gslb_state::{Command, State};
 /// How long a step may be overdue before it causes a warning, in ms.
 const OVERDUE_WARNING_MS: u64 = 300_000;
 
-/// A step of a signed zone that waits for caches.
+/// A pending key step of a signed zone. The step waits until older answers have expired from caches.
 pub(crate) struct Step<'s> {
     pub(crate) zone: &'s DnsName,
     /// Time of the key change that started the wait, in ms of cluster time.
@@ -84,7 +84,7 @@ pub(crate) fn key_warnings(dnssec: &Dnssec, state: &State, nodes: &[NodeStatus])
     let now_ms = cluster.voters_ms();
     let mut warnings = stalled_rollover_warnings(state, now_ms);
     warnings.extend(disabling_warnings(state, now_ms));
-    // An observer has no reports from the members.
+    // Skip the warnings about late nodes on an observer, because it has no reports from the members.
     if !cluster.is_observer() {
         warnings.extend(late_warnings(state, dnssec.keys.report().as_ref(), nodes, now_ms));
     }
@@ -98,7 +98,8 @@ fn late_warnings(
     now_ms: u64,
 ) -> Vec<String> {
     let Some(own) = own else { return Vec::new() };
-    // Skip a step if even this node has not served the keys for long enough, because the keys have changed again since.
+    // Do not warn about a step if this node itself has not served the keys for long enough. That means that the keys
+    // have changed again since the wait began.
     let late = steps(state).into_iter().filter(|step| {
         let is_old = own.served_for_s(step.zone) * 1_000 >= step.wait_ms();
         is_old && step.at_ms.saturating_add(OVERDUE_WARNING_MS) <= now_ms

@@ -14,7 +14,7 @@ pub(crate) fn parent_warnings(
     state: &State,
     parents: &BTreeMap<DnsName, ParentLine>,
 ) -> Vec<String> {
-    // A zone that is not in the traffic file is served elsewhere, or nowhere.
+    // Skip zones that are not in the traffic file, because this cluster does not serve them.
     let served = parents.iter().filter(|(zone, _)| state.config.zones.contains_key(*zone));
     served.filter_map(|(zone, parent)| warning(state, zone, &parent.keys)).collect()
 }

@@ -113,7 +113,8 @@ async fn check_abort_condition(supervisor: &Supervisor<'_>, drill: &Drill) {
     }
 }
 
-/// Records when each node served the first unrecorded step of a drill, and the resulting traffic shares.
+/// Records the results of a drill's first unrecorded step: when each node began to serve it, and the resulting traffic
+/// shares.
 async fn record_step(supervisor: &Supervisor<'_>, drill: &Drill) {
     let Some((position, step)) = unrecorded_step(drill) else { return };
     let (served_ms, shares) =
@@ -129,7 +130,7 @@ async fn record_step(supervisor: &Supervisor<'_>, drill: &Drill) {
     supervisor.context.propose_as_leader(Command::NoteDrill(note)).await;
 }
 
-/// Returns how long after a step each reachable node served it, in ms by node ID.
+/// Returns the delay from a drill step until each reachable node served it, in ms by node ID.
 async fn served_ms(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap<u64, u32> {
     let since = || {
         let ms = clock::unix_ms().saturating_sub(step.at_ms);
@@ -164,7 +165,7 @@ async fn shares_after(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap
 }
 
 /// Returns the served revision and each region's traffic share. The shares come from the measured demand if there are
-/// enough queries, and otherwise weight all client classes of a name equally.
+/// enough queries. Otherwise all client classes (groups of clients) of a name get equal weight.
 async fn current_shares(supervisor: &Supervisor<'_>) -> (Revision, BTreeMap<String, u16>) {
     let (served, unweighted) = supervisor.serving.shares();
     let state = supervisor.context.cluster.state();
@@ -187,5 +188,6 @@ fn unrecorded_step(drill: &Drill) -> Option<(usize, &TakenStep)> {
     steps.find(|(_, step)| step.note.is_none() && is_fresh(step))
 }
 
-/// Age of a step after which the time when nodes began to serve it can no longer be measured, in ms.
+/// Maximum age of a drill step that is still measured, in ms. For an older step, it is too late to measure when the
+/// nodes began to serve it.
 const STEP_AGE_MS_MAX: u64 = 10_000;

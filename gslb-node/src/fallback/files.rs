@@ -5,7 +5,8 @@
 //! serving-traffic  a state with the traffic state only, as it was before the last new configuration or later
 //! ```
 //!
-//! Neither file is synced: an unreadable file only means that there is no state to fall back to.
+//! The structure is the configuration, records, keys, latency table and GeoIP data. The traffic state includes health,
+//! overrides and weights. Neither file is synced: an unreadable file only means that there is no state to fall back to.
 
 use gslb_data_path::compile::pending_change::with_structure_of;
 use gslb_state::{Generation, HealthTable, Revision, State};
@@ -55,8 +56,8 @@ fn split(bytes: &[u8]) -> Option<(Header, &[u8])> {
     postcard::take_from_bytes(rest).ok()
 }
 
-/// Returns an empty state with the newest format generation, so that all fields are encoded. An observer's state has no
-/// generation of its own.
+/// Returns an empty state with the newest format generation, so that all fields are encoded. The served state cannot
+/// supply the format generation, because an observer's state has none.
 fn empty() -> State {
     State { generation: Generation::NEWEST, ..State::default() }
 }
@@ -91,7 +92,7 @@ fn replace(data: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
     let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
     let written = file.write_all(bytes).and_then(|()| fs::rename(&temporary, data.join(name)));
     if written.is_err() {
-        // Free the disk space, which the Raft log needs more urgently.
+        // Remove the temporary file, because the Raft log needs the disk space more urgently.
         let _ = fs::remove_file(&temporary);
     }
     written

@@ -61,7 +61,7 @@ impl Journal {
         self.entries.iter().any(|entry| entry.deaths >= DEATHS_MAX)
     }
 
-    /// Lists the suspects of all failed builds that `versions` would repeat.
+    /// Lists the suspected parts of the state, for each failed build that building `versions` would repeat.
     pub(super) fn failed(&self, versions: &Versions) -> impl Iterator<Item = &Suspect> {
         let failed = self.entries.iter().filter(|entry| entry.deaths >= DEATHS_MAX);
         failed.filter(|entry| entry.is_in(versions)).flat_map(|entry| &entry.suspects)
@@ -71,8 +71,8 @@ impl Journal {
         if let Some(entry) = self.entries.iter_mut().find(|entry| entry.suspects == suspects) {
             entry.running = entry.running.saturating_add(1);
         } else {
-            // Inherit the crash count of overlapping entries, because after a restart the same change may be built
-            // together with other changes.
+            // Inherit the crash count of entries that share a suspected part with this build. After a restart, the same
+            // change may be built together with other changes.
             let overlaps =
                 |entry: &&Entry| entry.suspects.iter().any(|suspect| suspects.contains(suspect));
             let deaths = self.entries.iter().filter(overlaps).map(|entry| entry.deaths).max();
@@ -93,7 +93,8 @@ impl Journal {
         self.save();
     }
 
-    /// Clears the single crashes of parts that are now served successfully. The next write stores the result.
+    /// Resets the crash count of builds that crashed only once and whose changes are now served. The next write of the
+    /// journal stores the result.
     pub(super) fn clear_served(&mut self, served: &Versions) {
         let cleared = self.entries.iter_mut().filter(|entry| entry.deaths < DEATHS_MAX);
         cleared.filter(|entry| entry.is_in(served)).for_each(|entry| entry.deaths = 0);

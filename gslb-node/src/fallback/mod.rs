@@ -1,14 +1,15 @@
-//! Keeps a node alive when a committed change kills it, for example by exhausting its memory.
+//! Keeps a node running when building a committed change crashes it, for example by exhausting its memory.
 //!
 //! ```text
 //! build begins --> journal: the parts that are new --> build ends: entry removed
 //!                                 `--> node crashes twice --> those parts come from the last state that worked
 //! ```
 //!
-//! All other parts, and the traffic state, follow the cluster as usual. The node tries again when a failed part is
-//! replaced, or after an orderly restart.
+//! The parts of the state are the configuration, records, keys, latency table and GeoIP data. Parts that have not
+//! failed follow the cluster as usual, and so does the traffic state (such as health, drains and weights). The node
+//! tries again when a failed part is replaced, or after an orderly restart.
 //!
-//! An observer may die before any build, while it receives the state. Its follower then delivers a
+//! An observer may also crash before any build, while it receives the state. Its replication task then delivers a
 //! [partial](State::is_partial) state, and the missing parts come from the last state that worked too.
 
 mod files;
@@ -36,8 +37,8 @@ use files::Header;
 use journal::Journal;
 use parts::{Suspect, Versions};
 
-/// Ratio of the pause after writing the state to the duration of the write. It limits the write load, because every DNS
-/// update changes the state.
+/// After writing the state, the node pauses for this multiple of the write's duration. The pause limits the write load,
+/// because every DNS update changes the state.
 const PAUSE_FACTOR: u32 = 100;
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
@@ -51,7 +52,7 @@ struct Shared {
     has_failures: bool,
     journal: Mutex<Journal>,
     last_good: Mutex<LastGood>,
-    /// The versions of the state in the file. The lock is held while the file is written.
+    /// The hashes that identify the state in the file. The lock is held while the file is written.
     stored: Mutex<Versions>,
     changed: Notify,
     traffic_changed: Notify,
@@ -93,7 +94,8 @@ impl Fallback {
         }))
     }
 
-    /// Returns the state without the active or pending parts that have crashed this node.
+    /// Returns the committed state without the parts that have crashed this node. A failed active part is replaced with
+    /// its last working version, and a failed pending part is dropped.
     pub(crate) fn filter(&self, committed: &Arc<State>) -> Arc<State> {
         let (active, next) = (self.failed_in(committed), self.failed_next(committed));
         if active.is_empty() && next.is_empty() {
@@ -138,7 +140,7 @@ impl Fallback {
         }))
     }
 
-    /// Lists the parts that [`Self::filter`] replaces or drops.
+    /// Lists the parts of the state that [`Self::filter`] replaces or drops.
     pub(crate) fn failed_parts(&self, committed: &State) -> BTreeSet<ServingPart> {
         &self.failed_in(committed) | &self.failed_next(committed)
     }
@@ -165,7 +167,8 @@ impl Fallback {
             .collect()
     }
 
-    /// Returns the failed parts among the GeoIP files and the latency table that wait for their activation.
+    /// Checks the GeoIP files and the latency table that wait for activation, and returns those whose build has crashed
+    /// this node.
     fn failed_next(&self, state: &State) -> BTreeSet<ServingPart> {
         if !self.0.has_failures {
             return BTreeSet::new();
@@ -193,7 +196,8 @@ impl Fallback {
                 now.suspects(stored).iter().any(|suspect| suspect.part != ServingPart::Records)
             });
         }
-        // The new configuration drops the health and the drains of the endpoints that it removes.
+        // Store the traffic state before building a new configuration, which drops the health and the drains of the
+        // endpoints that it removes.
         if let Some(state) = last_good.state.filter(|_| is_suspect(ServingPart::Configuration)) {
             self.store_traffic(&state);
         }
@@ -223,7 +227,8 @@ impl Fallback {
         let versions = Versions::new(state);
         let mut last_good = lock(&self.0.last_good);
         let known = last_good.header.revision;
-        // While a node replays its log, it may serve states that are older than the stored one.
+        // Ignore states that are older than the last working state. A node may serve such states while it replays its
+        // log.
         if state.index == 0 || (revision.history == known.history && revision < known) {
             return;
         }
@@ -235,7 +240,8 @@ impl Fallback {
         self.0.traffic_changed.notify_one();
     }
 
-    /// Records a new traffic state for the structure that is served.
+    /// Records a new traffic state, such as health and weights. Ignores `state` if its structure (configuration,
+    /// records and so on) differs from that of the last working state.
     pub(crate) fn note_traffic(&self, state: &Arc<State>) {
         let mut last_good = lock(&self.0.last_good);
         if let Some(known) = &mut last_good.state

@@ -1,4 +1,5 @@
-//! Identifies, across restarts, the parts of the state whose build can crash a node.
+//! Identifies the parts of the state whose build can crash a node: configuration, keys, GeoIP data, latency table and
+//! records. The identifiers stay valid across restarts.
 
 use gslb_api::ServingPart;
 use gslb_state::State;
@@ -64,8 +65,10 @@ impl Versions {
         self.get(part) != other.get(part)
     }
 
-    /// Returns the suspect for `part`. Latency tables and records change constantly, and retrying each version would
-    /// crash the node repeatedly. They are therefore only tried again with the next configuration.
+    /// Returns the `Suspect` that identifies this version of `part`.
+    ///
+    /// Latency tables and records are identified by the configuration's hash, so they are only tried again with the
+    /// next configuration. They change constantly, and retrying each version would crash the node repeatedly.
     fn suspect(&self, part: ServingPart) -> Suspect {
         let key = match part {
             ServingPart::Latency | ServingPart::Records => self.configuration,
@@ -78,7 +81,7 @@ impl Versions {
         self.suspect(suspect.part) == *suspect
     }
 
-    /// Lists the parts that differ from `last_good`. Records are suspected only if nothing else differs.
+    /// Lists the parts of the state that differ from `last_good`. The records are listed only if no other part differs.
     pub(super) fn suspects(&self, last_good: &Self) -> Vec<Suspect> {
         let mut parts: Vec<_> =
             PARTS.into_iter().filter(|part| self.differs(last_good, *part)).collect();

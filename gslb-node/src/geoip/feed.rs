@@ -21,7 +21,8 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(120);
 pub(crate) async fn offer(store: Arc<PlaceFileStore>, mut reports: watch::Receiver<GeoipReport>) {
     loop {
         let report = reports.borrow_and_update().clone();
-        // Rejected files have overwritten the files in use, so keep the previous offer.
+        // Keep the previous offer if the current files were rejected, because they have overwritten the files of the
+        // data in use.
         if report.refused.is_none() {
             let store = Arc::clone(&store);
             let offered =

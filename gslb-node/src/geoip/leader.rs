@@ -38,8 +38,8 @@ impl Pending for Rollout {
         report.places.next == Some(self.index)
     }
 
-    /// The files are not in the Raft log and may be lost if no member has loaded them. Only a rollout without files can
-    /// be activated unbuilt.
+    /// Allows activation before any member has built the rollout only if the rollout has no files. GeoIP files are not
+    /// in the Raft log, and may be lost if no member has loaded them.
     fn is_usable_unbuilt(&self) -> bool {
         self.files.is_empty()
     }

@@ -114,7 +114,7 @@ async fn discard(body: Upload, mut bytes: u64) {
     }
 }
 
-/// Streams a body into one file for each length, and returns their paths.
+/// Splits a request body into consecutive files of the given `lengths`, and returns their paths.
 async fn save_files(body: Upload, lengths: &[u32], directory: &Path) -> Result<Vec<PathBuf>> {
     let (mut stream, mut rest, mut paths) = (body.into_data_stream(), Bytes::new(), Vec::new());
     for length in lengths {

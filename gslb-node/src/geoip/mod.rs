@@ -40,11 +40,12 @@ pub(crate) struct Geoip {
     /// The GeoIP files that are rolled out to all nodes.
     pub(crate) store: PlaceStore,
     tables: watch::Receiver<GeoipTables>,
-    /// The GeoIP table in use, overlaid with the prefixes that operators have declared.
+    /// The GeoIP table in use, including the prefixes that operators have declared.
     served: watch::Receiver<Arc<PlaceTable>>,
     pub(crate) report: watch::Receiver<GeoipReport>,
     build_started: watch::Receiver<Option<Instant>>,
-    /// The log index of the active rollout, if this node lacked its files when a file was uploaded. Otherwise 0.
+    /// The log index of the active rollout that an upload may have repaired, or 0. It is set when a file is uploaded
+    /// while this node lacks the files of the active rollout.
     rollout_in_repair: AtomicU64,
 }
 

@@ -101,7 +101,8 @@ impl GeoipRollout {
     /// Loads the files of the active and the pending rollout, and pre-builds the serving set for the pending rollout.
     async fn load(&self, state: &State) -> Result<(), String> {
         let places = &state.places;
-        // Active files that no node has must not block the rollout that replaces them.
+        // Return an error for the active files only at the end. Files that no node has must not block the rollout that
+        // replaces them.
         let active = self.load_files(state).await;
         let next = places.next.clone().map(|next| {
             let mut state = state.clone();
@@ -121,7 +122,7 @@ impl GeoipRollout {
         if let Some(next) = next {
             let table = Arc::clone(self.tables.borrow().table_for(&next));
             let (compiling, fallback) = (self.compiling.clone(), self.fallback.clone());
-            // Errors are reported when the files become active.
+            // Ignore build errors here. They are reported when the files become active.
             let _ = run_low_priority(move || {
                 fallback.attempting(&next, || compiling.try_next(&next, &table))
             })

@@ -76,7 +76,8 @@ pub(crate) async fn upload(
         let path = written.path().to_owned();
         let invalid =
             |error: geo::LoadError| ApiError::bad_request(format!("{name} {}", error.fault));
-        // A file that is too large to check here is refused later by the trial of its rollout, which reports the cost.
+        // Accept a file that is too large to check here. The trial build of its rollout refuses the file later, and
+        // reports the cost.
         let loaded = gslb_budget::run(limits, || PlaceTable::load(from_ref(&path)).map(drop));
         loaded.result.unwrap_or(Ok(())).map_err(invalid)?;
         store.import(&path, &name).map_err(ApiError::bad_request)
@@ -85,9 +86,10 @@ pub(crate) async fn upload(
     Ok(Json(line(&taken)))
 }
 
-/// Returns the reply to a repeated rollout of the active files, if their upload has supplied files that were missing.
+/// Handles a repair: an operator uploads the missing files of the active rollout, and rolls them out again. Returns the
+/// reply, or `None` if `request` is not such a repair.
 ///
-/// Such a rollout changes no replicated state: the nodes keep trying to load the active files, and now succeed.
+/// A repair changes no replicated state. The nodes keep trying to load the active files, and now succeed.
 pub(crate) fn repaired_rollout(
     geoip: &Geoip,
     operator: &Operator,
@@ -128,7 +130,8 @@ pub(crate) async fn place_data(
     let (state, read) = reports.context.read(params.consistency).await?;
     let (members, observers) =
         known_nodes(&reports, &state, &reports.context.cluster.status()).await;
-    // A member counts as reachable for a few seconds after it stops, but its last report may predate a rollout.
+    // List a member as unreachable unless it responded during this request. A stopped member otherwise counts as
+    // reachable for a few seconds, and its last report may predate a rollout.
     let waited_ms = began.elapsed().as_millis();
     let silent = members
         .iter()

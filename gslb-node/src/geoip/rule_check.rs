@@ -109,8 +109,9 @@ fn declared_names(config: &Config) -> BTreeSet<String> {
     names.flatten().map(str::to_ascii_lowercase).collect()
 }
 
-/// Returns the name in a rule and the known names of its kind. Returns `None` if the name is known, or if no names of
-/// that kind are known.
+/// Checks whether a rule names a subdivision or city that the GeoIP data lacks. If so, returns that name and the
+/// country's known subdivisions or cities. Returns `None` if the name is known, or if there are no known names to
+/// compare it with.
 fn missing<'k>(
     known: &'k CountryNames<'_>,
     places: &'k Selector,

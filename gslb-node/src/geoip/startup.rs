@@ -19,7 +19,8 @@ pub(crate) async fn wait_for_rollout(geoip: &Geoip, fallback: &Fallback) {
     let served = async {
         let mut compiled = geoip.served.clone();
         while geoip.lacks_rollout(&fallback.filter(&geoip.context.cluster.state())) {
-            // Poll as well, because the state may change to a rollout that is already served.
+            // Poll in addition to waiting for a new table. The state may switch to a rollout that is already served,
+            // which produces no new table.
             if let Ok(Err(_)) = timeout(POLL_INTERVAL, compiled.changed()).await {
                 return;
             }
@@ -49,8 +50,8 @@ async fn unavailable_file(geoip: &Geoip) -> String {
     }
 }
 
-/// Returns false if neither this node nor a reachable member has the file, for example after restoring a backup that
-/// lacks it.
+/// Returns whether this node or a reachable member may have the file. A file can be missing everywhere, for example
+/// after a backup without it was restored.
 async fn may_be_available(geoip: &Geoip, file: &GeoIpFileInfo) -> bool {
     if geoip.store.contains(file) {
         return true;
@@ -61,7 +62,8 @@ async fn may_be_available(geoip: &Geoip, file: &GeoIpFileInfo) -> bool {
     let path = format!("{PEER_PATH}{}?from={}", hex(&file.sha256), file.bytes);
     let may_have = async |id: u64| match cluster.peer(id).get(&path).await {
         Ok((code, _)) => code != 404,
-        // The leader was reachable a moment ago, and usually has the file.
+        // If the request to the leader fails, assume that the leader has the file. It was reachable a moment ago, and
+        // usually has the file.
         Err(_) => status.leader == Some(id),
     };
     let others = state.nodes.keys().copied().filter(|id| *id != status.node_id);

@@ -11,7 +11,7 @@ use std::sync::Arc;
 pub(crate) struct GeoipTables {
     pub(crate) own: Arc<PlaceTable>,
     rolled_out: Vec<RolledOut>,
-    /// The table that the trial of a rollout has loaded. It is not in use yet.
+    /// The table that was loaded for the trial build of a rollout. It is not in use yet.
     pub(crate) tried: Option<RolledOut>,
     /// Whether fetching or loading rolled-out files has failed at any time since startup.
     pub(crate) has_load_failed: bool,
@@ -53,7 +53,7 @@ impl GeoipTables {
         self.rolled_out.push(loaded);
     }
 
-    /// Drops the rolled-out tables whose files `is_needed` rejects. Returns whether any table was dropped.
+    /// Drops each rolled-out table for whose files `is_needed` returns false. Returns whether any table was dropped.
     pub(crate) fn retain(&mut self, is_needed: impl Fn(&[GeoIpFileInfo]) -> bool) -> bool {
         let before = self.rolled_out.len();
         self.rolled_out.retain(|loaded| is_needed(&loaded.files));

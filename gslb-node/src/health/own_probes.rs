@@ -8,8 +8,8 @@
 //!                    same Raft leader: ends <-+-> new leader: applies until the other nodes had time to vote
 //! ```
 //!
-//! After an election, the nodes report the failures that they found in the meantime one after another. A failed
-//! endpoint must not return to the answers before the last node has reported.
+//! After an election, the nodes report the failures that they found while there was no leader. These reports arrive one
+//! after another, and a failed endpoint must not return to the answers before the last report.
 
 use gslb_consensus::raft::{Cluster, Timers};
 use gslb_model::{EndpointId, RegionId};
@@ -35,8 +35,8 @@ const CONNECTIVITY_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Number of endpoints per region that the connectivity check probes.
 const CHECKED_PER_REGION: usize = 2;
 
-/// Returns the longest expected time until a health report appears in this node's state: to the leader, on to the other
-/// nodes, and back.
+/// Returns the longest expected time until a health report appears in this node's state. The report travels to the
+/// leader, is replicated to the other nodes, and returns to this node.
 fn commit_timeout(timers: Timers) -> Duration {
     timers.longest_round_trip() * 4 + Duration::from_millis(50)
 }
@@ -94,8 +94,8 @@ impl OwnProbes {
         }
     }
 
-    /// Returns this node's verdicts for each pool with a failed endpoint that could not be committed, and the time of
-    /// the next evaluation.
+    /// Returns this node's verdicts for the pools in which it found a failure that it could not commit. Also returns
+    /// the time of the next evaluation.
     async fn uncommitted_verdicts(
         &mut self,
         findings: &mut Findings,
@@ -141,15 +141,15 @@ pub(crate) async fn relay_upstream_verdicts(cluster: Cluster, output: watch::Sen
     let (Some(mut upstream), mut states) = (cluster.fed_probes(), cluster.watch()) else { return };
     while upstream.changed().await.is_ok() {
         let (revision, verdicts) = upstream.borrow_and_update().clone();
-        // A verdict is withdrawn once it is committed. Wait for that revision, or the failed endpoint would briefly
-        // return to the answers.
+        // The upstream node withdraws a verdict once it is committed. Wait for the revision with the committed verdict,
+        // or the failed endpoint would briefly return to the answers.
         let _ = states.wait_for(|state| state.revision() >= revision).await;
         output.send_replace(verdicts);
     }
 }
 
-/// Returns this node's verdicts for the pools that contain an endpoint in `down`. Down verdicts for other endpoints are
-/// omitted.
+/// Returns this node's verdicts for the pools that contain an endpoint in `down`. A down verdict is included only if
+/// its endpoint is in `down`.
 fn pool_verdicts(state: &State, own: &OwnVerdicts, down: &BTreeSet<EndpointId>) -> OwnVerdicts {
     let pools = state.config.pools.values();
     let pools =
@@ -159,7 +159,7 @@ fn pool_verdicts(state: &State, own: &OwnVerdicts, down: &BTreeSet<EndpointId>) 
     endpoints.filter_map(|endpoint| Some((endpoint.id.clone(), verdict(&endpoint.id)?))).collect()
 }
 
-/// Returns a few endpoints of each region that stay in the answers, as targets for the connectivity check.
+/// Returns the targets for the connectivity check: for each region, a few endpoints that stay in the answers.
 fn connectivity_targets(state: &State, verdicts: &OwnVerdicts) -> BTreeSet<EndpointId> {
     let mut regions: BTreeMap<&RegionId, usize> = BTreeMap::new();
     let mut selected = BTreeSet::new();
@@ -249,9 +249,10 @@ mod tests {
         /// whether the verdict should apply.
         type Step = (u64, Option<bool>, u64, bool);
         let cases: [&[Step]; 5] = [
-            // The vote is committed in time, and a later election changes nothing.
+            // The vote is committed in time, so the verdict never applies, even after a later election.
             &[(0, Some(false), 1, false), (149, Some(true), 1, false), (900, Some(true), 2, false)],
-            // The leader is slow to commit the vote, but there is no election.
+            // The leader is slow to commit the vote, and there is no election. The verdict applies only until the
+            // commit.
             &[(0, Some(false), 1, false), (150, Some(false), 1, true), (151, Some(true), 1, false)],
             // After an election, the verdict applies until the other nodes have had time to detect the failure.
             &[
@@ -270,7 +271,7 @@ mod tests {
                 (60_001, Some(true), 2, true),
                 (65_001, Some(true), 2, false),
             ],
-            // The endpoint recovers.
+            // The endpoint recovers, so the down verdict stops applying.
             &[(0, Some(false), 1, false), (150, Some(false), 1, true), (151, None, 1, false)],
         ];
         for (number, steps) in cases.into_iter().enumerate() {
@@ -336,7 +337,8 @@ mod tests {
             self.board.set(&id.parse().unwrap(), &monitor, up, "x");
         }
 
-        /// Waits one second, and returns the verdicts that apply, formatted like `f- i+`.
+        /// Waits one second, and returns the verdicts that apply. `f- i+` means that endpoint `f` is down and endpoint
+        /// `i` is up.
         async fn effective_verdicts(&mut self) -> String {
             let _ = timeout(Duration::from_secs(1), pending::<()>()).await;
             let effective = self.effective.borrow_and_update();

@@ -10,7 +10,7 @@ use crate::probe::{PeerCheck, Sink};
 use crate::telemetry::Metrics;
 
 /// Timeout for a health report or a reachability check. A report that times out is dropped, because the next report
-/// carries all remaining differences.
+/// contains every verdict that is still uncommitted.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns a sink that proposes this node's health reports. The reports share one client ID, and their sequence numbers

@@ -38,8 +38,8 @@ pub(crate) fn withheld_notes(current: &State, put: &PutConfig, grant: &Grant) ->
     lost.chain(sent).collect()
 }
 
-/// Groups the endpoints whose secret headers are withheld by monitor. Omits an endpoint if its headers are also
-/// withheld in `other`.
+/// Returns, for each monitor, the endpoints that are probed without the monitor's secret headers. Omits an endpoint if
+/// those headers are withheld in the state `other` too.
 fn withheld<'s>(
     state: &'s State,
     other: Option<&State>,

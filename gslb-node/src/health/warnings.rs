@@ -19,8 +19,8 @@ struct Dissent<'s> {
     first: Option<(u64, &'s str)>,
 }
 
-/// Returns a warning for each probing node that has disagreed with the committed health for more than ten minutes,
-/// which keeps TTLs short.
+/// Returns a warning for each probing node that has disagreed with the committed health for more than ten minutes. Such
+/// a disagreement keeps TTLs short.
 pub(crate) fn dispute_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let mut by_node: BTreeMap<(u64, bool), Dissent<'_>> = BTreeMap::new();
     let pools = state.config.pools.values();
@@ -116,8 +116,8 @@ mod tests {
 
     const MINUTE: u64 = 60_000;
 
-    /// Builds a state in which nodes 1 and 2 vote both endpoints of a pool up, and node 3 votes them down since minutes
-    /// 5 and 6.
+    /// Builds a state with a pool of two endpoints. Nodes 1 and 2 vote both endpoints up. Node 3 has voted one endpoint
+    /// down since minute 5, and the other since minute 6.
     fn disputed() -> State {
         let probed = TRAFFIC.replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
         let probed = format!("{probed}[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n");

@@ -63,12 +63,12 @@ mod tests {
             (None, &[("::1", "")][..], 1, Some("::1")),
             (None, &[("::1", "")], 3, None),
             (None, &[("::1", ""), ("::1 ::2", "")], 3, Some("::1")),
-            // One resolver is broken, and another returns a different address.
+            // One resolver is broken, and another returns a different address. The committed address stays.
             (Some("::1"), &[("::1", ""), ("", ""), ("::9", "")], 3, Some("::1")),
             // All addresses changed at once. The old addresses stay for a while.
             (Some("::1"), &[("::2", "::1"), ("::2", "::1"), ("::2", "")], 3, Some("::1 ::2")),
             (Some("::1 ::2"), &[("::2", ""), ("::2", ""), ("::2", "")], 3, Some("::2")),
-            // No node gets an answer.
+            // No node gets an answer, so the committed address stays.
             (Some("::1"), &[("", ""), ("", "")], 3, Some("::1")),
             (Some("::1"), &[("-", "::1"), ("-", "::1"), ("::1", "")], 3, Some("")),
             (Some("::1"), &[("-", "::1"), ("::1", "")], 3, Some("::1")),

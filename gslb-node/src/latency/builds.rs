@@ -29,7 +29,7 @@ impl BuildProgress {
         let progress = self.lock();
         let elapsed_ms =
             |since: Instant| since.elapsed().as_millis().try_into().unwrap_or(u64::MAX);
-        // The build task may not have seen the pending table yet.
+        // Report 0 ms for a pending table that the build task has not started on yet.
         let is_due = progress.unbuilt_table(state).is_some();
         progress.latency_since.map(elapsed_ms).or(is_due.then_some(0))
     }

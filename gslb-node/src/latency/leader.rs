@@ -23,7 +23,7 @@ const TABLE_INTERVAL_MS: u64 = 600_000;
 /// Interval between checks of whether a table is due.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Number of rows per second that a member of an older release is assumed to build.
+/// Assumed build speed of a member of an older release, in rows of the latency table per second.
 const UNREPORTED_ROWS_PER_S: u64 = 10_000;
 
 /// A table that is replicated but not active yet.
@@ -58,9 +58,10 @@ impl Pending for PendingTable {
 struct NewestTable(Arc<Measured>);
 
 impl NewestTable {
-    /// Records the newest table, and returns whether a rollback has replaced the previous one.
+    /// Records the newest latency table, and returns whether a rollback has replaced the previous table.
     ///
-    /// Checking `held` is not enough, because a rollback can be made and resumed between two polls.
+    /// A rollback also sets `Latency::held`, but checking that field is not enough. An operator can roll back and
+    /// resume updates between two polls.
     fn was_rolled_back(&mut self, latency: &Latency) -> bool {
         let newest = latency.next.as_ref().unwrap_or(&latency.measured);
         let previous = std::mem::replace(&mut self.0, Arc::clone(newest));

@@ -98,7 +98,7 @@ pub(crate) fn summarize(measured: &Measured) -> MeasuredLatency {
         reporting: measured.reporting.iter().map(ToString::to_string).collect(),
         doubted: measured.doubted.iter().map(ToString::to_string).collect(),
         networks: measured.networks,
-        // The sum of an empty list of floats is -0.0, so clamp it.
+        // Clamp the value, because the sum of an empty list of floats is -0.0.
         detour_percent: all.max(0.0) / 10.0,
         gain_ms: if all > 0.0 { (gain / all).round() / 10.0 } else { 0.0 },
         detours: measured.detours.iter().map(line).collect(),

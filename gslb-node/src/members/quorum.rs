@@ -4,8 +4,8 @@ use super::Members;
 use crate::context::consistency::QUORUM_AGE_MS_MAX;
 use gslb_state::Revision;
 
-/// First alarm of a node that was removed from the cluster. The node receives no more updates, so the rest of its
-/// status is outdated.
+/// The alarm that is shown first on a node that was removed from the cluster. The node receives no more updates, so the
+/// rest of its status is outdated.
 pub(crate) const REMOVED: &str = "this node was removed from the cluster, so this status \
                                               is outdated: use another node (`servers` in ctl.toml), \
                                               and stop this one. To join again it needs empty directories";
@@ -65,8 +65,8 @@ impl Members<'_> {
 
     fn margin(&self, lost: &[u64], voters: usize) -> String {
         if voters - lost.len() < voters / 2 + 1 {
-            // Raft has not detected the loss of the quorum yet, or it reaches more voters than this node's heartbeats
-            // do.
+            // Too few voters seem reachable, although Raft still reports a quorum. Either Raft has not detected the
+            // loss yet, or Raft reaches more voters than this node's heartbeats do.
             return format!("changes may be refused. {}", self.recovery_advice(lost, voters));
         }
         let spare = (voters.saturating_sub(1) / 2).saturating_sub(lost.len());

@@ -51,7 +51,7 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
         ));
     }
     match &report.halted {
-        // The disk space alarm above already covers a full disk.
+        // A node that has halted on a full disk already has a disk space alarm, so add no second alarm.
         Some(_) if report.space.level == SpaceLevel::Full => {}
         Some(reason) if report.role == NodeRole::Stopped => alarms.push(format!(
             "node {name} gets no updates, but still answers DNS queries: {reason}. It retries at least \

@@ -60,8 +60,8 @@ pub(super) fn seed() -> Result<u64, StartError> {
     Ok(u64::from_le_bytes(bytes))
 }
 
-/// Returns the watcher of the node's GeoIP files, which are configured or downloaded from the feed. Also returns the
-/// sender for the paths of new downloads.
+/// Returns the watcher of the node's GeoIP files, which are either configured or downloaded from the upstream node.
+/// Also returns the sender for the paths of new downloads.
 pub(super) fn geoip_files(
     config: &NodeConfig,
     metrics: &Metrics,

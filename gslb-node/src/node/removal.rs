@@ -1,5 +1,4 @@
-//! Stops a node that was removed from the cluster and then restarted from answering DNS queries, because its state is
-//! outdated.
+//! Keeps a removed node from answering DNS queries after a restart, because its state is outdated.
 //!
 //! A node that is removed while it runs keeps answering from its last state until it is stopped, because zones may
 //! still list it as a name server. A node that reaches no other node may not detect its removal, and behaves like any

@@ -189,7 +189,8 @@ impl RunningNode {
     fn start_anycast(&mut self) {
         let (cluster, node) = (self.cluster(), self.identity().node_id);
         let Some(config) = self.config.anycast.clone() else {
-            // An observer has nothing to withdraw: the leader reads its anycast state from its report.
+            // Only a member has to remove its anycast routes from the replicated state. The leader reads an observer's
+            // anycast state from the observer's report.
             if !self.identity().observer {
                 self.tasks.spawn(forget_routes(cluster, node));
             }
@@ -234,8 +235,8 @@ impl RunningNode {
         }
     }
 
-    /// Opens the DNS listeners once there is a state to serve. Keeps them closed while the node is known to have been
-    /// removed before it started.
+    /// Opens the DNS listeners once there is a state to serve. Keeps them closed if the node was removed from the
+    /// cluster before it started, and closes them if that is discovered later.
     async fn answer(&mut self) -> Result<(), StartError> {
         self.ready.join_next().await;
         let mut removed = self.removed.subscribe();

@@ -25,7 +25,7 @@ use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// The parts from which the features are created.
+/// The components from which the features are created.
 pub(crate) struct Wiring<'a> {
     pub(crate) context: Arc<Context>,
     pub(crate) metrics: Metrics,

@@ -107,7 +107,8 @@ mod tests {
             Addresses::new(&target, |target| Prober::simulated(target, &checker))
         };
         let mut addresses = probes_at((1..=6).map(|last| [192, 0, 2, last].into()).collect());
-        // The first probe only tries addresses 1 to 4, which fail. Later probes rotate until they include address 6.
+        // The first probe only tries addresses 1 to 4, which fail. Later probes start at other addresses, until one of
+        // them reaches the healthy address 6.
         let first = addresses.probe().await;
         assert!(!first.ok);
         while !addresses.probe().await.ok {}

@@ -38,7 +38,8 @@ impl Rule {
                 total: calculated.of.len(),
                 is_single: false,
             },
-            // For other monitors, the prober has already applied `invert` to the probe result.
+            // Do not invert the verdict of a monitor with a single probe, because the prober has already applied
+            // `invert` to the probe result.
             _ => Self { need: Need::All, invert: false, total: 1, is_single: true },
         }
     }
@@ -51,7 +52,8 @@ impl Rule {
         let ups = probes.values().filter(|verdict| verdict.up).count();
         let decides = |ups: usize| self.need.decides(ups, probes.len() - ups, self.total);
         let up = decides(ups)? != self.invert;
-        // Use the strongest evidence level at which the failures of at least that level alone make the endpoint down.
+        // Find the strongest evidence level that supports the down verdict. A level supports it if the endpoint would
+        // still be down with all weaker failures counted as successes.
         let is_down_by = |minimum: &Evidence| {
             let others =
                 probes.values().filter(|verdict| verdict.up || verdict.evidence < *minimum);
@@ -118,8 +120,8 @@ impl Board {
         self.changes.send_modify(|count| *count += 1);
     }
 
-    /// Records the evidence of another failure of a probe that is already down, if it is stronger than the recorded
-    /// evidence.
+    /// Records another failure of a probe that is already down. The new evidence replaces the recorded evidence only if
+    /// it is stronger.
     pub fn confirm_failure(&self, endpoint: &EndpointId, monitor: &MonitorId, evidence: Evidence) {
         let strengthened = self.with(|endpoints| {
             let probe = endpoints.get_mut(endpoint)?.probes.get_mut(monitor)?;

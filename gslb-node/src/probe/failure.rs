@@ -12,8 +12,8 @@ pub enum Evidence {
     /// No evidence: this node lacks a resource for the check, such as permission to send ICMP or a free file
     /// descriptor.
     NotTried,
-    /// No evidence, unless the check has passed from this node before: the node has no route to the endpoint, or no
-    /// compatible TLS setup.
+    /// This node has no route to the endpoint, or no compatible TLS setup. That is no evidence, unless the check has
+    /// passed from this node before.
     Unable,
     /// The endpoint is rate limiting the probes (HTTP 429).
     TooSoon,
@@ -66,7 +66,7 @@ impl Evidence {
         match kind {
             ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset => Self::Refusal,
             ErrorKind::TimedOut => Self::Silence,
-            // This happens, for example, on a machine without IPv6.
+            // These errors occur, for example, on a machine without IPv6.
             ErrorKind::NetworkUnreachable | ErrorKind::AddrNotAvailable => Self::Unable,
             _ => Self::Doubtful,
         }
@@ -103,7 +103,7 @@ mod tests {
             (ErrorKind::TimedOut, Evidence::Silence),
             (ErrorKind::HostUnreachable, Evidence::Doubtful),
             (ErrorKind::NetworkUnreachable, Evidence::Unable),
-            // A rejected certificate is reported with this error kind.
+            // `InvalidData` is the error kind of a rejected certificate.
             (ErrorKind::InvalidData, Evidence::Doubtful),
         ] {
             let error = || io::Error::new(kind, "why");

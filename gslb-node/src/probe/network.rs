@@ -36,8 +36,8 @@ impl Network {
         }
         let mine = |endpoint: &EndpointId, _: &Monitor| endpoints.contains(endpoint);
         let targets = targets(state, &mine);
-        // Some endpoints cannot be tested here, so assume that the network works: a push endpoint has recently sent a
-        // heartbeat, and an endpoint with an inverted monitor is not expected to respond.
+        // Assume that the network works if one of the endpoints cannot be tested here. An endpoint with a push monitor
+        // has recently sent a heartbeat, and an endpoint with an inverted monitor is not expected to respond.
         let is_testable =
             |target: &Target| target.monitor.check.sends_probes() && !target.monitor.invert;
         if targets.values().any(|target| !is_testable(target)) {

@@ -16,7 +16,7 @@ pub(super) struct Pace {
     next: Mutex<Option<Instant>>,
 }
 
-/// Size of a burst, as the time whose slots may be used at once: a tenth of a second.
+/// Size of a burst, as a duration. All time slots within this duration may be used at once.
 const BURST: Duration = Duration::from_millis(100);
 
 impl Pace {

@@ -83,8 +83,9 @@ impl Reporter {
             let reports_down = changes.iter().flatten().any(|(_, up, _)| !up);
             let is_silent =
                 |(_, verdict): &(&EndpointId, &OwnVerdict)| verdict.evidence == Evidence::Silence;
-            // With new verdicts to send, check the references only if the node might abstain. Confirming timeouts can
-            // wait, because it only matters once the brake has frozen a pool.
+            // If there are new verdicts to send, check the reference hosts only if this node might abstain. The check
+            // also confirms failures by timeout, but that can wait: it only matters once the mass-failure brake has
+            // frozen a pool.
             let checks_references = match &changes {
                 Some(_) => reports_down && self.may_abstain(),
                 None => unconfirmed.iter().any(is_silent),
@@ -180,9 +181,10 @@ impl Reporter {
         self.required_unreachable_nodes().is_some()
     }
 
-    /// Returns whether unreachable references should be blamed on this node's own network.
+    /// Returns whether this node's own network is the likely reason why the reference hosts are unreachable.
     async fn is_isolated(&self) -> bool {
-        // Recompute the list for each node, because other nodes may have started to abstain in the meantime.
+        // Recompute the nodes that must be unreachable before each check, because other nodes may have started to
+        // abstain in the meantime.
         let mut checked = BTreeSet::new();
         while let Some(silent) = self.required_unreachable_nodes() {
             let Some(node) = silent.into_iter().find(|node| !checked.contains(node)) else {
@@ -199,9 +201,13 @@ impl Reporter {
     /// Returns the nodes that must be unreachable for this node to abstain, or `None` if it must not abstain.
     ///
     /// The list is empty if the other probing nodes, and their sites, are enough for the quorum of every monitor.
-    /// Otherwise it is more likely that the references have failed, and some node has to keep reporting failed
-    /// endpoints. The exception is a site that has most of the nodes: if all nodes at other sites are really
-    /// unreachable, and not just abstaining too, then this site is the one that is cut off.
+    ///
+    /// Otherwise this node normally must not abstain. The reference hosts themselves have probably failed, and some
+    /// node has to keep reporting failed endpoints.
+    ///
+    /// The exception is when this node's site has most of the nodes, and no node at another site is voting. The list
+    /// then holds the nodes at the other sites. If they are all unreachable, and not just abstaining, this node's site
+    /// is cut off.
     fn required_unreachable_nodes(&self) -> Option<Vec<u64>> {
         let state = self.states.borrow();
         let site = |node: &u64| state.sites.get(node).map_or("", String::as_str);
@@ -251,8 +257,10 @@ impl Reporter {
 /// A verdict as it is reported: the endpoint, whether it is up, and the reason.
 type Verdict = (EndpointId, bool, String);
 
-/// Returns the endpoints that this node finds down with strong evidence, but whose committed votes are not confirmed
-/// yet. Only includes endpoints that are reported anyway, or whose pool is frozen by the brake.
+/// Returns the failures that this node could confirm: endpoints that it finds down with strong evidence, and whose
+/// committed votes are still unconfirmed.
+///
+/// An endpoint is included only if it is in `changes`, or if the mass-failure brake has frozen its pool.
 fn unconfirmed_failures<'o>(
     state: &State,
     node: u64,
@@ -298,8 +306,8 @@ fn difference(
         let probed: BTreeSet<&EndpointId> = monitored.map(|(_, e)| &e.id).collect();
         changes.retain(|(id, _, _)| probed.contains(id));
     }
-    // If a monitor limits its `vantages`, a node is only assigned probes after its first report, so send one even if it
-    // is empty.
+    // Send this node's first report even if it is empty. If a monitor limits its `vantages`, a node is only assigned
+    // probes after its first report.
     let limits_vantages =
         || state.config.monitors.values().any(|monitor| monitor.vantages.is_some());
     let needs_report = !changes.is_empty() || (probing_node.is_none() && limits_vantages());

@@ -124,7 +124,7 @@ fn start_with(cluster: &Arc<MockCluster>, references: ReferenceCheck) -> Arc<Boa
     start_hearing(cluster, references, false)
 }
 
-/// Starts a reporter. `hears` sets whether all other nodes respond to it, or none.
+/// Starts a reporter. All other nodes respond to it if `hears` is true, and no node responds otherwise.
 fn start_hearing(
     cluster: &Arc<MockCluster>,
     references: ReferenceCheck,

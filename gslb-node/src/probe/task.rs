@@ -115,7 +115,8 @@ pub(super) async fn run_probes(
             due = started + jitter.shorten(target.interval());
             continue;
         }
-        // A site with a per-address rate limit rejects the quick recheck even if it is healthy, so ignore that result.
+        // Ignore a rate limit response (HTTP 429) to a quick recheck. Even a healthy site rejects such a recheck if it
+        // limits the rate per address.
         let is_early = since.is_some_and(|since| since < target.interval() / 2);
         if is_early && observation.evidence == Evidence::TooSoon {
             due = started + jitter.shorten(target.interval());
@@ -123,8 +124,8 @@ pub(super) async fn run_probes(
         }
         shared.record(&target, &mut verdict, &observation);
         due = started + jitter.shorten(verdict.pause(&target.monitor));
-        // The probe may have failed on a CA that the system has only trusted since, so reload the CA bundle if it has
-        // changed.
+        // After a failure, reload the system's CA bundle if it has changed. The new bundle may contain the CA that the
+        // probe lacked.
         if !observation.ok && bundle != system_bundle() {
             bundle = system_bundle();
             addresses = shared.addresses(&target);

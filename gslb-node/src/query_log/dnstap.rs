@@ -82,8 +82,8 @@ impl Dnstap {
     }
 }
 
-/// An encoder for protocol buffers with field numbers below 16. Three wire types do not justify a library with a code
-/// generator.
+/// An encoder for protocol buffers with field numbers below 16. It is written by hand, because the three wire types in
+/// use do not justify a library with a code generator.
 struct Fields(Vec<u8>);
 
 impl Fields {

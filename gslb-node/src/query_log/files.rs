@@ -13,7 +13,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 /// Number of files that the size limit is divided into. One rotation therefore discards only that fraction of the log.
 const PARTS: u64 = 8;
 const FILE_MAX: u64 = 64 << 20;
-/// Minimum size that a file counts for, in bytes. Otherwise restarts could leave any number of small files.
+/// Each file counts as at least this many bytes towards the size limit. Otherwise restarts could leave any number of
+/// small files.
 const FILE_MIN: u64 = 4 << 10;
 
 pub(super) struct LogDirectory {

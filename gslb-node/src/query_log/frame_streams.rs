@@ -54,7 +54,8 @@ pub(super) fn expect(kind: u32, reader: &mut impl Read) -> io::Result<()> {
     let wrong = || io::Error::other("the reader does not answer in Frame Streams");
     let (mut lengths, mut data) = ([0; 8], [0; CONTROL_MAX]);
     reader.read_exact(&mut lengths)?;
-    // Read the zero escape and the length as one number. A nonzero escape then makes the length too large.
+    // A control frame starts with four zero bytes and a four-byte length. Read all eight bytes as one number, so that a
+    // nonzero prefix is rejected as an excessive length.
     let length = usize::try_from(u64::from_be_bytes(lengths)).ok();
     let data = length.and_then(|length| data.get_mut(..length)).ok_or_else(wrong)?;
     reader.read_exact(data)?;

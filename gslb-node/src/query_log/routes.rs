@@ -38,7 +38,7 @@ pub(crate) async fn queries(
         return Ok(Json(QueriesReply { node, logged: None }));
     };
     let turn = context.queues.turn(format!("queries of {}", who.key())).await;
-    // Hold the turn in the queue until the search ends, even if the caller disconnects.
+    // Keep the caller's next search waiting until this search ends, even if the caller disconnects.
     let (found, _) =
         spawn_blocking(move || (log.search(&wanted), turn)).await.map_err(ApiError::internal)?;
     let unreadable = |error| ApiError::internal(format!("cannot read the query log: {error}"));

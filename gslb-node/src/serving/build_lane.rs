@@ -1,4 +1,5 @@
-//! Builds serving sets with a new structure in the background, one at a time.
+//! The build lane, which builds serving sets in the background, one at a time. A build is needed when the structure
+//! changes: the configuration, records, keys, latency table or GeoIP data.
 //!
 //! Changes that arrive during a build are combined into the next build.
 
@@ -20,10 +21,11 @@ use crate::dns::sampler::Sampler;
 use crate::dnssec::signatures::Signatures;
 use crate::fallback::Attempt;
 
-/// Build duration above which the background thread also applies the health changes that arrived during the build.
+/// If a build takes longer than this, the background thread also applies the health changes that arrived during the
+/// build.
 const LONG_BUILD: Duration = Duration::from_millis(50);
-/// Maximum number of catch-up rounds after a long build. The fast lane applies any remaining changes when it activates
-/// the result.
+/// Maximum number of times that the background thread applies new health changes after a long build. The publishing
+/// loop applies any remaining changes when it activates the new serving set.
 const CATCH_UP_ROUNDS: usize = 3;
 
 pub(super) struct BuildLane {
@@ -33,11 +35,12 @@ pub(super) struct BuildLane {
     started_with: Option<Inputs>,
     /// Whether a build is needed even though the inputs have not changed.
     is_due: bool,
-    /// A compiler whose name table has no overlay. The next build reuses its names.
+    /// A compiler that has all names in one table, without an overlay of recently changed names. The next build reuses
+    /// that table.
     compacted: Option<Compiler>,
 }
 
-/// The parts of the node that a build uses.
+/// The components of the node that a build uses.
 #[derive(Clone)]
 pub(super) struct Builder {
     pub(super) compiling: SharedCompiler,
@@ -53,8 +56,8 @@ pub(super) struct Candidate {
     pub(super) compiler: Compiler,
     pub(super) compiled: Compiled,
     pub(super) began: Instant,
-    /// The build's journal entry. It must live until the set is served, because the node can also crash during
-    /// activation.
+    /// The build's entry in the crash journal. It must live until the set is served, because the node can also crash
+    /// during activation.
     pub(super) attempt: Attempt,
 }
 
@@ -92,7 +95,8 @@ impl BuildLane {
         self.request();
     }
 
-    /// Returns whether the next build will start from a name table without an overlay.
+    /// Returns whether the next build will start from a compacted name table, which has no overlay of recently changed
+    /// names.
     pub(super) fn has_compacted_names(&self) -> bool {
         self.compacted.is_some()
     }
@@ -142,8 +146,8 @@ impl Builder {
             .await
             .map_err(BuildError::Temporary)?;
         let fetched = self.fetch_signatures(&mut inputs, &active.keys).await;
-        // A DNS update need not wait for the signing backlog of a failover. A new configuration is signed completely
-        // before it is served.
+        // On a member, a DNS update is served without waiting for all signatures that an earlier failover still needs.
+        // A new configuration is signed completely before it is served.
         let is_same_config = Arc::ptr_eq(&inputs.state.config, &active.state.config);
         let limit =
             if is_same_config && !is_observer { SigningLimit::Outdated } else { SigningLimit::All };
@@ -177,8 +181,8 @@ impl Builder {
         Ok(candidate)
     }
 
-    /// Waits until the clock has been compared with the other voters. Expired signatures mean that the machine was
-    /// suspended or its clock was set.
+    /// Waits until the clock has been compared with the other voters. Called when the signatures have expired, which
+    /// means that the machine was suspended or its clock was set.
     async fn confirm_time(&self) {
         tracing::warn!(
             "the signatures of signed zones expired while this machine slept: signing again"
@@ -206,8 +210,8 @@ impl Builder {
         let keys =
             feed.prepare(&self.compiling, state, &newest, LocalInputs { own, table }, served).await;
         let lacks_keys = !own.is_empty() && keys.values().any(Option::is_none);
-        // No upstream node signs the answers that result from a cut-off observer's own probe results. Drop those
-        // results and serve the committed answers, which is better than not answering.
+        // If signatures are missing, drop this observer's own probe results and serve the committed answers, which is
+        // better than not answering. No upstream node signs the answers that result from those probe results.
         let retry = lacks_keys.then(|| {
             own.clear();
             feed.prepare(&self.compiling, state, &newest, LocalInputs { own, table }, served)
@@ -217,7 +221,7 @@ impl Builder {
 }
 
 impl Candidate {
-    /// Applies the traffic state of `latest`. Blocks while it compiles and signs.
+    /// Applies the traffic state (such as health, drains and weights) of `latest`. Blocks while it compiles and signs.
     pub(super) fn catch_up(mut self, latest: Inputs, demand: &Sampler) -> Result<Self, String> {
         self.compiled = self.compiled.catch_up(&mut self.compiler, latest, demand)?;
         Ok(self)

@@ -11,8 +11,8 @@ use super::inputs::Inputs;
 use crate::compiling::build_maps;
 use crate::dns::sampler::Sampler;
 
-/// Maximum number of signatures in a step that updates outdated names. They take about 20 ms of CPU time with ECDSA
-/// P-256.
+/// Maximum number of signatures in an urgent step, which updates names that still serve their previous answers. These
+/// signatures take about 20 ms of CPU time with ECDSA P-256.
 const URGENT_SIGNATURES: usize = 500;
 /// Maximum number of signatures in a step that is not urgent. It is small because a failover may have to wait for such
 /// a step.
@@ -21,15 +21,16 @@ const BACKGROUND_SIGNATURES: usize = 100;
 #[derive(Clone)]
 pub(super) struct Compiled {
     pub(super) published: Arc<Published>,
-    /// The inputs that the structure of the serving set was built from.
+    /// The inputs that supplied the structure of the serving set: configuration, records, keys, latency table and GeoIP
+    /// data.
     pub(super) built_from: Inputs,
-    /// The inputs that the traffic state of the serving set was taken from.
+    /// The inputs that supplied the traffic state of the serving set, such as health, drains and weights.
     pub(super) traffic_from: Inputs,
     /// The structure of `built_from` combined with the traffic state of `traffic_from`, before the node's own probe
     /// results are applied.
     pub(super) state: Arc<State>,
     pub(super) keys: Arc<ZoneKeys>,
-    /// The GeoIP table, overlaid with the prefixes that operators have declared.
+    /// The GeoIP table, including the prefixes that operators have declared.
     pub(super) locations: Arc<PlaceTable>,
     /// The endpoints that are removed from answers only because of this node's own probes.
     pub(super) subtracted: Subtracted,
@@ -40,7 +41,8 @@ pub(super) struct Compiled {
 }
 
 impl Compiled {
-    /// Builds a serving set with a new structure. `limit` must leave no name outdated.
+    /// Builds a serving set with a new structure. `limit` must allow enough signatures that no name keeps its previous
+    /// answers.
     pub(super) fn build(
         compiler: &mut Compiler,
         inputs: Inputs,
@@ -69,7 +71,8 @@ impl Compiled {
 
     /// Returns whether the traffic state of `latest` can be applied to this structure.
     pub(super) fn can_follow(&self, latest: &Inputs) -> bool {
-        // A restore starts a new history, whose traffic state belongs to a different configuration.
+        // The history number changes when a backup is restored. The traffic state after a restore belongs to a
+        // different configuration, so it cannot be applied.
         self.state.index > 0 && self.state.history == latest.state.history
     }
 
@@ -91,7 +94,7 @@ impl Compiled {
         self.backlog.outdated == 0 && !self.defers_override
     }
 
-    /// Applies the traffic state of `latest`, and signs a portion of the backlog.
+    /// Applies the traffic state of `latest`, and creates some of the signatures that are still outstanding.
     pub(super) fn step(
         &self,
         compiler: &mut Compiler,

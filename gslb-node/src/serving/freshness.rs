@@ -52,7 +52,8 @@ pub(crate) async fn wait_for_state(context: &Context, geoip: &Geoip, fallback: &
     let applied = cluster.state().revision();
     wait_for_rollout(geoip, fallback).await;
     let mut pending = context.pending.clone();
-    // A node that has given up on a change answers from the last working state, if it has such a state.
+    // If building a change has crashed this node, do not wait for that change. Answer from the last working state, if
+    // there is one.
     let has_fallback = |pending: &PendingChange| {
         !pending.failed.is_empty()
             && pending.traffic_served >= applied
@@ -89,8 +90,7 @@ pub(crate) async fn mark_stale(
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
-            // A new state means contact with the cluster, so check at once whether the committed state alone applies
-            // again.
+            // A new state means contact with the cluster, so check at once whether this node still counts as cut off.
             changed = states.changed(), if is_stale || is_lost => if changed.is_err() { return },
         }
         let age = cluster.status().quorum_age_ms.map(Duration::from_millis);

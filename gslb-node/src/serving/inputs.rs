@@ -36,8 +36,8 @@ pub(super) struct Inputs {
 impl Sources {
     /// Returns the latest inputs, and marks them as seen.
     pub(super) fn read(&mut self) -> Inputs {
-        // A local probe result is withdrawn once it is committed. Read the local results before the state, so that the
-        // result is in at least one of them.
+        // Read the local probe results before the state. A local result is withdrawn once it is committed, so with the
+        // opposite order it could be missing from both reads.
         let own = self.own.borrow_and_update().clone();
         let committed = Arc::clone(&self.states.borrow_and_update());
         let state = self.fallback.filter(&committed);

@@ -37,7 +37,7 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(3_600);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long the first build waits for rolled-out GeoIP files.
 const GEOIP_WAIT: Duration = Duration::from_secs(30);
-/// Build duration above which the build has used enough memory to be worth returning to the system.
+/// After a build that takes longer than this, freed memory is returned to the system.
 const LARGE_BUILD: Duration = Duration::from_millis(100);
 
 /// The channels through which the rest of the node sees the serving set.
@@ -46,7 +46,7 @@ pub(crate) struct Outputs {
     /// The revision up to which every change is served.
     pub(crate) served: watch::Sender<Revision>,
     pub(crate) pending: watch::Sender<PendingChange>,
-    /// The GeoIP table, overlaid with the prefixes that operators have declared.
+    /// The GeoIP table, including the prefixes that operators have declared.
     pub(crate) locations: watch::Sender<Arc<PlaceTable>>,
     /// The endpoints that are removed from answers only because of this node's own probes.
     pub(crate) subtracted: watch::Sender<Arc<Subtracted>>,
@@ -82,7 +82,7 @@ struct Running {
 }
 
 impl Lanes {
-    /// Creates the lanes with an empty serving set, which never answers a query.
+    /// Creates the state of the publishing loop, with an empty serving set that never answers a query.
     pub(crate) fn new(
         sources: Sources,
         compiling: &SharedCompiler,
@@ -155,7 +155,7 @@ impl Lanes {
         replace(&mut self.active, compiled)
     }
 
-    /// Reports the revisions that are served, now that the fast lane has seen `latest`.
+    /// Reports the revisions that are served, after the loop has processed the traffic state of `latest`.
     fn report_progress(&mut self, latest: &Inputs) {
         let (active, revision) = (&mut self.active, latest.state.revision());
         let is_current =
@@ -225,7 +225,8 @@ impl Running {
     }
 
     async fn follow(mut self, clock_timeout: Duration) {
-        // Wait for the clock comparison first, or the signatures may have to be created again.
+        // Wait until this node has compared its clock with the other voters. Signatures that are created earlier may
+        // have to be created again.
         if !self.lanes.is_observer() && !self.lanes.sources.states.borrow().dnssec.is_empty() {
             let _ = timeout(clock_timeout, self.corrections.wait_for(Option::is_some)).await;
         }
@@ -240,7 +241,8 @@ impl Running {
         }
     }
 
-    /// Runs one step of the fast lane, if it has work.
+    /// Runs one step of the fast lane, which applies a new traffic state or creates outstanding signatures. Does
+    /// nothing if there is no such work.
     async fn step(&mut self, latest: &Inputs) {
         let active = &self.lanes.active;
         let is_update = active.needs_update(latest);
@@ -273,8 +275,8 @@ impl Running {
 
     fn start_build(&mut self, latest: &Inputs) {
         let lanes = &self.lanes;
-        // At startup, DNS stays closed until the GeoIP files are loaded, so a set built with other data would be
-        // wasted.
+        // Delay the first build until the GeoIP files are loaded. DNS stays closed until then, so a serving set built
+        // with other GeoIP data would be wasted.
         let is_loading = !latest.has_geoip_files && !lanes.sources.tables.borrow().has_load_failed;
         if is_loading && lanes.active.state.index == 0 && Instant::now() < self.first_build_by {
             self.rebuild_at = Some(self.first_build_by);
@@ -336,7 +338,8 @@ impl Running {
                 self.activate(candidate);
                 let keys = &self.lanes.active.keys;
                 let lacks_keys = keys.values().any(Option::is_none);
-                // Skip the key check, or a member would retry a key that it cannot decrypt in a tight loop.
+                // If a zone lacks its key, skip the next check for key renewal. Otherwise a member that cannot decrypt
+                // the key would rebuild in a tight loop.
                 self.must_check_keys &= !lacks_keys;
                 let delay = if lacks_keys && self.lanes.is_observer() {
                     RETRY_DELAY
@@ -383,7 +386,8 @@ impl Running {
             fallback.note_served(&active.state, revision);
         }
         lanes.outputs.locations.send_replace(Arc::clone(&active.locations));
-        // The fast lane may have reported a later revision if only the keys have changed.
+        // Never lower the served revision, except after a restore. If only the keys have changed, a later revision may
+        // have been reported during the build.
         lanes.outputs.served.send_modify(|served| {
             if served.history != revision.history || *served < revision {
                 *served = revision;

@@ -1,4 +1,4 @@
-//! Decides when the fast lane continues with its signing backlog.
+//! Decides when the publishing loop creates the next batch of outstanding signatures.
 
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -11,7 +11,7 @@ use crate::dnssec::signatures::feed::SignatureFeed;
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// Pauses the fast lane after a step that lacked a signature or was not urgent.
+/// Pauses the signing after a step that could not obtain a signature, or that was not urgent.
 pub(super) struct SigningPace {
     /// The source of an observer's signatures.
     feed: Option<SignatureFeed>,
@@ -32,8 +32,8 @@ impl SigningPace {
 
     pub(super) fn after_step(&mut self, compiled: &Compiled, took: Duration) {
         if !compiled.lacks_signature {
-            // Steps run at normal priority, because a failover may have to wait for a step. Pause between steps to
-            // leave CPU time for queries.
+            // Pause between non-urgent signing steps to leave CPU time for queries. The steps cannot run at low
+            // priority instead, because a failover may have to wait for a step.
             if compiled.backlog.outdated == 0 && compiled.has_backlog() {
                 self.waiting.spawn(async move {
                     sleep(took.min(LONGEST_PAUSE)).await;

@@ -15,8 +15,8 @@ use crate::dnssec::signatures::Signatures;
 
 /// Time that readers get to switch to a new serving set before the previous set is freed.
 const SWEEP_DELAY: Duration = Duration::from_millis(500);
-/// Time without a change after which all names are recompiled into one table, because an overlay slightly slows every
-/// query.
+/// Time without a change after which all names are recompiled into one table. Until then, changed names are in a
+/// separate overlay table, which slightly slows every query.
 const COMPACTION_DELAY: Duration = Duration::from_secs(60);
 
 pub(super) struct Upkeep {
@@ -24,7 +24,7 @@ pub(super) struct Upkeep {
     signatures: Signatures,
     publication: Arc<Publication>,
     presigning: JoinSet<()>,
-    /// Set while there is a signing backlog, which cancels pre-signing.
+    /// True while the serving set has outstanding signatures. Pre-signing is cancelled while this flag is set.
     has_backlog: Arc<AtomicBool>,
     /// The serving set whose failover answers are pre-signed next.
     presign_for: Option<Compiled>,
@@ -58,7 +58,8 @@ impl Upkeep {
     /// Schedules the background work after a serving set has been published.
     pub(super) fn published(&mut self, compiled: &Compiled) {
         self.sweep_at = Some(Instant::now() + SWEEP_DELAY);
-        // The signing backlog comes first, because pre-signing would create the same signatures again.
+        // Do not pre-sign while the serving set has outstanding signatures, because pre-signing would create the same
+        // signatures a second time.
         self.has_backlog.store(compiled.has_backlog(), Ordering::Relaxed);
         let is_wanted = !compiled.keys.is_empty() && !compiled.has_backlog();
         self.presign_for = is_wanted.then(|| compiled.clone());
@@ -70,7 +71,7 @@ impl Upkeep {
         self.has_free_memory = true;
     }
 
-    /// Schedules the recompilation of all names, if the serving set has an overlay.
+    /// Schedules the recompilation of all names, if the serving set has an overlay table of changed names.
     pub(super) fn schedule_compaction(&mut self, compiled: &Compiled) {
         let names = &compiled.published.names;
         let delay = if names.overlay_size() > names.overlay_limit() {

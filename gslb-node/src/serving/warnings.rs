@@ -10,7 +10,7 @@ pub(crate) fn failed_build_warnings(nodes: &[NodeStatus]) -> Vec<String> {
     reports.filter_map(warning).collect()
 }
 
-/// Returns whether the node has given up on a change, which explains why it is behind.
+/// Returns whether the node has stopped building a change that crashed it. Such a node serves an older revision.
 pub(crate) fn has_failed_build(report: &NodeReport) -> bool {
     report.pending.as_ref().is_some_and(|pending| !pending.failed.is_empty())
 }
@@ -39,7 +39,7 @@ fn warning(report: &NodeReport) -> Option<String> {
     ))
 }
 
-/// Returns the name of a part, and the way to roll back its change.
+/// Returns the display name of a part of the state, and advice on how to roll back a change to that part.
 fn describe(part: ServingPart) -> (&'static str, &'static str) {
     match part {
         ServingPart::Configuration => ("the configuration", "gslbctl undo"),
@@ -61,8 +61,8 @@ pub(crate) fn late_warnings(state: &State, members: &[NodeStatus], now_ms: u64) 
 
 fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<String> {
     let building = report.building.unwrap_or_default();
-    // Also use the age of a rollout that is not loaded. This covers nodes whose attempts fail, and older releases,
-    // which report only the rollout that they have loaded.
+    // If the node has not loaded the pending GeoIP rollout, use the rollout's age as a lower bound of the build time.
+    // This covers nodes that fail to load it, and older releases, which report only the rollout that they have loaded.
     let unloaded = state.places.next.as_ref().filter(|next| report.places.next != Some(next.index));
     let geoip_ms = building.geoip_ms.max(unloaded.map(|next| now_ms.saturating_sub(next.at_ms)));
     let builds = [

@@ -1,8 +1,9 @@
-//! Runs trials for large changes, and keeps the refusals that `status` reports.
+//! Runs trials for large changes, and keeps the refusals that `status` reports. A trial builds a change within a memory
+//! and CPU budget before the change is committed.
 //!
-//! The leader runs the trials of configurations and zone transfers when they reach its log. The trials of other
-//! changes, and of all previews, run here on the proposing node. That node has the GeoIP files, and no forwarded
-//! command has to wait for a trial.
+//! The leader runs the trials of configurations and zone transfers before it appends them to its log. The trials of
+//! other changes, and of all previews, run in this module on the proposing node. That node has the GeoIP files, and no
+//! forwarded command has to wait for a trial.
 
 use super::Trials;
 use crate::context::budget::run_low_priority;
@@ -24,7 +25,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Minimum time before the leader retries one of its own changes that was refused.
+/// Minimum time before the leader retries a refused change that it initiated itself, such as a scheduled key change.
 const RETRY_AFTER: Duration = Duration::from_secs(600);
 /// How long a refusal is reported. A change that is still due is retried and refused again before this time ends.
 const REPORTED_FOR: Duration = Duration::from_secs(900);
@@ -99,12 +100,14 @@ impl LargeChange {
     }
 }
 
-/// Returns the apply that replaced the configuration which `past` restores, if that configuration was ever served.
+/// Returns the `apply` that replaced the configuration that `past` restores. Returns `None` if that configuration was
+/// never served.
 fn replacing_apply(state: &State, past: RevertTarget) -> Option<&AppliedConfig> {
     let applied = &state.applied;
     match past {
         RevertTarget::At(revision) => applied.iter().find(|later| later.revision > revision),
-        // Undoing only an older apply would produce a configuration that never existed.
+        // Only an undo of the newest `apply` counts. Undoing an older `apply` alone would produce a configuration that
+        // never existed.
         RevertTarget::Undo(revision) => {
             let newest = [applied.iter().next_back(), applied.newest_in_effect()];
             newest.into_iter().flatten().find(|newest| newest.revision == revision)
@@ -112,7 +115,8 @@ fn replacing_apply(state: &State, past: RevertTarget) -> Option<&AppliedConfig> 
     }
 }
 
-/// Returns a warning if a rollback restores a configuration that was served with other GeoIP data or fewer signed zones.
+/// Returns a warning if a rollback may need more memory than its configuration did before. That is the case if the
+/// GeoIP data has changed or a zone was signed since that configuration was served.
 pub(crate) fn rollback_warning(state: &State, past: RevertTarget) -> Option<String> {
     let replaced_ms = replacing_apply(state, past)?.at_ms;
     let cause = if state.places.active.at_ms > replaced_ms {
@@ -128,7 +132,7 @@ pub(crate) fn rollback_warning(state: &State, past: RevertTarget) -> Option<Stri
     ))
 }
 
-/// The leader's own changes that were refused, each with the reason and the time.
+/// The refused changes that the leader initiated itself, each with the reason and the time of the refusal.
 #[derive(Default)]
 pub(crate) struct Refusals(Mutex<BTreeMap<Subject, (String, Instant)>>);
 
@@ -151,7 +155,8 @@ impl Refusals {
         };
     }
 
-    /// Returns the reasons for `status`. Refused transfers are left out, since their zones report them.
+    /// Returns the refusal reasons that `status` shows. Refused zone transfers are left out, because they are reported
+    /// with their zones.
     fn reported(&self) -> Vec<String> {
         let mut all = self.lock();
         all.retain(|_, (_, at)| at.elapsed() < REPORTED_FOR);
@@ -180,8 +185,8 @@ impl LatencyOverride {
         *self.0.lock().ignore_poison() = Some(Instant::now());
     }
 
-    /// Removes the override, and returns whether it was still valid. An override expires because this node may have
-    /// lost leadership in the meantime.
+    /// Removes the admin's override of the budget, and returns whether it was still valid. The override expires,
+    /// because this node may have lost leadership since the override was granted.
     pub(crate) fn take(&self) -> bool {
         let granted = self.0.lock().ignore_poison().take();
         granted.is_some_and(|at| at.elapsed() < RETRY_AFTER)
@@ -296,7 +301,8 @@ impl Admission {
     }
 
     async fn try_change(&self, change: LargeChange) -> Result<()> {
-        // Every role may preview, so previews run one at a time. Real changes do not wait for them.
+        // Run previews one at a time, because users of every role may request them. Real changes do not wait for
+        // previews.
         let turn = match change.purpose {
             Purpose::Preview => {
                 Some(self.context.queues.turn("trials for previews".to_owned()).await)

@@ -1,15 +1,16 @@
-//! Ranks the objects that cause the cost of a change. Many objects of similar cost count as one cause.
+//! Ranks the objects, such as pools and zones, by the build cost that they cause. Many objects of similar cost count as
+//! one cause.
 
 use gslb_model::{Config, DnsName, PoolId};
 use std::collections::BTreeMap;
 
 pub(super) const OBJECTS_NAMED: usize = 4;
 
-/// The kind under which the compiler attributes the signatures of one name.
+/// The object kind to which the compiler attributes the cost of signing one steered name.
 const STEERED_NAME: &str = "steered name";
 
-/// Returns the causes of a cost with their amounts, largest first. Each object is named by its kind and its name,
-/// separated by a space.
+/// Returns the causes of a cost with their amounts, largest first. Each item of `objects` has a label of the form `KIND
+/// NAME`.
 pub(super) fn ranked<'o>(
     objects: impl Iterator<Item = (&'o str, u64)>,
     config: &Config,
@@ -53,8 +54,8 @@ fn zone_and_pool<'c>(config: &'c Config, name: &str) -> Option<(&'c DnsName, &'c
     Some((&config.zone_of(&name)?.name, &config.names.get(&name)?.pool))
 }
 
-/// Merges objects of one kind into a single cause if the `OBJECTS_NAMED` largest make up less than half of their total
-/// cost.
+/// Merges objects of one kind into a single cause if their cost is spread widely. That is the case if the
+/// `OBJECTS_NAMED` costliest objects account for less than half of the total.
 fn merge_similar(mut objects: Vec<(&str, u64)>) -> Vec<(String, u64)> {
     objects.sort_unstable_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(b.0)));
     let amounts = || objects.iter().map(|(_, amount)| *amount);

@@ -17,10 +17,11 @@ use super::placeholder_keys::placeholder_keys;
 use super::refusal::Overrun;
 use super::{Trial, spare_signatures};
 
-/// Size difference that still counts as equal, in bytes. A rollover adds a DNSKEY record, and a new name may be longer.
+/// Size difference between two serving sets that still counts as equal, in bytes. It allows for small growth, such as
+/// the additional DNSKEY record of a rollover or a longer name.
 const TOLERANCE_BYTES: u64 = 8 << 10;
 
-/// CPU time above which a build is not repeated just to report a more accurate cost.
+/// A build that took more CPU time than this is not repeated just to report a more accurate cost.
 const SLOW_BUILD: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
@@ -52,7 +53,8 @@ impl Trial<'_> {
             cpu: active.cost.cpu * 2,
         };
         let is_costlier = match (&self.change.subject, overrun.stop) {
-            // The overrun includes loading the new GeoIP files, which was not measured for the active files.
+            // Do not judge a GeoIP change by its first trial. That trial's cost includes loading the new files, whereas
+            // the active state's cost does not include loading.
             (Subject::GeoIp(_), _) => false,
             (_, Stop::CpuLimit) => overrun.cost.cpu > as_active.cpu,
             _ => overrun.cost.peak_bytes > as_active.memory_bytes,
@@ -93,8 +95,8 @@ impl Trial<'_> {
         FullBuild { served_bytes, cost: built.cost.then(spare), stop }
     }
 
-    /// Returns whether the change builds and its input is no larger than before. Used when the node has no memory for a
-    /// second copy of either state.
+    /// Returns whether the change is a configuration that builds successfully and is no larger than the active one.
+    /// Used when the node lacks the memory to build either state from scratch.
     fn fits_without_growing(&self, table: &Arc<PlaceTable>) -> bool {
         let (before, next) = (&self.change.before, &self.change.next);
         let size = |config: &Config| serialized_size(config).ok();

@@ -1,5 +1,5 @@
-//! The leader's last check before it appends a command to the log. The trials of configurations and zone transfers run
-//! here.
+//! The gate: the leader's last check before it appends a command to the log. The trial builds of configurations and
+//! zone transfers run here.
 
 use gslb_consensus::raft::Gate;
 use gslb_state::{Command, Proposal, RefusalCode, Reply, State};

@@ -1,4 +1,4 @@
-//! Trials: a large change is built within a budget before it is proposed.
+//! Trials: a large change is built within a memory and CPU budget before it is proposed.
 //!
 //! ```text
 //! gate (leader): configurations, transfers --+
@@ -47,7 +47,7 @@ use placeholder_keys::placeholder_keys;
 use refusal::Overrun;
 use transfers::Transfers;
 
-/// Peak memory of a trial above which freed memory is returned to the system, in bytes.
+/// If a trial's peak memory exceeds this many bytes, freed memory is returned to the system afterwards.
 const LARGE_BYTES: u64 = 32 << 20;
 
 pub(crate) struct Trials {
@@ -57,8 +57,8 @@ pub(crate) struct Trials {
     signatures: Arc<SignatureStore>,
     /// The zone keys, from which a trial derives its placeholder keys.
     keys: Keyring,
-    /// Provides the budgets of the other members. Empty until the cluster has started, because the gate is created
-    /// first.
+    /// Provides the budgets of the other members. Empty until the cluster has started, because the trials must be set
+    /// up before the cluster.
     context: OnceLock<Arc<Context>>,
     pub(crate) latency_override: LatencyOverride,
     transfers: Transfers,
@@ -119,7 +119,7 @@ impl Trial<'_> {
         if self.change.is_exempt {
             return Ok(());
         }
-        // Freed memory that the allocator still holds must not cause a refusal.
+        // Return freed memory to the system, so that memory that the allocator merely holds does not cause a refusal.
         release_free_memory();
         let allowance = self.budget.memory_bytes.saturating_sub(memory_in_use());
         if overrun.stop == Stop::MemoryLimit && overrun.cost.peak_bytes < allowance {
@@ -127,7 +127,7 @@ impl Trial<'_> {
             overrun = again;
         }
         let comparison = match self.change.subject {
-            // The size of a transferred zone was already compared before its trial.
+            // Skip the comparison for a zone transfer, because the zone's size was already compared before the trial.
             Subject::Transfer(_) => Comparison::default(),
             _ => self.compare(&overrun),
         };
@@ -144,7 +144,8 @@ impl Trial<'_> {
     fn attempt(&mut self) -> Result<Option<Overrun>, Reply> {
         self.table = None;
         let in_use_bytes = memory_in_use();
-        // An exempt change is still built as far as this node's memory allows, to find out whether it is servable.
+        // A change that is exempt from the budget is still built, as far as this node's memory allows, to find out
+        // whether it can be served.
         let budget_bytes = if self.change.is_exempt { u64::MAX } else { self.budget.memory_bytes };
         let allowance = budget_bytes.saturating_sub(in_use_bytes);
         let overrun = |stop, cost| Ok(Some(Overrun { stop, in_use_bytes, cost }));
@@ -173,8 +174,8 @@ impl Trial<'_> {
         }
     }
 
-    /// Returns the GeoIP data of the next state. Loading new files may exceed the budget, so that they can be compared
-    /// with the active files.
+    /// Returns the GeoIP data of the next state. Loading new files is allowed to exceed the budget, so that their cost
+    /// can be compared with that of the active files.
     fn load(&self) -> Measured<Result<Arc<PlaceTable>, Reply>> {
         let paths = if let Subject::GeoIp(paths) = &self.change.subject { &paths[..] } else { &[] };
         if paths.is_empty() {

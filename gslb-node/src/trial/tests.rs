@@ -1,4 +1,5 @@
-//! Tests the gate with budgets that allow no growth, and checks the estimates against measured memory.
+//! Tests the leader's trial builds with budgets that allow no growth, and checks the memory estimates against
+//! measurements.
 
 use gslb_api::Budget;
 use gslb_model::document;
@@ -138,7 +139,8 @@ fn the_time_budget_stops_a_build() {
 fn undoing_an_older_apply_alone_is_no_rollback() {
     let state = applied(&[&zone("large.example", 1_000), "", &zone("other.example", 0)]);
     let removal = state.applied.iter().nth(1).unwrap().revision;
-    // The undo would restore the first zone alongside the second, and the two were never served together.
+    // The undo would restore `large.example` alongside `other.example`. These zones were never served together, so the
+    // undo is no rollback and the budget refuses it.
     refusal(pass(NO_MEMORY, &state, revert(RevertTarget::Undo(removal))), RefusalCode::Limit);
 }
 

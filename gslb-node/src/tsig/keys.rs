@@ -119,7 +119,7 @@ fn seal_all(
     seal: impl Fn(&[u8]) -> Result<Vec<u8>, IdentityError>,
 ) -> Result<SealTsigKeys, IdentityError> {
     let reseal = |(name, key): (&DnsName, &TsigKey)| {
-        // Keep a secret that cannot be decrypted unchanged, so that it does not block the rotation of the other
+        // If a secret cannot be decrypted, leave it unchanged, so that it does not block the rotation of the other
         // secrets.
         let secret = cluster.open(PURPOSE, &key.sealed).ok();
         let sealed = secret.map(|secret| seal(&secret)).transpose()?;

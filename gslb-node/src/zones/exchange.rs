@@ -12,7 +12,7 @@ const UNSIGNED_MAX: usize = 99;
 pub(crate) struct Exchange<'k> {
     pub(crate) request: Vec<u8>,
     signer: Option<&'k Signer>,
-    /// The MAC of the last signed response, or of the request before the first response.
+    /// The MAC of the last signed response. Until the first response arrives, it is the MAC of the request.
     signature: Vec<u8>,
     is_answered: bool,
     /// The unsigned responses since the last signed response.

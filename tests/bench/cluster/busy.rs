@@ -1,8 +1,10 @@
-//! Failover while the cluster does other work: the time until no node returns a failed or drained endpoint.
+//! Measures failover while the cluster processes large changes: the time until no node returns a failed or drained
+//! endpoint.
 //!
-//! One region has 250 endpoints behind 4,000 names. While the [work](crate::busy_work) goes on, one endpoint after the
-//! other fails its probes or is drained. One client per node queries all names in turn with the DO bit, and records
-//! when it last saw each address. An address is in one of 30 answers, so the resolution is about 10 ms.
+//! One region has 250 endpoints behind 4,000 names. During the [large changes](crate::busy_work), one endpoint after
+//! the other fails its probes or is drained. One client per node queries all names in turn with the DO bit, and records
+//! when it last saw each address. Each address appears in about every 30th answer, so the time resolution is about 10
+//! ms.
 
 use crate::api::Api;
 use crate::busy_work::{self, Work};
@@ -32,7 +34,7 @@ const VICTIMS: usize = 100;
 const BETWEEN_VICTIMS: Duration = Duration::from_millis(250);
 const BETWEEN_QUERIES: Duration = Duration::from_micros(700);
 const PROBE_INTERVAL: Duration = Duration::from_secs(4);
-/// The run ends when no victim has been seen for this long.
+/// The measurement ends when no failed or drained endpoint has appeared in an answer for this long.
 const QUIET: Duration = Duration::from_secs(2);
 /// An endpoint is counted only if it appeared in an answer within this time before it went down.
 const RECENT: Duration = Duration::from_millis(250);
@@ -54,7 +56,8 @@ pub(crate) fn run(runtime: &Runtime, options: &Options, figures: &mut Figures) {
     }
 }
 
-/// Returns the times in ms for failed and for drained endpoints.
+/// Measures the failover times during `work`. Returns one list for failed endpoints and one for drained endpoints, in
+/// ms.
 fn measure(runtime: &Runtime, options: &Options, work: Work) -> [Vec<f64>; 2] {
     let healthy = Endpoint::start(loopback::fresh());
     let servers: Vec<_> = (0..VICTIMS / 2).map(|_| Endpoint::start(loopback::fresh())).collect();
@@ -97,7 +100,8 @@ fn measure(runtime: &Runtime, options: &Options, work: Work) -> [Vec<f64>; 2] {
     results
 }
 
-/// Takes the victims down. Returns the time of the deciding probe or of the drain request for each.
+/// Fails and drains endpoints alternately. Returns, for each endpoint, the time of the probe that decided its failure
+/// or of its drain request.
 fn take_down(runtime: &Runtime, api: &Api, servers: &[Endpoint]) -> Vec<Instant> {
     let mut drained_at = Vec::new();
     for (number, server) in servers.iter().enumerate() {
@@ -110,7 +114,7 @@ fn take_down(runtime: &Runtime, api: &Api, servers: &[Endpoint]) -> Vec<Instant>
         runtime.block_on(api.post("/v1/overrides", &drain)).expect("the drain is accepted");
         park_timeout(BETWEEN_VICTIMS);
     }
-    // With three nodes and `fall = 1`, the second failed probe decides.
+    // With three nodes and `fall = 1`, the second failed probe gives the majority that marks an endpoint down.
     let decided_at = servers.iter().map(|server| {
         gslb_tests::wait::until("two failed probes", || {
             server.failed_at().get(1).copied().ok_or(())

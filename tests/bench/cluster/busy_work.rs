@@ -17,7 +17,7 @@ use tokio::runtime::Runtime;
 const TIMEOUT: Duration = Duration::from_secs(300);
 const REGIONS: usize = 20;
 const ZONES_PER_ROUND: usize = 1_000;
-/// The limit is 10,000 zones.
+/// Maximum number of rounds of zone transfers, chosen to stay below the limit of 10,000 zones.
 const ZONE_ROUNDS_MAX: usize = 9;
 const POLICIES: usize = 8_000;
 const COUNTRIES: [&str; 16] = [
@@ -30,11 +30,11 @@ pub(crate) enum Work {
     Nothing,
     /// The zone is signed for the first time.
     FirstSigning,
-    /// The zone is signed already, so that each failure starts signing it again.
+    /// The zone is already signed, so each endpoint failure requires new signatures.
     Signing,
     /// New latency tables for 60 pools, from 10,800 client networks.
     Latency,
-    /// GeoIP files are rolled out and back, under 60 pools.
+    /// GeoIP files are rolled out and rolled back while 60 pools are steered by proximity.
     Geoip,
     /// Secondary zones are transferred for the first time, 1,000 in each round.
     Transfers,
@@ -66,7 +66,7 @@ impl Work {
 }
 
 impl<'b> Worker<'b> {
-    /// Applies `file` with the additions that the work needs.
+    /// Applies the traffic file `file`, extended with the regions and pools that `work` needs.
     pub(crate) fn prepare(
         work: Work,
         runtime: &'b Runtime,
@@ -140,7 +140,8 @@ impl<'b> Worker<'b> {
         self.cluster.operator.run(&line, files);
     }
 
-    /// Reports `groups` times 900 networks from four regions each, and waits for the table.
+    /// Reports RTTs for `groups` groups of 900 networks, each measured from four regions. Then waits for the new
+    /// latency table.
     fn report_latency(&self, groups: usize) {
         let api = lab::clients(self.cluster).remove(0);
         for report in 0..4 * groups {
@@ -218,7 +219,7 @@ fn pools(filter: &str) -> String {
     file.finish()
 }
 
-/// Declares names with their own rules for four countries, which differ in each round.
+/// Declares `POLICIES` names, each with its own geo policy for four countries. The rules differ in each round.
 fn policies(round: usize) -> String {
     let mut file = TrafficFile::default();
     for number in 0..POLICIES {

@@ -102,8 +102,8 @@ async fn change(
         *revision = leader.set_weight(number).await.expect("a change");
         let ends = futures::future::join_all(waiters).await;
         let last = ends.into_iter().map(|end| end.expect("the observer serves the revision")).max();
-        // A different revision means that another log entry came first and the observers waited for that entry, so try
-        // again.
+        // Try again if the change did not get the expected revision. Another log entry then came first, and the
+        // observers waited for that entry instead.
         if *revision == next {
             let took = last.expect("there are observers").saturating_duration_since(start);
             return took.as_secs_f64() * 1_000.0;

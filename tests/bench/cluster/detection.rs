@@ -111,7 +111,8 @@ fn address(victim: usize) -> String {
     format!("198.51.100.{}", victim + 1)
 }
 
-/// Builds a traffic file with one name per victim. Each name fails over to a healthy endpoint in another region.
+/// Builds a traffic file with one name for each endpoint in `victims`. Each name fails over to a healthy endpoint in
+/// another region.
 fn traffic(victims: &[Endpoint], healthy: SocketAddr, fall: u8) -> String {
     let mut file = TrafficFile::extending(traffic::base(traffic::ZONE));
     file.monitor("http", "http")

@@ -91,8 +91,8 @@ fn update(labels: &[String]) -> Vec<u8> {
     let mut tsig = Tsig::default();
     (tsig.key, tsig.algorithm, tsig.fudge_s) = (wire("bench"), wire("hmac-sha256"), 300);
     let key = hmac::Key::new(hmac::HMAC_SHA256, &[0; 30]);
-    // TSIG signs a request like a response, except that no request MAC is prepended. Skip the two length bytes of that
-    // MAC.
+    // Reuse the code that signs responses. A request is signed in the same way but has no request MAC prepended, so
+    // skip the two bytes that hold the length of that MAC.
     let sign = |bytes: &[u8]| hmac::sign(&key, &bytes[2..]).as_ref().to_vec();
     tsig.answer(&mut message, 0, now_s, Some(&sign), usize::MAX).expect("the update is signed");
     message

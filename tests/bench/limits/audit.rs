@@ -15,7 +15,7 @@ const RETAINED_MIN: usize = 1_000;
 /// Allowance for the audit records that the node adds by itself.
 const OTHER_RECORDS: usize = 10;
 
-/// Removes the key `old`, and then adds almost `count` audit records with one DNS update each.
+/// Adds and removes a TSIG key named `old`. Then sends almost `count` DNS updates, each of which adds one audit record.
 fn fill_trail(lab: &mut Lab, count: usize) {
     lab.apply(&services(1, 2, 1));
     updater::add_key(&lab.cluster);
@@ -28,7 +28,8 @@ fn fill_trail(lab: &mut Lab, count: usize) {
     lab.gslbctl("audit verify", &[]);
 }
 
-/// Retains all audit records, and repeats a key removal that is almost `count` records old.
+/// Retains all audit records, and removes an already removed TSIG key again. The first removal lies almost `count`
+/// records back in the audit trail.
 pub(super) fn records(lab: &mut Lab, count: usize) {
     lab.gslbctl("audit retention --keep-all --reason benchmark", &[]);
     fill_trail(lab, count);
@@ -36,7 +37,7 @@ pub(super) fn records(lab: &mut Lab, count: usize) {
     lab.gslbctl("audit --limit", &[&(count / 10).max(1).to_string()]);
 }
 
-/// Lets the older half of the records expire, and waits until the node has deleted files or parts of them.
+/// Lets the older half of the audit records expire, and waits until the audit files have shrunk.
 pub(super) fn records_with_retention(lab: &mut Lab, count: usize) {
     fill_trail(lab, count);
     let directory = lab.cluster.nodes[0].directory.join("data/audit");
@@ -46,7 +47,7 @@ pub(super) fn records_with_retention(lab: &mut Lab, count: usize) {
     };
     let (full_bytes, retained) = (trail_bytes(), (count / 2).max(RETAINED_MIN));
     lab.gslbctl(&format!("audit retention --max-records {retained} --reason benchmark"), &[]);
-    // With `--scale`, too few records may expire for a file to be rewritten.
+    // Skip the wait for a small `count`. With `--scale`, so few records may expire that no file is rewritten.
     if count >= 2 * RETAINED_MIN {
         wait::until_within(TIMEOUT, "the deletion of expired records", || {
             let bytes = trail_bytes();

@@ -6,7 +6,7 @@ use serde_json::json;
 use std::fs;
 use std::net::Ipv4Addr;
 
-/// The zone that `updater` changes.
+/// The zone to which the `updater` module sends DNS updates.
 pub(super) const ZONE: &str = "large.example";
 
 /// Concatenates `count` numbered pieces of text.
@@ -128,7 +128,7 @@ pub(super) fn import_bytes(lab: &mut Lab, bytes: usize) {
              \"Value\": \"{value}\"\n                }}\n            ]\n        }}"
         )
     };
-    // Pad each RRset, so that a 256 MiB export stays within the limits of a traffic file.
+    // Pad each RRset with spaces, so that a 256 MiB export has few enough records for a traffic file.
     let host = |n| format!("{:300},\n", rrset(&format!("h{n:07}."), "A", "192.0.2.1"));
     let hosts = repeat(bytes.saturating_sub(1_000) / host(0).len(), host);
     let soa = rrset("", "SOA", "ns.example.net. host.example.net. 1 7200 900 86400 60");

@@ -26,11 +26,12 @@ use serde_json::{Value, json};
 use std::fmt::Write as _;
 use std::panic::catch_unwind;
 
-/// The highest accepted ratio of CPU time: linear growth gives 10, quadratic growth 100.
+/// Highest accepted ratio between the CPU time at the limit and at a tenth of the limit. Linear growth gives 10, and
+/// quadratic growth 100.
 const RATIO_MAX: f64 = 30.0;
 
-/// Lower bound for the CPU time of the small run, in seconds. It is needed because the kernel reports CPU time in steps
-/// of 10 ms.
+/// Lower bound for the CPU time that is measured at a tenth of the limit, in seconds. It is needed because the kernel
+/// reports CPU time in steps of 10 ms.
 const CPU_S_MIN: f64 = 0.02;
 
 struct Limit {
@@ -53,12 +54,13 @@ const LIMITS: [Limit; 34] = [
     limit("file-bytes", DOCUMENT_BYTES_MAX, files::file_bytes),
     limit("places", PLACES_MAX, files::places),
     limit("import-bytes", 256 << 20, files::import_bytes),
-    // Each resource has two endpoints.
+    // Halve the endpoint limit, because each gdnsd resource has two endpoints.
     limit("import-resources", ENDPOINTS_MAX / 2, files::import_resources),
     limit("import-zones", ZONES_MAX, files::import_zones),
     limit("import-table", ENDPOINTS_MAX / 2, imports::table),
     limit("import-f5", ENDPOINTS_MAX / 2, imports::f5),
-    // The default value of a dynamic record becomes a third endpoint.
+    // Divide the endpoint limit by three, because the default value of an octoDNS dynamic record becomes a third
+    // endpoint.
     limit("import-octodns", ENDPOINTS_MAX / 3, imports::octodns),
     limit("import-k8gb", ENDPOINTS_MAX / 2, imports::k8gb),
     limit("import-knot", ENDPOINTS_MAX / 2, imports::knot),

@@ -21,7 +21,8 @@ pub(super) fn dynamic_names(lab: &mut Lab, count: usize) {
     add_names(lab, &services(1, 2, 1), (0..count).map(|n| format!("d{n}")).collect(), 1_000);
 }
 
-/// Adds names below a wildcard. Each name needs two copies of the wildcard, like the name of an ACME challenge.
+/// Adds names of the form `_acme.dN` below a wildcard, like the names of ACME challenges. Each such name needs two
+/// copies of the wildcard.
 pub(super) fn names_below_wildcard(lab: &mut Lab, count: usize) {
     let traffic = services(1, 2, 1) + &steered(&format!("*.{ZONE}"), 0);
     add_names(lab, &traffic, (0..count).map(|n| format!("_acme.d{n}")).collect(), 20);
@@ -31,7 +32,7 @@ pub(super) fn changes_in_one_update(lab: &mut Lab, count: usize) {
     add_names(lab, &services(1, 2, 1), (0..count).map(|n| n.to_string()).collect(), count);
 }
 
-/// Sets the addresses of twenty names, each with one request.
+/// Sets `count` addresses for each of twenty names, with one request per name.
 pub(super) fn records_of_one_name(lab: &mut Lab, count: usize) {
     lab.apply(&services(1, 2, 1));
     lab.reset_cpu_time();
@@ -47,14 +48,15 @@ pub(super) fn tsig_keys(lab: &mut Lab, count: usize) {
     lab.gslbctl("key list", &[]);
 }
 
-/// Reports the RTTs of /24 networks to two regions, and waits until the table of all of them is active.
+/// Reports RTTs for `count` /24 networks, half of them from each of two regions. Then waits until a latency table with
+/// all these networks is active.
 pub(super) fn measured_networks(lab: &mut Lab, count: usize) {
     lab.apply(&services(1, 8, 1).replace("proximity", "latency"));
     let report = |lab: &mut Lab, region: &str, networks: std::ops::Range<usize>| {
         let connections = repeat(networks.len(), |n| {
             let network = networks.start + n;
             let client = Ipv4Addr::from_bits((11 << 24) + (network << 8) as u32 + 1);
-            // The first network needs enough connections to make a table by itself.
+            // The first latency table is built from the first network alone, so that network needs more connections.
             let connections = if network == 0 { 400 } else { 10 };
             format!("{client} {}\n", 300_000 + network * 7_919 % 200_000).repeat(connections)
         });

@@ -29,8 +29,8 @@ fn site_announces_only_working_address_families() {
     client.wait_for("n1");
     let first = hosts.name(0);
 
-    // The first site stops answering over IPv6. It withdraws IPv6 once another site confirms that it stays announced.
-    // IPv4 is unaffected.
+    // The first site stops answering over IPv6. It withdraws its IPv6 route once another site confirms that it keeps
+    // announcing IPv6. IPv4 is unaffected.
     let since = Instant::now();
     drop_packets(&hosts, 0, &["ip6 daddr 2001:db8:53::53"]);
     wait_for_families(&cluster, 0, ["announced", "withdrawn"]);
@@ -41,7 +41,8 @@ fn site_announces_only_working_address_families() {
     wait_for_families(&cluster, 0, ["announced"; 2]);
     assert_eq!(client.lost_since(since), 0, "queries were lost over IPv4");
 
-    // The IPv4 address is removed from the host, although sockets can still bind to it.
+    // Remove the IPv4 anycast address from the host. The site must withdraw its IPv4 route, although sockets can still
+    // bind to the address.
     run(&format!("ip netns exec {first} sysctl -qw net.ipv4.ip_nonlocal_bind=1"));
     run(&format!("ip -n {first} addr del 192.0.2.53/32 dev lo"));
     wait_for_families(&cluster, 0, ["withdrawn", "announced"]);
@@ -89,7 +90,8 @@ fn last_site_stays_announced_while_udp_works(
     };
     let is_failing = |report: &Value| report["condition"] == "failing";
     wait::until_matches("the last site to detect its failure", || report(cluster), is_failing);
-    // The site decides within half a second whether to withdraw. The client needs two seconds for 200 queries.
+    // Wait for 200 answers, which takes two seconds. That is longer than the half second in which the site decides
+    // whether to withdraw its routes.
     client.wait_for_answers("n3", 200 * gslb_slowdown::factor() as usize);
     assert_eq!(report(cluster)["route"], "announced");
     assert_eq!(client.lost_since(since), 0, "queries to the last site were lost");

@@ -43,7 +43,7 @@ fn clients_reach_working_region_through_every_outage() {
     let Some(()) = Hosts::enter(&["bird", "unbound"]) else { return };
     let (mut cluster, hosts, _bird) = three_sites();
     for node in &mut cluster.nodes {
-        // Use the setting that newly generated node configurations have.
+        // Set `when_stale = "failover"`, as newly generated node configurations do.
         node.restart_with_dns("when_stale = \"failover\"");
     }
     cluster.wait_for_voters();
@@ -65,7 +65,8 @@ fn clients_reach_working_region_through_every_outage() {
     servers[0].answer_with(503);
     clients_get(&iad);
 
-    // Two sites die, and the last one does not answer over TCP. Then the next region fails.
+    // Two sites die, and the last site stops answering over TCP. When region `iad` then fails too, clients must still
+    // move to region `sin`.
     cluster.nodes[0].kill();
     cluster.nodes[1].kill();
     drop_packets(&hosts, 2, &["tcp dport 53"]);

@@ -90,8 +90,8 @@ impl Client {
         });
     }
 
-    /// Waits until a node other than `node` answers. Returns its name, and how long after `since` the answered query
-    /// was sent.
+    /// Waits until a node other than `node` answers. Returns the name of that node, and the time from `since` until the
+    /// first query that it answered was sent.
     fn wait_for_failover(&self, node: &str, since: Instant) -> (String, Duration) {
         wait::until(&format!("a node other than {node} to answer"), || {
             let seen = self.seen.lock().unwrap();
@@ -137,7 +137,7 @@ fn sample(name: &str) -> String {
     text.replace("10.0.0.", "10.77.0.")
 }
 
-/// Returns the node configuration section for a router on the test's host.
+/// Returns an `[[anycast.routers]]` section of `node.toml` for a router that runs on the test's host.
 fn router(port: u16, more: &str) -> String {
     format!(
         "[[anycast.routers]]\naddress = \"10.77.0.254\"\nport = {port}\nas = 65000\nhold_time = \"3s\"\n{more}\n"
@@ -253,7 +253,8 @@ fn clients_move_to_another_site_on_any_failure() {
         status.contains("site n1 is withdrawn") && status.contains("no answer within"),
         "{status}"
     );
-    // Half of the sites stay announced, even if their self-checks fail.
+    // When a second site fails its self-check, it stays announced, because at least half of the sites must keep their
+    // routes.
     block_service(&hosts, 1, true);
     wait_for_routes(&cluster, &["n1 withdrawn", "n2 kept", "n3 announced"]);
     block_service(&hosts, 1, false);
@@ -293,7 +294,7 @@ fn clients_move_to_another_site_on_any_failure() {
     cluster.nodes[index].process().signal("STOP");
     let (_, frozen) = client.wait_for_failover(&next_node, since);
     cluster.nodes[index].process().signal("CONT");
-    // Restart the node to reset its count of failures.
+    // Restart the node, so that its earlier failures no longer count as flapping.
     cluster.nodes[index].kill();
     cluster.nodes[index].start();
     println!("failover time: blocked {blocked:?}, killed {killed:?}, frozen {frozen:?}");
@@ -333,7 +334,7 @@ fn site_drill_ends_automatically(cluster: &Cluster, client: &Client) {
     );
 }
 
-/// Checks that a flapping site stays withdrawn on its own, before a router would suppress its routes.
+/// Checks that a flapping site keeps its routes withdrawn, before a router would suppress them for flapping.
 fn flapping_site_stays_withdrawn(cluster: &Cluster, hosts: &Hosts) {
     wait_for_routes(cluster, &["n1 announced", "n2 announced", "n3 announced"]);
     for _ in 0..3 {
@@ -413,8 +414,8 @@ fn routes_via_local_daemon_end_with_node_or_host() {
     println!("failover time: node killed {killed:?}, host unreachable {cut:?}");
 }
 
-/// Stops the first node and configures it to peer with a routing daemon on its own host, as the sample's comments
-/// describe. Writes the sample to `own.conf`.
+/// Stops the first node and configures it to peer with a routing daemon on the same host. Writes the daemon's sample
+/// configuration to `own.conf`, and takes the node's settings from the comments in that sample.
 fn peer_with_local_daemon(cluster: &mut Cluster, name: &str) {
     assert_eq!(cluster.nodes[0].stop(), Some(0));
     let sample = sample(name);
@@ -428,7 +429,8 @@ fn peer_with_local_daemon(cluster: &mut Cluster, name: &str) {
     });
 }
 
-/// Runs the first node with `line`, a setting that marks a spare site, until the router sees a longer AS path to it.
+/// Adds the setting `line`, which marks a spare site, to the first node's configuration. Asserts that the router then
+/// sees a longer AS path to that node.
 fn assert_spare_site_has_longer_path(cluster: &mut Cluster, line: &str) {
     let ctl = cluster.directory().join("bird.ctl");
     cluster.nodes[0].edit_config(|text| format!("{text}{line}\n"));
@@ -506,7 +508,7 @@ fn all_routers_accept_routes_and_errors_are_reported() {
     .map(|words| daemon(&dir, None, words));
     let password = dir.join("password").display().to_string();
     let signed = format!("password_file = {password:?}\nttl_security_hops = 1");
-    // This is the community with which a drained site marks its routes.
+    // Attach the BGP community 65535:0, with which a drained site marks its routes.
     let drained = router(1791, "communities = \"65535:0\"");
     let routers = [drained, router(1792, ""), router(1793, ""), router(1794, &signed)];
     announce(&mut cluster.nodes[0], &hosts, 0, &routers);

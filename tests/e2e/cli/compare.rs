@@ -203,8 +203,9 @@ fn compare_reports_every_difference() {
     );
 }
 
-/// Checks that a lost packet, truncation, one of two addresses, a CNAME instead of an address, and different name
-/// servers are not reported as differences.
+/// Checks that harmless quirks of the old server are not reported as differences. The quirks are a lost packet, a
+/// truncated response, an answer with only one of two addresses, a CNAME instead of an address, and different name
+/// servers.
 fn harmless_quirks_are_not_differences(cluster: &Cluster) {
     let output =
         compare(cluster, &OldServer::start(Behaviour::Faithful), "--from DE,US-VA,SG --json");

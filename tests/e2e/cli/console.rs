@@ -259,7 +259,7 @@ fn browser_drains_region_and_shows_live_updates() {
     cluster.operator.run("clear fra", &[]);
     browser.open(&visitor.site);
     browser.wait_for("#region-fra", "up");
-    // This variable would be lost if the page reloaded.
+    // Set a JavaScript variable to detect a reload of the page, which would discard the variable.
     assert!(browser.run("window.same = 1").is_null());
     servers[0].answer_with(500);
     browser.wait_for("#region-fra", "down");

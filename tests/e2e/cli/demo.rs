@@ -1,4 +1,5 @@
-//! Tests the demo: its first commands move clients, all other commands work as pasted, and it leaves no keys behind.
+//! Tests the demo. The commands in its banner must move clients between regions, all other suggested commands must work
+//! as pasted, and no keys may be left behind.
 
 use gslb_sync::IgnorePoison;
 use gslb_tests::operator::CommandOutput;
@@ -50,7 +51,7 @@ fn suggested_commands_work_as_pasted() {
     let more = banner.lines().find_map(|line| line.strip_prefix("More to try: ")).unwrap();
     let more = commands(&paste(more));
     assert!(more.len() > 25, "{more:?}");
-    // The last of the first commands took a region out of service, so clear that override.
+    // Clear the override on region `eu`, which a command from the demo's banner took out of service.
     paste(more.iter().find(|line| line.contains(" clear eu ")).unwrap());
     let outputs: Vec<(&String, String)> = more.iter().map(|line| (line, paste(line))).collect();
     let dig_outputs =
@@ -64,7 +65,8 @@ fn suggested_commands_work_as_pasted() {
     assert_empty(dir.path());
 }
 
-/// Checks that each of the first commands changes the output of the last one, which shows where clients are routed.
+/// Checks that each of the three changes suggested in the demo's banner moves clients. The banner's last command shows
+/// where clients are routed.
 fn first_commands_move_clients(banner: &str) {
     let first = commands(banner);
     let [changes @ .., show_routing] = &first[..] else { panic!("{banner}") };

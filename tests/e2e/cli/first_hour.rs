@@ -11,7 +11,7 @@ use std::process::Command;
 fn generated_and_imported_files_are_served() {
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let (ctl, dns) = (&cluster.operator, cluster.nodes[0].dns());
-    // Nothing listens in the first region.
+    // Start a server only for the second region, so that the probes of the first region fail.
     let (first_ip, second) = (loopback::fresh(), Endpoint::start(loopback::fresh()));
     let second_ip = second.address().ip().to_string();
     let path = |name: &str| cluster.directory().join(name).display().to_string();

@@ -78,7 +78,8 @@ fn replay_matches_log_and_reports_changes() {
             mismatches.push((logged, replayed));
         }
     }
-    // Only the AAAA queries are for a weighted name, whose draw depends on the exact time.
+    // Only the answers to AAAA queries may differ from the log. These queries are for a weighted name, whose random
+    // draw depends on the exact time.
     assert!(mismatches.iter().all(|(logged, _)| logged["type"] == "AAAA"), "{mismatches:#?}");
 
     // The candidate file moves the Singapore region to the other side of the earth and removes a name.

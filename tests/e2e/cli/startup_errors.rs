@@ -78,7 +78,7 @@ fn port_in_use_is_reported_clearly() {
 fn unwritable_data_directory_is_storage_error() {
     let dir = tempfile::tempdir().unwrap();
     let node = founder(dir.path());
-    // Put a file in place of the directory. Unlike permissions, this also stops root.
+    // Put a file in place of the data directory. Removing the write permission would not stop root from writing.
     std::fs::write(node.directory.join("data"), "").unwrap();
     let checked = check(&node.config());
     assert_eq!(checked.code, 2, "{checked:?}");

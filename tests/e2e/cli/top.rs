@@ -40,8 +40,8 @@ impl Terminal {
         Self { keys, output, child }
     }
 
-    /// Reconstructs the screen from the output. Only changed cells are sent, and each run of cells follows a cursor
-    /// position sequence.
+    /// Reconstructs the screen from the terminal output. `top` sends only the changed cells, and precedes each group of
+    /// adjacent cells with an escape sequence that positions the cursor.
     pub(crate) fn screen(&self) -> String {
         let output = String::from_utf8_lossy(&self.output.lock().unwrap()).into_owned();
         let mut cells = vec![[' '; COLUMNS as usize]; ROWS.into()];

@@ -24,7 +24,7 @@ fn count_runtime_settings(operator: &Operator) -> usize {
 
 #[test]
 fn runtime_settings_are_cleared_by_any_plausible_command() {
-    // A node can be drained only in a cluster of at least three.
+    // Use several nodes, because a node can be drained only if another voter can become leader.
     let cluster = traffic::cluster(3);
     let operator = &cluster.operator;
     let before = count_runtime_settings(operator);

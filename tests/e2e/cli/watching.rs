@@ -20,7 +20,8 @@ fn watch_in_pipe_repeats_until_interrupted() {
             .spawn()
             .unwrap();
         let lines = BufReader::new(watch.stdout.take().unwrap()).lines().map(Result::unwrap);
-        // Each result starts with a timestamp line. A slow result and the next one may have the same second.
+        // Each result starts with a timestamp line. Two consecutive timestamps may show the same second if the first
+        // result was slow.
         let mut heads = lines.filter(|line| line.starts_with("--- 20") || line.starts_with(first));
         let seen: Vec<String> = heads.by_ref().take(4).collect();
         assert!(seen[0].starts_with("---") && seen[1].starts_with(first), "{seen:?}");

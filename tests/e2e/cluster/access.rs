@@ -108,8 +108,8 @@ fn token_works_until_removed(cluster: &Cluster) -> Operator {
     ci
 }
 
-/// Checks that an admin without the CA key gets an error that suggests an alternative command, and that this command
-/// works unchanged.
+/// Checks the error that an admin without the CA key gets. The error must suggest an alternative command that works
+/// exactly as printed.
 fn admin_without_ca_key_gets_working_alternative(cluster: &Cluster) {
     let (path, out) = output_dir(cluster, "ann");
     cluster.operator.run("user add ann --role admin --out", &[&out]);

@@ -1,5 +1,5 @@
-//! Tests that a node that missed more changes than the state retains fetches the audit trail from its peers, and that
-//! old records expire.
+//! Tests that a returning node fetches the audit trail from its peers, and that old records expire. The node has missed
+//! more audit records than the replicated state holds.
 
 use crate::traffic;
 use futures::{StreamExt as _, stream};
@@ -42,7 +42,7 @@ fn make_many_changes(cluster: &Cluster, node: usize) {
             let answer = request.body(body.clone()).send().await.unwrap();
             match answer.status().as_u16() {
                 200 => break,
-                // While the third voter is down, a briefly stalled voter costs the quorum, so retry.
+                // Retry, because the cluster has no quorum if one voter stalls briefly while the third voter is down.
                 429 | 503 | 504 => tokio::task::yield_now().await,
                 _ => panic!("{}", answer.text().await.unwrap()),
             }
@@ -148,7 +148,7 @@ fn expired_records_are_deleted_on_every_node(cluster: &mut Cluster) {
     assert!(exported["entries"][0]["number"].as_u64() > Some(100), "{}", exported["entries"][0]);
     let repeated = operator.retry("rule remove max-removal --reason CHG", &[]);
     assert!(repeated.out.contains("it is gone already"), "{repeated:?}");
-    // A longer retention does not turn the deleted records into missing ones.
+    // After the retention limit is lifted, the records that have already expired must not be reported as missing.
     operator.retry("audit retention --keep-all --reason CHG", &[]);
     wait_for_shortened_trail(cluster, "n1");
 }

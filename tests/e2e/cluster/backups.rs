@@ -19,7 +19,7 @@ fn path_string(path: &Path) -> String {
     path.display().to_string()
 }
 
-/// Splits a revision such as `1.42` into its history number and log index.
+/// Splits a revision such as `1.42` into its history number, which changes at a restore, and its log index.
 fn revision(value: &Value) -> (u64, u64) {
     let (history, index) = value.as_str().unwrap().split_once('.').unwrap();
     (history.parse().unwrap(), index.parse().unwrap())

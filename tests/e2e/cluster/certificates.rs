@@ -67,7 +67,8 @@ fn certificates_are_replaced_under_load() {
     assert!(cluster.nodes[1].get("/metrics").1.contains("gslb_certificate_stuck 1"));
     cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
 
-    // Install the matching certificate, and new pairs on the other nodes. SIGHUP makes one node reload immediately.
+    // Install the certificate that matches the new key, and give the other nodes new keys and certificates. SIGHUP
+    // makes one node reload its files immediately.
     install_files(&cluster, 1, &new, &["node.pem"]);
     for node in [0, 2] {
         let new = renew(&cluster, node);

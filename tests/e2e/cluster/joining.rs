@@ -79,8 +79,8 @@ fn interrupted_join_keeps_node_id(cluster: &mut Cluster) {
     node.write_config(&[]);
     node.joins = Some((cluster.nodes[1].api(), token));
     let complete = node.directory.join("identity.toml");
-    // Occupy the Raft port, so that the node stops after writing its identity and before the cluster records its data
-    // directory.
+    // Occupy the Raft port to interrupt the join. The node then exits after it has written its identity, but before the
+    // cluster has recorded its data directory.
     let taken = std::net::TcpListener::bind(node.raft()).unwrap();
     node.start();
     wait::until_true("the identity to be written", || complete.exists());
@@ -110,7 +110,8 @@ fn interrupted_join_keeps_node_id(cluster: &mut Cluster) {
     });
 }
 
-/// Simulates the loss of the first node's machine, whose directory is then restored in its initial state.
+/// Checks that a founding node that lost its data cannot take over the other members. Its directory is reset to its
+/// state before the first start.
 #[test]
 fn founder_without_data_cannot_take_over_members() {
     let mut cluster = traffic::cluster(3);
@@ -171,7 +172,8 @@ fn invalid_joins_are_refused(cluster: &Cluster) {
     let output = gslb_node(&["--join", "127.0.0.1:1", "--token-file", "none"]);
     assert!(output.code == 2 && output.err.contains("--dir"), "{output:?}");
     assert_eq!(node_id(cluster, "n5"), None);
-    // The failed attempts did not spend the token. The node may keep all its files in one directory.
+    // The failed attempts must have left the token unused. A join with it writes the node's identity and configuration
+    // into one directory.
     let output = cluster.operator.run("node invites", &[]);
     assert!(output.out.contains("n5") && output.out.contains("waits"), "{output:?}");
     let taken = std::net::TcpListener::bind(node.raft()).unwrap();
@@ -307,8 +309,7 @@ fn cluster_starts_in_one_step_and_renews_certificates() {
     assert_eq!(node_id(&cluster, "n3"), Some(3));
     cluster.invite("n4");
     cluster.wait_for_voters();
-    // Give the new node a certificate that is 85 of 90 days old, signed by an issuing key like the one that the nodes
-    // have.
+    // Give the new node a 90-day certificate that was issued 85 days ago. Sign it with an issuing key, as the nodes do.
     let dir = cluster.nodes[3].directory.clone();
     let identity = Identity::load(&dir).unwrap();
     let authority = Authority::load(cluster.operator.context().parent().unwrap()).unwrap();

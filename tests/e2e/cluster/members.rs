@@ -55,7 +55,7 @@ fn removed_node_is_replaced_by_new_node() {
     assert_eq!(find(&listed["nodes"], "name", "n4")["id"], 4, "{listed}");
     cluster.wait_for_answer(&[2], &www, steers_to(0));
     cluster.operator.run("force fra down --for 5m --reason test --wait --timeout 30s", &[]);
-    // Because iad's weight was lowered, part of its traffic goes on to the next region.
+    // The weight of region `iad` was lowered earlier, so some of its clients are routed to region `sin` instead.
     cluster
         .wait_for_answer(&[0, 1, 2], &www, |answer| steers_to(1)(answer) || steers_to(2)(answer));
     let twice = cluster.operator.attempt(
@@ -144,13 +144,13 @@ fn demotion_that_would_lose_quorum_is_refused() {
     let mut cluster = Cluster::form(&Setup::default());
     let leader = cluster.leader();
     let others: Vec<usize> = (0..3).filter(|index| *index != leader).collect();
-    // A node counts as silent only if the leader has had contact with it before.
+    // Wait until the leader has heard from all nodes, because only then can it report a node as silent.
     wait_for_sync(&cluster);
     cluster.nodes[others[0]].kill();
     let silent = cluster.nodes[others[0]].name.clone();
     let needed = cluster.nodes[others[1]].name.clone();
-    // The leader considers a node reachable for several seconds after its last message, and a heartbeat may have missed
-    // that message.
+    // Wait until the killed node's last status report is 9 s old. The leader considers a node reachable for several
+    // seconds after its last message, which may be more recent than that report.
     cluster.operator.until("the silence to be noticed", "status", |status| {
         find(&status["nodes"], "name", &silent)["heard_ms_ago"].as_u64() > Some(9_000)
     });

@@ -42,7 +42,8 @@ fn wait_for(cluster: &Cluster, node: &Node, label: &str, fits: impl Fn(&Value) -
     entry(&cluster.operator.until(&label, "status", |status| fits(&entry(status))))
 }
 
-/// Waits until an observer follows one of the nodes in `by`, and returns the path of its feed.
+/// Waits until an observer's upstream is one of the nodes in `by`. Returns the names of the nodes through which the
+/// observer receives the state, ending with that upstream.
 fn wait_for_upstream(cluster: &Cluster, observer: &Node, by: &[&str]) -> Vec<String> {
     let path = |node: &Value| -> Vec<String> {
         let names = list(&node["report"]["feed"]["path"]).iter();
@@ -67,7 +68,8 @@ fn observers_answer_like_members_and_survive_outages() {
     let (setup, mut cluster) = (Setup::default(), Cluster::form(&Setup::default()));
     cluster.apply(&traffic::file(&[]));
     let members: Vec<String> = cluster.nodes.iter().map(Node::raft).collect();
-    // `near` gets its GeoIP data from the members, `far` is chained behind `near`, and `edge` has its own GeoIP files.
+    // Observer `near` gets its GeoIP data from the members, observer `far` follows `near`, and observer `edge` has
+    // local GeoIP files.
     let near = cluster.add_observer("near", &setup, &members, &[]);
     let far = cluster.add_observer("far", &setup, &[near.raft()], &[]);
     let mut edge = cluster.add_observer("edge", &setup, &members[1..], &setup.geoip_files);
@@ -128,7 +130,7 @@ fn observers_answer_like_members_and_survive_outages() {
         });
     }
 
-    // An observer that returns SERVFAIL while it is stale must still answer normally from the moment it starts.
+    // With `when_stale = "servfail"`, a restarted observer must answer even its first query normally.
     edge.restart_with_dns("when_stale = \"servfail\"");
     let first = Query::new("near.shop.example.", "A").until(edge.dns(), |_| true);
     assert_eq!((&*first.rcode, first.extended_error), ("NOERROR", None), "{first:?}");

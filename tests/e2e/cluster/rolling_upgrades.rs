@@ -38,8 +38,8 @@ impl MixedCluster {
         });
     }
 
-    /// Applies a change so large that it is purged from the log immediately, then makes `next_leader`, which has purged
-    /// it, the leader. A stopped node must then catch up from that leader's snapshot.
+    /// Applies a change so large that the nodes immediately purge it from their logs, then makes `next_leader` the
+    /// leader. A node that is stopped meanwhile must catch up from that leader's snapshot.
     fn write_large_change(&mut self, next_leader: usize) {
         let (records, bytes) = LARGE_ZONE;
         let mut zone =
@@ -113,8 +113,8 @@ impl MixedCluster {
         only(&self.cluster, index).json("status")
     }
 
-    /// Asserts that the cluster still writes the old generation, and that `status` lists the nodes in `behind` as the
-    /// cause.
+    /// Asserts that the cluster still writes the old format generation, and that `status` lists the nodes in `behind`
+    /// as the cause.
     fn assert_upgrade_unfinished(&self, queried: usize, behind: &[usize]) {
         if !self.raises_generation() {
             return;
@@ -133,7 +133,8 @@ impl MixedCluster {
         assert_eq!(status["generation"], self.generation, "{status}");
     }
 
-    /// Returns whether the new version has a newer format generation. Otherwise `status` cannot distinguish the two.
+    /// Returns whether the new version has a newer format generation than the old version. If not, `status` cannot
+    /// distinguish the versions.
     fn raises_generation(&self) -> bool {
         self.generation != Generation::NEWEST.number()
     }
@@ -259,7 +260,8 @@ fn upgrade_from(commit: &str) {
         let is_named = warnings.contains("observer edge runs an older version");
         if is_named == mixed.raises_generation() { Ok(()) } else { Err(warnings) }
     });
-    // A member reports support for a newer generation only once it has reports from the observers that follow it.
+    // The old observer must block changes that need a newer format generation. A member announces support for that
+    // format only after the observers that follow it have reported their support.
     if mixed.old_version_lacks_feature() {
         let refused = mixed.write_something_new(first);
         assert!(refused.contains("upgrade_unfinished"), "{refused}");

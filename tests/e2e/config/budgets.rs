@@ -1,4 +1,4 @@
-//! Tests every kind of large change against a budget that is too small for any growth.
+//! Tests every kind of large change on a node whose memory budget is too small for any growth.
 
 use crate::dns::secondary_zones::{secondary_zone_toml, wait_for_serial, with_key, zone};
 use crate::traffic::{self, steers_to};
@@ -14,7 +14,7 @@ use std::process::Command;
 
 const FORCE: &str = "--override-safety --reason CHG-1";
 
-/// Gives one member a budget of 1 MiB, and waits until all members have its report.
+/// Gives one member a memory budget of 1 MiB, and waits until every member shows that budget in `status`.
 fn shrink_budget(cluster: &mut Cluster, node: usize) {
     cluster.nodes[node].restart_with(|text| format!("{text}\n[budget]\nmemory_mib = 1\n"));
     let context = fs::read_to_string(cluster.operator.context()).unwrap();
@@ -125,7 +125,7 @@ fn refused_latency_table_is_reported_and_forced() {
     let mut cluster = traffic::cluster(1);
     cluster.apply(&traffic::file(&[]).replace("kind = \"proximity\"", "kind = \"latency\""));
     shrink_budget(&mut cluster, 0);
-    // These networks have no location, so each needs its own row.
+    // Report RTTs for networks without a location, so that each network needs a separate entry in the latency table.
     let line = |network: usize| {
         format!("10.{}.{}.1 300000\n", 200 + network / 250, network % 250).repeat(20)
     };
@@ -211,8 +211,8 @@ fn refused_scheduled_rollover_is_reported_and_forced() {
     cluster.operator.run("dnssec enable shop.example --wait --reason CHG-2", &[]);
     cluster.operator.retry("dnssec ds shop.example", &[]);
     cluster.operator.run("dnssec roll shop.example --every 30d --reason CHG-3", &[]);
-    // A rollover costs no more than the active state, so it is refused only if the CPU budget is too small to compare
-    // the two.
+    // Set a tiny CPU budget too. A key rollover costs no more than the current state, so it is refused only if the CPU
+    // budget does not allow comparing their costs.
     let clock = cluster.write("clock", "+31d");
     cluster.nodes[0].clock = Some(clock.into());
     cluster.nodes[0]
@@ -222,7 +222,8 @@ fn refused_scheduled_rollover_is_reported_and_forced() {
     let status =
         operator.wait_for("status --json", "signing the zone shop.example. exceeds the budget");
     assert!(status.contains("over_budget"), "{status}");
-    // The state would refuse this command if the scheduled rollover had started.
+    // Force the rollover. This also shows that the scheduled rollover did not start, because the cluster would refuse a
+    // second one.
     operator.run(&format!("dnssec roll shop.example {FORCE}"), &[]);
     wait_until_no_refusal(operator);
 }

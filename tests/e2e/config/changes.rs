@@ -38,7 +38,7 @@ fn all_nodes_serve_operator_changes() {
     metrics_and_readiness_are_served(&cluster);
 }
 
-/// Number of names at which `gslbctl` sends only the changed parts of a file.
+/// A number of names that is large enough to make `gslbctl` send only the changed parts of a file.
 const LARGE_NAME_COUNT: usize = 5_200;
 
 #[test]
@@ -250,6 +250,7 @@ fn a_and_aaaa_get_same_region_across_nodes(cluster: &Cluster) {
         let same = REGIONS.iter().any(|r| v4 == [r.v4()] && v6 == [r.v6()]);
         differ += usize::from(!same);
     }
-    // A pair may straddle the end of a two-second window.
+    // Allow a few mismatches. The random draw changes every two seconds, which may happen between a client's A and AAAA
+    // queries.
     assert!(differ <= 6, "{differ} of 60 pairs differ");
 }

@@ -106,7 +106,7 @@ fn undo_restores_config_and_overrides(cluster: &Cluster, ours: &str, www: &Query
     }
     operator.run("undo --wait --timeout 30s --reason INC-7", &[]);
     assert_eq!(operator.export(), ours);
-    // Frankfurt is drained again.
+    // The undo also restores the drain of Frankfurt, so clients are routed to Ashburn.
     cluster.wait_for_answer(&[0, 1, 2], www, traffic::steers_to(1));
     let drained = &operator.json("overrides")[0];
     let left = drained["expires_ms"].as_u64().unwrap() - drained["since_ms"].as_u64().unwrap();

@@ -19,8 +19,8 @@ fn measure_shares(cluster: &Cluster) -> (BTreeMap<String, f64>, f64) {
         for n in 0..12 + 12 * (nth % 3) {
             let name = if n % 3 == 0 { "shares.shop.example." } else { "near.shop.example." };
             let query = Query::new(name, "A").subnet(&format!("10.{number}.{n}.0/24"));
-            // Send both names to every node, because each node reports per-second rates and some have run for only a
-            // few seconds.
+            // Send queries for both names to every node. Nodes report per-second rates, so a node that has run for only
+            // a few seconds would otherwise skew the mix of names.
             let answer = query.ask(cluster.nodes[n / 3 % cluster.nodes.len()].dns());
             let region = REGIONS.iter().find(|r| answer.data() == [r.v4()]).unwrap();
             *counts.entry(region.id.to_owned()).or_default() += 1.0;
@@ -87,7 +87,8 @@ fn file_preview_shows_changes_and_forecast() {
     let file = traffic::file(&[]);
     let now = cluster.apply(&file)["revision"].clone();
     let (before, sent) = measure_shares(&cluster);
-    // In the new file, the proximity name prefers Ashburn, which has enough capacity for all its traffic.
+    // In the new file, the name that was steered by proximity prefers Ashburn, which has enough capacity for all its
+    // traffic.
     let other = file
         .replace("policy = \"nearest\"", "policy = \"first-iad\"")
         .replace("id = \"iad\"\n", "id = \"iad\"\ncapacity = 9000\n")

@@ -50,8 +50,9 @@ const HEALTHY: [(&str, &str); 35] = [
     (r#"gslb_anycast_session_up{instance="n1",router="10.0.0.254"}"#, "1x60"),
 ];
 
-/// Each alert, with the series and values that must make it fire. The series replaces its entry in `HEALTHY`, or is
-/// added. The same metric stays healthy in another pool, region or node, and in a second cluster.
+/// The name of each alert, with a metric series and the values that must make the alert fire. The series is added to
+/// `HEALTHY`, or replaces the entry of the same name. The same metric stays healthy in another pool, region or node,
+/// and in a second cluster.
 const FAILURES: [(&str, &str, &str); 24] = [
     ("GslbEveryRegionDown", r#"gslb_all_down_names{pool="web",all_down="nodata"}"#, "3x60"),
     ("GslbClientsGetFailing", r#"gslb_clients_ratio{instance="n1",get="failing"}"#, "0.3x60"),
@@ -91,8 +92,8 @@ const FAILURES: [(&str, &str, &str); 24] = [
     ),
 ];
 
-/// Like `FAILURES`, but for nodes that have just started. Their series restart, some with the failure already present
-/// and some with missing samples (`_`).
+/// Like `FAILURES`, but for nodes that have just started. Each series either restarts from zero or begins with missing
+/// samples (`_`), and may show the failure from its first sample.
 const FAILURES_AFTER_START: [(&str, &str, &str); 4] = [
     ("GslbNoQuorum", r#"gslb_raft_leader_known{instance="n1"}"#, "_x10 0x50"),
     ("GslbQueryFailed", r#"gslb_dns_panics_total{instance="n1"}"#, "_x25 1x35"),
@@ -149,7 +150,7 @@ fn each_alert_fires_only_for_its_failure() {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("alerts.yml"), &rules).unwrap();
     let file = json!({"rule_files": ["alerts.yml"], "evaluation_interval": "1m", "tests": tests});
-    // JSON is YAML.
+    // Write the file as JSON, which promtool accepts because JSON is valid YAML.
     fs::write(dir.path().join("tests.yml"), file.to_string()).unwrap();
     let mut promtool = Command::new("promtool");
     let out = promtool.current_dir(dir.path()).args(["test", "rules", "tests.yml"]).output();

@@ -1,4 +1,4 @@
-//! Tests the tarball and the Debian package on a copy of the machine that runs its own systemd.
+//! Tests the tarball and the Debian package in a container that is a copy of this machine and runs systemd.
 
 use crate::failures::crashes::Load;
 use crate::traffic;
@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The directory on the machine copy that holds the packages and the operator's files.
+/// The directory in the container that holds the packages and the operator's files.
 const HOME: &str = "/srv/desk";
 
 /// Packages a binary with `cargo dist`, with minimal compression to save time.
@@ -68,7 +68,7 @@ fn package_is_installed_upgraded_and_removed() {
     let strip = Command::new("strip").arg(programs::gslb_node()).arg("-o").arg(&binary).status();
     assert!(strip.unwrap().success());
     pack(&binary, out.path());
-    // Otherwise man-db would reindex all manual pages of the machine for each package.
+    // Disable the automatic updates of man-db, which would reindex all manual pages for each installed package.
     machine.run(&format!("mkdir {HOME} && rm -f /var/lib/man-db/auto-update"));
     let copy_in = |file: &PathBuf| {
         let inside = format!("{HOME}/{}", file.file_name().unwrap().to_string_lossy());

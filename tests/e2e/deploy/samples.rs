@@ -10,7 +10,8 @@ fn every_sample_is_listed_and_tested() {
     let index = std::fs::read_to_string(tree::root().join("deploy/README.md")).unwrap();
     let read = |path: PathBuf| std::fs::read_to_string(path).unwrap();
     let tests: String = tree::files("tests", ".rs").into_iter().map(read).collect();
-    // The Debian files are used as a whole directory, and the zone file is used through its traffic file.
+    // The Debian files and the zone file count as tested even if no test names them. Tests use the `debian/` directory
+    // as a whole, and load the zone file through its traffic file.
     let is_used = |name: &str| {
         let file = name.rsplit('/').next().unwrap();
         name.starts_with("debian/") || name.ends_with(".zone") || tests.contains(file)
@@ -127,7 +128,8 @@ fn unit_runs_unprivileged_and_can_bind_port_53() {
     };
     let command = value("Service", "ExecStart").unwrap();
     assert_eq!(command, "/usr/local/bin/gslb-node --config /etc/gslb/node.toml");
-    // A check before the start would keep down a node that can run without its GeoIP data.
+    // The unit must have no `ExecStartPre` check. Such a check would fail without GeoIP data, although the node can run
+    // without it.
     assert_eq!(value("Service", "ExecStartPre"), None);
     assert_eq!(value("Service", "User"), Some("gslb"));
     assert_eq!(value("Service", "AmbientCapabilities"), Some("CAP_NET_BIND_SERVICE"));

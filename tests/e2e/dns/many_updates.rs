@@ -68,7 +68,8 @@ fn answers_validate_before_and_after_full_recompile() {
         "the SOA must have the current serial: {denied:?}"
     );
 
-    // Add more than the 1,024 names that an overlay holds, in batches that each fit into it.
+    // Updated names are compiled into an overlay on the name table, which holds 1,024 names. Add more names than that
+    // in small batches, to force a full recompilation.
     for round in 0..6 {
         send(&(0..200).map(|number| add(&format!("r{round}-{number}"))).collect::<String>());
         wait_until_served(&cluster.nodes[0], &format!("r{round}-0"));

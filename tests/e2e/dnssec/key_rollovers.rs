@@ -152,7 +152,8 @@ fn zsk_and_algorithm_rollovers_never_yield_bogus_answers() {
     );
     operator.run("dnssec zone-key shop.example --off --reason done", &[]);
     zone_key(&Value::is_null);
-    // The new key signs before it is published, and the old key keeps signing after it is withdrawn.
+    // In an algorithm rollover, the new key signs before it is published, and the old key keeps signing after it is
+    // withdrawn.
     operator.run(change, &[]);
     fixture.wait_for_records("www.shop.example.", "A", (1, 2));
     fixture.wait_for_records("shop.example.", "DNSKEY", (1, 2));
@@ -174,7 +175,8 @@ fn disabling_never_yields_bogus_answers() {
     let load = start_load(fixture.resolver);
     let cds_is_deletion = |wanted: bool| {
         Query::new("shop.example.", "CDS").until(fixture.node, |cds| {
-            // CDS 0 0 0 00 (RFC 8078 4), in base64.
+            // Look for the record `CDS 0 0 0 00`, which requests the removal of the DS record (RFC 8078 4). Its RDATA
+            // is shown in base64.
             cds.answers.iter().any(|record| record.ends_with(" AAAAAAA=")) == wanted
         });
     };
@@ -185,7 +187,7 @@ fn disabling_never_yields_bogus_answers() {
     assert!(shown.contains("the zone is being disabled"), "{shown}");
     let ds = operator.attempt("dnssec ds shop.example", &[]);
     assert!(ds.code != 0 && ds.err.contains("is being disabled"), "{ds:?}");
-    // Cancel the disabling, then start it again.
+    // Enable DNSSEC again while it is being disabled, which must keep the key. Then disable it a second time.
     let tag = fixture.key()["tag"].clone();
     let enabled = operator.json("dnssec enable shop.example --reason test");
     assert!(enabled["notes"].to_string().contains("dnssec roll"), "{enabled}");

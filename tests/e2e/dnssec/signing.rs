@@ -50,8 +50,8 @@ fn answers_validate_through_region_and_node_failures() {
         for region in &REGIONS {
             cluster.operator.run(&format!("clear {} --wait", region.id), &[]);
         }
-        // A restarted node decrypts the key again. Without its stored signatures and with a wrong clock, it signs using
-        // the time of the other nodes.
+        // Restart a node without its stored signatures, so that it must decrypt the zone key and sign again. If its
+        // clock is wrong, it must sign with the time of the other nodes.
         let clock = dir.path().join("clock");
         for offset in ["+0", "+40d", "-40d"] {
             let node = &mut cluster.nodes[0];
@@ -259,7 +259,7 @@ fn isolated_node_with_fast_clock_signs_validly() {
     node.start();
     let first = wait::until("a signature", || signature(node));
     assert_validates(&anchor, node.dns());
-    // The clock jumps past the end of these signatures while the node runs.
+    // Move the clock past the expiry of the current signatures while the node runs. The node must sign again.
     std::fs::write(clock, "+80d").unwrap();
     wait::until_true("new signatures", || signature(node).is_ok_and(|now| now != first));
     assert_validates(&anchor, node.dns());
@@ -280,7 +280,7 @@ fn suspended_nodes_resign_before_answering() {
     cluster.wait_for_voters();
     cluster.apply(&traffic::with_zone(ZONE, &[]));
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
-    // The leader resumes first: it still has its last readings of the other clocks.
+    // Resume the leader first, while it still has its outdated readings of the other nodes' clocks.
     let leader = cluster.leader();
     cluster.nodes.swap(0, leader);
     // Each node has its own signature, because ECDSA is randomized.

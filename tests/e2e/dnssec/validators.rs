@@ -109,7 +109,8 @@ fn all_validators_accept_nsec_and_nsec3_answers() {
         if hidden {
             operator.run("dnssec hide-names shop.example --wait --reason policy", &[]);
             assert_eq!(records(node, CLIENTS[0], "shop.example.", "NSEC"), "");
-            // With the SOA record and three NSEC3 records, each signed, NSD's response for these names has 765 octets.
+            // The negative response must not be larger than NSD's, which has 765 octets for these names. It holds the
+            // SOA record and three NSEC3 records, each signed.
             let query =
                 |n| Query::new(&format!("nothing{n}.shop.example."), "A").dnssec().ask(node);
             let longest = (0..10).map(query).max_by_key(|answer| answer.length).unwrap();

@@ -415,7 +415,7 @@ fn openapi_document_matches_code() {
         entry[method.to_lowercase()] = operation;
     }
     let mut schemas = Map::new();
-    // Defining a schema can add further needed types.
+    // Repeat until every referenced type has a schema, because a new schema can refer to further types.
     while let Some(name) = types.needed.iter().find(|name| !schemas.contains_key(*name)).cloned() {
         let definition = types.definition(&name);
         schemas.insert(name, definition);

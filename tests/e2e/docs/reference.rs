@@ -130,7 +130,7 @@ pub(crate) fn routes() -> Vec<(String, String, String)> {
     found
 }
 
-/// One row of the table of changes.
+/// One entry of the API's `changes!` macro, which lists the requests that change the cluster.
 struct Change {
     variant: String,
     request: String,
@@ -183,10 +183,10 @@ fn change_routes() -> impl Iterator<Item = (String, String, String)> {
     common.map(|change| (change.path, change.method, format!("{CHANGE_PREFIX}{}", change.variant)))
 }
 
-/// The pseudo module name that marks a handler as a variant of the table of changes.
+/// A prefix, written like a module name, that marks a handler as an entry of the API's `changes!` macro.
 const CHANGE_PREFIX: &str = "change::";
 
-/// Returns the source of a synthetic handler for a row of the table of changes.
+/// Returns the source of a synthetic handler function for an entry of the API's `changes!` macro.
 fn change_source(variant: &str) -> String {
     let Change { request, method, path, summary: words, .. } =
         changes().into_iter().find(|change| change.variant == variant).unwrap();

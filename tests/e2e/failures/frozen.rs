@@ -5,19 +5,19 @@ use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::registers::first;
 use std::fmt::Write as _;
 
-/// The number of rounds that fill the configuration history, and the number of further rounds that must not increase
-/// memory use.
+/// The number of configurations applied in each of the test's two phases. The first phase fills the configuration
+/// history, and the second must not increase memory use.
 const ROUNDS: (u32, u32) = (15, 24);
 
-/// The number of final rounds of each phase whose memory use is compared.
+/// The number of memory samples, taken at the end of each phase, whose median is compared between the phases.
 const COMPARED: usize = 7;
 
 /// Maximum growth of the leader's memory while a voter is frozen, in MiB. This is about half of the data sent in the
 /// second phase.
 const GROWTH_MIB: f64 = 18.0;
 
-/// Returns a zone of about 1.4 MiB in which every record changes each round. A few large records are the fastest to
-/// process.
+/// Returns a zone of about 1.4 MiB whose records all differ for each value of `round`. It has a few large records,
+/// because those are the fastest to process.
 fn zone(round: u32) -> String {
     let mut text = "[[zones]]\nname = \"shop.example\"\nrecords = '''\n".to_owned();
     let _ = writeln!(text, "@ 60 SOA ns1 host {round} 7200 900 86400 60\n@ 60 NS ns1");

@@ -46,8 +46,8 @@ fn drained_endpoint_leaves_signed_answers_at_once() {
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
     Query::new("shop.example.", "DNSKEY").until(observer.dns(), |keys| !keys.answers.is_empty());
     let mut healthy: BTreeSet<String> = (1..=24).map(|n| format!("192.0.2.{n}")).collect();
-    // After the first drain, answers use the remaining signed subsets. The second drain must not bring the first
-    // endpoint back.
+    // Drain two endpoints in turn. After the first drain, answers use the already signed address sets that lack that
+    // endpoint. The second drain must not bring the first endpoint back.
     for n in [1, 12] {
         cluster.operator.run(&format!("drain e{n} --for 1h --wait --reason test"), &[]);
         healthy.remove(&format!("192.0.2.{n}"));
@@ -67,7 +67,7 @@ fn observer_signature_store_grows_for_large_zone() {
     let setup = Setup { nodes: 1, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
     let observer = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
-    // These names need 25,000 signatures. Without a signed zone, the store holds 20,000 at most.
+    // These names need 25,000 signatures, more than the 20,000 that the signature store holds while no zone is signed.
     cluster.apply(&with_large_pool(200, 125));
     cluster.operator.run("dnssec enable shop.example --reason", &["CHG-1"]);
     for node in [&cluster.nodes[0], &observer] {
@@ -82,7 +82,7 @@ fn observer_signature_store_grows_for_large_zone() {
 #[test]
 fn drain_overtakes_build_and_two_crashes_abandon_it() {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    // Signing this configuration takes 500,000 signatures, far longer than the test lets the build run.
+    // This configuration needs 500,000 signatures, so signing it takes far longer than the test waits.
     cluster.apply(&with_large_pool(4_000, 125));
     let builds = |node: &Node| node.log().matches("building a large change parts=[Keys]").count();
     let is_unsigned =
@@ -175,7 +175,7 @@ fn explain_and_undo_work_during_fallback() {
     www().until(cluster.nodes[0].dns(), steers_to(0));
     let builds = |node: &Node| node.log().matches("large change parts=[Configuration]").count();
     let before = builds(&cluster.nodes[0]);
-    // Signing this configuration takes 500,000 signatures, far longer than the test lets the build run.
+    // This configuration needs 500,000 signatures, so signing it takes far longer than the test waits.
     let large = cluster.write("large.toml", with_large_pool(4_000, 125));
     cluster.operator.retry("apply --override-safety --reason CHG-2 -f", &[&large]);
     for deaths in 1..=2 {

@@ -26,7 +26,8 @@ fn weights_are_linearizable_while_leaders_die_and_freeze() {
             pass();
             node.start();
         } else {
-            // When the node resumes, another node is the leader, so it must not answer from its outdated state.
+            // Freeze the node. By the time it resumes, another node is the leader, so the resumed node must not answer
+            // from its outdated state.
             node.process().signal("STOP");
             pass();
             node.process().signal("CONT");

@@ -50,7 +50,8 @@ fn isolated_node_answers_and_reports_staleness(cluster: &Cluster, hosts: &Hosts)
     // The node keeps answering from the last committed state.
     let answer = Query::new("www.shop.example.", "A").send(cluster.nodes[cut].dns()).unwrap();
     assert_eq!((answer.rcode.as_str(), answer.answers.len()), ("NOERROR", 1), "{answer:?}");
-    // Its local reads are stale and report their age. The linearizability checker must detect the stale read.
+    // Local reads on the isolated node are stale and report their age. The linearizability checker must detect such a
+    // read.
     let weights = only.run("weights --json", &[]).json();
     assert_eq!(weights["weights"][0]["weight"], 1, "{weights}");
     assert!(weights["age_ms"].as_u64().unwrap() > 0, "{weights}");
@@ -107,7 +108,8 @@ fn failover_without_quorum_ends_without_flap() {
     servers[0].answer_with(500);
     all_give(1);
 
-    // Once there is a quorum, the nodes commit the failure. Until then, the failed region must stay out of the answers.
+    // Restore the quorum, so that the nodes commit the region's failure. The failed region must stay out of the answers
+    // until then.
     cluster.nodes[1].start();
     wait::until("the failure to be committed", || {
         for server in both {

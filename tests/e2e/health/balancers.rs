@@ -20,8 +20,8 @@ fn sample(name: &str) -> String {
 /// Starts HAProxy with the sample configuration, in front of `servers`.
 fn haproxy(dir: &Path, address: IpAddr, servers: &[Endpoint]) -> Process {
     let mut config = sample("haproxy.cfg")
-        // Bind the statistics page to the address too, because two instances would share a wildcard port
-        // (SO_REUSEPORT).
+        // Bind the statistics page to this instance's address too. On the wildcard address, two HAProxy instances would
+        // share the port (SO_REUSEPORT).
         .replace("bind :", &format!("bind {address}:"))
         .replace("src 192.0.2.53", "src 127.0.0.0/8")
         .replace("inter 1s", "inter 200ms");
@@ -82,7 +82,7 @@ fn clients_follow_balancer_server_counts() {
         nginx(cluster.directory(), own),
     ];
     cluster.apply(&traffic(addresses));
-    // Counts how many of 250 client networks are routed to fra.
+    // Counts how many of 250 client networks are routed to region `fra`.
     let to_fra = || {
         let results = (0..250).map(|network| {
             let query =
@@ -98,8 +98,8 @@ fn clients_follow_balancer_server_counts() {
     let status = || cluster.operator.run("status", &[]).out;
     wait::until_true("all servers to be counted", || status().matches(" 3 of 3 ").count() == 2);
 
-    // With a third of its servers, fra has a third of its weight, and gets a quarter of the clients next to a fully
-    // healthy region.
+    // With one of its three servers up, region `fra` has a third of its weight. The other region has its full weight,
+    // so `fra` gets a quarter of the clients.
     in_fra[1..].iter().for_each(|server| server.answer_with(503));
     wait::until_true("clients to follow", || (35..=90).contains(&to_fra()));
     in_fra[0].answer_with(503);

@@ -131,7 +131,7 @@ fn each_check_detects_healthy_and_failing_servers() {
     traffic.add("nodata", node.dns(), &dns.replace("ns1", "nobody"));
     traffic.monitor("both", "kind = \"calculated\"\nof = [\"web\", \"mail\"]\nneed = \"any\"");
     cluster.apply(&traffic.0.replace(
-        // Remove the settings that only monitors with their own probes accept.
+        // Remove the probe settings from the calculated monitor, which sends no probes and rejects them.
         "id = \"both\"\ninterval = \"300ms\"\nrecheck = \"100ms\"\ntimeout = \"500ms\"\nfall = 2\n\
          rise = 2\ncooldown = \"0ms\"\n",
         "id = \"both\"\n",
@@ -192,7 +192,7 @@ fn openssl(dir: &Path, fake_time: Option<&str>, line: &str) {
     assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// Creates a certificate for the shop, signed by the CA in `dir`. It is issued at `fake_time`, or now.
+/// Creates a certificate for `www.shop.example`, signed by the CA in `dir`. It is issued at `fake_time`, or now.
 fn certificate(dir: &Path, name: &str, fake_time: Option<&str>, days: u32) {
     openssl(
         dir,
@@ -340,9 +340,9 @@ fn flapping_endpoint_is_held_down_longer() {
     let transitions = list(&history["turns"]).iter().rev();
     let times: Vec<u64> =
         transitions.map(|transition| transition["at_ms"].as_u64().unwrap()).collect();
-    // The transitions are up, then three times down and up.
+    // The endpoint first comes up, and then goes down and up three times.
     let [_, d1, u1, d2, u2, d3, u3] = times[..] else { panic!("{history}") };
     let held = [u1 - d1, u2 - d2, u3 - d3];
-    // The bounds allow 1 s of slack, because these are the times at which the transitions were reported.
+    // Allow 1 s less than each cooldown, because the times show when the transitions were reported.
     assert!(held[0] >= 1_000 && held[1] >= 3_000 && held[2] >= 7_000, "{held:?}");
 }

@@ -26,7 +26,7 @@ pub(crate) fn wait_for_all(cluster: &Cluster, region: &str, state: &str) {
     cluster.operator.until(&label, "health", |health| is_settled(health, region, 2, state));
 }
 
-/// Waits until the mass-failure brake holds all six endpoints.
+/// Waits until the mass-failure brake keeps all six endpoints from going down.
 pub(crate) fn wait_for_brake(cluster: &Cluster) {
     cluster.operator.until("the brake to hold", "health", |health| {
         list(&health["frozen"][0]["held"]).len() == 6
@@ -37,7 +37,7 @@ pub(crate) fn wait_for_brake(cluster: &Cluster) {
 fn answers_follow_endpoint_failure_and_recovery() {
     let servers = traffic::servers();
     let cluster = Cluster::form(&Setup::default());
-    // With this timeout, verdicts up to two minutes apart count as one mass failure.
+    // Raise the probe timeout to 60 s, so that failures up to two minutes apart count as one mass failure.
     let file = traffic::file(&servers);
     cluster.apply(&file.replace("timeout = \"2s\"", "timeout = \"60s\""));
     let www = www();
@@ -59,7 +59,8 @@ fn answers_follow_endpoint_failure_and_recovery() {
     servers[1].answer_with(0);
     cluster.wait_for_answer(&ALL, &www, steers_to(2));
 
-    // The last region fails within that window, so the brake engages and serves all endpoints as before.
+    // The last region fails within two minutes of the others, so the mass-failure brake engages and all endpoints are
+    // served as before.
     servers[2].answer_with(404);
     cluster.wait_for_answer(&ALL, &www, steers_to(0));
     wait_for_brake(&cluster);
@@ -69,8 +70,8 @@ fn answers_follow_endpoint_failure_and_recovery() {
     assert!(is_settled(&cluster.operator.json("health"), "fra", 2, "failing"));
     assert_eq!(status["clients"]["healthy"], 0.0, "{status}");
 
-    // Once an operator accepts the failures, no endpoint is up. All are then served in the order of the policy, and the
-    // answer is never empty.
+    // Once an operator accepts the failures, no endpoint is up. All endpoints are then served in the order of the
+    // policy, so the answer is never empty.
     cluster.operator.run("accept web --reason test --wait --timeout 30s", &[]);
     wait_for_all(&cluster, "fra", "failing");
     wait_for_all(&cluster, "sin", "failing");
@@ -128,12 +129,12 @@ fn failure_of_largest_region_does_not_engage_brake() {
         cluster.operator.until(&label, "health", |health| is_settled(health, "fra", 14, state))
     };
     fra_is("up");
-    // 14 of 18 endpoints fail, all of them in one region.
+    // The mass-failure brake stays off when 14 of 18 endpoints fail, because all 14 are in one region.
     servers[0].answer_with(500);
     let health = fra_is("down");
     assert_eq!(health["frozen"], Value::Array(Vec::new()), "{health}");
     cluster.wait_for_answer(&ALL, &www, steers_to(1));
-    // The brake also stays off when all regions but one have failed.
+    // The mass-failure brake also stays off when all regions but one have failed.
     servers[1].answer_with(500);
     cluster.wait_for_answer(&ALL, &www, steers_to(2));
     let transitions = cluster.operator.json("health --history")["turns"].to_string();

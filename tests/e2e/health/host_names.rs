@@ -19,8 +19,8 @@ fn provider(serial: u32, records: &[String]) -> String {
     file.finish()
 }
 
-/// Returns a traffic file that uses the alias at the zone apex, below the apex, and in a pool with a second region that
-/// has an address.
+/// Returns a traffic file whose endpoints in region `fra` are aliases of the load balancer. The zone apex and `www` use
+/// a pool with only an alias. The name `app` uses a probed pool that also has an address in region `iad`.
 fn shop(port: u16, iad: SocketAddr) -> String {
     let mut file = TrafficFile::extending(ZONE);
     file.region("fra");

@@ -63,8 +63,8 @@ fn query_for(name: &str) -> Query {
     Query::new(&format!("{name}.shop.example."), "A")
 }
 
-/// Returns each policy's name with the RCODE, data, extended error code and text expected while all regions are down.
-/// Ashburn was the last region up.
+/// Returns the response expected from each policy while all regions are down: policy name, RCODE, record data, and the
+/// code and text of the extended error. Assumes that Ashburn was the last region up.
 fn expected() -> [(&'static str, &'static str, Vec<String>, u16, &'static str); 6] {
     let fallback = "all endpoints down: serving the fallback";
     [
@@ -100,7 +100,7 @@ fn assert_all_down_reported(cluster: &Cluster) {
     assert!(explanation.contains("gets the endpoints of iad that were up last"), "{explanation}");
     let explanation = cluster.operator.run("explain pool.shop.example --client 192.0.2.1", &[]).out;
     assert!(explanation.contains("gets the fallback pool sorry, regions sin"), "{explanation}");
-    // The count includes three names of the base file that use the same pool.
+    // The count of 4 includes three names from the default traffic file, which also use pool `web`.
     assert_metric(cluster, "gslb_all_down_names{pool=\"web\",all_down=\"all\"} 4.0");
     assert_metric(cluster, "gslb_all_down_names{pool=\"web\",all_down=\"fallback\"} 2.0");
 }
@@ -139,7 +139,8 @@ fn all_down_action_applies_on_every_node() {
         }
     }
     let soa = query_for("nodata").ask(cluster.nodes[0].dns()).authorities;
-    // The zone's negative TTL is 60 s, but the name's TTL applies: 30 s, or 10 s while the answer may change soon.
+    // The negative answer must have the steered name's TTL instead of the zone's negative TTL of 60 s. That is 30 s, or
+    // 10 s while the answer may change soon.
     let is_short =
         ["30", "10"].iter().any(|ttl| soa[0].starts_with(&format!("shop.example. {ttl} SOA")));
     assert!(soa.len() == 1 && is_short, "{soa:?}");
@@ -167,7 +168,8 @@ fn confirmed_total_outage_serves_fallback() {
     let fallback = "all_down = \"fallback\"\nfallback = [\"192.0.2.9\", \"2001:db8::9\"]";
     cluster.apply(&with_policies(&file, &[("sorry", fallback)]));
     ["fra", "iad", "sin"].iter().for_each(|region| wait_for_all(&cluster, region, "up"));
-    // A 403 may affect only the probes, so the brake engages and clients keep their regions.
+    // All servers return 403, which may affect only the probes. The mass-failure brake therefore engages, and clients
+    // keep their regions.
     servers.iter().for_each(|server| server.answer_with(403));
     wait_for_brake(&cluster);
     let given = query_for("sorry").ask(cluster.nodes[0].dns());
@@ -195,7 +197,7 @@ fn shares(cluster: &Cluster, name: &str) -> [f64; 3] {
 #[track_caller]
 fn assert_shares(cluster: &Cluster, name: &str, expected: [f64; 3]) {
     let got = shares(cluster, name);
-    // Six standard deviations of 1500 draws are 7.8 %.
+    // Allow a difference of 7.8 percentage points, which is six standard deviations for 1,500 random draws.
     let close = got.iter().zip(expected).all(|(got, wanted)| (got - wanted).abs() <= 0.078);
     assert!(close, "{name}: {got:?}, expected {expected:?}");
 }
@@ -233,8 +235,8 @@ fn partly_healthy_tier_spills_to_next_tier() {
 
     servers[1].answer_with(500);
     wait_for_region(&cluster, "iad", 2);
-    // Half of the tier's required endpoints are up, so the tier keeps half of the traffic and routes it to its healthy
-    // region.
+    // The first failover tier has half of the endpoints that it requires. With policy `part`, it keeps half of the
+    // traffic and routes that half to its healthy region.
     assert_shares(&cluster, "part", [0.5, 0.0, 0.5]);
     assert_shares(&cluster, "whole", [0.0, 0.0, 1.0]);
     let warnings = cluster.operator.json("status")["warnings"].to_string();
@@ -299,7 +301,7 @@ fn manual_failback_waits_for_operator() {
         "{explanation}"
     );
 
-    // If no other region is available, the waiting region is served anyway.
+    // A region that waits for manual failback is served anyway if no other region is available.
     let operator = &cluster.operator;
     operator.run("drain iad --for 5m --reason test --wait --timeout 30s", &[]);
     operator.run("drain sin --for 5m --reason test --wait --timeout 30s", &[]);
@@ -356,8 +358,8 @@ fn isolated_node_follows_when_stale_setting() {
 fn isolated_node_subtracts_failed_endpoints() {
     let servers = traffic::servers();
     let mut cluster = Cluster::form(&Setup::default());
-    // A long cooldown keeps the node's own verdict down until the end, so that it can be distinguished from the
-    // committed verdict.
+    // Use a long cooldown, so that the isolated node's local verdict stays down until the test ends. The local verdict
+    // can then be distinguished from the committed one.
     let file = traffic::file(&servers);
     let file = file.replace("cooldown = \"0ms\"", "cooldown = \"5m\"");
     let address = servers[0].address();

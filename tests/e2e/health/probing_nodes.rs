@@ -71,7 +71,8 @@ fn nodes_with_broken_network_abstain(cluster: &mut Cluster, hosts: &Hosts, serve
         cluster.wait_for_voters();
     }
     wait_for(&cluster.operator, "fra", "up", 0);
-    // Two of three nodes reach neither Frankfurt nor their reference server, so the remaining node decides.
+    // Two of three nodes reach neither Frankfurt nor the reference server with which they check their network. They
+    // abstain, so the third node decides.
     for node in [1, 2] {
         hosts.set_blocked(node, reference.address(), true);
         hosts.set_blocked(node, server.address(), true);
@@ -90,7 +91,8 @@ fn nodes_with_broken_network_abstain(cluster: &mut Cluster, hosts: &Hosts, serve
     let down =
         list(&history["turns"]).iter().filter(|transition| transition["up"] == false).count();
     assert_eq!(down, 2, "expected only the earlier failure of each address family: {history}");
-    // Their network recovers but Frankfurt stays unreachable, so their votes count again.
+    // The two nodes reach the reference server again, but not Frankfurt. Their votes count again, so Frankfurt goes
+    // down.
     [1, 2].into_iter().for_each(|node| hosts.set_blocked(node, reference.address(), false));
     wait_for(&cluster.operator, "fra", "down", 2);
     cluster.wait_for_answer(&ALL, &www(), steers_to(1));

@@ -1,4 +1,4 @@
-//! Checks the kinds of content that generation 14 added, using the stored cluster of release b4a7068.
+//! Checks the kinds of content that format generation 14 added, using the stored cluster of release b4a7068.
 
 use super::column;
 use crate::updates::message::Key;
@@ -26,7 +26,8 @@ pub(super) fn check(cluster: &Reopened<'_>) {
     latency_table_is_kept(cluster.operator);
     geoip_files_are_loaded(cluster.operator);
     only_a_new_backup_has_the_geoip_files(cluster);
-    // Check these in the snapshot, because they expire or follow the probes once the nodes run.
+    // Check the probe pauses and server shares in the stored snapshot. Once the nodes run, the pauses expire and new
+    // probes change the shares.
     let paused = cluster.snapshot.probe_pauses.keys().map(ToString::to_string);
     assert_eq!(paused.collect::<Vec<_>>(), ["lab"]);
     assert!(!cluster.snapshot.server_shares.is_empty());
@@ -35,15 +36,16 @@ pub(super) fn check(cluster: &Reopened<'_>) {
 fn every_node_serves_the_stored_records(cluster: &Reopened<'_>) {
     for node in cluster.nodes {
         for (name, rtype, data) in [
-            // Dynamic records, from a DNS update and from `record set`.
+            // These dynamic records were created by a DNS update and by `record set`.
             ("_acme-challenge.shop.example.", "TXT", "by update"),
             ("mail.shop.example.", "MX", "mx2.elsewhere.example."),
             ("single.signed.example.", "A", "192.0.2.88"),
-            // Secondary zones, whose primary is down: declared, from a catalog, and over TLS.
+            // These records are in secondary zones whose primary is down. One zone is declared directly, one comes from
+            // a catalog, and one was transferred over TLS.
             ("from.taken.example.", "TXT", "the store"),
             ("member.example.", "NS", "ns1.shop.example."),
             ("private.example.", "NS", "ns1.shop.example."),
-            // The resolved address of an alias.
+            // This is the stored address to which an endpoint's alias resolved.
             ("aname.hosts.example.", "A", "192.0.2.86"),
         ] {
             Query::new(name, rtype)

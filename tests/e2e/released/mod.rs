@@ -35,7 +35,7 @@ struct Release {
     rules: &'static [&'static str],
     /// The targets of the permanent overrides. All other overrides have expired by now.
     overrides: &'static [&'static str],
-    /// The warning that `status` shows about the weight 30 once the generation has risen.
+    /// The warning that `status` shows about the stored runtime weight of 30, once the format generation has risen.
     old_weight: &'static str,
     /// Checks the kinds of content that earlier releases could not store.
     check_new_content: Option<fn(&Reopened<'_>)>,
@@ -128,7 +128,8 @@ fn assert_config_matches_export(operator: &Operator, dir: &Path, release: &Relea
     assert_eq!(planned.json()["changes"], Value::Array(Vec::new()), "{planned:?}");
 }
 
-/// Asserts that the stored state re-encodes to the same bytes, as nodes of both versions require. Returns the state.
+/// Asserts that the stored state re-encodes to the same bytes, which old and new nodes need in order to agree. Returns
+/// the state.
 fn assert_state_round_trips(dir: &Path, release: &Release) -> State {
     let file = std::fs::read(dir.join("n1/data/snapshots").join(release.snapshot)).unwrap();
     // The file has "GSLBSNP1", the length-prefixed membership, the length-prefixed state and a checksum.
@@ -194,7 +195,7 @@ fn check_release(release: &Release) {
     }
     assert_config_matches_export(&operator, dir.path(), release);
 
-    // The old weights keep their meaning after the generation has risen.
+    // Weights that were set before the upgrade must give the same shares after the format generation has risen.
     let before = shares(&operator);
     wait::until_within(Duration::from_secs(90), "the generation to rise", || {
         let status = operator.json("status");

@@ -35,7 +35,8 @@ fn section_2_4_prerequisites_check_served_data() {
         (&["a.pre 0 NONE TXT"], "YXRRSET"),
         (&["a.pre 0 ANY ANY"], "NOERROR"),
         (&["a.pre 0 NONE ANY"], "YXDOMAIN"),
-        // Neither an empty non-terminal nor a name that only matches a wildcard is in use (section 1.1.3).
+        // An empty non-terminal does not count as a name in use, and neither does a name that only matches a wildcard
+        // (section 1.1.3).
         (&["pre 0 ANY ANY"], "NXDOMAIN"),
         (&["b.pre 0 NONE ANY"], "NOERROR"),
         (&["www 0 ANY AAAA"], "NOERROR"),

@@ -118,7 +118,8 @@ fn section_5_transfers_need_authorization_and_ignore_health() {
 
     servers[0].answer_with(503);
     cluster.wait_for_answer(&[0], &traffic::www(), traffic::steers_to(1));
-    // Make a change, because the transferred copy of a zone is built only once per revision.
+    // Make a change, so that the node rebuilds its copy of the zone for transfers. It builds that copy only once per
+    // revision.
     operator.run("record set new TXT text --wait", &[]);
     let steered = records(&dig(node, "-b 127.0.0.2 +key shop.example AXFR"));
     assert!(steered.contains(&"www.shop.example. 30 IN A 198.51.100.1".to_owned()), "{steered:?}");
@@ -126,8 +127,8 @@ fn section_5_transfers_need_authorization_and_ignore_health() {
     assert_eq!(status("-b 127.0.0.2 +key shop.example AXFR"), "REFUSED");
 }
 
-/// Starts a TCP proxy to `server` that cuts the first connection on which the server has sent 1 MiB. Returns its
-/// address, and a flag that is set by the cut.
+/// Starts a TCP proxy to `server` that closes the first connection on which the server has sent 1 MiB. Returns the
+/// proxy's address, and a flag that is set when that happens.
 fn proxy_that_breaks_once(server: SocketAddr) -> (SocketAddr, Arc<AtomicBool>) {
     let listener = TcpListener::bind((loopback::fresh(), 5300)).unwrap();
     let (address, is_broken) = (listener.local_addr().unwrap(), Arc::new(AtomicBool::new(false)));

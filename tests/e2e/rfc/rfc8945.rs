@@ -49,7 +49,7 @@ fn section_5_2_tsig_must_be_last_and_unique() {
             bytes[11] += 1;
         },
         |bytes, _| (bytes[9], bytes[11]) = (bytes[9] + 1, 0),
-        // Use class IN, and a nonzero TTL (section 4.2).
+        // Give the TSIG record class IN or a nonzero TTL, which section 4.2 forbids.
         |bytes, start| bytes[start + 9] = 1,
         |bytes, start| bytes[start + 13] = 1,
     ];

@@ -1,5 +1,5 @@
-//! Tests region capacities. A manual change that would overload a region is refused. If a region fails, traffic fails
-//! over, and the excess of the next region is shed.
+//! Tests region capacities. A manual change that would overload a region is refused. If a region fails, the next region
+//! takes traffic up to its capacity and sheds the excess.
 
 use crate::failures::crashes::Load;
 use crate::traffic::{self, REGIONS};
@@ -74,7 +74,7 @@ fn check_overload_is_refused_or_shed() {
     let load = Load::start(&cluster.nodes.iter().map(|n| n.dns()).collect::<Vec<_>>());
     // The demand stabilizes once the first seconds have left the measurement window.
     let mut last = 0.0;
-    // On a slow machine 2,000 queries alone take half a minute.
+    // Triple the timeout, because a slow machine needs half a minute just for the 2,000 queries.
     let rate = wait::until_within(3 * wait::DEFAULT_TIMEOUT, "the demand to stabilize", || {
         let (now, seen) = demand(&cluster);
         let before = std::mem::replace(&mut last, now);
@@ -85,7 +85,7 @@ fn check_overload_is_refused_or_shed() {
     let drill = operator
         .attempt("drill start fra --for 10m --reason test", &["--abort-if", "share(iad)>90%"]);
     assert!(drill.err.contains("share(iad)>90%: it is 100.0%"), "{drill:?}");
-    // Ashburn can handle 40 % of the demand, and the other regions all of it.
+    // Give Ashburn a capacity of 40 % of the demand, and each other region more than the whole demand.
     let (part, all) = ((rate * 0.4) as u64, (rate * 20.0) as u64);
     let file = with_capacities(&file, &[("fra", all), ("iad", part), ("sin", all)]);
     cluster.apply(&file);
@@ -132,7 +132,8 @@ fn check_overload_is_refused_or_shed() {
     assert!(explanation.contains("but     fra is down (by probes)"), "{explanation}");
     assert!(explanation.contains("% of its traffic: its capacity"), "{explanation}");
 
-    // An admin can override the check. Only Singapore then remains, and it sheds no load.
+    // An admin can override the capacity check and drain Ashburn. Singapore is then the only region left, and sheds no
+    // load.
     operator.run("drain iad --for 10m --reason test --override-safety --wait --timeout 30s", &[]);
     wait::until_matches(
         "all to be answered by Singapore",
@@ -178,7 +179,8 @@ fn observer_queries_count_against_capacities() {
     });
     load.assert_all_answered(100);
 
-    // An unreachable observer may only be partitioned and still answering, so its last report still counts.
+    // The last report of an unreachable observer still counts, because the observer may be partitioned but still
+    // answering queries.
     far.kill();
     let preview = operator.attempt("drain fra --for 10m --reason test --plan", &[]).out;
     assert!(preview.contains("n1, n2, n3 and 2 observers"), "{preview}");

@@ -81,7 +81,7 @@ fn set_weight_moves_traffic_under_every_policy() {
     for name in ["near.shop.example.", "www.shop.example."] {
         assert_eq!(count_routed_to_fra(&cluster, 0, name, 50), 50);
     }
-    // A weight of 12 is a fifth of the declared 60.
+    // Lower the weight of region `fra` from the declared 60 to 12, so that it keeps a fifth of its traffic.
     let output = operator.run("set-weight fra 12 --wait --timeout 30s", &[]).out;
     let expected = ["fra keeps ", " % of its traffic; ", " of all traffic moves, "];
     assert!(expected.iter().all(|part| output.contains(part)), "{output}");
@@ -90,7 +90,7 @@ fn set_weight_moves_traffic_under_every_policy() {
         assert!(shares.contains(&("fra".to_owned(), 20.0)), "{name}: {shares:?}");
         assert!(shares.contains(&(next.to_owned(), 80.0)), "{name}: {shares:?}");
         for node in 0..cluster.nodes.len() {
-            // Allow six standard deviations around the expected 200 of 1,000.
+            // About 200 of 1,000 clients must be routed to Frankfurt. Allow six standard deviations.
             let got = count_routed_to_fra(&cluster, node, name, 1_000);
             assert!((124..=276).contains(&got), "{name}: {got} of 1000 at node {node}");
         }

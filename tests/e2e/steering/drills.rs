@@ -62,13 +62,14 @@ fn drill_empties_region_and_survives_leader_change() {
     let mut cluster = traffic::cluster(3);
     assert!(gives(&cluster, 0, 0));
     let id = start(&cluster, "fra --for 30s --ramp 4s");
-    // Also wait until the last step's shares are recorded, because the next leader records only new steps.
+    // Also wait until the traffic shares of the drill's last step are recorded. The test kills the leader, and the next
+    // leader records shares only for new steps.
     let held = wait_for_drill(&cluster, id, "holding", |d| {
         let last = d["steps"].as_array().and_then(|steps| steps.last());
         d["phase"] == "holding" && last.is_some_and(|step| step["shares"]["fra"] == 0)
     });
     let last = held["steps"].as_array().unwrap().last().unwrap()["revision"].clone();
-    // No node serves the region from the revision of the last step onward.
+    // Once a node serves the revision of the drill's last step, it must no longer answer with the drilled region.
     let served = |node: &Value| {
         node["report"]["served"].as_str().map(revision) >= Some(revision(last.as_str().unwrap()))
     };
@@ -136,10 +137,10 @@ fn drill_report_is_complete(cluster: &Cluster, id: u64) {
     });
     assert_eq!(report["refused"].as_array().map(Vec::len), Some(4), "{report}");
     let steps = report["steps"].as_array().unwrap();
-    // A node that was busy during a step is missing from that step.
+    // Require only one step that all nodes served, because the report omits a node that was busy during a step.
     let by_all = |step: &Value| step["served_ms"].as_object().is_some_and(|nodes| nodes.len() == 3);
     assert!(steps.iter().any(by_all), "{report}");
-    // Wait again, because the command may reach any node.
+    // Wait for the report again, because the command may reach a node that lags behind.
     let shown = cluster.operator.wait_for(&format!("drill report {id}"), "completed");
     for word in ["who      ", "SERVED", "refused during the drill", "completed", "|####"] {
         assert!(shown.contains(word), "{word} in {shown}");
@@ -166,11 +167,11 @@ fn drill_aborts_on_problems_elsewhere() {
     cluster.operator.until("all nodes to find the endpoints up", "health", |health| {
         list(&health["endpoints"]).iter().all(|endpoint| list(&endpoint["votes"]).len() == 3)
     });
-    // A drill whose abort condition the drill itself would trigger is refused before it starts.
+    // A drill is refused if taking its region out of service would itself trigger the abort condition.
     let line = "drill start fra --for 10m --reason test --abort-if";
     let refused = cluster.operator.attempt(line, &["share(iad)>1%"]);
     assert!(refused.err.contains("as soon as the region is out: share(iad)>1%"), "{refused:?}");
-    // The leader aborts the drill when a share rises for another reason.
+    // The leader aborts the drill when a weight change raises the share of region `sin` above the abort limit.
     let started = cluster.operator.run(line, &["share(sin)>95%", "--json"]).json();
     let id = started["id"].as_u64().unwrap();
     cluster.operator.run("set-weight iad 0 --wait --timeout 30s", &[]);
@@ -189,7 +190,8 @@ fn drill_aborts_on_problems_elsewhere() {
     assert_eq!(outcome(&ended), "aborted", "{ended}");
     assert_eq!(ended["ended"]["why"], "region iad is down in pool web");
     (0..3).for_each(|node| wait_until_back(&cluster, node));
-    // While iad is down, a drill starts only with an admin's override. A drill can also be stopped by its region.
+    // While region `iad` is down, a drill starts only if an admin overrides the safety check. `drill stop` accepts the
+    // name of the drilled region.
     let refused = cluster.operator.attempt("drill start fra --for 10m --reason test", &[]);
     assert!(refused.err.contains("region iad is down in pool web"), "{refused:?}");
     let id = start(&cluster, "fra --for 10m --override-safety");

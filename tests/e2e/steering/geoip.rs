@@ -47,8 +47,8 @@ fn distance_km((lat_a, lon_a): (f64, f64), (lat_b, lon_b): (f64, f64)) -> f64 {
     2.0 * 6371.0 * (half(a, c) + a.cos() * c.cos() * half(b, d)).sqrt().asin()
 }
 
-/// Returns the regions that a client at this location may be routed to: the nearest, and all that tie with it within
-/// the accuracy radius.
+/// Returns the regions that a client at this location may be routed to. These are the nearest region, and all regions
+/// that tie with it within the location's accuracy radius.
 fn nearest(row: &Row) -> Vec<&'static Region> {
     // With an accuracy radius above 500 km, the location is too vague, and all regions tie.
     let Some(coordinates) = row.coordinates.filter(|_| row.radius_km <= 500.0) else {

@@ -60,7 +60,8 @@ fn lookup_works_on_node_and_in_file(operator: &Operator, other: &Path) {
 }
 
 fn diff_shows_moves_between_regions(cluster: &Cluster, other: &Path) {
-    // The first node gets queries from Frankfurt, and the second from a network that the traffic file locates itself.
+    // The first node gets queries from Frankfurt. The second gets queries from a network whose location is set in the
+    // traffic file.
     let send_queries = || {
         for (node, subnet) in cluster.nodes.iter().zip(["10.1.1.0/24", "10.1.7.0/24"]) {
             Query::new("geo.shop.example.", "A").subnet(subnet).ask(node.dns());
@@ -88,7 +89,7 @@ fn diff_shows_moves_between_regions(cluster: &Cluster, other: &Path) {
     assert!(refused.code == 1 && refused.err.contains("operator"), "{refused:?}");
 }
 
-/// Runs the unit's commands in a shell. The package test runs them with systemd.
+/// Runs the commands of `gslb-geoip.service` in a shell. The package test runs them with systemd.
 fn service_rolls_out_new_files_within_limit(cluster: &Cluster, other: &Path) {
     let units = ["gslb-geoip.service", "gslb-geoip.timer"];
     let [service, timer] = units.map(|unit| tree::root().join("deploy/systemd").join(unit));

@@ -30,13 +30,13 @@ fn clients_are_steered_by_measured_rtts() {
     cluster.wait_for_answer(&[0, 1, 2], &london, steers_to(0));
 
     let lb = reporter_is_limited_to_reports_for_its_region(&cluster);
-    // London is near fra, but its path to fra is congested.
+    // London is near region `fra`, but its network path to that region is congested.
     report(&cluster.operator, "fra", &"10.2.7.1 200000\n".repeat(40));
     report(&lb, "iad", &"10.2.7.1 80000\n".repeat(40));
     let _lb = real_load_balancers_report(&cluster);
     cluster.operator.until("a table", "latency status", |status| status["at_ms"].is_u64());
-    // The first table may be based on only some of the reports. Rollback and resume produce the next table now instead
-    // of in ten minutes.
+    // The first latency table may be based on only some of the reports. Roll back and resume, so that the next table is
+    // built now instead of in ten minutes.
     cluster.operator.run("latency rollback --reason test", &[]);
     let held = cluster.operator.run("latency status", &[]).out;
     assert!(held.contains("rolled back by") && held.contains("test"), "{held}");

@@ -32,7 +32,8 @@ impl Fixture {
         self.servers[server].answer_with(if works { 200 } else { 503 });
     }
 
-    /// Classifies the first node's answer for www, whose clients normally get fra.
+    /// Classifies the first node's answer for the name `www`. Returns `well` for region `fra`, `moved` for another
+    /// region, and `failing` if the answer has no working server.
     fn clients_get(&self) -> &'static str {
         let query = Query::new("www.shop.example.", "A").within(Duration::from_secs(1));
         let answer = query.send(self.cluster.nodes[0].dns()).map(|answer| answer.data());
@@ -124,7 +125,7 @@ fn all_views_agree_with_dns_answers() {
     fixture.cluster.nodes[2].kill();
     fixture.browser.wait_for("#state", "No quorum");
     fixture.set(0, false);
-    // With a newly generated configuration, the node would use its own health checks. This node serves the committed
-    // state.
+    // Without a quorum, this node keeps serving the committed state, so clients get the failed region. With a newly
+    // generated configuration, it would follow its local health checks instead.
     fixture.wait_for_all_views("fra fails without a quorum", "failing");
 }

@@ -1,9 +1,9 @@
 //! Simulates external-dns, dnscontrol and Terraform's DNS provider, which are not packaged here. The tests send the
 //! messages that their sources build, in the same order, configured by their samples in `deploy/updates`.
 //!
-//! All three use miekg/dns, so names are not compressed, there is no EDNS, and signatures are valid for 300 s. Its
-//! `Insert` uses class IN, `Remove` class NONE with TTL 0, and `RemoveRRset` class ANY without data. `RemoveName` also
-//! uses type ANY.
+//! All three use the miekg/dns library, so names are not compressed, there is no EDNS, and signatures are valid for 300
+//! s. In that library, `Insert` uses class IN, and `Remove` uses class NONE with TTL 0. `RemoveRRset` uses class ANY
+//! without data, and `RemoveName` uses both class and type ANY.
 
 use super::message::{Key, Message, text};
 use super::{sample, shared};
@@ -28,8 +28,8 @@ fn listed(key: &Key, server: SocketAddr, part: &str) -> Vec<String> {
     key.transfer(server, ZONE).into_iter().filter(has).collect()
 }
 
-/// Follows `provider/rfc2136/rfc2136.go`: a transfer, then one update each for created, changed and deleted records,
-/// over TCP.
+/// Simulates external-dns, following its `provider/rfc2136/rfc2136.go`. It transfers the zone, then sends one update
+/// each for created, changed and deleted records over TCP.
 #[test]
 fn external_dns_creates_changes_and_deletes_records() {
     let cluster = shared();
@@ -54,8 +54,8 @@ fn external_dns_creates_changes_and_deletes_records() {
         ("lb", "CNAME lb.example.net."),
         ("a-app", owner),
         ("cname-lb", owner),
-        // Versions before 0.18 also put an ownership record at the name itself. The node ignores that record next to a
-        // CNAME.
+        // Before version 0.18, external-dns also puts an ownership record at the name itself. The node ignores that
+        // record next to a CNAME.
         ("app", owner),
         ("lb", owner),
     ];
@@ -75,8 +75,9 @@ fn external_dns_creates_changes_and_deletes_records() {
     assert_eq!(listed(&key, server, "k8s"), [""; 0]);
 }
 
-/// Follows `providers/axfrddns/axfrddnsProvider.go`: a transfer, then all changes in one update. When a CNAME is
-/// involved, dnscontrol removes the whole name. While it changes the apex NS records, it adds a temporary name server.
+/// Simulates dnscontrol, following its `providers/axfrddns/axfrddnsProvider.go`. It transfers the zone, then sends all
+/// changes in one update. When a CNAME is involved, it removes the whole name. While it changes the apex NS records, it
+/// adds a temporary name server.
 #[test]
 fn dnscontrol_pushes_changes() {
     let cluster = shared();
@@ -136,8 +137,8 @@ fn dnscontrol_pushes_changes() {
     );
 }
 
-/// Follows `internal/provider/provider.go` and its resources: each update is followed immediately by a signed query.
-/// Terraform forgets a resource whose records are missing from the answer.
+/// Simulates Terraform's DNS provider, following its `internal/provider/provider.go` and its resources. Each update is
+/// followed immediately by a signed query. Terraform forgets a resource whose records are missing from the answer.
 #[test]
 fn terraform_reads_back_its_updates() {
     let cluster = shared();
@@ -174,7 +175,7 @@ fn terraform_reads_back_its_updates() {
         assert_eq!(records.len(), expected, "{edits:?}");
         assert!(expected == 0 || records.iter().any(|record| text(record) == last), "{records:?}");
     }
-    // An import searches for the zone apex label by label.
+    // To import a resource, Terraform finds the zone apex by querying the SOA record of each parent name in turn.
     let has_soa = ["t.tf.", "tf.", ""].map(|name| !lookup(name, "SOA").answers.is_empty());
     assert_eq!(has_soa, [false, false, true]);
 }

@@ -101,7 +101,8 @@ fn octodns_sync_converges() {
     assert!(plan.contains("Creates=8, Updates=0, Deletes=0") && addresses().is_empty(), "{plan}");
     sync(&["--doit"]);
     assert_eq!(addresses(), ["192.0.2.1", "192.0.2.2"]);
-    // The counts below show that the records of the first run are read back unchanged.
+    // Change one record and rename another. octoDNS must report only these changes, which shows that it read the other
+    // records back unchanged.
     let changed = RECORDS.replace("192.0.2.2", "192.0.2.3").replace("blog:", "help:");
     cluster.write("zones/shop.example.yaml", changed);
     let applied = sync(&["--doit"]);

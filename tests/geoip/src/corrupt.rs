@@ -94,11 +94,12 @@ fn corrupt_trees() -> Vec<(&'static str, Vec<u8>)> {
 
 fn corrupt_records() -> Vec<(&'static str, Vec<u8>)> {
     let record = |data: &[u8]| Parts { data: data.to_vec(), ..Parts::valid() }.bytes();
-    // The valid first field ensures that the file is not rejected merely for lack of locations.
+    // Put a valid `country` field before the corrupt `city` field, so that the file is not rejected merely for lack of
+    // locations.
     let city = |value: &[u8]| record(&map(&[("country", string("NL")), ("city", value.to_vec())]));
     let nested = |level: &[u8]| city(&[level.repeat(600), string("x")].concat());
     vec![
-        // The value of `city` starts at offset 17.
+        // This pointer refers to itself, because the value of `city` starts at offset 17.
         ("pointer-cycle", city(&[POINTER, 17])),
         ("pointer-past-the-end", city(&[POINTER | 7, 0xff])),
         ("pointer-overflow", city(&[POINTER | 0x18, 0xff, 0xff, 0xff, 0xff])),

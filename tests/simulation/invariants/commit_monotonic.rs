@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub(super) struct CommitMonotonic {
-    /// The start number, commit index and applied index of each node at the last sample. Nodes whose Raft is stopped
-    /// are removed, because a restarted Raft remembers only the persisted indexes.
+    /// For each node at the last sample: how often it had been started, its commit index and its applied index. Nodes
+    /// whose Raft is stopped are removed, because a restarted Raft remembers only the persisted indexes.
     sampled: BTreeMap<u64, (u64, Option<u64>, Option<u64>)>,
     published: BTreeMap<(u64, u64), u64>,
 }

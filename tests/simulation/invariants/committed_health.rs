@@ -73,8 +73,8 @@ fn follows_the_rule(state: &State) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks that any change of health coincides with a change of the votes, the live probing nodes, the brake or the
-/// configuration.
+/// Checks that any change of health coincides with a change of the votes, the live probing nodes, the mass-failure
+/// brake or the configuration.
 fn changes_for_a_reason(before: &State, state: &State) -> Result<(), String> {
     let changed = |id| {
         let health_in = |state: &State| state.health.agreed.get(id).map(|health| health.up);

@@ -1,4 +1,5 @@
-//! Checks election safety: each vote has at most one period of leadership, and a node's vote never decreases.
+//! Checks election safety. Each Raft vote, a pair of term and node, has at most one period of leadership, and a node's
+//! vote never decreases.
 //!
 //! openraft orders leaders by (term, node) and allows several leaders in one term, whereas section 3.6.3 of the Raft
 //! paper allows one. A node that restarts must not resume leadership under its previous vote.
@@ -9,10 +10,10 @@ use std::collections::BTreeMap;
 
 type Vote = (u64, u64);
 
-/// Tracks the leader under each vote, and the last vote of each node.
+/// Tracks the leader that was elected with each Raft vote (term and node), and the last vote of each node.
 pub(super) struct ElectionSafety {
     liar: Option<u64>,
-    /// For each vote, the leader's node ID and start number.
+    /// For each Raft vote, the leader's node ID and how often that node had been started.
     leaders: BTreeMap<Vote, (u64, u64)>,
     votes: BTreeMap<u64, Vote>,
 }

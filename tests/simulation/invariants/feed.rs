@@ -1,11 +1,12 @@
-//! Checks that the state that a node publishes and serves never goes back to an earlier revision while the node runs.
+//! Checks that a running node never publishes or serves an earlier revision than before.
 
 use super::Invariant;
 use crate::checker::Published;
 use gslb_state::Revision;
 use std::collections::BTreeMap;
 
-/// Tracks the last revision and cluster time that each start of each node published.
+/// Tracks the last revision and cluster time that each node published, separately for each time that the node was
+/// started.
 #[derive(Default)]
 pub(super) struct Feed {
     last: BTreeMap<(u64, u64), (Revision, u64)>,

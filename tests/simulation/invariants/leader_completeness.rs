@@ -14,7 +14,7 @@ pub(super) struct LeaderCompleteness {
     committed: BTreeMap<u64, EntrySummary>,
     /// The highest committed index that was known before the current sample.
     known_committed: Option<u64>,
-    /// The start number and vote of each node that was leader at the last sample.
+    /// For each node that was leader at the last sample: how often it had been started, and its Raft vote.
     leaders: BTreeMap<u64, (u64, (u64, u64))>,
     /// The nodes that were running Raft but were not leader at the last sample.
     non_leaders: BTreeSet<u64>,

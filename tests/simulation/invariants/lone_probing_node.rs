@@ -1,5 +1,5 @@
-//! Checks that an endpoint that only one node cannot reach is never marked down, provided that at least three nodes
-//! vote on it.
+//! Checks that a single node cannot mark an endpoint down. If at least three nodes vote on an endpoint and only one
+//! fails to reach it, the endpoint must stay up.
 
 use super::Invariant;
 use crate::checker::Published;

@@ -15,8 +15,8 @@ const REACHABLE_MS: u64 = 15_000;
 #[derive(Default)]
 pub(super) struct SafetyRules {
     voters: BTreeSet<u64>,
-    /// The vote of the leader that reported `voters`. It keeps the outdated view of a deposed leader from counting as a
-    /// change.
+    /// The Raft vote (term and node) of the leader that reported `voters`. It is used to ignore the outdated voters
+    /// that a deposed leader reports.
     vote: (u64, u64),
     seen_ms: BTreeMap<u64, u64>,
 }

@@ -1,7 +1,7 @@
 //! Tracks the outstanding queries on one socket.
 
-/// Number of slots for outstanding queries. A slot is reused so late that an unanswered query in it can be counted as
-/// lost.
+/// Number of slots, each of which tracks one outstanding query. There are so many that a query can be counted as lost
+/// if it is still unanswered when its slot is reused.
 const SLOTS: usize = 2048;
 
 /// The outstanding queries on one socket, by message ID.

@@ -1,4 +1,5 @@
-//! Builds the bare responder's answer. It does so little work that the responder measures only the kernel's UDP path.
+//! Builds the answer of the bare responder, the minimal UDP server that is the benchmark's baseline. It does so little
+//! work that the baseline measures only the kernel's UDP path.
 
 use crate::load::question::{self, HEADER};
 

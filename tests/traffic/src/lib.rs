@@ -56,7 +56,7 @@ impl TrafficFile {
         self.table("names").string("name", name).string("pool", pool)
     }
 
-    /// Adds a place.
+    /// Adds a `places` table, which sets the location of a client prefix.
     pub fn place(&mut self, prefix: impl Display) -> Table<'_> {
         self.table("places").string("prefix", prefix)
     }
@@ -77,7 +77,7 @@ impl TrafficFile {
     }
 }
 
-/// The last table of a [`TrafficFile`]. `Kind` selects the keys that have a method of their own.
+/// The table that was last added to a [`TrafficFile`]. `Kind` determines which setter methods are available.
 pub struct Table<'a, Kind = ()> {
     text: &'a mut String,
     kind: PhantomData<Kind>,

@@ -16,16 +16,14 @@ use crate::{Authority, ClusterKey, Identity, IdentityError, NodeKey, Peer};
 
 const ISSUING_KEY_LIFETIME: Duration = Duration::from_secs(2 * 365 * 24 * 3600);
 
-/// Purpose (associated data) of a sealed issuing key, so that no other secret can be mistaken for it.
+/// The purpose label (associated data) with which an issuing key is encrypted, so that no other secret can be mistaken
+/// for it.
 const PURPOSE: &str = "gslb issuing key 1";
 
 /// The intermediate CA with which nodes sign node certificates. Its certificate is signed by the cluster's CA.
 ///
-/// The CA key stays with the operator, whereas the issuing key is stored encrypted in the replicated state. It cannot
-/// issue operator certificates: see [`super::Identity::peer_of`].
-///
-/// The authority's key stays with the operator. This one lies sealed in the agreed state. It makes no
-/// operators: see [`crate::Identity::peer_of`].
+/// The CA key stays with the operator, whereas the issuing key is stored encrypted in the replicated state. The issuing
+/// key cannot issue operator certificates: see [`crate::Identity::peer_of`].
 #[derive(Serialize, Deserialize)]
 pub struct IssuingKey {
     cluster: String,
@@ -110,8 +108,8 @@ impl Identity {
         let signed = key.sign(&node, &NodeKey::create()?.request()?, now, ISSUING_KEY_LIFETIME)?;
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(signed.as_bytes()).collect();
         let chain = chain.map_err(crypto)?;
-        // Verify at the expiry time, when the whole chain is valid if it ever is. The clock of the machine that created
-        // the key may be ahead.
+        // Verify the chain at the key's expiry time instead of now, because the clock of the machine that created the
+        // key may be ahead. A chain that is valid at any time is also valid at its expiry time.
         let ends_s = u64::try_from(key.expires_at_s()?).unwrap_or(0);
         let at = UnixTime::since_unix_epoch(Duration::from_secs(ends_s));
         self.tls().credentials.check_chain(&chain, at)?;

@@ -145,7 +145,8 @@ fn certificates_never_outlive_the_issuing_key() {
     let request = NodeKey::create().unwrap().request().unwrap();
     let hash = key_of_request(&request).unwrap();
     assert_ne!(hash, key_of_request(&NodeKey::create().unwrap().request().unwrap()).unwrap());
-    // Shortly before the issuing key expires, certificates are shortened. After that, signing fails.
+    // A certificate signed shortly before the issuing key expires ends at the same time as the key. Once the key has
+    // expired, signing fails.
     let end =
         SystemTime::UNIX_EPOCH + Duration::from_secs(issuing_key.expires_at_s().unwrap() as u64);
     let node_dir = dir.path().join("n2");

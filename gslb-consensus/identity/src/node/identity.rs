@@ -126,8 +126,8 @@ impl Identity {
 
     /// Returns whether this node has already bootstrapped the cluster.
     ///
-    /// The marker is stored outside the data directory, so that a founder that lost its data does not bootstrap a
-    /// second cluster.
+    /// The marker file for the bootstrap is stored outside the data directory. A founder that lost its data therefore
+    /// does not bootstrap a second cluster.
     pub fn has_founded(&self) -> bool {
         self.dir.join(FOUNDED_FILE).exists()
     }

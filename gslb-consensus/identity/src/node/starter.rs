@@ -25,14 +25,17 @@ pub fn starter_file(Starter { name, raft, api, dns_port, listen }: Starter<'_>) 
                 format!("listen = \"[{own}]:{port}\"\nadvertise = \"{address}\"")
             }
             (Some(own), _) => format!("listen = \"{own}:{port}\"\nadvertise = \"{address}\""),
-            // The listen address is also the advertised address, so a port change touches only one line.
+            // Omit `advertise`, because the listen address is also the advertised address. A port change then touches
+            // only one line.
             (None, Ok(_)) => format!("listen = \"{address}\""),
-            // A host name may map to an address that is not this machine's own, as behind NAT.
+            // Listen on all addresses, because the host name may resolve to an address that this machine does not have,
+            // as behind NAT.
             (None, Err(_)) => format!("listen = \"0.0.0.0:{port}\"\nadvertise = \"{address}\""),
         };
         format!("\n[{section}]\n{address_lines}\n")
     };
-    // A loopback address indicates a test setup with several nodes on one machine.
+    // If the node has a loopback address, serve DNS only on that address. It indicates a test setup with several nodes
+    // on one machine.
     let dns = match listen.map_or_else(|| host_of(api).parse::<IpAddr>(), Ok) {
         Ok(host) if host.is_loopback() || listen.is_some_and(|own| !own.is_unspecified()) => {
             format!("\"{}\"", SocketAddr::new(host, dns_port))

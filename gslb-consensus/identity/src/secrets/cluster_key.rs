@@ -13,8 +13,8 @@ use crate::files::{SECRET, make_dir, read, write};
 use crate::permissions::is_open_to_others;
 use gslb_model::digest::{hex, unhex_hash};
 
-/// File names used in a key rotation: for the next key until secrets are encrypted with it, and for the previous key
-/// after that.
+/// File names used in a key rotation. `NEXT_FILE` holds the next key until the secrets are encrypted with it. After
+/// that, `OLD_FILE` holds the previous key.
 const NEXT_FILE: &str = "cluster.key.new";
 const OLD_FILE: &str = "cluster.key.old";
 
@@ -25,7 +25,7 @@ const FORMAT: u8 = 1;
 /// then both copies.
 const FORMAT_TWO_KEYS: u8 = 2;
 
-/// Purpose (associated data) used to seal the next cluster key for distribution to the nodes.
+/// The purpose label (associated data) with which the next cluster key is encrypted for distribution to the nodes.
 const NEXT_KEY_PURPOSE: &str = "gslb cluster key 1";
 
 const INVALID_HEX: &str = "it does not contain 64 hexadecimal digits";
@@ -37,7 +37,7 @@ const INVALID_HEX: &str = "it does not contain 64 hexadecimal digits";
 pub struct ClusterKey([u8; 32]);
 
 impl ClusterKey {
-    /// Purpose (associated data) used to seal the TSIG secrets for DNS updates.
+    /// The purpose label (associated data) with which the TSIG secrets for DNS updates are encrypted.
     pub const TSIG_SECRET: &str = "gslb tsig key 1";
 
     /// Name of the key file, in the cluster directory and in each node's identity directory.
@@ -223,7 +223,7 @@ mod tests {
         }
         assert!(other.open("zone key", &sealed).is_err());
         for at in 0..sealed.len() {
-            // Truncation damages the second copy, so only the old key can still open the secret.
+            // The copy for the next key comes last, so the next key must fail to decrypt any truncated secret.
             assert!(next.open("zone key", &sealed[..at]).is_err(), "cut at {at}");
         }
         let sealed_next = old.seal_next(&next).unwrap();

@@ -13,7 +13,8 @@ use zeroize::Zeroizing;
 use crate::error::crypto;
 use crate::{ClusterKey, IdentityError};
 
-/// Purpose (associated data) of a sealed zone key, so that no other secret can be mistaken for it.
+/// The purpose label (associated data) with which a DNSSEC key is encrypted, so that no other secret can be mistaken
+/// for it.
 const PURPOSE: &str = "gslb zone key 1";
 
 /// A DNSSEC signing key. It is stored encrypted in the replicated state, and decrypted only in the nodes' memory.

@@ -14,7 +14,7 @@ pub enum TlsTrouble {
     OwnExpired,
     /// The peer's certificate was issued by another CA.
     OtherCluster,
-    /// The peer's certificate does not cover the address that was dialled.
+    /// The peer's certificate does not cover the address that the local end connected to.
     WrongAddress,
     /// The peer does not speak TLS.
     NotTls,

@@ -41,7 +41,8 @@ impl NodeTls {
         let credentials = Credentials::load(dir, CERTIFICATE, KEY)?;
         let validity =
             Validity::from_chain(&credentials.chain, &credentials.authorities).map_err(broken)?;
-        // Verify at the expiry time, when the whole chain is valid if it ever is.
+        // Verify the chain at its expiry time, so that the result does not depend on the clock. A chain that is valid
+        // at any time is also valid at its expiry time.
         let verify_at = u64::try_from(validity.ends_s.max(0)).unwrap_or(0);
         let verify_at = UnixTime::since_unix_epoch(Duration::from_secs(verify_at));
         credentials.check_chain(&credentials.chain, verify_at).map_err(broken)?;
@@ -57,7 +58,8 @@ impl NodeTls {
         peer_of(cluster_uuid, &self.credentials.chain)
     }
 
-    /// Checks that the certificate is valid at `now` and for the host name that other nodes dial.
+    /// Checks that the certificate is valid at `now`, and that it covers the host name by which other nodes connect to
+    /// this node.
     pub(crate) fn check_usable(&self, host: &str, now: UnixTime) -> Result<(), IdentityError> {
         self.credentials.check_chain(&self.credentials.chain, now)?;
         let name = ServerName::try_from(host).map_err(refused)?;

@@ -29,13 +29,13 @@ impl std::fmt::Display for Peer {
     }
 }
 
-/// Returns the TLS server name by which nodes dial each other. The name is never resolved in the DNS.
+/// Returns the TLS server name by which other nodes connect to a node. The name is never resolved in the DNS.
 pub(crate) fn host_name(node_id: u64, cluster: &str) -> String {
     format!("n{node_id}.{cluster}.gslb.internal")
 }
 
-/// Returns the host name in an observer's certificate. It differs from a node's host name, so that dialing a node can
-/// never reach an observer.
+/// Returns the host name in an observer's certificate. It differs from a node's host name, so that a connection meant
+/// for a node can never reach an observer.
 fn observer_host(node_id: u64, cluster: &str) -> String {
     format!("o{node_id}.{cluster}.gslb.internal")
 }

@@ -68,7 +68,7 @@ fn reload_rejects_other_node_or_unknown_ca() {
     fixture.copy_files(&fixture.files(&fixture.authority, 2), &["node.pem", "node.key"]);
     let reason = refused(&identity, SystemTime::now());
     assert!(reason.contains("it belongs to node 2"), "{reason}");
-    // This CA has the same cluster name and UUID, but a different key.
+    // A certificate from a CA with the same cluster name and UUID, but a different key, is rejected.
     let theirs = successor(&fixture.authority);
     fixture.copy_files(&fixture.files(&theirs, 1), &["node.pem", "node.key"]);
     let reason = refused(&identity, SystemTime::now());
@@ -110,7 +110,8 @@ fn both_cas_are_trusted_during_rotation() {
 
 #[test]
 fn interrupted_pair_replacement_is_atomic() {
-    // Each case has the staged files left by a crash, and whether the new pair is in use after loading.
+    // Each case lists the staged files that a crash left, and whether the new certificate and key must be in use after
+    // loading.
     for (staged, is_new) in [
         (&["node.key.next"][..], false),
         (&["node.key.next", "node.pem.next"], true),

@@ -4,7 +4,8 @@ use crate::config::Config;
 use crate::error::Fault;
 use crate::filter::{Filter, Geo};
 
-/// Warns about geo rules with several unordered regions, because other products treat such a list as an order.
+/// Warns about geo rules that list several regions as equal. Other products treat such a list as an order of
+/// preference, so the operator may expect one.
 pub(super) fn warnings(config: &Config) -> Vec<Fault> {
     let has_unordered_rule = |filter: &Filter| match filter {
         Filter::Geo(Geo { rules }) => {

@@ -1,10 +1,10 @@
-//! Checks fences against the pools that use them.
+//! Checks `fence` filters, which restrict clients to certain regions, against the pools that use them.
 
 use crate::config::Config;
 use crate::error::Faults;
 use crate::filter::{Fence, Filter};
 
-/// Checks that the regions allowed for fenced clients have endpoints of each address family that the pool has.
+/// Checks that each `fence` rule leaves its clients an endpoint for every address family of the pool.
 pub(super) fn check(config: &Config, errors: &mut Faults) {
     for (id, policies) in config.names.index().iter() {
         let Some(pool) = config.pools.get(id) else { continue };

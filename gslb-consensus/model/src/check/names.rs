@@ -18,8 +18,8 @@ type PoolAndPolicy<'c> = (&'c PoolId, Option<&'c PolicyId>);
 
 /// Reports errors in steered names.
 ///
-/// There can be many names but few pools and policies, so a pool and policy pair that passed for one name is not
-/// checked again.
+/// There can be many names but few pools and policies. Once a combination of pool and policy is found valid, it is
+/// therefore not checked again.
 pub(super) fn check<'c>(
     config: &'c Config,
     names: impl Iterator<Item = &'c Arc<SteeredName>>,
@@ -51,8 +51,8 @@ pub(super) fn check<'c>(
                     }
                 }
                 let families = config.families_of(&name.name, pool);
-                // Pools with aliases are not cached, because it depends on the name whether aliases are resolved to
-                // addresses.
+                // Do not cache pools with aliases. Their aliases are resolved to addresses for some names, and returned
+                // as a CNAME for others.
                 if errors.0.len() == count && !pool.families(None).alias {
                     valid_pairs.insert(pair, families);
                 }

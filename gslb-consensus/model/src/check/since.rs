@@ -1,6 +1,7 @@
 //! The format generation that each setting requires. A setting is committed only once all members support it.
 //!
-//! Each kind of filter or monitor has its generation in its own table. Any other new field or rule needs a row here.
+//! The format generations of filter and monitor kinds are in the registries of those kinds. Any other new field or rule
+//! needs an entry in this module.
 
 use crate::config::Config;
 use crate::error::Faults;
@@ -13,8 +14,8 @@ use std::sync::Arc;
 
 type Find = fn(&Config, &mut Faults);
 
-/// Features added after the first format. Each row has the required generation and a function that reports uses of the
-/// feature.
+/// Features added after format generation 1. Each entry has the required format generation and a function that reports
+/// uses of the feature.
 const FEATURE_GENERATIONS: [(u16, Find); 9] = [
     (13, |config, errors| {
         config.zones.values().for_each(|zone| zone::check::hidden_records(zone, errors));
@@ -96,7 +97,7 @@ pub fn required_generation(config: &Config) -> u16 {
     all.max().unwrap_or(1)
 }
 
-/// Returns an error for each setting that members of the given generation do not support.
+/// Returns an error for each setting that is not supported in the given format generation.
 pub fn unsupported_by(generation: u16, config: &Config) -> Faults {
     let mut errors = Faults::default();
     let mut report = |path: String, (category, keyword): (&str, &str)| {
@@ -122,7 +123,7 @@ pub fn unsupported_by(generation: u16, config: &Config) -> Faults {
     errors
 }
 
-/// Reports regions that lack an address family that other regions of their pool have.
+/// Reports each region that lacks an address family, if another region of the same pool has that family.
 fn missing_families(pool: &Pool, errors: &mut Faults) {
     let all = pool.families(None);
     for region in pool.regions() {

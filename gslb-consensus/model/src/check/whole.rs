@@ -60,8 +60,8 @@ fn changed_names<'c>(
     differing(&old.names, &new.names).into_iter().filter_map(|name| new.names.get(name))
 }
 
-/// Runs the checks that apply only to new traffic files. A committed configuration may violate them, and every node
-/// must still accept it.
+/// Runs the checks that apply only to new traffic files. A committed configuration may fail these checks, and every
+/// node must still accept that configuration.
 pub fn check_new(config: &Config) -> Faults {
     let mut errors = Faults::default();
     names::check_hints(config, &mut errors);

@@ -58,7 +58,8 @@ impl DnsName {
                 break;
             }
         }
-        // Label lengths are at most 63, below 'A', so lower-casing every byte leaves them as they are.
+        // Lower-casing every byte does not change the length bytes, because a label length is at most 63, which is
+        // below 'A'.
         if at == wire.len() {
             Ok(Self(wire.to_ascii_lowercase().into()))
         } else {

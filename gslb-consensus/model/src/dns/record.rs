@@ -37,11 +37,11 @@ pub mod rtype {
     pub const SVCB: u16 = 64;
     /// Service binding for HTTPS, which browsers query alongside A.
     pub const HTTPS: u16 = 65;
-    /// Key negotiation. This is the lowest of the types that denote an operation instead of data.
+    /// Key negotiation. The types from TKEY to AXFR denote an operation instead of data.
     pub const TKEY: u16 = 249;
     pub const TSIG: u16 = 250;
     pub const IXFR: u16 = 251;
-    /// Full zone transfer. This is the highest of the types that denote an operation.
+    /// Full zone transfer. The types from TKEY to AXFR denote an operation instead of data.
     pub const AXFR: u16 = 252;
     /// Any type. One RRset is a sufficient answer (RFC 8482).
     pub const ANY: u16 = 255;

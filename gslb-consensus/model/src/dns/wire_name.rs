@@ -49,8 +49,8 @@ pub fn compare<'n>(mut one: &'n [u8], mut other: &'n [u8]) -> Ordering {
     {
         return mine.cmp(theirs);
     }
-    // Shorten the longer name until both equal their common ancestor. The labels directly below that ancestor decide
-    // the order.
+    // Repeatedly remove the first label of the longer name, until both names equal their common ancestor. The labels
+    // directly below that ancestor decide the order.
     let (mut mine, mut theirs) = (None, None);
     while one != other {
         let (label, rest) = if one.len() >= other.len() {
@@ -93,7 +93,8 @@ pub(crate) fn read_relative(
     } else {
         read_labels(to_ascii_name(text)?.as_bytes(), wire)?
     };
-    // Label lengths are at most 63, below 'A', so lower-casing every byte leaves them as they are.
+    // Lower-casing every byte does not change the length bytes, because a label length is at most 63, which is below
+    // 'A'.
     wire.get_mut(start..).unwrap_or_default().make_ascii_lowercase();
     wire.extend_from_slice(if is_absolute { &[0] } else { origin });
     if wire.len() - start > NAME_WIRE_MAX { Err(NameError::NameTooLong) } else { Ok(()) }
@@ -212,7 +213,7 @@ mod tests {
     use proptest::sample::select;
     use proptest::test_runner::RngSeed;
 
-    /// Generates labels from few bytes, so that they repeat and can look like length bytes.
+    /// Generates labels from only a few byte values, so that labels repeat and their bytes can look like length bytes.
     fn some_labels() -> impl Strategy<Value = Vec<Vec<u8>>> {
         vec(vec(select(vec![0_u8, 1, 2, b'a', 255]), 1..4), 0..4)
     }
@@ -257,7 +258,8 @@ mod tests {
 
     #[test]
     fn a_byte_suffix_inside_a_label_is_not_a_common_ancestor() {
-        // The first name ends with all bytes of the second.
+        // The longer name ends with all bytes of the shorter name, but is not its subdomain, because those bytes start
+        // inside a label.
         assert_eq!(compare(b"\x03\x00\x01a\0", b"\x01a\0"), Ordering::Less);
         assert_eq!(compare(b"\x01a\0", b"\x03\x00\x01a\0"), Ordering::Greater);
     }

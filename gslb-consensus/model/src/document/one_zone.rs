@@ -6,8 +6,8 @@ use crate::{Config, DnsName, Fault};
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// Returns the committed configuration with one zone and its steered names replaced by `declared`, and errors for
-/// anything else that the file declares.
+/// Returns the committed configuration with one zone and its steered names replaced by `declared`. Also returns errors
+/// for anything else that the file declares.
 pub(super) fn merge(committed: &Config, apex: &DnsName, declared: Config) -> (Config, Vec<Fault>) {
     let mut errors = Vec::new();
     let mut refuse = |path: String, message: &str| errors.push(Fault::new(path, message));

@@ -17,10 +17,10 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// Number of hash-based parts. Large zones are additional parts.
+/// Number of hash buckets into which a configuration is split. Each large zone is an additional part.
 const NUMBERED_PARTS: u64 = 256;
 
-/// Minimum number of records for a zone to be a separate part.
+/// Minimum number of records at which a zone becomes a separate configuration part instead of sharing a hash bucket.
 const LARGE_ZONE_RECORDS: usize = 1_000;
 
 /// A part of a configuration. Its text form is two hexadecimal digits, or a zone name with the final dot.
@@ -32,8 +32,8 @@ pub enum Part {
 }
 
 impl Part {
-    /// Returns the part for an object's key. This hash must never change, because client and node may run different
-    /// versions.
+    /// Returns the configuration part (hash bucket) for an object's name or ID. The hash must never change, because
+    /// client and node may run different versions.
     fn for_key(key: &[u8]) -> Self {
         // 64-bit FNV-1a hash.
         let hash = key.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
@@ -101,7 +101,7 @@ impl PartChecksums {
     }
 }
 
-/// Returns the parts that contain an added, removed or changed object.
+/// Returns the configuration parts that contain an added, removed or changed object.
 fn changed_parts(old: &Config, new: &Config) -> BTreeSet<Part> {
     let mut changed = BTreeSet::new();
     for name in differing(&old.zones, &new.zones) {
@@ -141,14 +141,15 @@ fn split(config: &Config, wanted: &BTreeSet<Part>) -> BTreeMap<Part, Config> {
     parts
 }
 
-/// Keeps only the zones, pools and names whose part satisfies `is_wanted`.
+/// Keeps only the zones, pools and names whose configuration part satisfies `is_wanted`.
 fn retain(config: &mut Config, is_wanted: impl Fn(&Part) -> bool) {
     config.zones.retain(|_, zone| is_wanted(&Part::for_zone(zone)));
     config.pools.retain(|id, _| is_wanted(&Part::for_key(id.as_str().as_bytes())));
     config.names.retain(|name, _| is_wanted(&Part::for_key(name.wire())));
 }
 
-/// Returns the objects in the `sent` parts, plus the objects that are always sent.
+/// Returns a configuration with only the zones, pools and names of the `sent` parts. All other objects are kept,
+/// because they are always sent.
 pub fn only(config: &Config, sent: &BTreeSet<Part>) -> Config {
     let mut only = config.clone();
     retain(&mut only, |part| sent.contains(part));
@@ -196,7 +197,7 @@ mod tests {
         read(&text, None, &|_| Err(String::new())).unwrap()
     }
 
-    /// Returns the parts that a client with `new` would send to a node with `old`.
+    /// Returns the configuration parts that a client sends to change a node's configuration from `old` to `new`.
     fn differing_parts(old: &Config, new: &Config) -> BTreeSet<Part> {
         let sums =
             |config: &Config| PartChecksums::default().updated_for(&Arc::new(config.clone()));
@@ -215,7 +216,7 @@ mod tests {
             config(0, 0..500, ""),
             config(0, 0..501, ""),
             config(0, 1..500, place),
-            // A zone that becomes large, and a change to a zone that is already large.
+            // These two configurations test a zone that becomes large, and a change to a zone that is already large.
             config(2_000, 0..500, ""),
             config(2_001, 0..500, ""),
         ];

@@ -36,7 +36,8 @@ pub struct Document {
     pub warnings: Vec<Fault>,
 }
 
-/// Parses and validates a configuration, without the stricter rules for new files, because it may already be committed.
+/// Parses and validates a configuration. Errors under the stricter rules for new files are ignored, because the
+/// configuration may already be committed.
 pub fn read(text: &str, file: Option<&str>, sources: Sources<'_>) -> Result<Config, Faults> {
     read_new(text, file, sources).map(|document| document.config)
 }
@@ -44,17 +45,18 @@ pub fn read(text: &str, file: Option<&str>, sources: Sources<'_>) -> Result<Conf
 /// Parses and validates a document in TOML or JSON.
 ///
 /// `file` is the document's name, for error messages. `sources` loads the zone files and certificates that the document
-/// references. A receiver of self-contained documents passes a callback that always fails.
+/// references. To accept only self-contained documents, pass a callback that always fails.
 ///
 /// # Errors
 ///
-/// Returns the errors in individual fields, sorted by line, followed by the configuration-wide errors that they did not
-/// cause.
+/// Returns the errors in individual fields, sorted by line, followed by the configuration-wide errors. A
+/// configuration-wide error is omitted if a field error caused it.
 pub fn read_new(text: &str, file: Option<&str>, sources: Sources<'_>) -> Result<Document, Faults> {
     read_with_base(text, file, sources, None)
 }
 
-/// Parses and validates a document that contains only the `sent` parts. The other parts come from `committed`.
+/// Parses and validates a document that contains only the configuration parts listed in `sent`. The other parts come
+/// from `committed`.
 pub fn read_parts(
     text: &str,
     committed: &Config,
@@ -159,7 +161,8 @@ fn read_with_base(
     errors.or(Document { config, strict_errors, warnings })
 }
 
-/// The total size of the zones read so far. File sizes do not count, because comments and signatures are dropped.
+/// The total size of the records in the zones read so far. File sizes are not used, because comments and signatures are
+/// dropped from the files.
 #[derive(Default)]
 struct ZonesSize {
     records: usize,
@@ -167,7 +170,8 @@ struct ZonesSize {
 }
 
 impl ZonesSize {
-    /// Returns an error if no configuration can hold these zones, so that no further zone file is read.
+    /// Returns an error if the zones read so far exceed the limits of a configuration. No further zone file is then
+    /// read.
     fn check(&self) -> Result<(), String> {
         if self.records <= limits::RECORDS_MAX && self.bytes <= limits::CONFIG_BYTES_MAX {
             return Ok(());
@@ -308,7 +312,8 @@ mod tests {
 
     #[test]
     fn zones_share_the_record_limit() {
-        // Each `$GENERATE` directive counts fully against the limit, and then fails at its first record.
+        // Each `$GENERATE` directive charges all its 250,000 records to the shared limit, although its first record is
+        // invalid. The fifth zone must exceed the limit.
         let zone = |n| {
             format!(
                 "[[zones]]\nname = \"z{n}.example\"\nrecords = \"$GENERATE 1-250000 h$ 60 A x\"\n"

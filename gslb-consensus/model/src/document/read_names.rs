@@ -29,7 +29,7 @@ pub(super) fn names(tables: &[Fields<'_, '_>], names: &mut BTreeMap<DnsName, Arc
     }
     for (name, (fields, first)) in &references {
         let mut end = first;
-        // Bound the loop: a `same_as` chain longer than the number of such names is a cycle.
+        // Bound the loop. A `same_as` chain with more steps than there are `same_as` names must be a cycle.
         for _ in 0..references.len() {
             let Some((_, next)) = references.get(end) else { break };
             end = next;
@@ -60,7 +60,7 @@ fn read_name(fields: &Fields<'_, '_>) -> Option<SteeredName> {
     Some(SteeredName { name: name?, pool: pool?, policy, ttl, ttl_min, records })
 }
 
-/// Reads `ttl`, and `ttl_min`, which applies while the answer may change soon.
+/// Reads `ttl` and `ttl_min`. `ttl_min` is the shorter TTL that applies while the answer may change soon.
 fn ttls(fields: &Fields<'_, '_>) -> (u32, Option<u32>) {
     let (min, max) = (i64::from(limits::TTL_MIN), i64::from(limits::TTL_MAX));
     let ttl = fields.seconds("ttl", min, max, i64::from(limits::TTL_DEFAULT)) as u32;

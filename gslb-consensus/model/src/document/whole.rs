@@ -13,10 +13,11 @@ pub(super) struct ErrorLocator<'d> {
     config: &'d Config,
     file: Option<&'d str>,
     lines: Lines,
-    /// Byte offset of each object, by section and label. An endpoint is keyed by its pool's label and its own label.
+    /// Byte offset of each object, by section and label (its ID or name). An endpoint is keyed by its pool's ID and its
+    /// own ID.
     starts: HashMap<(&'d str, String, Option<String>), usize>,
-    /// Labels of the objects that failed to parse. Errors that mention them are dropped, because they would wrongly
-    /// report a missing object.
+    /// IDs or names of the objects that failed to parse. Errors that mention these objects are dropped, because they
+    /// would wrongly report a missing object.
     broken: HashSet<String>,
 }
 
@@ -72,7 +73,7 @@ impl<'d> ErrorLocator<'d> {
         errors
     }
 
-    /// Returns the line of the object that a path such as `pools[web].endpoints[a]` starts with.
+    /// Returns the line of the object named at the start of an error path such as `pools[web].endpoints[a]`.
     fn line_of(&self, path: &str) -> Option<u32> {
         let (section, rest) = path.split_once('[')?;
         let (label, rest) = rest.split_once(']')?;
@@ -84,8 +85,8 @@ impl<'d> ErrorLocator<'d> {
         found.map(|at| self.lines.number(*at))
     }
 
-    /// Returns whether `text` contains the label of an object that failed to parse, as a word or as the suffix of a
-    /// domain name.
+    /// Returns whether `text` mentions an object that failed to parse. The object's ID or name must occur as a word or
+    /// as the suffix of a domain name.
     fn mentions_broken(&self, text: &str) -> bool {
         if self.broken.is_empty() {
             return false;

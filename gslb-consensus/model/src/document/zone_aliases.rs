@@ -23,8 +23,8 @@ const REGION: &str = "aliases";
 pub(super) fn declare(lines: Vec<(DnsName, AliasLine)>, config: &mut Config) -> Vec<Fault> {
     let mut errors = Vec::new();
     let mut lines = VecDeque::from(lines);
-    // A line that points to another line's owner is deferred until that line is processed. The counter ends the wait in
-    // a cycle.
+    // If a line's target is the owner of another pending line, defer it until that other line is processed. Count the
+    // deferrals, so that lines in a cycle are not deferred forever.
     let mut deferred = 0;
     while let Some((apex, line)) = lines.pop_front() {
         if deferred < lines.len() && lines.iter().any(|(_, other)| other.owner == line.target) {
@@ -44,8 +44,8 @@ pub(super) fn declare(lines: Vec<(DnsName, AliasLine)>, config: &mut Config) -> 
     errors
 }
 
-/// Builds the steered name for an alias line: a copy of the target if that is steered, otherwise a name with a new
-/// pool.
+/// Builds the steered name for an ANAME or ALIAS line. If the target is a steered name, its settings are copied.
+/// Otherwise the name gets a new pool.
 fn steered_name_for(line: &AliasLine, config: &mut Config) -> Option<SteeredName> {
     let (name, ttl) = (line.owner.clone(), line.ttl.clamp(TTL_MIN, TTL_MAX));
     if let Some(other) = config.names.get(&line.target) {

@@ -7,7 +7,7 @@ use geo::{Place, Prefix};
 #[derive(Clone, Copy, Debug)]
 pub struct Client<'a> {
     pub place: &'a Place,
-    /// The most specific prefix that the policy names and that contains the client.
+    /// The longest of the policy's prefixes that contains the client's address.
     pub network: Option<Prefix>,
     /// The RTTs measured by load balancers, if the policy uses them.
     pub measured: Option<&'a Measured>,

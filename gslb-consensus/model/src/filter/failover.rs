@@ -22,7 +22,7 @@ pub struct Failover {
     /// How much traffic a partially healthy tier passes to the next tier.
     #[serde(default, skip_serializing_if = "Spill::is_none")]
     pub spill: Spill,
-    /// Share of answers that go to the next tier even when this tier is healthy, in thousandths.
+    /// Share of answers that go to the next tier even when the preferred tier is healthy, in thousandths.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub trickle: u16,
     /// How traffic returns to a region after a failover.
@@ -99,7 +99,8 @@ impl Failover {
         self.resume == Return::Manual
     }
 
-    /// Returns whether one tier at a time gets all answers, until all its regions are down.
+    /// Returns whether this is a plain failover, in which the preferred tier gets all answers until all its regions are
+    /// down. Traffic must also return automatically.
     pub fn is_plain(&self) -> bool {
         self.trickle == 0 && !self.is_manual() && !self.tiers.iter().any(FailoverTier::has_minimum)
     }

@@ -29,7 +29,7 @@ pub struct GeoRule {
     pub is_order: bool,
 }
 
-/// The specificity of the most specific selector, a city.
+/// The specificity value of a city selector, which is the highest of all selectors.
 const NARROWEST: u8 = 4;
 
 /// Number of positions in a rule's `order` that get distinct ranks. Later positions share the last rank.
@@ -162,11 +162,12 @@ pub(super) fn format_selector(selector: &Selector) -> String {
     }
 }
 
-/// Ranks each region by the most specific rule that lists it and matches the client's location. Regions without such a
-/// rule rank last.
+/// Ranks the regions for a client's location. Among the matching rules that list a region, the most specific rule
+/// determines the region's rank. Regions that no matching rule lists rank last.
 fn ranks_by(rules: &[GeoRule], regions: &[&Region], location: &Place) -> PerRegion<u8> {
     let mut narrowest: PerRegion<Option<&GeoRule>> = regions.iter().map(|_| None).collect();
-    // Number of ranks per level of specificity. It is 1 unless a matching rule has an `order`.
+    // Number of ranks reserved for each level of rule specificity, such as country or city. It is 1 unless a matching
+    // rule has an `order`.
     let mut ranks_per_level = 1;
     for rule in rules.iter().filter(|rule| rule.places.matches(location)) {
         ranks_per_level = if rule.is_order { ORDER_RANKS } else { ranks_per_level };
@@ -244,7 +245,7 @@ mod tests {
             filter.reason(regions[0], &germany).unwrap(),
             "choice 2 in the rule for country DE"
         );
-        // A plain list makes its regions equal, which causes a warning unless another filter follows.
+        // A `regions` list gives its regions equal rank. This causes a warning unless another filter follows.
         let plain = "{ anywhere = true, regions = [\"fra\", \"iad\"] }";
         for (more, expected) in [
             ("", 1),

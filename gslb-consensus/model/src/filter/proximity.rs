@@ -52,8 +52,8 @@ impl Kind for Proximity {
 
 /// Ranks regions by biased distance. All regions are tied if the client has no coordinates.
 ///
-/// A region is tied with the nearest region of a rank if their distances differ by less than the accuracy radius of the
-/// client's location, because the GeoIP data cannot distinguish them.
+/// Regions share a rank if their distance exceeds that of the rank's nearest region by less than the accuracy radius of
+/// the client's location. The GeoIP data is too imprecise to order such regions.
 fn by_distance(regions: &[&Region], client_location: &Place) -> PerRegion<u8> {
     let Some(here) = client_location.location else {
         return PerRegion::from_elem(0, regions.len());

@@ -56,7 +56,7 @@ const READERS: [(&str, u16, Reader); 10] = [
     ("latency", 14, |fields, sources| Filter::Latency(latency::read(fields, sources))),
 ];
 
-/// The fields of all filter kinds. They are not reported as unknown when a filter's kind is invalid.
+/// The fields of all filter kinds. If a filter's `kind` is invalid, these fields are not also reported as unknown.
 const FIELDS: [&str; 9] =
     ["rules", "order", "tiers", "spill", "trickle", "resume", "file", "table", "explore"];
 
@@ -172,13 +172,14 @@ impl Filter {
         self.kind().ranks(regions, &client.into())
     }
 
-    /// Returns whether some answers for a client go to a second choice in order to measure its RTT.
+    /// Returns whether some answers for a client go to a region other than the fastest, in order to measure that
+    /// region's RTT.
     pub fn explores(&self, client: &Client<'_>) -> bool {
         matches!(self, Self::Latency(filter) if filter.explores(client))
     }
 
-    /// Returns 1 for each region that should get some answers in order to be measured, or `None` if the filter does not
-    /// explore.
+    /// Returns one flag per region: 1 if the region should get some answers so that its RTT is measured, otherwise 0.
+    /// Returns `None` if the filter sends no answers for measurement.
     pub fn explored(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
         match self {
             Self::Latency(filter) => filter.explored(regions, client),

@@ -34,7 +34,7 @@ impl Kind for Weighted {
     }
 }
 
-/// Marks a region for which no rule sets a client-specific weight, so the region's own weight applies.
+/// A sentinel value for a region without a client-specific weight from any rule. The region's normal weight applies.
 pub const OWN_WEIGHT: u8 = u8::MAX;
 
 /// Maximum weight in a client-specific rule.

@@ -8,7 +8,8 @@ pub struct Connections {
     buckets: BTreeMap<u16, u32>,
 }
 
-/// Number of buckets per factor of e in RTT. Each bucket is about 5% above the previous bucket.
+/// Number of histogram buckets over which the RTT grows by a factor of e (2.718). Each bucket is about 5% above the
+/// previous bucket.
 const BUCKETS_PER_E: f64 = 21.0;
 
 /// Maximum plausible RTT, in microseconds.

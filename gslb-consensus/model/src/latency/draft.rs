@@ -10,14 +10,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Minimum number of connections for a client group's measurements to be used.
 const CONNECTIONS_MIN: u32 = 10;
-/// An existing row is kept if it is based on more than this many times as many connections as the new measurements.
+/// An existing row of the RTT table is kept if its connection count exceeds that of the new measurements by more than
+/// this factor.
 const OLD_ROW_FACTOR: u32 = 10;
-/// Weight of the enclosing client group in an estimate, as a number of connections.
+/// Weight with which the enclosing client group's RTT is blended into the estimate for a narrower group, as a number of
+/// connections.
 const WIDER_GROUP_WEIGHT: i64 = 5;
-/// How long a row is kept after its last measurement, in hours.
+/// How long a row of the RTT table is kept after its last measurement, in hours.
 pub(super) const ROW_LIFETIME_H: u32 = 24;
-/// Smaller RTT changes are ignored. The threshold is the larger of an absolute value, in tenths of a ms, and a
-/// percentage of the RTT.
+/// Threshold up to which a change in RTT is ignored. It is the larger of `SLACK_TENTHS`, in tenths of a ms, and
+/// `SLACK_PERCENT` percent of the RTT.
 const SLACK_TENTHS: u32 = 30;
 const SLACK_PERCENT: u32 = 5;
 
@@ -34,7 +36,7 @@ pub(super) struct Draft<'b> {
     /// The current time, in hours since the Unix epoch.
     hour: u32,
     rows: BTreeMap<(Clients, u8), ExtraRtt>,
-    /// Client group and region pairs that have enough measurements to decide whether they need a row.
+    /// The pairs of client group and region that had enough new measurements. Their previous rows are not carried over.
     decided: BTreeSet<(Clients, u8)>,
 }
 
@@ -53,7 +55,8 @@ impl<'b> Draft<'b> {
             group.readings.iter().map(|reading| u64::from(reading.connections)).sum();
         let connections = u32::try_from(connections).unwrap_or(u32::MAX);
         let old = self.old(clients, region);
-        // After a restart, nodes have few measurements, so keep the existing row if it is based on many more.
+        // Keep the existing row if it is based on many more connections than the new measurements. Nodes have few
+        // measurements after a restart.
         if let Some(old) = old.filter(|extra| {
             self.is_fresh(extra) && connections < extra.connections / OLD_ROW_FACTOR
         }) {
@@ -75,7 +78,8 @@ impl<'b> Draft<'b> {
         let old = old.map(|extra| i32::from(extra.tenths));
         let extra = old.filter(|old| old.abs_diff(new) <= slack).unwrap_or(new);
         self.decided.insert((clients, region));
-        // Hysteresis: an existing row is dropped only when it is clearly redundant.
+        // A row is redundant if its RTT is close to that of the enclosing client group. Halve the threshold for an
+        // existing row (hysteresis), so that it is dropped only when clearly redundant.
         let threshold = if old.is_some() { slack / 2 } else { slack };
         if wider.is_none_or(|wider| wider.abs_diff(extra) > threshold) {
             let tenths = extra.clamp(i16::MIN.into(), i16::MAX.into()) as i16;
@@ -84,7 +88,8 @@ impl<'b> Draft<'b> {
         }
     }
 
-    /// Returns the extra RTT that the current rows give a client group, falling back to the enclosing group.
+    /// Returns a client group's RTT in excess of the typical RTT, according to the rows built so far. A group without a
+    /// row gets the value of its enclosing group.
     fn effective_extra(&self, clients: Option<Clients>, region: u8) -> Option<i32> {
         let clients = clients?;
         let own = self.rows.get(&(clients, region)).map(|extra| i32::from(extra.tenths));
@@ -98,7 +103,7 @@ impl<'b> Draft<'b> {
         rows.find(|row| usize::from(row.region) == number).map(|row| row.value)
     }
 
-    /// Keeps recent rows that have no new measurements, because the reporter may have restarted.
+    /// Keeps recent rows that have no new measurements, because the node that reported them may have restarted.
     pub(super) fn keep_old(&mut self) {
         for row in self.previous.extra.rows() {
             let id = self.previous.extra.regions().get(usize::from(row.region));

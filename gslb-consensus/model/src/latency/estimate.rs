@@ -23,10 +23,11 @@ use std::sync::Arc;
 
 /// Time without a report after which a region no longer counts as reporting, in hours.
 const REPORT_TIMEOUT_H: u32 = 1;
-/// Minimum plausible RTT, in percent of the time that light needs in a straight fibre; typical paths take 170%. If the
-/// median for a region's distant clients is lower, all its samples are ignored.
+/// Minimum plausible RTT, in percent of the time that light needs in a straight fibre. Typical paths take 170%. If the
+/// median for a region's distant clients is below this minimum, all samples of the region are ignored.
 const PLAUSIBLE_PERCENT_MIN: u32 = 125;
-/// Speed-of-light RTT from which a client counts as distant, in tenths of a ms. It corresponds to 1,000 km.
+/// A client counts as distant from a region if its RTT at the speed of light in fibre is at least this value, in tenths
+/// of a ms. It corresponds to 1,000 km.
 const FAR_TENTHS: u32 = 100;
 
 /// A load balancer's RTT measurement for the connections of one client network.
@@ -185,7 +186,7 @@ mod tests {
         Samples::new(&regions(), samples(all), locate_in_frankfurt).estimate(before, hour)
     }
 
-    /// Returns the estimated RTTs from a network to fra, iad and sin, in ms.
+    /// Returns the estimated RTTs from a network to the regions `fra`, `iad` and `sin`, in ms.
     fn rtts_ms(measured: &Measured, network: &str) -> Vec<Option<u32>> {
         let network: Prefix = network.parse().unwrap();
         let location = locate_in_frankfurt(network);
@@ -208,10 +209,10 @@ mod tests {
         let mut all: Vec<_> =
             all.iter().map(|sample| (sample.0.as_str(), sample.1, sample.2, sample.3)).collect();
         let measured = estimate(&Measured::default(), &all, HOUR);
-        // The typical RTTs for these distances are 11, 108 and 164 ms.
+        // By distance alone, the RTTs to the regions `fra`, `iad` and `sin` would be 11, 108 and 164 ms.
         let line = [Some(42), Some(176), Some(245)];
         assert_eq!(rtts_ms(&measured, "192.0.9.0/24"), line);
-        // All networks have the same RTT, so one row is enough.
+        // All client networks have the same RTT, so the table needs only one row.
         assert_eq!(measured.extra.rows().len(), 1);
         assert!(measured.reporting.len() == 1 && measured.networks == 4);
         // A slow access link affects all regions equally, so the table does not change.
@@ -236,7 +237,8 @@ mod tests {
         assert!(!estimate(&first, &[(net, "fra", 42, 200)], HOUR).differs(&first));
         let slow = estimate(&first, &[(net, "fra", 60, 200)], HOUR);
         assert!(slow.differs(&first) && rtts_ms(&slow, net)[0] == Some(60));
-        // Freshly started nodes have seen few connections, which must not override the row for the whole country.
+        // Freshly started nodes have seen few connections. Their samples must not override the RTT stored for the whole
+        // country.
         let started = estimate(&slow, &[(net, "fra", 40, 15)], HOUR);
         assert_eq!(rtts_ms(&started, "203.0.113.0/24")[0], Some(60));
         let silent = estimate(&slow, &[], HOUR + 5);
@@ -246,7 +248,7 @@ mod tests {
 
     #[test]
     fn faster_than_light_region_is_ignored() {
-        // The region sin is 10,300 km from the clients.
+        // Region `sin` is 10,300 km from the clients, so these RTTs are implausibly low and must be ignored.
         let all = [("192.0.1.0/24", "sin", 5, 100), ("192.0.2.0/24", "sin", 115, 100)];
         let measured = estimate(&Measured::default(), &all, HOUR);
         assert!(measured.extra.is_empty() && measured.doubted.len() == 1);

@@ -12,11 +12,12 @@ use std::collections::BTreeSet;
 pub struct Measured {
     /// The RTT from each client group to each region, in excess of the typical RTT for the distance.
     pub extra: ByClients<ExtraRtt>,
-    /// Regions whose load balancers currently report. Only these regions can be measured as a second choice.
+    /// Regions whose load balancers currently report RTTs. Only these regions get extra answers for the purpose of
+    /// measurement.
     pub reporting: BTreeSet<RegionId>,
     /// Regions whose reports are physically implausible and therefore ignored.
     pub doubted: BTreeSet<RegionId>,
-    /// Cases in which the fastest region is not the nearest, sorted by descending gain.
+    /// Cases in which the fastest region is not the nearest, sorted by the RTT saved, largest first.
     pub detours: Vec<Detour>,
     /// Number of client networks that the table is based on.
     pub networks: u32,
@@ -24,7 +25,8 @@ pub struct Measured {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ExtraRtt {
-    /// The extra RTT, in tenths of a ms. It is negative if the path is faster than typical.
+    /// The RTT in excess of the typical RTT for the distance, in tenths of a ms. It is negative if the path is faster
+    /// than typical.
     pub tenths: i16,
     /// Number of connections that the value is based on, covering about one day.
     pub connections: u32,
@@ -44,8 +46,8 @@ pub struct Detour {
     pub per_mille: u16,
 }
 
-/// Penalty for a region without measurements for a client: a fixed part in tenths of a ms, plus a fraction of the
-/// typical RTT.
+/// Penalty that is added to the estimated RTT of a region that has not measured the client. It is `PENALTY_TENTHS`, in
+/// tenths of a ms, plus the typical RTT divided by `PENALTY_DIVISOR`.
 const PENALTY_TENTHS: u32 = 100;
 const PENALTY_DIVISOR: u32 = 4;
 
@@ -66,8 +68,8 @@ pub(crate) struct Estimate {
 pub(crate) struct ClientRtts<'m> {
     measured: &'m Measured,
     extra: PerRegion<Option<&'m Row<ExtraRtt>>>,
-    /// The extra RTT assumed for regions that have not measured this client. It is the lowest extra RTT of any region,
-    /// because the client's access link is part of every path.
+    /// The RTT in excess of the typical RTT that is assumed for regions that have not measured this client. It is the
+    /// lowest excess that any region measured, because the client's access link is part of every path.
     elsewhere: Option<(ExtraRtt, Clients)>,
 }
 
@@ -76,7 +78,7 @@ impl Measured {
         self.extra.is_empty() && self.networks == 0 && self.doubted.is_empty()
     }
 
-    /// Returns the client prefixes that have their own rows.
+    /// Returns the client prefixes that have their own rows in the RTT table.
     pub fn networks(&self) -> impl Iterator<Item = geo::Prefix> {
         self.extra.prefixes()
     }
@@ -112,7 +114,8 @@ impl ClientRtts<'_> {
         let own = number.and_then(|at| self.extra.get(at).copied().flatten());
         let own = own.map(|row| (row.value, row.clients));
         let (extra, clients) = own.or(self.elsewhere)?;
-        // Without a location, only measurements of the client's own prefix are meaningful.
+        // Without a location, there is no typical RTT for the distance. Use only this region's measurements of the
+        // client's own prefix in that case.
         if typical.is_none() && !(own.is_some() && matches!(clients, Clients::Prefix(_))) {
             return None;
         }

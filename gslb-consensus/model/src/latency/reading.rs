@@ -4,7 +4,7 @@ use super::by_clients::Clients;
 use geo::{Country, Prefix};
 use std::collections::HashMap;
 
-/// Maximum weight of one client network within a group, in connections.
+/// Maximum weight of one client network in a weighted median of RTTs, as a number of connections.
 const NETWORK_WEIGHT_MAX: u32 = 200;
 /// Number of iterations that alternately estimate access link delay and path delay.
 const ROUNDS: usize = 3;
@@ -48,8 +48,8 @@ pub(super) fn wider_than(clients: Clients) -> Option<Clients> {
     }
 }
 
-/// Subtracts each network's access link delay from its readings. That is the delay by which the network exceeds the
-/// rest of its country for every region, so it does not help to compare regions.
+/// Subtracts each network's access link delay from its readings. The access link delay is the extra RTT that a network
+/// has to all regions, compared with the rest of its country. It therefore does not help to compare regions.
 pub(super) fn subtract_access_delay(readings: &mut [Reading]) {
     let mut access_delays: HashMap<Prefix, i32> = HashMap::new();
     for _ in 0..ROUNDS {
@@ -91,7 +91,7 @@ fn weighted_median(all: &mut [(i32, u64)]) -> i32 {
     middle.map_or(0, |(value, _)| *value)
 }
 
-/// Returns the reading with the weighted median of the extra RTT.
+/// Returns the median reading, ordered by the RTT in excess of the typical RTT and weighted by connections.
 pub(super) fn median(readings: &mut [Reading]) -> Option<Reading> {
     readings.sort_unstable_by_key(|reading| (reading.extra, reading.tenths));
     let (all, mut below) = (readings.iter().map(Reading::weight).sum::<u64>(), 0);

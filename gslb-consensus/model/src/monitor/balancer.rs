@@ -33,7 +33,8 @@ impl BalancerKind {
         }
     }
 
-    /// Returns a hint at the path that lists the backends, or `None` if the default page already does.
+    /// Returns a hint for messages that names the URL path that lists the backends. Returns `None` if the default
+    /// statistics page already lists them.
     fn path_of_backends(self) -> Option<&'static str> {
         match self {
             Self::Haproxy => None,
@@ -42,7 +43,8 @@ impl BalancerKind {
         }
     }
 
-    /// Returns the port and path of the statistics page in most sample configurations.
+    /// Returns the default port and path of the statistics page, as used in most sample configurations of the load
+    /// balancer.
     fn default_location(self) -> (u16, &'static str) {
         match self {
             Self::Haproxy => (8404, "/stats;csv"),

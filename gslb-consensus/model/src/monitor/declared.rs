@@ -121,10 +121,10 @@ impl Monitor {
         }
     }
 
-    /// Returns the maximum time between two down verdicts with the same cause, in ms.
+    /// Returns the maximum time between the down verdicts of two endpoints that fail at the same moment, in ms.
     ///
     /// In the worst case, one endpoint is probed at once and refuses the connection, while the other is probed last and
-    /// times out. Push heartbeats stop together, but may have been one interval apart.
+    /// times out. With a `push` check, the last heartbeats of the two endpoints may be one interval apart.
     pub fn verdict_spread_ms(&self) -> u64 {
         let each = self.recheck_ms.max(self.timeout_ms);
         let falls = if self.check == Check::Push { 0 } else { u64::from(self.fall) };

@@ -9,7 +9,7 @@
 //!    \-- quorum, vantages                                  the cluster's verdict from the nodes' verdicts
 //! ```
 //!
-//! Each kind of check has one file in this module and one row in `table.rs`.
+//! Each kind of check has one file in this module and one entry in the registry in `table.rs`.
 
 mod agent;
 mod balancer;

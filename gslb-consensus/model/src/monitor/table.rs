@@ -104,7 +104,7 @@ impl Check {
     pub(crate) fn read(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Self> {
         let keyword = fields.kind(&READERS.map(|(keyword, ..)| keyword));
         let Some((.., read)) = READERS.iter().find(|(known, ..)| Some(*known) == keyword) else {
-            // The kind is invalid, so do not also report the fields of any kind as unknown.
+            // The `kind` is invalid. Mark the fields of all check kinds as known, so that they cause no further errors.
             READERS.iter().for_each(|(_, _, known, _)| fields.mark_known(known));
             return None;
         };

@@ -9,8 +9,8 @@ use std::net::IpAddr;
 /// The answer for a steered name while no region of its pool is up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AllDown {
-    /// All endpoints that no operator has taken out, healthy or not, in policy order. If there are none, every
-    /// endpoint.
+    /// All endpoints, healthy or not, in policy order, except those that an operator has taken out of service. If the
+    /// operator has taken out all endpoints, they are all used.
     #[default]
     All,
     /// The endpoints that were returned when a region was last up.
@@ -27,7 +27,7 @@ pub enum AllDown {
 pub enum Fallback {
     /// Fixed addresses, which are not probed.
     Addresses(Vec<IpAddr>),
-    /// The endpoints of another pool, chosen by region weight. If that pool is down too, all of its endpoints.
+    /// The endpoints of another pool, chosen by region weight. If that pool is down too, all of its endpoints are used.
     Pool(PoolId),
 }
 

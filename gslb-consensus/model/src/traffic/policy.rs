@@ -8,7 +8,8 @@ use geo::Place;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// A policy: an ordered list of filters that narrow down the weighted candidate regions, followed by a final choice.
+/// A policy: an ordered list of filters that narrow down the candidate regions. A final choice is then made among the
+/// remaining regions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Policy {

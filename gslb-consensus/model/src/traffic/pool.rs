@@ -20,14 +20,14 @@ pub struct Pool {
     /// Minimum share of a region's endpoints that must be up, in addition to `min_healthy`.
     #[serde(default, skip_serializing_if = "Share::is_none")]
     pub min_share: Share,
-    /// The weight of each region in this pool. If empty, the regions' own weights apply.
+    /// The weight of each region in this pool. If empty, the weights declared on the regions apply.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub weights: BTreeMap<RegionId, u16>,
     /// Whether a partially healthy region has its weight reduced in proportion.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub partial_weight: bool,
-    /// Threshold of the mass-failure brake: verdicts freeze if more than this share of every region fails at once. 100%
-    /// disables the brake.
+    /// Threshold of the mass-failure brake. Health verdicts freeze if more than this share of the endpoints in every
+    /// region fails at once. 100% disables the brake.
     #[serde(default = "Pool::brake", skip_serializing_if = "Pool::is_usual")]
     pub brake: Share,
     /// Time over which a recovered region ramps up to its full share of answers, in ms. 0 disables slow start.

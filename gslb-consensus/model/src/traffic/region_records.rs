@@ -22,7 +22,8 @@ pub enum RecordData {
     Own(BTreeMap<RegionId, Vec<String>>),
 }
 
-/// A parsed record, and the address families for which the region's addresses are added as hints (RFC 9460 7.3).
+/// A parsed record, with flags for whether the region's IPv4 and IPv6 addresses are added to it as address hints (RFC
+/// 9460 7.3).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Record {
     pub rdata: Vec<u8>,

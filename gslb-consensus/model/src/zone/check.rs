@@ -47,7 +47,7 @@ pub(crate) fn check(zone: &Zone, errors: &mut Faults) {
     }
 }
 
-/// Reports records occluded by a delegation, which older versions reject.
+/// Reports records that a delegation occludes. Older versions reject a zone with such records.
 pub(crate) fn hidden_records(zone: &Zone, errors: &mut Faults) {
     for (records, cut) in with_cuts(zone) {
         let Some(cut) = cut else { continue };

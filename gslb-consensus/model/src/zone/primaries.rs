@@ -1,8 +1,8 @@
 //! The declaration of a secondary zone, which lists primary servers instead of records.
 //!
-//! The settings are stored as the zone's only record, with type 0 at the apex. No other zone can look like that,
-//! because every zone has a SOA and an NS record. The history, chunks and the feed therefore carry a secondary zone
-//! like any other zone.
+//! The settings are stored as the zone's only record, with type 0 at the apex. This is unambiguous, because every other
+//! zone has a SOA and an NS record. The configuration history, staged chunks and the state feed can therefore carry a
+//! secondary zone like any other zone.
 
 use super::{RecordsBuilder, Zone};
 use crate::dns::server_address::{DNS_PORT, ServerAddress, TLS_PORT};

@@ -115,7 +115,8 @@ impl Records {
         })
     }
 
-    /// Returns the records at the given offsets. None is skipped, because every offset points to a complete record.
+    /// Returns the records at the given offsets. No offset is skipped, because every offset points to a complete
+    /// record.
     fn all_at<'a>(
         &'a self,
         starts: &'a [u32],
@@ -223,7 +224,7 @@ mod tests {
         ]
     }
 
-    /// The serialized form of a record as a standalone struct, which the packed form must stay compatible with.
+    /// A record as a standalone struct. Packed records must serialize compatibly with this struct.
     #[derive(Serialize)]
     struct OwnRow {
         owner: DnsName,

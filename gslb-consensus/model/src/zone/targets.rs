@@ -44,7 +44,8 @@ pub(super) fn target_warning(
         return None;
     }
     let intended = intended_name(zone, &target).filter(|name| looks_absolute(zone, name))?;
-    // Quote the names, so that the summary counts all such warnings as one kind.
+    // Quote the names, because the summary of diagnostics ignores quoted text and then counts all such warnings
+    // together.
     Some(format!("\"{target}\" does not exist: if you mean \"{intended}\", add the final dot"))
 }
 
@@ -71,7 +72,8 @@ fn intended_name(zone: &Zone, name: &DnsName) -> Option<String> {
     intended.trim_end_matches('.').contains('.').then(|| intended.to_owned())
 }
 
-/// Top-level domains that are rarely used as the last label of a relative name.
+/// Common top-level domains. A name that ends in one of them is probably meant as a full name rather than a relative
+/// name.
 const COMMON_TLDS: [&str; 12] =
     ["com", "net", "org", "info", "biz", "io", "dev", "app", "cloud", "edu", "gov", "arpa"];
 

@@ -6,8 +6,8 @@
 //!       +--- the base config changed ---+-> prepare -> PutStaged -> Reply
 //! ```
 //!
-//! The configuration has no effect until the last command. Chunks staged by an interrupted attempt can be reused by the
-//! next attempt from any node, and expire automatically.
+//! The configuration has no effect until the final `PutStaged` command. If an attempt is interrupted, the next attempt
+//! from any node can reuse its staged chunks. Unused chunks expire automatically.
 
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
@@ -28,10 +28,12 @@ use gslb_state::{ChunkBytes, ChunkedConfig, Command, Proposal, RefusalCode, Repl
 /// Maximum number of chunks in flight. A follower that lags by this many chunks can catch up with one message.
 const MAX_CHUNKS_IN_FLIGHT: usize = 4;
 
-/// Maximum number of attempts. The configuration is split again if another configuration was applied in the meantime.
+/// Maximum number of attempts to commit a configuration. If another configuration was applied during an attempt, the
+/// next attempt computes new chunks.
 const MAX_ATTEMPTS: usize = 5;
 
-/// Minimum timeout for the final command, because the leader repeats the trial if another node ran it.
+/// Minimum timeout for the final `PutStaged` command. It is long because the leader repeats the configuration's dry run
+/// if another node did the first dry run.
 const FINAL_COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Core {
@@ -42,7 +44,8 @@ impl Core {
         origin: Origin,
         within: Duration,
     ) -> Result<Reply, ProposeError> {
-        // Stage one configuration at a time, because each is encoded as a difference from the previous one.
+        // Stage one configuration at a time, because each configuration is encoded as a difference from the previous
+        // configuration.
         let turn =
             tokio::time::timeout(within.max(FINAL_COMMAND_TIMEOUT), self.staging.acquire()).await;
         let Ok(Ok(_turn)) = turn else { return Err(ProposeError::Busy) };
@@ -59,8 +62,8 @@ impl Core {
                 Ok(cut) => cut,
                 Err(refused) => return Ok(refused),
             };
-            // The state's clock may lag, so a chunk that looks staged may have expired. A retry therefore sends all
-            // chunks again.
+            // Skip already staged chunks only in the first attempt. Cluster time in the state may lag, so a chunk that
+            // looks staged may have expired.
             let is_staged = |chunk: &ChunkBytes| {
                 attempt == 0 && state.staged.is_fresh(&chunk.name(), self.now_ms())
             };
@@ -78,8 +81,8 @@ impl Core {
         last
     }
 
-    /// Runs the trial of a configuration and splits it into chunks. Uses a background thread, so that Raft's timers are
-    /// not delayed.
+    /// Checks a configuration in a dry run and splits it into chunks. Uses a background thread, so that Raft's timers
+    /// are not delayed.
     async fn try_and_cut(
         &self,
         state: &Arc<State>,
@@ -116,7 +119,8 @@ impl Core {
             match reply {
                 Ok(Reply::Done { .. }) => {}
                 Ok(refused) => return Ok(Some(refused)),
-                // An unknown outcome for a chunk is harmless, because staged chunks have no visible effect.
+                // Report an unknown outcome as `NoLeader`, which means that nothing changed. That is safe, because
+                // staged chunks have no visible effect.
                 Err(ProposeError::Unknown { .. }) => return Err(ProposeError::NoLeader),
                 Err(error) => return Err(error),
             }
@@ -145,8 +149,8 @@ impl Core {
         }
     }
 
-    /// Returns whether this node has just run the trial for this staged configuration, so that the trial can be
-    /// skipped.
+    /// Returns whether `command` applies the staged configuration that this node last checked in a dry run. If so, the
+    /// dry run need not be repeated.
     pub(crate) fn has_tried(&self, command: &Command) -> bool {
         let tried = self.last_tried.lock().ignore_poison();
         matches!((command, &*tried), (Command::PutStaged(put), Some(tried)) if put == tried)

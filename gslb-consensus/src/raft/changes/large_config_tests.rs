@@ -37,7 +37,7 @@ async fn put(cluster: &Cluster, put: &PutConfig) -> u64 {
     }
 }
 
-/// Awaits `done`. Also returns the highest quorum age, in ms, that the node reported in the meantime.
+/// Awaits `done`. Also returns the longest time without a confirmed quorum, in ms, that the node reported meanwhile.
 async fn with_max_quorum_age<T>(node: &Cluster, done: impl Future<Output = T>) -> (T, u64) {
     let mut max_age_ms = 0;
     let mut poll = tokio::time::interval(Duration::from_millis(2));
@@ -176,14 +176,15 @@ async fn a_follower_applies_the_prepared_configuration_and_reaches_the_same_stat
     };
     prepared.core.prepare_at(index, envelope.proposal.clone()).await;
 
-    // Only states that are applied with this preparation share the allocation of its configuration.
+    // Build the expected state from the follower's prepared configuration. A pointer comparison later shows which nodes
+    // used that prepared configuration.
     let preparation = prepared.core.view.set_prepared(None).expect("the follower has prepared it");
     let mut expected = prepared.state().as_ref().clone();
     let reply = expected.apply_prepared(expected.index + 1, &envelope, Some(&preparation));
     assert!(matches!(reply, Reply::Done { .. }), "{reply:?}");
     prepared.core.view.set_prepared(Some(preparation));
 
-    // `propose` would let all members prepare the command again.
+    // Write to Raft directly, because `propose` would make all members prepare the command again.
     let raft = leader.core.raft().unwrap();
     raft.client_write(LogData(envelope.encode().into())).await.unwrap();
     let mut index = write(&leader).await;

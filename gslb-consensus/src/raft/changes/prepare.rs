@@ -15,8 +15,8 @@ use crate::raft::core::Core;
 use crate::raft::transport::client::Lane;
 use gslb_state::{Command, Envelope, Proposal};
 
-/// Minimum preparation time at which the leader waits for the other members. Below it, the network round trip would
-/// cost more than it saves.
+/// The leader waits for the other members to prepare a command only if its own preparation took longer than this. For
+/// shorter preparations, the network round trip would cost more time than it saves.
 const WAIT_THRESHOLD: Duration = Duration::from_millis(25);
 
 /// How long a member waits for the chunks of a staged configuration.
@@ -58,7 +58,7 @@ impl Core {
         self.prepare(envelope.proposal.clone()).await;
         let took = began.elapsed();
         if took > WAIT_THRESHOLD {
-            // A slow or frozen member must not hold up the change.
+            // Limit the wait, so that a slow or frozen member cannot hold up the change.
             let _ = timeout(2 * took, others).await;
         }
     }

@@ -24,10 +24,12 @@ use crate::raft::transport::client::{CallError, Lane};
 use crate::raft::types::LogData;
 use gslb_state::{Caller, Command, Envelope, Proposal, Reply};
 
-/// Timeout for one attempt at the leader, after which the command is retried. The time of a trial is not included.
+/// Timeout for one attempt to commit a command on the leader, after which the command is retried. It excludes the time
+/// for a configuration's dry run.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a node waits for the leader's trial of a configuration. The wait ends early if the leader changes.
+/// How long a node waits for the leader to check a configuration in a dry run. The wait ends early if the leader
+/// changes.
 const TRIAL_TIMEOUT: Duration = Duration::from_secs(170);
 
 /// The sender of a command. Retries with the same `client` and `seq` take effect only once.
@@ -138,7 +140,7 @@ impl Core {
                 Attempt::Done(reply) => return Ok(reply),
                 Attempt::NotLeader(leader) => hint = leader,
                 Attempt::Unknown(reason) => unknown = Some(reason),
-                // Raft is restarting on this node or on the leader. Keep retrying, as during an election.
+                // Raft is restarting on this node or on the leader. Retry until the deadline, as during an election.
                 Attempt::Stopped(reason) if Instant::now() >= deadline => {
                     return Err(unknown.map_or(ProposeError::Stopped { reason }, unknown_error));
                 }
@@ -184,8 +186,8 @@ impl Core {
         let Some(metrics) = self.metrics() else {
             let reason =
                 self.view.halted().unwrap_or_else(|| "it is starting or stopping".to_owned());
-            // Raft is not running on this node, for example because of a disk failure. Any other member can name the
-            // leader.
+            // Raft is not running on this node, for example because of a disk failure. Forward the command to any other
+            // member, which is the leader or can return the leader's ID.
             let Some(other) = hint.or_else(|| self.another_member()) else {
                 return Attempt::Stopped(reason);
             };
@@ -247,7 +249,8 @@ impl Core {
         };
         envelope.proposal = envelope.proposal.into_logged();
         self.prepare_everywhere(&envelope).await;
-        // A trial has its own budget: a change that passed a long one must still have time to commit.
+        // Extend the deadline by the time that the checks took, so that a change still has time to commit after a long
+        // dry run.
         let deadline = (deadline + before_gate.elapsed()).min(Instant::now() + ATTEMPT_TIMEOUT);
         envelope.stamp_ms = self.stamp().await;
         let write = raft.client_write(LogData(envelope.encode().into()));
@@ -265,17 +268,18 @@ impl Core {
     }
 
     /// Returns the outcome for a command that was refused before it reached the log. If an earlier attempt of the same
-    /// command was applied, returns that attempt's reply, because its effect may have caused the refusal.
+    /// command was applied, returns that attempt's reply instead. The effect of that attempt may be what caused the
+    /// refusal.
     fn refused(&self, client: u128, seq: u64, refusal: Reply) -> Attempt {
         Attempt::Done(
             self.view.state().sessions.cached_reply(client, seq).cloned().unwrap_or(refusal),
         )
     }
 
-    /// Returns whether a command about another node must wait until the founder has recorded itself and the other
-    /// initial members.
+    /// Returns whether a command that adds or updates another node must wait. Such a command waits until the founder
+    /// has recorded itself and the other initial members in the state.
     ///
-    /// Otherwise the IDs of those members could be assigned to other nodes, or be mistaken for the IDs of removed
+    /// Otherwise the IDs of the initial members could be assigned to other nodes, or be mistaken for the IDs of removed
     /// nodes.
     fn awaits_founder(&self, command: &Command) -> bool {
         let state = self.view.state();
@@ -285,7 +289,7 @@ impl Core {
             Command::AddNode(_) | Command::AddObserver(_) => {
                 is_early() || founders().any(|id| id > state.last_node_id)
             }
-            // A node that records its own address must wait for initial members with a lower ID.
+            // If another node records its own address, wait until the initial members with lower IDs are recorded.
             Command::PutNode(put) if put.id != self.identity.node_id => {
                 is_early() || founders().any(|id| id > state.last_node_id && id < put.id)
             }
@@ -293,8 +297,8 @@ impl Core {
         }
     }
 
-    /// Runs the quorum guard and the gate. The gate can be slow, so it runs on a background thread to keep Raft's
-    /// timers on time.
+    /// Checks that a command leaves a quorum and passes the gate, which is the leader's check before proposing. The
+    /// gate can be slow, so it runs on a background thread to avoid delaying Raft's timers.
     async fn pass_gate(&self, envelope: Envelope) -> Result<Envelope, Box<Attempt>> {
         if let Err(refused) = self.guard_majority(&envelope.proposal.command).await {
             return Err(Box::new(Attempt::Done(refused)));
@@ -326,7 +330,8 @@ impl Core {
         deadline: Instant,
     ) -> Attempt {
         let remaining = deadline.saturating_duration_since(Instant::now());
-        // The trial of a configuration on the leader may take longer than an attempt.
+        // Allow extra time for a configuration, because the leader's dry run may take longer than the timeout for one
+        // attempt.
         let trial = if self.gate.is_some() { TRIAL_TIMEOUT } else { Duration::ZERO };
         let ttl = if needs_trial(&envelope.proposal.command) {
             remaining.max(trial)
@@ -383,7 +388,7 @@ impl Core {
     }
 }
 
-/// Returns whether the gate builds the result of a command in a trial.
+/// Returns whether the leader must build the result of a command in a dry run before proposing the command.
 fn needs_trial(command: &Command) -> bool {
     matches!(command, Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_))
 }

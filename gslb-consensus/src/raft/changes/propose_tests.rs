@@ -11,7 +11,8 @@ use gslb_state::{Command, RefusalCode, Reply};
 #[tokio::test(flavor = "multi_thread")]
 async fn retry_of_applied_command_returns_original_reply() {
     let lab = TestCluster::new();
-    // The gate mimics a configuration whose precondition no longer holds once the configuration is applied.
+    // The leader's check (the gate) refuses the command once the flag is set. This mimics a configuration whose
+    // precondition fails after that configuration has been applied.
     let gate_refuses = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&gate_refuses);
     let gate: Gate = Arc::new(move |_, proposal| match &proposal.command {

@@ -1,4 +1,5 @@
-//! Restores a backup into a data directory. The node then continues as the only member, with a higher history number.
+//! Restores a backup into a data directory. The node then continues as the only member. Each restore raises the
+//! cluster's history number, which distinguishes revisions from before and after the restore.
 //!
 //! ```text
 //!  backup + identity --> data/restoring/: snapshot, log, data.toml (a new data UUID)
@@ -31,8 +32,8 @@ pub struct Restore<'a> {
     pub identity: &'a Identity,
     pub record: NodeRecord,
     pub backup: Backup,
-    /// A lower bound that the new history number must exceed, for a known history that is higher than those of the
-    /// backup and the data directory.
+    /// The new history number, which every restore raises, must exceed this value. Set it if the cluster has used a
+    /// higher history number than the backup and the data directory show.
     pub above: u32,
     /// Whether the operator confirmed that the existing cluster is abandoned.
     pub confirmed: bool,
@@ -55,8 +56,8 @@ pub struct Restored {
 
 #[derive(Debug)]
 pub enum RestoreError {
-    /// The node has run before, or is not the founder of a new cluster. The restore would discard everything that the
-    /// cluster has committed since the backup.
+    /// The restore needs confirmation, because the node has run before or is not the founder of a new cluster. It would
+    /// discard everything that the cluster has committed since the backup.
     NeedsConfirmation,
     Open(OpenError),
     File(PathBuf, io::Error),
@@ -87,7 +88,8 @@ impl From<OpenError> for RestoreError {
 ///
 /// # Errors
 /// Fails if the node is running, if the cluster has already started and the restore is not confirmed, or if a file
-/// cannot be written. The previous data is then preserved, under `before-H` if it was already moved.
+/// cannot be written. The previous data is preserved. If it was already moved, it is in the directory `before-H`, where
+/// H is the new history number.
 pub fn restore(request: Restore<'_>) -> Result<Restored, RestoreError> {
     let dir = request.data_dir;
     fs::create_dir_all(dir).map_err(|error| RestoreError::File(dir.to_path_buf(), error))?;
@@ -99,8 +101,8 @@ pub fn restore(request: Restore<'_>) -> Result<Restored, RestoreError> {
     if has_begun && !request.confirmed {
         return Err(RestoreError::NeedsConfirmation);
     }
-    // IDs may be reused only in a new cluster. Nodes of the backup's cluster, and nodes that have joined this cluster,
-    // may still hold certificates for their IDs.
+    // Allow node IDs to be reused only in a new cluster that is not the backup's cluster. Otherwise existing nodes may
+    // still hold certificates for those IDs.
     let new_cluster = !has_begun && is_from_other_cluster(&request);
     let previous_history = history_of(dir);
     let history = request.backup.state.history.max(request.above).max(previous_history) + 1;
@@ -126,13 +128,14 @@ pub fn restore(request: Restore<'_>) -> Result<Restored, RestoreError> {
     Ok(Restored { revision: Revision { history, index }, before, new_cluster })
 }
 
-/// Returns the highest history number in the data directory, including earlier restores. Returns 0 if none can be read.
+/// Returns the highest history number found in the data directory, including the directories left by earlier restores.
+/// Returns 0 if no number can be read.
 fn history_of(dir: &Path) -> u32 {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let earlier = entries.filter_map(|entry| {
         entry.file_name().to_str()?.strip_prefix("before-")?.parse::<u32>().ok()
     });
-    // A directory `before-H` was created by the restore that started history H.
+    // Each restore names its `before-H` directory after the new history number H.
     let restored = earlier.max().unwrap_or(0);
     let snapshots = SnapshotDir::open_without_cleanup(dir.join("snapshots"));
     let newest = snapshots.newest().ok().flatten().map_or(0, |(_, state, _)| state.history);

@@ -107,7 +107,8 @@ async fn confirmed_restore_on_survivor_keeps_old_data() {
         assert!(matches!(added, Reply::Done { id: Some(id), .. } if id == fresh), "{added:?}");
         three.shutdown().await;
     }
-    // If a node from the old history is started by mistake, neither node accepts the other as a member.
+    // A node from before the restore is started by mistake. That node and the restored node do not accept each other as
+    // members.
     let (two, three) = (lab.start(2), lab.start(3));
     until(&three, "it leads", |s, _| s.role == Role::Leader).await;
     let index = write(&three).await;

@@ -26,15 +26,15 @@ pub struct SpaceLimits {
 }
 
 impl Default for SpaceLimits {
-    /// Returns thresholds for which a maximum-size state and its snapshots fit above `short_bytes`.
+    /// Returns the default thresholds. They leave room above `short_bytes` for a maximum-size state and its snapshots.
     fn default() -> Self {
         Self { low_bytes: 256 * MIB, short_bytes: 64 * MIB, stop_bytes: 16 * MIB }
     }
 }
 
 impl SpaceLimits {
-    /// Returns the space level for `free` bytes. The node leaves a level only when free space is a quarter above that
-    /// level's threshold.
+    /// Returns the disk space level for `free` bytes. The node returns to a better level only when free space is 25%
+    /// above the threshold of its current level.
     pub(crate) fn level(&self, free: u64, before: SpaceLevel) -> SpaceLevel {
         let steps = [
             (self.stop_bytes, SpaceLevel::Full),
@@ -49,7 +49,7 @@ impl SpaceLimits {
 
     pub(crate) fn measure(&self, dir: &Path, before: Space) -> Space {
         let free_bytes = free_bytes(dir);
-        // Unknown free space is no reason to stop, because a failed write stops Raft anyway.
+        // If the free space is unknown, assume that there is enough. A failed write stops Raft anyway.
         let level = free_bytes.map_or(SpaceLevel::Roomy, |free| self.level(free, before.level));
         Space { free_bytes, level, wanted_bytes: with_margin(self.low_bytes) }
     }

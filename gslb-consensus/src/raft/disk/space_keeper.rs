@@ -27,8 +27,8 @@ pub(crate) async fn run(core: Arc<Core>) {
         if space.level == SpaceLevel::Roomy {
             compacted = None;
         } else if space.level < SpaceLevel::Full && due(compacted, RETRY_INTERVALS.0) {
-            // Compact before publishing the level, because compaction may avoid any refusal. Skip it while Raft is
-            // still starting.
+            // Compact the log before publishing the disk space level, because compaction may free enough space to avoid
+            // refusing commands. Skip compaction while Raft is still starting.
             if let (Some(raft), Some(store)) = (core.raft(), core.store())
                 && core.compact(&space, &raft, &store).await
             {

@@ -13,7 +13,8 @@ use tokio::time::Instant;
 use crate::raft::leader::wall_clock::ms;
 use gslb_state::nodes::DiskPace;
 
-/// Length of the measurement window, and of the slots in which old measurements expire.
+/// Length of the measurement window. The window is divided into time slots of length `SLOT`, which expire one at a
+/// time.
 const WINDOW: Duration = Duration::from_secs(60);
 const SLOT: Duration = Duration::from_secs(5);
 
@@ -27,7 +28,7 @@ struct Inner {
     commits: u64,
     total: Duration,
     in_progress_since: Option<Instant>,
-    /// The slots of the last minute, oldest first.
+    /// The statistics of each time slot in the last minute, oldest first.
     slots: VecDeque<Slot>,
 }
 

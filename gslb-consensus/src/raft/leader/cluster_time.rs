@@ -31,11 +31,11 @@ const READING_TTL: Duration = Duration::from_secs(10);
 pub(in crate::raft) enum ClockStatus {
     /// Too few of the other voters' clocks have been read.
     Unknown,
-    /// This node's clock may stamp commands until it is stepped. Holds the wall time in ms and the instant of the
-    /// check.
+    /// This node's clock agrees with the voters, and may provide command timestamps until it is stepped. Holds the wall
+    /// time in ms and the instant of the check.
     Agrees(u64, Instant),
-    /// This node's clock is skewed and must not stamp commands. Holds the voter whose clock is the median, if that is
-    /// known.
+    /// This node's clock is skewed and must not provide command timestamps. Holds the ID of the voter with the median
+    /// clock, if known.
     Skewed(Option<u64>),
 }
 
@@ -112,13 +112,13 @@ impl Timekeeper {
             ahead.insert(own, 0);
             inner.evaluated_at = Some(now);
             inner.skew_s = skewed_clocks_s(&ahead);
-            // Count only voters. A node that has not joined yet knows no voters, and a learner's own clock does not
-            // count.
+            // Use only the clocks of voters, which excludes this node's clock if it is a learner. A node that has not
+            // joined yet has an empty voter set.
             let mut voter_offsets = ahead.clone();
             voter_offsets.retain(|id, _| voters.contains(id));
             let is_majority = voter_offsets.len() * 2 > voters.len();
-            // If the local clock jumped because the machine was suspended, earlier readings lag by the same amount, so
-            // discard them.
+            // Discard readings from before a jump of the local clock. After a suspend of the machine, those readings
+            // lag by the size of the jump.
             let is_outdated = |read: &PeerClock| has_jumped(read.own_ms, age(read), wall);
             voter_offsets.retain(|id, _| !inner.readings.get(id).is_some_and(is_outdated));
             if voter_offsets.len() * 2 > voters.len() {
@@ -162,8 +162,9 @@ impl Timekeeper {
     pub(in crate::raft) fn stamp(&self, cluster_ms: u64, now: Instant) -> u64 {
         let wall = self.clock.ms();
         let stamp = self.with(|inner| match inner.current_status(wall, now) {
-            // If all clocks were ahead and have been set back, pending expiries must not stall until the clocks catch
-            // up. Cluster time therefore advances at half speed until it meets the wall clock.
+            // While the wall clock is behind cluster time, advance cluster time at half speed until the two meet. This
+            // happens if all clocks were ahead and have been set back. Stopping cluster time instead would stall
+            // pending expiries.
             ClockStatus::Agrees(..) => wall.max(inner.extrapolate(now, 2)),
             ClockStatus::Unknown | ClockStatus::Skewed(_) => inner.elapsed_ms(now),
         });
@@ -202,8 +203,8 @@ impl Inner {
     }
 }
 
-/// Returns the median time of all clocks. With two middle values, returns the earlier unless cluster time has already
-/// passed it. A clock that is behind cluster time was most likely never set.
+/// Returns the median time of all clocks. Of two middle values, returns the earlier value, or the later value if the
+/// earlier is behind cluster time. A clock that is behind cluster time was most likely never set.
 fn median_ms(ahead: &BTreeMap<u64, i64>, wall: u64, cluster_ms: u64) -> u64 {
     let [low, high] = middle_offsets(ahead).map(|by| wall.saturating_add_signed(by));
     if low < cluster_ms { high } else { low }
@@ -221,8 +222,8 @@ fn middle_offsets(ahead: &BTreeMap<u64, i64>) -> [i64; 2] {
 fn skewed_clocks_s(ahead: &BTreeMap<u64, i64>) -> BTreeMap<u64, i64> {
     let [low, high] = middle_offsets(ahead);
     let from_median = |own: i64| {
-        // With an even number of clocks, use the farther of the two middle values, because it is impossible to tell
-        // which of two clocks is wrong.
+        // With an even number of clocks, there are two middle values. Measure the skew from the farther value, because
+        // either of them could be the wrong one.
         let (low, high) = (own.saturating_sub(low), own.saturating_sub(high));
         if low.unsigned_abs() > high.unsigned_abs() { low } else { high }
     };
@@ -399,7 +400,7 @@ mod tests {
         let (now, voters) = (Instant::now(), BTreeSet::from([1, 2, 3]));
         [2, 3].iter().for_each(|id| keeper.record_reading(*id, 50_000, now));
         keeper.evaluate(1, &voters, now);
-        // This machine resumes first, before any other node responds.
+        // This machine resumes from a suspend, and no other node has responded since.
         wall.store(50_000 + FAR_MS.unsigned_abs(), Ordering::Relaxed);
         keeper.evaluate(1, &voters, now);
         assert_eq!(keeper.clock.own_ms(90_000), 90_000, "signatures expire by this clock");

@@ -28,11 +28,11 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The newest generation that each member supports, or `None` for an unreachable member.
+/// The newest format generation that each member supports, or `None` for an unreachable member.
 type SupportedGenerations = BTreeMap<u64, Option<Generation>>;
 
-/// Runs until the node shuts down. The task is idle while another node is the leader, and once the cluster is at the
-/// newest generation.
+/// Raises the format generation whenever possible, until the node shuts down. The task is idle while another node is
+/// the leader, and once the cluster is at the newest generation.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut status = core.status.subscribe();
     let mut last_logged = Vec::new();
@@ -80,8 +80,8 @@ impl Core {
         })
     }
 
-    /// Raises the generation as far as all members support, if this node is the leader. Returns a message for each node
-    /// that blocks the upgrade.
+    /// Raises the format generation as far as all members support, if this node is the leader. Returns a message for
+    /// each node that blocks the upgrade.
     async fn raise_generation(&self) -> Vec<String> {
         let _guard = self.generation_lock.lock().await;
         let state = self.view.state();
@@ -129,7 +129,7 @@ impl Core {
         }
     }
 
-    /// Commits the new generation, and waits until this node has applied it.
+    /// Commits the new format generation, and waits until this node has applied it.
     async fn write_generation(&self, to: Generation) -> Result<(), String> {
         let raft = self.raft().ok_or("Raft is not running")?;
         let mut envelope =
@@ -143,7 +143,8 @@ impl Core {
     }
 }
 
-/// Returns the newest generation that all members support, and a message for each member that is older or unreachable.
+/// Returns the newest format generation that all members support, and a message for each member that is older or
+/// unreachable.
 fn common_generation(supported: &SupportedGenerations, state: &State) -> (Generation, Vec<String>) {
     let name = |id: &u64| state.nodes.get(id).map_or_else(|| id.to_string(), |r| r.name.clone());
     let lowest = supported.values().map(|generation| generation.unwrap_or_default()).min();

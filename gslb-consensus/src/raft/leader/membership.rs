@@ -1,7 +1,8 @@
 //! The leader reconciles Raft's membership with the nodes in the committed state.
 //!
-//! It takes one step at a time (see `membership_steps`). Each step has the membership that it was planned for as a
-//! precondition, so a second leader or a second round cannot add a node twice or overtake another change.
+//! The leader takes one step at a time (see `membership_steps`). A step takes effect only if the membership is
+//! unchanged since the step was planned. A second leader or a repeated attempt therefore cannot add a node twice or
+//! overtake another change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,7 +27,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 /// immediately.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Runs until the node shuts down. The task is idle while another node is the leader.
+/// Reconciles the Raft membership until the node shuts down. The task is idle while another node is the leader.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut state = core.view.watch_state();
     let mut status = core.status.subscribe();
@@ -51,7 +52,7 @@ pub(crate) async fn run(core: Arc<Core>) {
     }
 }
 
-/// State that the leader keeps between rounds. It is reset when leadership changes.
+/// State that the leader keeps between membership checks. It is reset when leadership changes.
 #[derive(Default)]
 struct MemberTracker {
     /// The instant since which each learner has been continuously caught up.
@@ -86,7 +87,8 @@ impl Core {
         heartbeats.map(|(id, _)| *id).chain([metrics.id]).collect()
     }
 
-    /// Executes the first step that succeeds, so that an unreachable new node does not block the other steps.
+    /// Tries the pending membership steps in order until one succeeds, so that an unreachable new node does not block
+    /// the other steps.
     async fn reconcile(self: &Arc<Self>, raft: &Raft, metrics: &Metrics, liveness: &Liveness) {
         for step in steps(&self.view.state(), metrics, liveness) {
             let description = format!("{step:?}");

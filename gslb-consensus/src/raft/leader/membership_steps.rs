@@ -8,8 +8,9 @@
 //!  removed from the state ---> not a voter ---> not a member
 //! ```
 //!
-//! The first three voters (the founders) are promoted without waiting to be stable, because staying at one or two
-//! voters is the greater risk. No step removes a vote unless the remaining voters have a reachable majority.
+//! The first three voters (the founders) are promoted as soon as they have caught up, because staying at one or two
+//! voters is riskier than promoting an unstable node. A step removes a voter only if a majority of the remaining voters
+//! is reachable.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,14 +36,14 @@ pub(in crate::raft) enum Step {
     Add(u64, String),
     /// Promote a learner that has caught up to voter.
     Promote(u64),
-    /// Move the vote from the first node to the second in one change.
+    /// Demote the first node and promote the second node in one membership change.
     Swap(u64, u64),
     /// Demote a voter to learner.
     Demote(u64),
     /// Remove a voter from the membership.
     RemoveVoter(u64),
     RemoveLearner(u64),
-    /// Remove a node that has been replaced from the state.
+    /// Remove a replaced node from the replicated state.
     Forget(u64),
     /// Transfer leadership to another voter, because this node must not remain leader.
     HandOver(u64),
@@ -54,7 +55,7 @@ pub(in crate::raft) enum Step {
 pub(in crate::raft) struct Liveness {
     /// The members that are responding, including this node.
     pub(in crate::raft) alive: BTreeSet<u64>,
-    /// Learners that have been caught up for a while.
+    /// Learners that have stayed caught up with the log for long enough to count as stable.
     pub(in crate::raft) stable: BTreeSet<u64>,
 }
 
@@ -131,8 +132,8 @@ impl Planner<'_> {
             },
             Some(by) if votes && self.is_ready(by) => match id == self.metrics.id {
                 false => Some(Step::Swap(id, by)),
-                // This node is the leader and no other voter can take over. Promote the replacement first, so that it
-                // can become leader.
+                // The voter to be replaced is this node, the leader. If no other voter can take over, promote the
+                // replacement first, so that it can become leader.
                 true => self.next_leader().is_none().then_some(Step::Promote(by)),
             },
             Some(_) if votes => None,
@@ -238,7 +239,7 @@ mod tests {
         (id, DesiredRole { replaced_by: Some(by), ..DesiredRole::default() })
     }
 
-    /// Returns a liveness in which nodes 1 to 8 are alive and the given learners are stable.
+    /// Returns member observations in which nodes 1 to 8 are alive and the given learners are stable.
     fn stable(learners: &[u64]) -> Liveness {
         Liveness { alive: (1..=8).collect(), stable: learners.iter().copied().collect() }
     }

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use crate::raft::core::{Core, Metrics};
 use gslb_state::{Generation, State};
 
-/// Time after startup by which a node has received reports from its observers. Observers report every 5 s once they
-/// have reconnected.
+/// How long after startup a node can expect to have reports from all its observers. Observers report every 5 s once
+/// they have reconnected.
 const SETTLE_TIME: Duration = Duration::from_secs(30);
 
 #[derive(Deserialize)]
@@ -28,7 +28,7 @@ struct ReportedGeneration {
 pub(in crate::raft) struct ObserverGenerations {
     /// Whether the member has run long enough to have received reports from all observers that it feeds.
     settled: bool,
-    /// For each observer ID, the age of its report in ms and the generation that it supports.
+    /// For each observer ID, the age of its report in ms and the format generation that it supports.
     observers: BTreeMap<u64, (u64, Generation)>,
 }
 
@@ -44,7 +44,7 @@ impl Core {
         }
     }
 
-    /// Returns the newest generation that all observers support, and a message for each reason that blocks a newer
+    /// Returns the newest format generation that all observers support, and a message for each obstacle to a newer
     /// generation.
     pub(in crate::raft) async fn common_observer_generation(
         &self,
@@ -68,16 +68,17 @@ impl Core {
     }
 }
 
-/// Returns the generation that an observer supports according to its report. A report without that field means the
-/// first generation.
+/// Returns the format generation that an observer supports according to its report. A report that names no generation
+/// means generation 1.
 fn supported_generation(report: &[u8]) -> Generation {
     let generation =
         serde_json::from_slice::<ReportedGeneration>(report).map(|parsed| parsed.reads_generation);
     generation.unwrap_or_default().min(Generation::NEWEST)
 }
 
-/// Returns the newest generation that all observers support according to their newest reports, and a message for each
-/// blocking node. Returns the current generation while any member has not reported its observers.
+/// Returns the newest format generation that all observers support according to their latest reports, and a message for
+/// each node that blocks an upgrade. Returns the cluster's current generation until every member has reported its
+/// observers.
 fn common_generation(
     by_member: &BTreeMap<u64, Option<ObserverGenerations>>,
     state: &State,

@@ -1,5 +1,5 @@
-//! Background tasks. The leader expires overrides and unresponsive probing nodes, and each node keeps its own record in
-//! the state up to date.
+//! Background tasks. The leader removes expired overrides and discards the health verdicts of unresponsive nodes. Each
+//! node keeps its own name and addresses in the replicated state up to date.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,8 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay before a node retries after the update of its own record was refused.
 const REFUSED_RETRY_DELAY: Duration = Duration::from_secs(5);
 
-/// Runs until the node shuts down. While another node is the leader, the task only maintains this node's own record.
+/// Runs the background tasks until the node shuts down. While another node is the leader, only this node's own record
+/// in the state is kept up to date.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut state = core.view.watch_state();
     let mut status = core.status.subscribe();
@@ -97,7 +98,8 @@ impl Core {
         self.time.stamp(self.view.state().time_ms, Instant::now())
     }
 
-    /// Returns the delay until the next run, shortened if something expires before then.
+    /// Returns the delay until the background tasks run again. The delay is shortened if a timed object expires
+    /// earlier.
     fn next_delay(&self) -> Duration {
         match self.view.state().next_expiry() {
             Some(expiry_ms) => POLL_INTERVAL
@@ -118,14 +120,14 @@ impl Core {
         };
         if due {
             let actor = self.actor();
-            // Set the default rules before recording the first node. A cluster with nodes counts as started and keeps
-            // its existing rules.
+            // Add the default safety rule before recording the first node. Once a cluster has nodes, it counts as
+            // started and its rules are left unchanged.
             if state.nodes.is_empty() && !self.add_default_rules(&state, &actor).await {
                 return;
             }
             if !self.propose_internal(Command::PutNode(PutNode { id, record: own }), &actor).await {
-                // The cause, such as a name that another node uses, is unlikely to go away soon, so wait before
-                // retrying.
+                // Wait before retrying a refused update. Its cause, such as a name that another node uses, is unlikely
+                // to go away soon.
                 self.sleep_unless_closed(REFUSED_RETRY_DELAY).await;
             }
         }
@@ -196,7 +198,8 @@ impl Core {
             }
             let (node, incarnation, seq) = (*node, probing_node.incarnation, probing_node.seq);
             let expire = ExpireProbingNode { node, incarnation, seq };
-            // Do not forward the command. This node may have been deposed, which would explain the missing responses.
+            // Propose the command only while this node is the leader. If it was deposed, that alone would explain why
+            // the other node stopped responding to it.
             let (command, origin) = (Command::ExpireProbingNode(expire), Origin::new("leader"));
             if let Err(error) = self.propose_as_leader(command, origin, COMMAND_TIMEOUT).await {
                 return tracing::debug!(node, %error, "cannot expire the probe results of an unreachable node");

@@ -15,8 +15,8 @@ use crate::raft::transport::client::Lane;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Core {
-    /// Sends an urgent GET request to another member, for a decision of the leader. Returns `None` if there is no
-    /// timely response.
+    /// Sends an urgent GET request to another member, for information that the leader needs for a decision. Returns
+    /// `None` if no response arrives in time.
     pub(super) async fn query_member(&self, id: u64, path: &str) -> Option<(StatusCode, Bytes)> {
         let within = self.timers.heartbeat() * 2;
         self.messenger.call(Lane::Urgent, Method::GET, path, id, "", within).await.ok()

@@ -7,7 +7,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-/// Minimum difference, in ms, between the voters' time and the expected time that counts as a clock correction.
+/// If a new reading of the voters' time differs from the extrapolated previous reading by more than this many ms, it
+/// counts as a clock correction.
 const CORRECTION_MS: u64 = 60_000;
 
 /// A node's wall clock in ms since the Unix epoch, together with the last reading of the voters' time. Clones share
@@ -88,8 +89,8 @@ impl WallClock {
         self.reading_requested.notified().await;
     }
 
-    /// Returns a receiver that is notified when the voters' clocks are first read, and whenever they differ from the
-    /// expected time.
+    /// Returns a receiver for clock corrections. It is notified when the voters' clocks are first read, and whenever a
+    /// reading differs from the expected time by more than `CORRECTION_MS`.
     pub fn corrections(&self) -> watch::Receiver<Option<Reading>> {
         self.voters.subscribe()
     }

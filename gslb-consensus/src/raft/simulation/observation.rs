@@ -11,8 +11,8 @@ use crate::raft::types::{Entry, LogId};
 /// Identifies the entry at one index of a Raft log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EntrySummary {
-    /// The term and node ID of the leader that wrote the entry. These pairs are ordered, and a term may have more than
-    /// one leader.
+    /// The term and node ID of the leader that wrote the entry. A term may have more than one leader, so leaders are
+    /// ordered by term and then by node ID.
     pub leader: (u64, u64),
     pub index: u64,
     /// CRC-32 of the entry's payload. 0 if only the entry's position is known.

@@ -70,7 +70,7 @@ impl Routes {
         body.map(|body| (status, body)).map_err(|_| DeliveryError::Broken)
     }
 
-    /// Like `answer`, but returns the response body as a stream.
+    /// Passes a request to the node, as `answer` does, but returns the response body as a stream.
     pub async fn open(
         &self,
         from: u64,

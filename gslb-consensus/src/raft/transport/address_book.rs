@@ -1,4 +1,5 @@
-//! Resolves the pinned host name of each node to its address, without using DNS for that name.
+//! Resolves the TLS server name of each node to the node's known address. The server name itself is never looked up in
+//! DNS.
 
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;

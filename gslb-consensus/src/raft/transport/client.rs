@@ -31,8 +31,8 @@ pub(crate) enum Lane {
     Snapshot,
 }
 
-/// Extra keep-alive timeout on the log connection, where the reply may be queued behind data. HTTP/2 has at most 1 MiB
-/// of a body in flight, and the timeouts for log entries assume at least 1 MB/s.
+/// Extra keep-alive timeout on the log connection, where the reply to a ping may be queued behind log entries. HTTP/2
+/// has at most 1 MiB of a body in flight, and the link is assumed to carry at least 1 MB/s.
 const LOG_QUEUE_DELAY: Duration = Duration::from_secs(2);
 
 /// Extra keep-alive timeout on the snapshot connection, which may be as slow as 64 KiB/s.
@@ -76,7 +76,8 @@ pub(crate) struct Clients {
     lanes: CurrentClients<Lanes>,
 }
 
-/// One HTTP client per lane, each with its own connection to every node.
+/// One HTTP client for each kind of message (urgent, log and snapshot). Each client has its own connection to every
+/// node.
 struct Lanes {
     urgent: Client,
     log: Client,
@@ -219,7 +220,8 @@ impl Clients {
 /// Classifies a request error, distinguishing requests that never arrived from requests with an unknown outcome.
 fn classify_error(error: &reqwest::Error) -> CallError {
     let reason = with_causes(error);
-    // A certificate may be rejected only after the connection is established, so check for TLS errors first.
+    // Check for TLS errors first. A certificate can be rejected after the connection is established, so the failure is
+    // not always a connect error.
     if explain_tls_error(error).is_some() {
         CallError::Distrusted(reason)
     } else if error.is_connect() {

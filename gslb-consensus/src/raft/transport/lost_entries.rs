@@ -57,7 +57,8 @@ impl Confirmed {
                 self.end = self.end.max(upto.map_or(0, |id| id.index + 1));
             }
             AppendEntriesResponse::Conflict if prev <= self.end && prev > 0 => {
-                // Reset the position, because the leader now searches backwards for the point where the logs match.
+                // Reset the acknowledged index, because the leader now searches backwards for the point where the logs
+                // match.
                 self.end = 0;
                 return true;
             }

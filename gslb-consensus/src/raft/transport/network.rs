@@ -148,7 +148,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         self.send(Lane::Urgent, "/raft/v1/vote", RPCTypes::Vote, &rpc, option.soft_ttl()).await
     }
 
-    // openraft's default implementation would grant the pre-vote without contacting the node.
+    // Override openraft's default implementation, which would grant the pre-vote without contacting the node.
     async fn pre_vote(
         &mut self,
         rpc: VoteRequest<TypeConfig>,

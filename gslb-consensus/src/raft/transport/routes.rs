@@ -36,8 +36,8 @@ const MESSAGE_MAX_BYTES: usize = 64 << 20;
 
 const SNAPSHOT_STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Timeout for a forwarded command, including its trial, which takes seconds for a million records. The sender has its
-/// own deadline.
+/// Timeout for a forwarded command on the leader. The time for a configuration's dry run, which takes seconds for a
+/// million records, is added to it. The sender has its own deadline.
 const FORWARDED_TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Refusal(StatusCode, String);
@@ -47,7 +47,8 @@ impl Refusal {
         Self(status, reason.to_string())
     }
 
-    /// Returns a 503 refusal for when Raft is not running or fails on the request, so that the sender backs off.
+    /// Returns a 503 response, so that the sender backs off. Used when Raft is not running or fails to handle the
+    /// request.
     fn unavailable(reason: impl ToString) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, reason)
     }
@@ -122,8 +123,8 @@ async fn refuse_removed(
     next.run(request).await
 }
 
-/// A request from another node. Only nodes may use the Raft routes, and only if this node has the data directory that
-/// they expect.
+/// A request from another node to a Raft route. It is accepted only if the sender is a node, and if this node has the
+/// data directory that the sender expects.
 struct Call<B = Bytes> {
     core: Arc<Core>,
     from: u64,
@@ -230,7 +231,7 @@ async fn snapshot(Path(vote): Path<String>, call: Call<Body>) -> Answer {
         Ok(()) => install(&core, &raft, vote, file.clone()).await,
         Err(error) => Err(Refusal::unavailable(error)),
     };
-    // An installed snapshot has already been moved. Any file that is still at this path is useless.
+    // Delete the received file if it is still there. A successfully installed snapshot has already been moved.
     let _ = tokio::fs::remove_file(&file.path).await;
     response
 }
@@ -283,13 +284,14 @@ async fn clock(call: Call) -> String {
     call.core.time.clock.ms().to_string()
 }
 
-/// Returns the newest format generation that this node supports, for a leader that is about to raise the generation.
+/// Returns the newest format generation that this node supports. The leader requests it before raising the cluster's
+/// generation.
 async fn generation(_: Call) -> String {
     Generation::NEWEST.to_string()
 }
 
-/// Returns the format generations that observers have reported to this node, for a leader that is about to raise the
-/// generation.
+/// Returns the format generations that observers have reported to this node. The leader requests them before raising
+/// the cluster's generation.
 async fn observers(call: Call) -> Answer {
     serde_json::to_vec(&call.core.observer_generations()).map_err(Refusal::unavailable)
 }
@@ -321,7 +323,7 @@ async fn read_index(call: Call) -> Result<String, Refusal> {
     Ok(id.index().to_string())
 }
 
-/// Handles a request that this node, as leader, transfer leadership to node `to`.
+/// Handles a request to transfer leadership from this node to node `to`.
 async fn hand_over(Path(to): Path<u64>, call: Call) -> Result<String, Refusal> {
     call.raft.trigger().transfer_leader(to).await.map_err(Refusal::unavailable)?;
     Ok(String::new())

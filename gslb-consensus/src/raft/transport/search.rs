@@ -8,8 +8,9 @@
 //!  a quorum  --> each node records its new address (`leader::tasks`)
 //! ```
 //!
-//! A node that has never joined has no state. Its identity directory lists the other nodes' addresses at the time of
-//! its creation. It must send them its own address before a leader can replicate to it.
+//! A node that has never joined has no replicated state. It uses the addresses that were stored in its identity
+//! directory when that directory was created. It must send its own address to the other nodes before a leader can
+//! replicate to it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +31,7 @@ const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of consecutive failed rounds after which a warning with a likely remedy is logged.
 const WARN_AFTER_ROUNDS: u32 = 10;
 
-/// Runs until the node shuts down. The task is idle while there is a quorum.
+/// Searches for the other nodes whenever there is no quorum, until this node shuts down.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut failed = 0;
     while !*core.closing.borrow() {
@@ -107,7 +108,8 @@ impl Core {
         self.view.state().nodes.is_empty() && own.is_some_and(|own| own.raft != self.advertise)
     }
 
-    /// Sends a command that records this node's address to each found node in turn, until the command succeeds.
+    /// Announces this node's address to the nodes in `found`. Sends the command to each of them in turn, until the
+    /// command succeeds.
     async fn announce_address(&self, found: &[u64]) {
         let put = PutNode { id: self.identity.node_id, record: self.own_record() };
         let envelope = Origin::new(self.actor()).envelope(Command::PutNode(put));

@@ -43,9 +43,9 @@ impl State {
     /// Checks that `grant` permits the proposed command.
     pub fn authorize(&self, actor: &str, grant: &Grant, proposal: &Proposal) -> Result<(), Reply> {
         let command = &proposal.command;
-        // An undo needs the same rights as the change that it resolves to. If it cannot be resolved, its own check
-        // refuses it. A caller who may change the whole configuration can skip the cost of resolving a configuration
-        // rollback.
+        // Resolve an undo or a staged configuration to the actual change, and check the rights for that change. If
+        // resolving fails, the command is refused later anyway. For a caller who may change the whole configuration,
+        // skip the costly resolution of configurations.
         if (!grant.covers_whole_config() || self.undoes_one_change(command))
             && let Ok(Some(resolved)) = self.resolved(proposal)
         {
@@ -68,7 +68,8 @@ impl State {
             return Ok(());
         };
         let object = object.unwrap_or_else(|| proposal.summary_in(self.generation));
-        // The refusal is replicated, so all members must produce the same text.
+        // Choose the wording by format generation. The refusal is replicated, so all members must produce the same
+        // text.
         let remedy = match self.generation >= Generation::FOURTEENTH {
             true => format!("it needs the role operator {needs}"),
             false => "ask an admin".to_owned(),
@@ -79,7 +80,8 @@ impl State {
     /// Authorizes a logged command and returns the caller's role for the audit trail. The role is empty for commands
     /// sent by the cluster itself.
     pub(crate) fn role_for(&self, envelope: &Envelope) -> Result<String, Reply> {
-        // Entries written before roles existed have no caller and were authorized when they were logged.
+        // Skip the check for commands from nodes, and for log entries that predate roles. Such entries have no caller
+        // and were authorized when they were logged.
         let Some(caller) = envelope.caller.as_ref().filter(|c| c.is_operator()) else {
             return Ok(String::new());
         };

@@ -140,7 +140,8 @@ fn limited_operator_is_confined_to_zones_and_regions() {
     let fra_only = limited(&[], &["fra"]);
     let a_only = limited(&["a.example"], &[]);
     let both = limited(&["a.example"], &["fra"]);
-    // Each case has a command and whether it is allowed for an operator of the region, of the zone, and of both.
+    // Each case has a command and whether three operators may run it. They are limited to region `fra`, to zone
+    // `a.example`, and to both.
     let cases: Vec<(&str, Proposal, [bool; 3])> = vec![
         ("its region's weight", weigh("fra", 5).into(), [true, false, true]),
         ("another region's weight", weigh("iad", 5).into(), [false, false, false]),
@@ -221,7 +222,7 @@ fn token_is_valid_until_expiry_or_removal() {
     bench.now_ms = 5_999;
     bench.done_as(Proof::Token, "ci", weigh("fra", 5));
     bench.now_ms = 6_000;
-    // The token is already refused for the command that advances cluster time to its expiry.
+    // The token is refused at its expiry time, even though this command is the first to advance cluster time that far.
     let Reply::Refused { code, .. } = bench.send_as(Proof::Token, "ci", weigh("fra", 6)) else {
         panic!("the token has ended")
     };
@@ -305,7 +306,7 @@ fn format_1_entries_are_audited_outside_the_chain() {
     assert_eq!(bench.state.audit.verify(), Ok(()));
 }
 
-/// Builds a state in which every part of generation 1 is populated.
+/// Builds a state that has data in every field of format generation 1.
 fn full() -> Bench {
     let mut bench = cluster();
     bench.done(user("bo", limited(&["a.example"], &["fra"])));
@@ -359,7 +360,7 @@ fn generation_change_is_audited_and_only_increases() {
         let (code, _) = bench.refused_as(Proof::Node, "leader", set(to));
         assert_eq!(code, RefusalCode::Conflict, "{to}");
     }
-    // An operator must not be able to set the generation.
+    // An operator must not be able to set the format generation.
     bench.done(user("bo", Grant::new(Role::Operator)));
     let (code, _) = bench.refused_as(Proof::UserCertificate, "bo", set(Generation::SECOND));
     assert_eq!(code, RefusalCode::Forbidden);
@@ -399,8 +400,8 @@ fn secret_headers_withheld_from_limited_operators_endpoints() {
     };
     assert!(withheld(&bench).is_empty(), "existing endpoints keep their secret headers");
 
-    // A limited operator adds an endpoint, changes an address, and restores an endpoint by a rollback. The headers are
-    // withheld each time.
+    // An operator with a limited role adds an endpoint, changes an address, and restores an endpoint by a rollback.
+    // Each time, the monitor's secret headers are withheld from that endpoint.
     let bo = Proof::UserCertificate;
     bench.done_as(bo, "bo", put(&with(own)));
     assert_eq!(withheld(&bench), ["f2"]);
@@ -416,15 +417,15 @@ fn secret_headers_withheld_from_limited_operators_endpoints() {
     bench.done_as(bo, "bo", Command::Revert(back));
     assert_eq!(withheld(&bench), ["f2"]);
 
-    // A weight change does not count as an address change. An apply by a user who may change the monitor confirms all
-    // endpoints.
+    // Changing only an endpoint's weight does not withhold the secret headers. Once a user who may change the monitor
+    // applies the configuration, all endpoints receive the headers again.
     let heavier = with(own).replace("\"192.0.2.1\"", "\"192.0.2.1\", weight = 9");
     bench.done_as(bo, "bo", put(&heavier));
     assert_eq!(withheld(&bench), ["f2"]);
     bench.done(put(&heavier));
     assert!(withheld(&bench).is_empty());
 
-    // Headers are not withheld until every member supports the feature.
+    // In format generation 13, secret headers are never withheld, because some members may lack the feature.
     bench.state.generation = Generation::THIRTEENTH;
     bench.done_as(bo, "bo", put(&with(&own.replace("f2", "f3"))));
     assert!(bench.state.secrets_withheld.is_empty());

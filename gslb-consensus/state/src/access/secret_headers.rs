@@ -1,6 +1,6 @@
-//! Decides which probes send the secret headers of their monitor. Only endpoints configured by a user who may change
-//! the monitor receive them. Otherwise an operator limited to one region could point an endpoint at their own server
-//! and read the secrets.
+//! Decides which endpoints receive their monitor's secret headers in probes. An endpoint receives them only if the user
+//! who configured it may also change the monitor. Otherwise an operator limited to one region could point an endpoint
+//! at their own server and read the secrets.
 //!
 //! ```text
 //!  an endpoint is added, or its address changes
@@ -28,15 +28,15 @@ impl State {
         leaves.into_iter().filter(|leaf| has_secrets(leaf)).map(|leaf| &leaf.id).collect()
     }
 
-    /// Returns a copy of the state with the configuration and withheld endpoints that `put` would produce for a caller
-    /// with `grant`. No other field is updated.
+    /// Returns a copy of the state as if a caller with `grant` had applied `put`. Updates only the configuration and
+    /// the set of endpoints that receive no secret headers.
     pub fn with_config_put_by(&self, put: &PutConfig, grant: &Grant) -> Self {
         let secrets_withheld = Arc::new(self.withheld_after(put, grant.covers_whole_config()));
         Self { config: Arc::clone(&put.config), secrets_withheld, ..self.clone() }
     }
 
-    /// Updates the set of endpoints that were configured by a user who may not change their monitor. Call this before
-    /// replacing the current configuration.
+    /// Updates the set of endpoints that receive no secret headers, because the user who configured them may not change
+    /// their monitor. Call this before replacing the current configuration.
     pub(crate) fn update_withheld_secrets(&mut self, put: &PutConfig, by: Sender<'_>) {
         let caller = by.caller.filter(|caller| caller.is_operator());
         let is_for_all = caller.is_none_or(|caller| {
@@ -49,8 +49,8 @@ impl State {
     }
 
     fn withheld_after(&self, put: &PutConfig, is_for_all: bool) -> BTreeSet<EndpointId> {
-        // Applying a whole configuration confirms all its endpoints. An undo confirms only the endpoints that it
-        // changes.
+        // If a user who may change monitors applies a whole configuration, all endpoints receive secret headers again.
+        // An undo by such a user releases the headers only for the endpoints that it changes.
         let confirms_all = is_for_all && put.past.is_none();
         if confirms_all || self.generation < Generation::FOURTEENTH {
             return BTreeSet::new();

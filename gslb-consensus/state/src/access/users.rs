@@ -24,7 +24,7 @@ pub enum Role {
     Operator,
     /// May also change nodes, users and tokens.
     Admin,
-    /// May report measured RTTs but read nothing. Supported since generation 14.
+    /// May report measured RTTs but read nothing. Requires format generation 14.
     Reporter,
 }
 
@@ -41,7 +41,7 @@ pub struct Grant {
 pub struct User {
     /// The user's rights. `None` if they were revoked, regardless of the certificate.
     pub grant: Option<Grant>,
-    /// Log index of the last change to this user, which `expect` is compared with.
+    /// Log index of the last change to this user. A command's `expect` precondition is compared with it.
     pub changed: u64,
     pub by: String,
     pub at_ms: u64,
@@ -77,7 +77,7 @@ impl Role {
         }
     }
 
-    /// Returns the first generation that supports this role.
+    /// Returns the first format generation that supports this role.
     pub(crate) fn generation(self) -> Generation {
         if self == Self::Reporter { Generation::FOURTEENTH } else { Generation::FIRST }
     }
@@ -188,8 +188,8 @@ impl State {
         Arc::make_mut(&mut self.access).users.insert(name.to_owned(), user);
     }
 
-    /// Returns the command that restores the current rights of a user. Returns `None` for an unknown user, who may hold
-    /// an admin certificate.
+    /// Returns a command that would set a user's rights back to their current value, for use in an undo. Returns `None`
+    /// for a user who is not in the state, because such a user may hold an admin certificate.
     pub(super) fn user_command(&self, name: &str) -> Option<Command> {
         let grant = self.access.users.get(name)?.grant.clone();
         let (name, expect, reason) = (name.to_owned(), None, String::new());

@@ -8,8 +8,9 @@
 //!                                                              each node announces or withdraws BGP <----'
 //! ```
 //!
-//! A node that cannot reach a leader withdraws its routes on its own if it no longer answers queries, or if another
-//! node reports that it keeps announcing. It never does so if it is the last resort (see [`Anycast::is_last_resort`]).
+//! A node that cannot reach a leader decides by itself whether to withdraw its routes. It withdraws them if it no
+//! longer answers queries, or if its checks fail and another site has promised to stay announced. One node, the last
+//! resort, always keeps announcing (see [`Anycast::is_last_resort`]).
 
 mod report_announcer;
 mod set_min_sites;

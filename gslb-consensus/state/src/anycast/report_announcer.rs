@@ -19,7 +19,7 @@ pub struct ReportAnnouncer {
 }
 
 impl ReportAnnouncer {
-    /// Returns whether the report differs from the replicated state. A different failure reason does not count.
+    /// Returns whether the report differs from the replicated state, ignoring the text of the failure reason.
     pub fn changes_state(&self, state: &State) -> bool {
         let is_same =
             |condition: &Condition| discriminant(condition) == discriminant(&self.condition);

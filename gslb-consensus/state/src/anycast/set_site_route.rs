@@ -83,8 +83,8 @@ impl SetSiteRoute {
         }))
     }
 
-    /// Shortens the override by `passed_ms` so that it keeps its original expiry. If it has expired, the command clears
-    /// the override instead.
+    /// Shortens the override's duration by `passed_ms`, so that it keeps its original expiry. If no time remains,
+    /// returns a command that clears the override.
     pub(crate) fn later_by(mut self, passed_ms: u64) -> Self {
         self.for_ms = self.for_ms.map(|ms| ms.saturating_sub(passed_ms));
         if self.for_ms == Some(0) {

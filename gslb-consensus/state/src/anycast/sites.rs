@@ -163,8 +163,8 @@ impl Anycast {
         bare
     }
 
-    /// Returns whether a node must keep announcing when it cannot reach a leader. This applies to the first announced
-    /// node, ordered by site.
+    /// Returns whether a node must keep announcing even when it cannot reach a leader. Of all announced nodes, this is
+    /// the first by site name and then by node ID.
     pub fn is_last_resort(&self, node: u64) -> bool {
         let is_announced = |id: &u64| self.route_of(*id).is_some_and(Route::is_announced);
         let announced = self.announcers.iter().filter(|(id, _)| is_announced(id));
@@ -187,8 +187,8 @@ impl Anycast {
 
     /// Recomputes which sites are announced.
     ///
-    /// Sites that should be withdrawn stay announced as far as needed to reach `min_sites`. Sites that still answer are
-    /// preferred, then sites that are currently announced.
+    /// If fewer than `min_sites` sites would remain announced, some failing or overridden sites stay announced too.
+    /// Sites that still answer queries are chosen first, then sites that are currently announced.
     pub(crate) fn update_routes(&mut self, now_ms: u64) {
         let (sites, required) = (self.by_site(), self.required_sites());
         let is_out =

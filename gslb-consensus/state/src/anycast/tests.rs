@@ -74,7 +74,7 @@ fn failing_sites_withdraw_until_half_remain() {
     // When a site recovers, another failing site can withdraw.
     bench.announcer(2, Condition::Well);
     assert_eq!(bench.routes(), "KAW");
-    // A node that is gone has no routes, so the failing sites must announce again.
+    // When the only healthy site loses its node, both failing sites must announce their routes.
     bench.announcer(2, Condition::Gone);
     assert_eq!(bench.routes(), "KGK");
     // A node whose configuration no longer enables anycast does not count as a site.
@@ -101,7 +101,7 @@ fn drained_site_returns_on_expiry_or_when_needed() {
     assert_eq!(bench.state.anycast.route_of(2), Some(Route::Drained));
     let withdraw = set_site("a", Some(SiteOverrideKind::Withdraw));
     bench.refused_because(withdraw, RefusalCode::SafetyRule, "anycast min-sites");
-    // A drained site that answers is preferred over a failing site.
+    // To reach `min_sites`, a drained site that answers stays announced in preference to a failing site.
     bench.announcer(1, failing());
     assert_eq!(bench.routes(), "WKA");
     bench.announcer(1, Condition::Well);
@@ -158,7 +158,7 @@ fn draining_a_node_drains_its_routes() {
     assert_eq!(bench.routes(), "ADA");
     bench.done(drain(false));
     assert_eq!(bench.routes(), "AAA");
-    // The site stays announced if it has another node.
+    // Draining a node leaves its site announced if the site has another node.
     bench.at_site("b", 3, Condition::Well);
     bench.done(drain(true));
     assert_eq!(bench.routes(), "AA");

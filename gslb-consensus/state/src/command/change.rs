@@ -8,10 +8,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 
-/// The behaviour of one kind of command. Its row in the command table defines the required role, the scope and whether
-/// it can be undone. No method has a default, so a new command does not compile until it implements them all.
+/// The behaviour of one kind of command. The command's entry in `command::table` defines its required role, its scope
+/// and whether it can be undone. No method has a default, so a new command must implement every method to compile.
 pub(crate) trait Change {
-    /// Returns a short description for the audit trail and logs, in the wording of `generation`.
+    /// Returns a short description for the audit trail and logs, worded as the given format generation requires.
     fn summary(&self, generation: Generation) -> String;
 
     /// Describes the affected object before and after the change.
@@ -54,8 +54,8 @@ pub(crate) enum Scope {
     /// region.
     Traffic(RegionId, Option<PoolId>),
     Within(RegionId, Option<PoolId>),
-    /// The command affects these regions. The list is empty if the target does not exist, which the command's own check
-    /// refuses.
+    /// The command affects these regions. The list is empty if the command's target does not exist; `apply` then
+    /// refuses the command.
     Regions(Vec<RegionId>),
     Objects(Vec<ChangedObject>),
     Cluster,
@@ -95,7 +95,7 @@ impl Scope {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Sender<'e> {
     pub(crate) name: &'e str,
-    /// How the sender authenticated. `None` for log entries of format 1.
+    /// How the sender authenticated. `None` for log entries of format 1, which do not record it.
     pub(crate) caller: Option<&'e Caller>,
 }
 

@@ -25,7 +25,7 @@ impl UnknownFormat {
     }
 }
 
-/// Appends the postcard encoding of `value` to `bytes`. The value must be serializable in full.
+/// Appends the postcard encoding of `value` to `bytes`. Panics if postcard cannot serialize the value.
 pub(crate) fn append<T: Serialize>(value: &T, bytes: Vec<u8>) -> Vec<u8> {
     #[expect(
         clippy::expect_used,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 const FORMAT: u8 = 2;
 /// The previous entry format, whose header lacks the caller's authentication method.
 const FORMAT_1: u8 = 1;
-/// The version of every command body so far.
+/// The version number of command bodies. All commands use the same version.
 const BODY_VERSION: u16 = 1;
 
 /// A command with its sender, the leader's timestamp and a unique sequence number.
@@ -18,7 +18,8 @@ pub struct Envelope {
     /// Sequence number that increases with each command of a sender.
     pub seq: u64,
     pub actor: String,
-    /// The caller's authentication method and source address. `None` for entries of format 1.
+    /// The caller's authentication method and source address. `None` for log entries of format 1, which do not record
+    /// them.
     pub caller: Option<Caller>,
     /// The leader's clock, in ms since 1970. The largest value seen becomes the cluster time.
     pub stamp_ms: u64,
@@ -33,7 +34,7 @@ struct Header {
     stamp_ms: u64,
 }
 
-/// The header of format 2, in which the caller follows the original fields.
+/// The header of entry format 2: the header of format 1, followed by the caller.
 type CallerHeader = (Header, Caller);
 
 impl Envelope {

@@ -6,9 +6,9 @@
 //!                                                                           |  as defined by the command
 //! ```
 //!
-//! Each command has one file in the module of its feature, which defines its fields, its effect, its audit text and its
-//! inverse. `table` lists all commands with the required role and whether they move traffic. A new command needs one
-//! file and one row.
+//! Each command has one file in the module of its feature. That file defines the command's fields, effect, audit text
+//! and inverse. `table` lists all commands with the required role and whether they move traffic. A new command needs
+//! one file and one line in `table`.
 
 pub(crate) mod change;
 pub(crate) mod codec;

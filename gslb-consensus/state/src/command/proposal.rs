@@ -6,15 +6,16 @@ use super::codec::{UnknownFormat, append, with_command};
 use crate::{Generation, Reply, Revision, State};
 use serde::{Deserialize, Serialize};
 
-/// Kind numbers of the two conditions, which precede the command in the log.
+/// Kind numbers of a proposal's two optional conditions: the precondition and the safety override. In the log, they
+/// precede the command.
 const EXPECT: u16 = 11;
 const OVERRIDE_SAFETY: u16 = 82;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposal {
     pub command: Command,
-    /// The last change of the weight, override or safety rule, as seen by the sender. Each object is compared
-    /// separately, so a change to another object is not a conflict.
+    /// Precondition: the last change that the sender saw to the affected weight, override or safety rule. The command
+    /// is refused if that object has changed since. Changes to other objects do not conflict.
     pub expect: Option<LastChange>,
     /// The admin's reason for making the change although a drill or a safety rule forbids it.
     pub override_safety: Option<String>,
@@ -60,13 +61,14 @@ impl From<&Self> for Proposal {
 }
 
 impl Proposal {
-    /// Returns the minimum generation that the cluster must reach before this may be proposed.
+    /// Returns the format generation that the cluster must reach before this command may be proposed.
     pub fn generation(&self) -> Generation {
         Generation::of_kind(self.kind()).max(self.command.generation())
     }
 
     pub fn is_known_in(&self, generation: Generation) -> bool {
-        // Most clusters are at the newest generation, which avoids scanning a large configuration.
+        // Check for the newest format generation first. Most clusters use it, and the check avoids scanning a large
+        // configuration.
         generation == Generation::NEWEST || generation >= self.generation()
     }
 
@@ -74,7 +76,8 @@ impl Proposal {
         self.summary_in(Generation::NEWEST)
     }
 
-    /// Like `summary`, but in the wording of `generation`, because replicated texts must be identical on all members.
+    /// Returns a short description, worded as the given format generation requires. Replicated texts must be identical
+    /// on all members.
     pub(crate) fn summary_in(&self, generation: Generation) -> String {
         let change = self.command.summary_in(generation);
         if self.override_safety.is_some() { overriding(generation, &change) } else { change }
@@ -95,8 +98,8 @@ impl Proposal {
             }
     }
 
-    /// Marks a command as overriding the budget for large changes, which only an admin may do. Commands that no budget
-    /// applies to stay as they are.
+    /// Marks a command as exempt from the cost budget for large changes. Only an admin may do this. A command that has
+    /// no budget is returned unchanged.
     ///
     /// # Errors
     /// Fails if the command has no reason.
@@ -111,8 +114,9 @@ impl Proposal {
         Ok(self)
     }
 
-    /// Returns the proposal in the form that is logged. The budget is checked before logging, and released versions
-    /// refuse a safety override on these commands, so the override is only noted in the reason for the audit trail.
+    /// Returns the proposal as it is written to the log. An override of the cost budget for large changes is removed,
+    /// and only noted in the reason for the audit trail. The budget is checked before logging, and released versions
+    /// would refuse the override on these commands.
     pub fn into_logged(mut self) -> Self {
         if let Some(reason) = self.command.budgeted_reason()
             && self.override_safety.take().is_some()
@@ -168,7 +172,8 @@ impl Proposal {
             Command::SetWeight(set) => set.last_change(state),
             Command::SetOverride(set) => state.last_override_change(&set.target),
             Command::ClearOverride(clear) => state.last_override_change(&clear.target),
-            // Older members refuse a precondition on a safety rule, and all members must reach the same result.
+            // Accept a precondition on a safety rule only from format generation 13 on. Older members refuse it, and
+            // all members must reach the same result.
             Command::SetRule(set) if state.generation >= Generation::THIRTEENTH => {
                 set.last_change(state)
             }
@@ -194,8 +199,8 @@ impl Proposal {
         if self.expect.is_some() { EXPECT } else { self.command.kind() }
     }
 
-    /// Appends everything that follows the first kind number: each condition with the kind of the next item, then the
-    /// command body.
+    /// Appends the encoded proposal, except for its leading kind number. The safety override and the precondition come
+    /// first if they are set, each followed by the kind number of the next item. The command body comes last.
     pub(crate) fn append_to(&self, mut bytes: Vec<u8>) -> Vec<u8> {
         if let Some(reason) = &self.override_safety {
             bytes = append(reason, bytes);
@@ -226,7 +231,8 @@ impl Proposal {
 }
 
 impl Command {
-    /// Returns the reason of a command that is subject to the budget but to no safety rule.
+    /// Returns the `reason` field of a command that is subject to the cost budget for large changes but not to safety
+    /// rules. Returns `None` for other commands.
     fn budgeted_reason(&mut self) -> Option<&mut String> {
         match self {
             Self::RollOutPlaces(roll_out) => Some(&mut roll_out.reason),

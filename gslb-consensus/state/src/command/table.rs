@@ -1,5 +1,5 @@
 //! The table of all commands, with their kind numbers in the log and their types. A number is never reused for another
-//! command. 11 and 82 are conditions; see `proposal`.
+//! command. Numbers 11 and 82 are reserved for preconditions and safety overrides; see `proposal`.
 
 use super::change::{Change, InLog, Rules, Scope};
 use super::codec::UnknownFormat;
@@ -9,13 +9,14 @@ use crate::{
     nodes, records, safety, secondaries, secondary_zones, traffic, tsig,
 };
 
-/// Generates the `Command` enum, its codec and its dispatch from rows `number = Name(Type): RULES scope undo why`.
+/// Generates the `Command` enum, its codec and its dispatch. Each command has one line of the form `number =
+/// Name(Type): RULES scope undo why`.
 ///
-/// The scope is `cluster`, or `own` if the type computes it. Commands that cannot be undone are `final`. Commands
-/// without a `reason` are `silent`.
+/// `scope` is `cluster`, or `own` if the command's type computes its scope. `undo` is `final` for a command that cannot
+/// be undone. `why` is `silent` for a command that has no reason.
 ///
-/// A command with several numbers is `custom` and selects its number itself. Older versions detect unsupported content
-/// by the unknown number.
+/// A command with several kind numbers is marked `custom` and selects the number from its content. An older version
+/// then sees an unknown number if it does not support that content.
 macro_rules! commands {
     ($($($kind:literal)|+ = $name:ident($body:ty) $($custom:ident)?
         : $rules:ident $scope:ident $undo:ident $why:ident;)+) => {
@@ -99,7 +100,7 @@ macro_rules! commands {
 }
 
 commands! {
-    // A configuration is undone through the configuration history instead of an inverse command.
+    // A configuration has no inverse command. It is undone by rolling back to a stored earlier configuration.
     1 | 70 = PutConfig(config::PutConfig) custom: STEERING own final reason;
     2 | 110 = SetWeight(traffic::SetWeight) custom: STEERING own undo reason;
     3 | 80 = SetOverride(traffic::SetOverride) custom: STEERING own undo reason;
@@ -126,7 +127,7 @@ commands! {
     50 = AddObserver(ObserverRecord): ADMINISTRATION cluster final silent;
     60 = SetGeneration(generation::SetGeneration) custom: ADMINISTRATION cluster final silent;
     71 = SetSite(nodes::SetSite): ADMINISTRATION cluster final silent;
-    // Accepting a brake only lets probe results take effect, so safety rules do not apply.
+    // Safety rules do not apply to accepting a mass-failure brake, because that only lets probe results take effect.
     72 = AcceptBrake(health::AcceptBrake): OPERATING cluster final reason;
     83 = StartDrill(drill::StartDrill): STEERING own final reason;
     84 = StopDrill(drill::StopDrill): OPERATING own final reason;
@@ -181,7 +182,7 @@ commands! {
 }
 
 impl Command {
-    /// Returns the minimum generation that the cluster must reach before this command may be proposed.
+    /// Returns the format generation that the cluster must reach before this command may be proposed.
     pub fn generation(&self) -> Generation {
         let of_kind = Generation::of_kind(self.kind());
         match self {
@@ -196,7 +197,8 @@ impl Command {
         self.summary_in(Generation::NEWEST)
     }
 
-    /// Like `summary`, but in the wording of `generation`, because replicated texts must be identical on all members.
+    /// Returns a short description, worded as the given format generation requires. Replicated texts must be identical
+    /// on all members.
     pub(crate) fn summary_in(&self, generation: Generation) -> String {
         self.change().summary(generation)
     }
@@ -211,7 +213,7 @@ impl Command {
         self.rules().moves_traffic
     }
 
-    /// Returns whether the command is recorded in the audit trail. Only reports from nodes are not.
+    /// Returns whether the command is recorded in the audit trail. All commands are, except reports from nodes.
     pub fn is_audited(&self) -> bool {
         self.rules().audited
     }

@@ -41,7 +41,8 @@ pub(crate) fn changed_objects(old: &Config, new: &Config) -> Vec<ChangedObject> 
     );
     let other =
         |kind: &str, id: &dyn std::fmt::Display| ChangedObject::Other(format!("{kind}[{id}]"));
-    // A catalog can add any zone, so a role limited to some zones must not change it.
+    // List a changed catalog zone as an object outside every zone. A catalog can add any zone, so a role limited to
+    // some zones must not change it.
     let is_catalog = |apex: &&DnsName| {
         [old, new]
             .iter()
@@ -69,10 +70,11 @@ pub(crate) fn changed_objects(old: &Config, new: &Config) -> Vec<ChangedObject> 
     found
 }
 
-/// Describes those of `objects` that exist in `state`, up to the length limit of audit texts.
+/// Describes each of `objects` that exists in `state`. Stops at the length limit for audit texts.
 pub(super) fn describe_objects(state: &State, objects: &[ChangedObject]) -> String {
     let mut text = String::new();
-    // Older members did not redact secrets, and all members must produce the same audit trail.
+    // Redact secrets only from format generation 13 on. Older members do not redact them, and all members must produce
+    // the same audit trail.
     let redact = state.generation >= Generation::THIRTEENTH;
     for object in objects {
         if let Some(one) = describe_object(&state.config, object, redact) {
@@ -81,7 +83,7 @@ pub(super) fn describe_objects(state: &State, objects: &[ChangedObject]) -> Stri
             }
             text.push_str(&one);
         }
-        // Further text would be truncated anyway.
+        // Stop at the length limit for audit texts, because further text would be truncated anyway.
         if text.len() > AUDIT_TEXT_MAX {
             break;
         }

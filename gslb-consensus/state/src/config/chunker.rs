@@ -6,7 +6,7 @@
 pub(crate) struct Chunker {
     /// Minimum chunk size in bytes. Only the last chunk may be smaller.
     pub(crate) min_len: usize,
-    /// Average number of bytes between the minimum size and a boundary. Must be a power of two.
+    /// Average number of bytes by which a chunk exceeds the minimum size. Must be a power of two.
     pub(crate) average_gap: u64,
     pub(crate) max_len: usize,
 }

@@ -12,10 +12,11 @@
 //!         2 | start u32 | length u32         bytes copied from the object's previous version
 //! ```
 //!
-//! Numbers are little-endian. The object of a zone is its packed records. The object of item 1 is the serialized
-//! configuration without zones. Items 1 to 3 form version 1 of the body of a staged configuration. From generation 13
-//! on, item 4 replaces item 1, and its cost is proportional to the change. Any new item or part type requires a new
-//! version.
+//! Numbers are little-endian. In item 2, `object` encodes the zone's packed records. In item 1, it encodes the
+//! serialized configuration without zones.
+//!
+//! Items 1 to 3 form version 1 of the body of a staged configuration. From format generation 13 on, item 4 replaces
+//! item 1; the cost of item 4 is proportional to the change. Any new item or part type requires a new version.
 
 use super::difference::Difference;
 use crate::command::codec::append;
@@ -33,7 +34,7 @@ const REST: u8 = 1;
 const ZONE: u8 = 2;
 const ZONE_REMOVED: u8 = 3;
 const BY_OBJECT: u8 = 4;
-/// Tags of the part types within an object.
+/// Tags of the two kinds of parts in an encoded object: new bytes, and bytes copied from the object's previous version.
 const END: u8 = 0;
 const NEW: u8 = 1;
 const COPY: u8 = 2;
@@ -62,7 +63,7 @@ pub(crate) fn delta(base: &Config, next: &Config) -> Vec<u8> {
     bytes
 }
 
-/// Like `delta`, but uses the per-object encoding that requires generation 13.
+/// Returns the delta that turns `base` into `next`, using the per-object encoding. Requires format generation 13.
 pub(crate) fn delta_by_object(base: &Config, next: &Config) -> Vec<u8> {
     let mut bytes = Vec::new();
     if let Some(difference) = Difference::new(base, next) {
@@ -149,7 +150,7 @@ fn write_object(before: &[u8], object: &[u8], bytes: &mut Vec<u8>) {
     bytes.extend(sha256(object));
 }
 
-/// Offset and length of a part, either in the new object or in its previous version.
+/// Offset and length of a byte range, either in the new object or in its previous version.
 enum Part {
     New(usize, usize),
     Copied(usize, usize),

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The changes that turn one configuration into another. The encoding is stored in the log and may change only with a
-/// new generation.
+/// new format generation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Difference {
     /// The objects to remove. All custom prefixes count as one object.

@@ -1,6 +1,7 @@
-//! Layout 1 of the stored configuration, in which monitors have two kinds of checks and no quorum settings.
+//! Layout 1, the first binary encoding of the configuration. In it, monitors have two kinds of checks and no quorum
+//! settings.
 //!
-//! This layout is read from old log entries and snapshots. It is also written whenever it can represent the
+//! This encoding is read from old log entries and snapshots. It is also written whenever it can represent the
 //! configuration, so that older nodes can still apply the log.
 
 use crate::command::PutConfig;
@@ -17,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The `PutConfig` command in layout 1.
+/// The `PutConfig` command in the first binary encoding (layout 1).
 #[derive(Serialize, Deserialize)]
 pub(crate) struct PutConfigV1 {
     config: ConfigV1,
@@ -25,7 +26,8 @@ pub(crate) struct PutConfigV1 {
 }
 
 impl PutConfigV1 {
-    /// Converts the command to layout 1, or returns `None` if the layout cannot represent it.
+    /// Converts the command to the first binary encoding (layout 1), or returns `None` if that encoding cannot
+    /// represent it.
     pub(crate) fn from_current(put: &PutConfig) -> Option<Self> {
         let is_plain = put.reason.is_empty() && !put.overrules;
         Some(Self {
@@ -41,7 +43,8 @@ impl From<PutConfigV1> for PutConfig {
     }
 }
 
-/// A configuration in layout 1. Objects are declared as tuples, which have the same encoding as structs.
+/// A configuration in the first binary encoding (layout 1). Objects are declared as tuples, which have the same
+/// encoding as structs.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct ConfigV1 {
     zones: BTreeMap<DnsName, Arc<Zone>>,
@@ -57,7 +60,8 @@ pub(crate) struct ConfigV1 {
 type RegionV1 = (RegionId, Option<Point>, u16, i8);
 /// A monitor's ID and check; its interval, timeout and recheck interval in ms; and its rise and fall counts.
 type MonitorV1 = (MonitorId, CheckV1, [u64; 3], [u8; 2]);
-/// A pool's ID, monitor, `min_healthy` and endpoints. The encoding of endpoints is unchanged since layout 1.
+/// A pool's ID, monitor, `min_healthy` and endpoints. Endpoints need no conversion, because their encoding has never
+/// changed.
 type PoolV1 = (PoolId, Option<MonitorId>, u16, Vec<Endpoint>);
 /// A policy's ID, filters and `max_answers`.
 type PolicyV1 = (PolicyId, Vec<FilterV1>, u8);
@@ -98,7 +102,8 @@ fn upgrade_map<K: Ord, Old, New>(
     old.into_iter().map(|(key, old)| (key, Arc::new(convert(old)))).collect()
 }
 
-/// Converts a map of objects to layout 1, or returns `None` if any object cannot be converted.
+/// Converts a map of objects to the first binary encoding (layout 1), or returns `None` if any object cannot be
+/// converted.
 fn downgrade_map<K: Ord + Clone, New, Old>(
     new: &BTreeMap<K, Arc<New>>,
     convert: impl Fn(&New) -> Option<Old>,
@@ -146,7 +151,8 @@ impl From<ConfigV1> for Config {
 }
 
 impl ConfigV1 {
-    /// Converts the configuration to layout 1, or returns `None` if the layout cannot represent it.
+    /// Converts the configuration to the first binary encoding (layout 1), or returns `None` if that encoding cannot
+    /// represent it.
     pub(crate) fn from_current(config: &Config) -> Option<Self> {
         let monitor = |monitor: &Monitor| {
             let times = [monitor.interval_ms, monitor.timeout_ms, monitor.recheck_ms];
@@ -259,7 +265,7 @@ impl FilterV1 {
                 Some(Self::Failover(failover.regions().cloned().collect()))
             }
             Filter::Weighted => Some(Self::Weighted),
-            // Members that use layout 1 support no other filters.
+            // The first binary encoding (layout 1) cannot represent any other filter.
             _ => None,
         }
     }

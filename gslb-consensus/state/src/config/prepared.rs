@@ -19,7 +19,8 @@ pub struct Replacement {
     /// The new configuration, which shares its unchanged objects with `base`.
     pub(crate) next: Arc<Config>,
     pub(crate) errors: Vec<Fault>,
-    /// The delta back to `base`. `None` if the configurations are equal or the new one has errors.
+    /// The delta that turns the new configuration back into `base`. `None` if the configurations are equal or the new
+    /// configuration has errors.
     pub(crate) reverse: Option<ReverseDelta>,
     /// The zones that gain or lose steered names.
     pub(super) zones_with_other_names: BTreeSet<DnsName>,
@@ -96,7 +97,8 @@ impl State {
     }
 }
 
-/// Makes `next` share the objects that equal those of `old`, so that the compiler can compare pointers.
+/// Replaces each unchanged object in `next` with a pointer to the same object in `old`. The configuration compiler can
+/// then compare objects by pointer.
 fn share(old: &Config, next: &mut Config) {
     fn keep<K: Ord, V: PartialEq>(old: &BTreeMap<K, Arc<V>>, next: &mut BTreeMap<K, Arc<V>>) {
         let mut olds = old.iter().peekable();

@@ -26,8 +26,8 @@ pub struct PutConfig {
     pub reason: String,
     /// Whether to bypass safety rules. This requires the admin role and a reason.
     pub overrules: bool,
-    /// The history entry that this configuration was restored from, if any. The log then holds a [`crate::Revert`]
-    /// instead.
+    /// The earlier configuration that this command rolls back to, if any. For a rollback, the log holds a
+    /// [`crate::Revert`] instead of this command.
     #[serde(skip)]
     pub past: Option<RevertTarget>,
     /// The result of [`State::prepare`], if this node has computed it in advance.
@@ -48,9 +48,9 @@ impl PutConfig {
     }
 }
 
-/// Command kind for a configuration that layout 1 cannot represent.
+/// Command kind for a configuration that the first binary encoding (layout 1) cannot represent.
 const KIND: u16 = 70;
-/// Command kind for a configuration in layout 1, which every version can read.
+/// Command kind for a configuration in the first binary encoding (layout 1), which every version can read.
 const KIND_1: u16 = 1;
 
 impl InLog for PutConfig {
@@ -187,7 +187,8 @@ impl State {
         let is_orphaned = |target: &OverrideTarget| !target.exists(&self.config);
         let orphaned: Vec<OverrideTarget> =
             self.overrides.keys().filter(|target| is_orphaned(target)).cloned().collect();
-        // Members of generation 1 do not audit the removal, and all members must produce the same audit trail.
+        // Skip the audit record in format generation 1. Older members do not write it, and all members must produce the
+        // same audit trail.
         let is_audited = self.generation > Generation::FIRST;
         for target in orphaned {
             let before = self.describe_override(&target);

@@ -51,8 +51,8 @@ pub(super) fn retain_absent_zones(old: &State, next: &mut SharedMap<DnsName, u32
     }
 }
 
-/// Returns the zones that gain or lose steered names. The existence of a steered name counts as zone data, but its
-/// answers do not.
+/// Returns the zones that gain or lose steered names. Adding or removing a steered name changes a zone's serial, but a
+/// change of the name's answers does not.
 pub(super) fn zones_with_other_names(old: &Config, new: &Config) -> BTreeSet<DnsName> {
     if !old.zones.keys().eq(new.zones.keys()) {
         // When zones are added or removed, an unchanged name may move to another zone.

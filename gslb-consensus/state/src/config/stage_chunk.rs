@@ -4,8 +4,8 @@ use crate::command::change::{Change, Sender};
 use crate::{ChunkBytes, Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 
-/// Stages a chunk for a later command that refers to it. Sending it again only extends its lifetime, so the reply is
-/// not cached.
+/// Stages a chunk for a later command that refers to it. The reply is not cached for retries, because staging a chunk
+/// again only extends its lifetime.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StageChunk {
     pub bytes: ChunkBytes,

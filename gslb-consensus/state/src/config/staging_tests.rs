@@ -138,7 +138,7 @@ fn missing_chunks_change_nothing_and_allow_retry() {
     let revision = bench.state.config_index;
     assert_eq!(send(&mut bench), None, "a retry is answered with the first reply");
     assert_eq!(bench.state.config_index, revision);
-    // The base configuration of this delta has been replaced.
+    // The delta is now refused, because the configuration that it was computed from has been replaced.
     let old = PutStaged { expect: None, ..cut.put };
     bench.stage_all(&ChunkedConfig { put: old.clone(), ..cut });
     let late = bench.send_with_seq(Proof::AdminCertificate, 901, Command::PutStaged(old));
@@ -221,7 +221,7 @@ fn snapshot_stores_staged_chunks_with_golden_bytes() {
     let chunk = ChunkBytes::from(b"abc".as_slice());
     bench.stage(chunk.as_slice());
     let bytes = bench.state.encode();
-    // All snapshot fields after the staged chunks are empty.
+    // The snapshot ends with the staged chunk and 14 zero bytes, because all later fields are empty.
     let golden = [&[2, 0, 1][..], &chunk.name(), &[0xe8, 0x07, 3], b"abc", &[0; 14]].concat();
     assert_eq!(bytes[bytes.len() - golden.len()..], golden);
     assert_eq!(State::decode(&bytes), Ok(bench.state.clone()));

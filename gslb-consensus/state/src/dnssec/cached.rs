@@ -43,12 +43,14 @@ impl State {
             let until_ms = at_ms.saturating_add(ttl_ms(config).min(CACHED_MS_MAX));
             longest_ms = longest_ms.max(until_ms.saturating_sub(self.time_ms));
         });
-        // The configuration history may not reach back as far as the longest TTL.
+        // Also use the stored cache expiry of replaced records, because the list of earlier configurations may not
+        // reach back as far as the longest TTL.
         let replaced_ms = self.replaced_until_ms.get(zone).copied().unwrap_or(0);
         longest_ms.max(replaced_ms.saturating_sub(self.time_ms))
     }
 
-    /// Records, for each zone, when the records that a new configuration changed or removed expire from caches.
+    /// Records when the old records of each zone expire from caches, after a new configuration has changed or removed
+    /// them.
     pub(crate) fn note_replaced(&mut self, before: &Config, changes: &Changes) {
         if self.generation < Generation::THIRTEENTH {
             return;

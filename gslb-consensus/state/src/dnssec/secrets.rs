@@ -17,8 +17,8 @@ impl State {
         self.dnssec.values().flat_map(keys).collect()
     }
 
-    /// Re-encrypts every private key with `seal`, which receives the public key and the encrypted private key. Keys for
-    /// which `seal` returns `None` stay unchanged, and their zones are returned.
+    /// Re-encrypts every private key with `seal`, which receives the public key and the encrypted private key. If
+    /// `seal` returns `None`, the key stays unchanged. Returns the zones that have such a key.
     pub fn seal_zone_secrets(
         &mut self,
         mut seal: impl FnMut(&[u8], &[u8]) -> Option<Vec<u8>>,

@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 pub type SignedZones = BTreeMap<DnsName, SignedZone>;
 
-/// A signed zone. Observers receive only the serialized fields. Snapshots store each skipped field in a separate map.
+/// A signed zone. Fields marked `#[serde(skip)]` are not serialized with the zone, so observers do not receive them.
+/// Snapshots store each such field in a separate map.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedZone {
     pub algorithm: SigningAlgorithm,
@@ -34,7 +35,8 @@ pub struct SignedZone {
     pub zone_signing: Option<ZoneSigning>,
     #[serde(skip)]
     pub key_plan: Option<KeyPlan>,
-    /// Set while DNSSEC is being disabled and the zone stays signed only for the sake of caches.
+    /// Set while DNSSEC is being disabled. The zone stays signed meanwhile, so that resolvers with cached keys can
+    /// still validate it.
     #[serde(skip)]
     pub disabling: Option<Disabling>,
 }

@@ -263,11 +263,13 @@ fn ksk_rollover_waits_for_caches_and_parent() {
     assert_eq!(keys(&state), (8, Some((7, Stage::Previous))));
     assert_eq!(State::decode(&state.encode()).unwrap(), state);
 
-    // Abandon the rollover while the parent has the old DS record. Signatures of the new key are still cached.
+    // Abandon the rollover while the parent has the old DS record. The new key stays published, because its signatures
+    // are still cached.
     let mut back = state.clone();
     assert_eq!(send(&mut back, 3 * HOUR, abandon()), Ok(()));
     assert_eq!(keys(&back), (7, Some((8, Stage::Previous))));
-    // The parent may have published the new DS record briefly.
+    // The abandoned rollover still needs a DS confirmation, because the parent may have published the new DS record
+    // briefly.
     assert_eq!(send(&mut back, 3 * HOUR, confirm()), Ok(()));
     assert_eq!(send(&mut back, 5 * HOUR - 1, step()), conflict);
     assert_eq!(send(&mut back, 5 * HOUR, step()), Ok(()));

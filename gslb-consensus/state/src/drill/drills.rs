@@ -31,8 +31,8 @@ impl Drills {
 }
 
 impl State {
-    /// Returns the drill that reduces the traffic of `region` in `pool`. There is at most one, and none if the pool has
-    /// no other region.
+    /// Returns the drill that reduces the traffic of `region` in `pool`. At most one drill can do so. Returns `None` if
+    /// the pool has no other region, because drills skip such pools.
     pub fn drill_on(&self, pool: &PoolId, region: &RegionId) -> Option<&Drill> {
         let drill = self.drills.running.values().find(|drill| drill.applies_to(pool, region))?;
         (!self.is_spared_by_drills(pool)).then_some(drill)

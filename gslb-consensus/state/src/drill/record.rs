@@ -39,7 +39,7 @@ pub struct Drill {
     pub taken: Vec<TakenStep>,
     /// Other regions that were already out of service in a pool when the drill started. They do not abort the drill.
     pub down_before: BTreeSet<(PoolId, RegionId)>,
-    /// The first commands that a drill or a safety rule refused while this drill ran.
+    /// The commands that were refused by a drill or a safety rule while this drill ran. Only the first few are kept.
     pub refused: Vec<Refusal>,
     pub refused_more: u32,
     pub ended: Option<Ended>,

@@ -73,7 +73,8 @@ impl State {
         if let Some(other) = out.find(|one| !known.contains(one)) {
             return Some(self.describe_outage(&other));
         }
-        // After a change of overrides or configuration, no other region may be left to take the traffic.
+        // Abort the drill if no other region can take the traffic, which can happen after a change of overrides or
+        // configuration.
         if let Some(reason) = self.no_alternative_reason(&drill.region, drill.pool.as_ref()) {
             return Some(reason);
         }

@@ -16,7 +16,7 @@ use gslb_model::{PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Maximum start delay of a scheduled drill without windows, in ms.
+/// How late a scheduled drill may start, in ms, if its schedule has no time windows.
 const START_DELAY_MS_MAX: u64 = 600_000;
 
 /// The parameters of a weekly drill.

@@ -146,7 +146,7 @@ impl State {
         Ok(())
     }
 
-    /// Refuses a drill on a region that has an override, which would either outlast the drill or counteract it.
+    /// Refuses a drill on a region that has an override. The override would either outlast the drill or counteract it.
     fn check_drill_overrides(&self, start: &StartDrill) -> Result<(), Reply> {
         let conflicts = |target: &&OverrideTarget| match target {
             OverrideTarget::Region(region) => *region == start.region,
@@ -198,8 +198,8 @@ impl State {
         let has_no_alternative = |pool: &&Arc<Pool>| match self.remaining(pool, Some(region), None)
         {
             Remaining::Region => false,
-            // An operator set the other regions' weights to zero. They count as out only if the drilled region has a
-            // weight itself.
+            // An operator has set the weights of all other regions to zero. Count those regions as unavailable only if
+            // the drilled region has a non-zero weight.
             Remaining::WithoutWeight => self.share(pool, region) > 0,
             Remaining::Down | Remaining::Nothing => true,
         };

@@ -42,7 +42,7 @@ pub(super) fn cluster() -> Bench {
 }
 
 impl Bench {
-    /// Advances cluster time to `now_ms` and returns the share of traffic that region fra keeps.
+    /// Advances cluster time to `now_ms` and returns the share of traffic that region `fra` keeps.
     pub(super) fn advance_to(&mut self, now_ms: u64) -> u16 {
         self.pass(now_ms - self.now_ms);
         self.kept_share("fra")
@@ -90,7 +90,8 @@ fn drill_phase_transitions_match_diagram() {
     let turn = |drill: &mut Drill| drill.turn_back("by ann".to_owned(), 5_000);
     let end = |drill: &mut Drill| drill.end(End::Aborted, "ill".to_owned(), 5_000, at);
     type Event<'e> = (&'e str, &'e dyn Fn(&mut Drill), [(Phase, u16); 3]);
-    // Expected results when starting from ramping down (500), holding (0) and returning (500).
+    // Each case has an event and three expected results: for a drill that is ramping down, holding or returning. A
+    // result is the new phase and the kept traffic per mille. The three drills start at 500, 0 and 500.
     let table: [Event<'_>; 5] = [
         ("too early", &early, [(RampingDown, 500), (Holding, 0), (Returning, 500)]),
         ("a step", &step, [(Holding, 0), (Returning, 500), (Ended, 1_000)]),
@@ -187,7 +188,7 @@ fn invalid_drill_is_refused_without_side_effects() {
         ),
         (&|s| s.region = "sin".parse().unwrap(), RefusalCode::Drill, "clear it first"),
         (&|s| s.region = "far".parse().unwrap(), RefusalCode::Drill, "no region of pool lone"),
-        // Pool mail would have only sin left, which is drained.
+        // A drill on region `iad` is refused, because pool `mail` would have only the drained region `sin` left.
         (&|s| s.region = "iad".parse().unwrap(), RefusalCode::Drill, "no region of pool mail"),
     ];
     for (change, code, reason) in cases {
@@ -221,7 +222,8 @@ fn drilling_zero_weight_region_needs_no_alternative() {
 fn overlapping_drill_is_refused_and_reported() {
     let mut bench = cluster();
     bench.done(start());
-    // Pool mail has no endpoints in fra, but iad belongs to the pools of both drills.
+    // The second drill is refused although pool `mail` has no endpoints in region `fra`. Both drills affect region
+    // `iad`.
     let mail = Some("mail".parse().unwrap());
     let second = Command::StartDrill(StartDrill { pool: mail, ..drill("iad") });
     bench.refused_because(second, RefusalCode::Drill, "drill 1 is running on region fra");
@@ -240,8 +242,8 @@ fn conflicting_change_is_refused_or_aborts_drill() {
     for disturbing in [weigh("fra", 5), drain(region("fra")), drain(in_pool("web", "fra"))] {
         bench.refused_because(disturbing, RefusalCode::Drill, "gslbctl drill stop 1");
     }
-    // Changes to other regions and overrides of endpoints are allowed, but forcing an endpoint up does not return it to
-    // the answers.
+    // During the drill, other regions can still be changed and endpoints can be overridden. An endpoint of the drilled
+    // region stays drained even if it is forced up.
     bench.done(weigh("iad", 5));
     let force = |kind| set_override(endpoint("f1"), kind, None);
     bench.done(force(OverrideKind::ForceUp));
@@ -309,12 +311,14 @@ fn drill_requires_another_region_above_min_healthy() {
     assert_eq!(bench.drill_ended(), (End::Aborted, "region sin is down in pool web"));
     let reason = "without region fra, no region of pool web is up";
     assert_eq!(bench.refused(start()), (RefusalCode::Drill, reason.to_owned()));
-    // The other region is up only because of an override, which then expires.
+    // Start a drill while the only alternative region is up because of a timed override. The drill must abort when the
+    // override expires.
     bench.done(set_override(endpoint("i1"), OverrideKind::ForceUp, 5_000));
     bench.done(start());
     let reason = "region sin is down in pool web";
     assert_eq!(bench.advance_to(bench.now_ms + 4_999), 0);
-    // A retry of an already applied command advances cluster time to the expiry.
+    // Advance cluster time to the override's expiry with a retry of an already applied command. Even a retry must abort
+    // the drill.
     let (seq, stamp_ms) = (bench.state.index, bench.now_ms + 1);
     let (actor, proposal) = (String::new(), Command::PassTime(PassTime {}).into());
     let again = Envelope { client: 7, seq, actor, caller: None, stamp_ms, proposal };
@@ -391,7 +395,7 @@ fn audit_hash_detects_modified_report() {
         entry.after == report.report_hash()
     };
     assert!(hash_matches(&bench));
-    // A note added after the end writes a new report hash to the audit trail.
+    // Adding a step's result after the drill has ended writes a new report hash to the audit trail.
     let first = bench.drill_report().record;
     bench.done(note(1));
     assert!(hash_matches(&bench) && bench.drill_report().record > first);

@@ -158,7 +158,7 @@ impl Assembly {
             }
             Some(ours) if ours != *theirs => Err(differs(theirs, &ours)),
             Some(_) => Ok(()),
-            // The sender has no state yet either.
+            // Neither this follower nor the sender has a state yet, so there is nothing to compare.
             None if theirs.revision == Revision::default() => Ok(()),
             None => Err(FeedError::Gap { from: theirs.revision, ours: None }),
         }

@@ -22,9 +22,9 @@ pub struct Difference {
 }
 
 impl Difference {
-    /// Computes the changes from the serving part of `old` to that of `new`, and updates `sum` accordingly.
+    /// Computes the changes from `old` to `new` that affect DNS answers, and updates the checksum `sum` accordingly.
     ///
-    /// Parts that both states share are skipped, and a shared object costs one comparison.
+    /// Data that both states share is skipped, and a shared object costs one comparison.
     pub fn between(old: &State, new: &State, sum: &mut Sum) -> Self {
         let mut found = Self::default();
         let mut emit = |before: Option<Object>, after: Option<Object>| {
@@ -53,7 +53,8 @@ impl Difference {
         self.gone.is_empty() && self.put.is_empty()
     }
 
-    /// Encodes the difference as frames: `begin`, the objects in batches, and a commit frame with `mark`.
+    /// Encodes the difference as frames: `begin`, the objects in batches, and a commit frame with the revision and
+    /// checksum in `mark`.
     pub fn frames(self, begin: Frame, mark: Mark) -> Vec<Frame> {
         let mut frames = vec![begin];
         if !self.gone.is_empty() {

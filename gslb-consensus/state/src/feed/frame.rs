@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 /// Maximum frame size in bytes, which is well above the size of the largest zone.
 pub(super) const FRAME_MAX: usize = 256 << 20;
 
-/// Offset in bytes that only the last object of a frame can extend beyond.
+/// Size in bytes of the head of a frame. All objects of a frame except the last fit into the head.
 const HEAD_BYTES: usize = 2 * FRAME_BYTES;
 /// The first bytes of a [`Frame::Objects`] that removes nothing.
 const PUT_PREFIX: [u8; 2] = [2, 0];
@@ -42,8 +42,8 @@ pub enum Frame {
     Beat(FeedHeartbeat),
     /// The GeoIP database that the sender uses. Sent whenever it changes.
     Places(GeoIpEdition),
-    /// The sender's local probe results (up or down), which it answers by while it has no quorum. Sent whenever they
-    /// change. Requires feed version 5.
+    /// The sender's local probe results (up or down). The sender bases its answers on them while it has no quorum. Sent
+    /// whenever they change. Requires feed version 5.
     Probes(BTreeMap<EndpointId, bool>),
 }
 
@@ -54,7 +54,7 @@ pub struct Hello {
     pub version: String,
 }
 
-/// A heartbeat with the sender's position, sent every second.
+/// A heartbeat with the sender's revision and checksum, sent every second.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedHeartbeat {
     pub mark: Mark,
@@ -169,7 +169,8 @@ impl FrameDecoder {
     }
 }
 
-/// Decodes the objects before the last one from the head of a frame. Returns `None` if the whole frame is needed.
+/// Decodes all objects of a frame except the last, using only the frame's first bytes. Returns `None` if the last
+/// object cannot be skipped, for example because it is a pool.
 fn all_but_last(head: &[u8]) -> Option<Vec<Object>> {
     let (count, mut rest) =
         postcard::take_from_bytes::<u32>(head.strip_prefix(&PUT_PREFIX)?).ok()?;

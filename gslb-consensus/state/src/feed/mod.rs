@@ -9,8 +9,8 @@
 //! An **object** is one input to DNS answers, such as a zone, a region, a weight or an endpoint's health. The **sum**
 //! is an incremental checksum over all objects, so both ends can compare whole states at a cost proportional to the
 //! change. A **full** transfer contains all objects, and a **delta** only the changed objects. Every second, a
-//! **heartbeat** reports the sender's position and the time since it last knew of a quorum. A checksum mismatch or a
-//! gap triggers a full transfer.
+//! **heartbeat** reports the sender's revision, its checksum and the time since its last confirmed quorum. A checksum
+//! mismatch or a missed change triggers a full transfer.
 //!
 //! This module uses no clock, socket or file, so the same frames always produce the same state.
 

@@ -31,7 +31,8 @@ pub enum Object {
     Name(#[serde(with = "stored")] Arc<SteeredName>),
     /// All custom prefixes, which override the GeoIP database.
     Places(#[serde(with = "stored")] Arc<Vec<LocationOverride>>),
-    /// A region's runtime weight, either in one pool or in all pools that have no runtime weight of their own.
+    /// A region's runtime weight for one pool. Without a pool ID, the weight applies to every pool that has no runtime
+    /// weight for the region.
     Weight(RegionId, Option<PoolId>, Weight),
     Override(OverrideTarget, OverrideEffect),
     Health(EndpointId, Health),
@@ -45,10 +46,12 @@ pub enum Object {
     LoadShedding(RegionId, u16),
     /// A region of a pool that waits for a manual failback, and the time of the failover.
     AwaitingFailback(PoolId, RegionId, u64),
-    /// A region of a pool that is out of service or in slow start, and the share of traffic that it keeps, per mille.
+    /// A region that is out of service or in slow start in a pool, and the share of traffic that the region keeps, per
+    /// mille.
     SlowStart(PoolId, RegionId, u16),
     Disputed(EndpointId),
-    /// Marks a runtime weight as a traffic dial. Requires feed version 2.
+    /// Marks a runtime weight as a traffic dial, which scales a region's traffic under every policy. Requires feed
+    /// version 2.
     Dial(RegionId, Option<PoolId>),
     /// The announcement state of the anycast sites. Requires feed version 3.
     Anycast(Arc<Anycast>),
@@ -103,7 +106,7 @@ pub struct DrillEffect {
     per_mille: u16,
 }
 
-/// A runtime weight without its actor.
+/// A runtime weight, without the user who set it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Weight {
     weight: u16,
@@ -189,7 +192,8 @@ impl Object {
         }
     }
 
-    /// Returns whether a partial state lacks this kind of object. Regions and pools stay: health and drains refer to them.
+    /// Returns whether this kind of object counts as large, so that an observer with too little memory skips it.
+    /// Regions and pools are never skipped, because health states and drains refer to them.
     pub(super) fn is_large(&self) -> bool {
         matches!(
             self,

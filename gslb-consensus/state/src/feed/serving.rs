@@ -78,7 +78,8 @@ impl Serving {
         self.state.index = mark.revision.index;
         self.state.config_index = mark.config_index;
         self.state.time_ms = mark.time_ms;
-        // The checksum cannot be verified without all objects.
+        // If large objects were skipped, adopt the sender's checksum, because it cannot be verified without all
+        // objects.
         if self.state.is_partial {
             self.sum = mark.sum;
         }

@@ -5,8 +5,8 @@ use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The sum of the SHA-256 hashes of all objects, in four 64-bit lanes. It does not depend on the order of objects, and
-/// adding or removing an object costs one hash.
+/// A checksum that adds up the SHA-256 hashes of all objects, treating each hash as four independent 64-bit integers.
+/// It does not depend on the order of objects, and adding or removing an object costs one hash.
 ///
 /// The checksum detects bugs and corruption. It does not protect against a malicious sender; senders are authenticated
 /// by their certificates.

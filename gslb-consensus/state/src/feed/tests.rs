@@ -150,7 +150,7 @@ fn feed_carries_only_the_drill_share() {
         let new = &State { index: old.index + 1, ..new.clone() };
         assert_eq!(kept(&followed(old, new)), expected);
     }
-    // Changes to other fields of a drill produce no objects.
+    // A change to a drill field that does not affect answers, such as the refusal count, sends no objects.
     let mut noted = with(3, Some(drill(500)));
     Arc::make_mut(&mut noted.drills).running.get_mut(&4).unwrap().refused_more = 7;
     assert_eq!(delta(&half, &noted).len(), 2);

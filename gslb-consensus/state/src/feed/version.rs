@@ -1,7 +1,9 @@
 //! Negotiation of the feed version between two nodes.
 //!
-//! Version 1 lacks traffic dials, anycast routes and signed zones. Version 4 lacks measured RTTs, resolved host
-//! addresses and server shares. A follower is served only while the state contains nothing that its version lacks.
+//! A node feeds a follower only while the follower's version can represent the whole state. Version 1 lacks traffic
+//! dials (runtime weights that scale a region's traffic), anycast routes and signed zones. Version 4 lacks measured
+//! RTTs, resolved host addresses and the percentages of healthy servers behind load balancers.
+//!
 //! Version 4 also lacks the sender's local probe results, which are simply not sent to such a follower. No release used
 //! versions 2 and 3.
 
@@ -12,10 +14,12 @@ use std::str::FromStr;
 /// The feed versions that this software supports.
 pub const VERSIONS: Versions = Versions { min: 1, max: 5 };
 
-/// The first version with traffic dials, anycast routes and signed zones. Its followers fetch the signatures.
+/// The first released feed version with anycast routes, signed zones and traffic dials (runtime weights that scale a
+/// region's traffic). Followers of this version fetch the DNSSEC signatures.
 const SIGNED: u16 = 4;
 
-/// The first version with measured RTTs, resolved host addresses and server shares.
+/// The first feed version with measured RTTs, resolved host addresses and the percentages of healthy servers behind
+/// load balancers.
 const MEASURED: u16 = 5;
 
 /// The first version that carries the sender's local probe results while it has no quorum.

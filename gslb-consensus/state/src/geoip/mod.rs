@@ -31,7 +31,8 @@ pub struct Rollout {
     pub files: Vec<GeoIpFileInfo>,
     pub by: String,
     pub reason: String,
-    /// Time at which the rollout was requested or, once active, was activated, in ms of cluster time.
+    /// Time of the rollout request, in ms of cluster time. Once the rollout is active, this is the time of its
+    /// activation.
     pub at_ms: u64,
     /// Log index at which the rollout was requested.
     pub index: u64,

@@ -34,7 +34,8 @@ impl Change for RollOutPlaces {
         if is_active && places.next.is_none() {
             refuse!(Conflict, "the nodes use this place data already");
         }
-        // Rolling out the active files only cancels the pending rollout, since the nodes have them loaded.
+        // If the requested files are already active, only cancel the pending rollout. The nodes have nothing new to
+        // load.
         places.next = (!is_active).then_some(Rollout { files, by, reason, at_ms, index });
         Ok(None)
     }
@@ -72,7 +73,7 @@ mod tests {
         bench.done(roll_out(&[file(1)]));
         assert!(bench.state.places.active.files.is_empty());
         assert_eq!(used(&mut bench), [file(1)]);
-        // A newer rollout supersedes the one that the nodes have loaded.
+        // A newer rollout replaces the pending one, so activating the replaced rollout is refused.
         bench.done(roll_out(&[file(2)]));
         let index = bench.state.places.next.as_ref().unwrap().index;
         bench.done(roll_out(&[file(3)]));

@@ -61,7 +61,7 @@ impl State {
         for (endpoint, up) in self.voted_changes(pool, monitor) {
             self.set_agreed_health(&endpoint, up, monitor);
         }
-        // A later brake must not revert the failures accepted here.
+        // Forget the pool's recent failures, so that the mass-failure brake cannot revert them if it engages again.
         let fallen = &mut Arc::make_mut(&mut self.brakes).recent_failures;
         for endpoint in &pool.endpoints {
             fallen.remove(&endpoint.id);

@@ -11,16 +11,19 @@
 //!   +----------------------- the window is over ------------------------ accepted
 //! ```
 //!
-//! Failures count as simultaneous if they occur within the window in which verdicts with a common cause can arrive,
-//! which is derived from the monitor's interval, timeout and thresholds. While a pool is braked, endpoints that failed
-//! in that window count as up again, no endpoint goes down, and all recoveries apply. Once the brake is accepted, all
-//! verdicts apply. Regions that had no endpoint up are ignored. With only one region left there is nothing to compare,
-//! and the brake does not engage. So the failure of one region, or of all but one, takes effect immediately. If the
-//! load of a failed region later breaks another region, the first region stays out.
+//! Failures count as simultaneous if they occur within one time window. The window is derived from the monitor's
+//! interval, timeout and thresholds, so that it covers verdicts with a common cause.
+//!
+//! While a pool is braked, endpoints that failed in that window count as up again, no endpoint goes down, and all
+//! recoveries apply. Once the frozen results are accepted, all verdicts apply.
+//!
+//! The brake ignores regions that had no endpoint up. If only one region is left, there is nothing to compare, and the
+//! brake does not engage. So the failure of one region, or of all but one, takes effect immediately. If the load of a
+//! failed region later overloads a second region, the first region stays out of service.
 //!
 //! A pool with a fallback is not braked if the unconfirmed failures in each region stay within the brake's threshold. A
-//! failure is confirmed if nodes at two sites confirm it or, in a cluster with one site, if all nodes that probe the
-//! endpoint do.
+//! node confirms a failure if its own network cannot have caused it. The failure counts as confirmed once nodes at two
+//! sites confirm it. In a cluster with one site, all nodes that probe the endpoint must confirm it.
 
 use crate::{Generation, State};
 use gslb_model::limits::{BRAKE_ACCEPTED_MS, BRAKE_WINDOW_MS_MAX};
@@ -39,10 +42,10 @@ pub struct Brake {
     pub ends_ms: Option<u64>,
 }
 
-/// The brakes of all pools and the recent endpoint failures.
+/// The mass-failure brakes of all pools, and the recent endpoint failures.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Brakes {
-    /// Brakes of the pools whose health is frozen or was recently accepted.
+    /// The brake of each pool whose probe results are frozen, or were frozen and recently accepted.
     pub pools: BTreeMap<PoolId, Brake>,
     /// Times of recent endpoint failures, in cluster time (ms since 1970).
     pub(crate) recent_failures: BTreeMap<EndpointId, u64>,
@@ -61,19 +64,20 @@ enum Outage {
     Partial,
     /// The failures exceed the threshold in every region, but the probing nodes may be at fault.
     Doubtful,
-    /// The failures exceed the threshold in every region, and no region's unconfirmed failures exceed it.
+    /// The failures exceed the threshold in every region, and enough of them are confirmed. In each region, the
+    /// unconfirmed failures are within the threshold.
     Confirmed,
 }
 
-/// An endpoint and the health that the votes call for (`true` for up).
+/// An endpoint and the health that results from its votes (`true` for up).
 pub(crate) type HealthChange = (EndpointId, bool);
 
 /// Allowance for reporting delays that are unrelated to the endpoints, in ms.
 const REPORT_DELAY_MS: u64 = 1_000;
 
 impl State {
-    /// Filters the health changes in `due` through the pool's brake. Returns the changes to apply, including any that
-    /// the brake adds.
+    /// Filters the pending health changes in `due` through the pool's mass-failure brake. Returns the changes to apply,
+    /// including any that the brake adds.
     pub(crate) fn apply_brake(
         &mut self,
         pool: &Pool,
@@ -152,7 +156,7 @@ impl State {
         }
     }
 
-    /// Returns the window in which verdicts with a common cause arrive, in ms.
+    /// Returns the length of the time window in which failures count as simultaneous, in ms.
     fn window_ms(&self, monitor: &Monitor) -> u64 {
         let slowest = match &monitor.check {
             Check::Calculated(calculated) => {
@@ -164,8 +168,8 @@ impl State {
         slowest.saturating_add(REPORT_DELAY_MS).min(BRAKE_WINDOW_MS_MAX)
     }
 
-    /// Engages a pool's brake. Endpoints that failed since `since_ms` are set up again, and further failures are
-    /// ignored.
+    /// Engages a pool's mass-failure brake. Endpoints that failed since `since_ms` count as up again, and further
+    /// failures are ignored.
     fn engage_brake(
         &mut self,
         pool: &Pool,
@@ -187,8 +191,8 @@ impl State {
         changes
     }
 
-    /// Classifies an outage by whether the endpoints that are failing, or failed since `since_ms`, exceed the pool's
-    /// threshold in every region.
+    /// Classifies an outage by whether the failures exceed the pool's threshold in every region. It counts the
+    /// endpoints that are failing now and those that failed since `since_ms`.
     fn outage(&self, pool: &Pool, monitor: &Monitor, since_ms: u64) -> Outage {
         let mut regions: BTreeMap<&RegionId, [u32; 3]> = BTreeMap::new();
         for endpoint in pool.endpoints.iter().filter(|e| self.was_up_since(&e.id, since_ms)) {
@@ -213,8 +217,8 @@ impl State {
         }
     }
 
-    /// Returns whether an endpoint's failure is confirmed: by nodes at two sites or, in a cluster with one site, by all
-    /// nodes that probe it.
+    /// Returns whether nodes at two sites have confirmed an endpoint's failure. In a cluster with one site, all nodes
+    /// that vote on the endpoint must confirm it instead.
     fn is_confirmed(&self, id: &EndpointId) -> bool {
         let site = |node: u64| self.sites.get(&node).map_or("", String::as_str);
         let sites: BTreeSet<&str> =
@@ -235,7 +239,7 @@ impl State {
         self.health.agreed.get(id).is_some_and(|health| health.up == up)
     }
 
-    /// Returns the endpoints of a pool that are down by vote but kept up by the brake.
+    /// Returns the endpoints of a pool that are voted down but that the mass-failure brake keeps up.
     pub fn held_by_brake(&self, id: &PoolId) -> Vec<&EndpointId> {
         let Some(pool) = self.config.pools.get(id) else { return Vec::new() };
         let monitor = pool.monitor.as_ref().and_then(|monitor| self.config.monitors.get(monitor));
@@ -253,7 +257,8 @@ impl State {
         ids.filter(|id| self.has_health(id, true) && self.voted_health(id, monitor) == Some(false))
     }
 
-    /// Returns the health that the votes call for, for each endpoint of a pool with a decisive vote.
+    /// Returns the health that results from the votes, for each endpoint of a pool. Omits endpoints whose votes decide
+    /// nothing.
     pub(super) fn voted_changes(&self, pool: &Pool, monitor: &Monitor) -> Vec<HealthChange> {
         let ids = pool.endpoints.iter().map(|endpoint| &endpoint.id);
         ids.filter_map(|id| Some((id.clone(), self.voted_health(id, monitor)?))).collect()
@@ -266,7 +271,8 @@ impl State {
         }
     }
 
-    /// After a configuration change, drops the brakes of removed or unmonitored pools and re-evaluates the others.
+    /// Drops the brakes of removed or unmonitored pools after a configuration change, and re-evaluates the remaining
+    /// brakes.
     pub(crate) fn reconcile_brakes(&mut self) {
         if self.generation == Generation::FIRST || self.brakes.pools.is_empty() {
             return;

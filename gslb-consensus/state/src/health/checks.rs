@@ -1,4 +1,4 @@
-//! The results of health checks, before overrides and the brake.
+//! The results of health checks, before overrides and the mass-failure brake are applied.
 
 use crate::State;
 use gslb_model::{EndpointId, Pool};
@@ -23,7 +23,7 @@ pub struct Checks {
 }
 
 impl Checks {
-    /// Returns the committed results, including failures that the brake suppresses.
+    /// Returns the committed results, including failures that the mass-failure brake suppresses.
     pub fn from_state(state: &State) -> Self {
         let up = |up| {
             move |(id, health): (&EndpointId, &crate::Health)| (health.up == up).then(|| id.clone())
@@ -39,7 +39,7 @@ impl Checks {
         checks
     }
 
-    /// Overlays one node's local results, which may be newer than the committed results.
+    /// Replaces committed results with one node's local results, which may be newer.
     pub fn with_local(mut self, own: &BTreeMap<EndpointId, bool>) -> Self {
         self.note(own.iter().map(|(id, up)| (id, *up)));
         self

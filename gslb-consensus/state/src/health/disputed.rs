@@ -40,7 +40,8 @@ impl State {
                 return Some(Unsettled::Ramping(region.clone()));
             }
         }
-        // Observers receive the disputed endpoints but not the brakes. This affects only the reported reason.
+        // Observers receive the disputed endpoints but not the state of the mass-failure brake. For a frozen pool, they
+        // therefore report a dispute as the reason.
         let endpoint = self.disputes(pool).next()?;
         Some(match self.brakes.since(&pool.id) {
             Some(_) => Unsettled::Frozen(pool.id.clone()),
@@ -48,7 +49,8 @@ impl State {
         })
     }
 
-    /// Returns the endpoints of a pool for which a probing node's vote differs from the committed health in use.
+    /// Returns the disputed endpoints of a pool, on which a probing node's vote differs from the committed health.
+    /// Omits endpoints whose state does not come from probes.
     pub fn disputes<'s>(&'s self, pool: &'s Pool) -> impl Iterator<Item = &'s EndpointId> {
         let endpoints = if self.disputed.is_empty() { &[] } else { &*pool.endpoints };
         // An override takes precedence over probes, so a dispute about an overridden endpoint is irrelevant.
@@ -60,7 +62,7 @@ impl State {
 
     /// Records whether any probing node's vote on an endpoint differs from its committed health.
     pub(crate) fn update_dispute(&mut self, endpoint: &EndpointId) {
-        // Members of generation 1 do not track disputes, and all members must reach the same state.
+        // Record nothing in format generation 1, because older members do not track disputes and would diverge.
         if self.generation == Generation::FIRST {
             return;
         }

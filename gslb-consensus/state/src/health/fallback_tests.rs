@@ -53,7 +53,8 @@ fn confirmation_needs_two_sites_or_all_nodes() {
         (["a", "a", "b"], [&ALL, &ALL, none], [false, false, false]),
         (["a", "a", "a"], [&ALL, &ALL, &ALL], [false, false, true]),
         (["", "", ""], [&ALL, none, &ALL], [false, false, false]),
-        // Half of each region is unconfirmed, which does not exceed the threshold of 50 %.
+        // Half of the failures in each region are unconfirmed. That is within the threshold of 50 %, so the failures
+        // apply.
         (["a", "b", "c"], [halves, halves, none], [false, true, true]),
         (["a", "b", "c"], [&ALL[..4], &ALL[..4], &ALL[..4]], [false, false, false]),
     ] {

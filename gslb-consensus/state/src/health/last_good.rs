@@ -1,4 +1,4 @@
-//! Reconstructs from committed health which endpoints a pool served when it last had a region up.
+//! Reconstructs which endpoints a pool served before its last region went down, using only the committed health.
 
 use crate::{EndpointState, State};
 use gslb_model::Pool;
@@ -91,7 +91,7 @@ mod tests {
     fn last_good_has_most_recently_failed_endpoints() {
         let fell = |at: [u64; 5]| ["a1", "a2", "a3", "b1", "b2"].into_iter().zip(at).collect();
         for (needs, at, last) in [
-            // Region b was up last, and its most recently failed endpoint is the last good one.
+            // Region `b` was up last, so the last good endpoint is `b2`, which failed most recently.
             (1, [1, 2, 3, 4, 5], "b2"),
             (1, [1, 2, 3, 5, 5], "b1 b2"),
             (1, [9, 9, 9, 4, 5], "a1 a2 a3"),

@@ -54,7 +54,7 @@ impl ProbingNodes {
 
 /// Returns the rendezvous hash of an endpoint and a node, which is the same on every node.
 fn score(endpoint: &EndpointId, node: u64) -> u64 {
-    // FNV-1a over the name, then the finalizer of SplitMix64 over both.
+    // Hash the endpoint ID with FNV-1a, then mix that hash and the node ID with the finalizer of SplitMix64.
     let name = endpoint.as_str().bytes().fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
     });
@@ -69,11 +69,11 @@ fn mixed(mut bits: u64) -> u64 {
 
 impl State {
     /// Drops the votes of nodes that are no longer assigned to an endpoint, because those votes would become stale.
-    /// Returns the endpoints whose health must be recomputed, chosen from the affected endpoints and from `lost`, which
-    /// have already lost a vote.
+    /// `lost` lists further endpoints to recompute, such as those that have already lost a vote.
     ///
-    /// Only endpoints on which all assigned nodes have voted are returned. The others are recomputed once the newly
-    /// assigned node has probed, because a single remaining vote must not change the committed health.
+    /// Returns the endpoints whose health must be recomputed now: the affected endpoints and those in `lost`, once all
+    /// their assigned nodes have voted. An endpoint that still lacks a vote waits until its newly assigned node has
+    /// probed, because a single remaining vote must not change the committed health.
     pub(crate) fn drop_unassigned(
         &mut self,
         mut lost: BTreeSet<EndpointId>,

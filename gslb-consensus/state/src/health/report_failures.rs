@@ -1,4 +1,4 @@
-//! A node reports changed probe results, including failures that its own network cannot have caused.
+//! A node reports changed probe results, and confirms the failures that its own network cannot have caused.
 
 use super::Report;
 use crate::command::change::{Change, Sender};

@@ -11,9 +11,10 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     pub node: u64,
-    /// A number that increases with each start of the node. Reports from an earlier incarnation are refused.
+    /// The node's incarnation, a number that increases with each start. Reports from an earlier incarnation are
+    /// refused.
     pub incarnation: u64,
-    /// Sequence number of the report within this incarnation.
+    /// Sequence number of the report since the node started.
     pub seq: u64,
     /// The changed verdicts: the endpoint, whether it is up, and the reason.
     pub changes: Vec<(EndpointId, bool, String)>,
@@ -55,7 +56,7 @@ impl State {
             Some(known) if known.incarnation == report.incarnation && known.seq >= report.seq => {
                 return Ok(());
             }
-            // A vote from the previous incarnation remains until the new incarnation reports on that endpoint.
+            // After a node restarts, its old vote on an endpoint remains until it reports on that endpoint again.
             _ => {}
         }
         let probing_node =

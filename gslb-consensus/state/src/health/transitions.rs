@@ -16,7 +16,7 @@ pub struct HealthTransition {
     pub up: bool,
     /// Number of up votes and number of down votes from live probing nodes.
     pub votes: (u16, u16),
-    /// The reason given by the newest deciding vote, or a note that the brake caused the transition.
+    /// The reason given by the newest deciding vote, or a note that the mass-failure brake caused the transition.
     pub reason: String,
 }
 

@@ -1,4 +1,4 @@
-//! Tests for deriving health from the verdicts of probing nodes: quorums, assignment and the brake.
+//! Tests for deriving health from the verdicts of probing nodes: quorums, assignment and the mass-failure brake.
 
 use crate::bench::{Bench, read, record};
 use crate::command::{AcceptBrake, ExpireProbingNode, PutConfig, RemoveNode, SetSite};
@@ -69,8 +69,8 @@ pub(crate) const ALL: [&str; 6] = ["fra-1", "fra-2", "iad-1", "iad-2", "sin-1", 
 
 #[test]
 fn quorum_rules_decide_for_each_cluster_size() {
-    // Each row has the monitor settings, the node count, the number of down votes, and whether the endpoint ends up
-    // down. All nodes vote up first.
+    // Each case has the monitor settings, the node count, the number of down votes, and whether the endpoint must end
+    // up down. All nodes vote up first.
     let table: &[(&str, u64, u64, bool)] = &[
         ("", 1, 1, true),
         ("", 2, 1, false),
@@ -124,7 +124,8 @@ fn min_regions_requires_votes_from_distinct_sites() {
     bench.done(Command::RemoveNode(RemoveNode { id: 3 }));
     assert_eq!(bench.down(), ["fra-1"], "committed health is unchanged");
 
-    // Existing votes come from two sites once one node reports a different site.
+    // Two nodes at one site vote down, which is not enough. Once one of them reports a different site, the same votes
+    // take the endpoint down.
     let mut bench = cluster(2, "min_regions = 2", "");
     (1..=2).for_each(|node| bench.site(node, "ams"));
     (1..=2).for_each(|node| bench.vote(node, false, &["fra-1"]));
@@ -160,7 +161,8 @@ fn only_assigned_nodes_vote_and_silent_are_replaced() {
     assert!(votes.keys().all(|node| now.contains(node)), "{votes:?}");
     now.iter().for_each(|node| bench.vote(*node, true, &["fra-1"]));
     assert!(bench.down().is_empty());
-    // A node with a broken network path cannot change the health alone after the other assigned node is removed.
+    // One of the two assigned nodes has a broken network path, and the second is removed. The remaining down vote must
+    // not change the health alone.
     bench.vote(b, false, &["fra-1"]);
     bench.done(Command::RemoveNode(RemoveNode { id: *now.iter().find(|id| **id != b).unwrap() }));
     assert!(bench.down().is_empty());
@@ -209,7 +211,7 @@ fn new_node_takes_over_after_first_report() {
     );
     bench.vote(3, false, &taken);
     assert_eq!(bench.down(), taken);
-    // A node that was expired as silent gets its assignments back when it reports again.
+    // A silent node that the leader has expired gets its endpoints back when it reports again.
     bench.expire(3);
     bench.vote(3, true, &[]);
     assert!(taken.iter().all(|id| bench.assigned(id) == [2, 3]));
@@ -258,7 +260,7 @@ fn brake_holds_simultaneous_failures_until_recovery() {
         let pool = "web".parse().unwrap();
         assert!(bench.state.brakes.since(&pool).is_some());
         assert_eq!(bench.state.held_by_brake(&pool).len(), 6);
-        // The brake is not released by time alone.
+        // The mass-failure brake is not released by time alone.
         bench.now_ms += 3_600_000;
         bench.vote(3, false, &ALL);
         assert!(bench.down().is_empty());
@@ -304,7 +306,7 @@ fn accepting_brake_applies_held_and_following_failures() {
     assert_eq!(bench.down(), ALL[1..]);
     vote_by_majority(&mut bench, false, &["fra-1"]);
     assert_eq!(bench.down(), ALL, "still accepted");
-    // The acceptance expires, so a later mass failure engages the brake again.
+    // The acceptance of the frozen results expires, so a later mass failure engages the brake again.
     vote_by_majority(&mut bench, true, &ALL);
     bench.now_ms += 3_600_000;
     vote_by_majority(&mut bench, false, &ALL);
@@ -328,11 +330,11 @@ fn brake_threshold_is_configurable() {
     let mut bench = all_up("brake = \"off\"");
     vote_by_majority(&mut bench, false, &ALL);
     assert_eq!(bench.down(), ALL);
-    // One of two endpoints in each region exceeds a threshold of 25 %.
+    // One of two endpoints fails in each region, which exceeds a threshold of 25 %.
     let mut bench = all_up("brake = \"25%\"");
     vote_by_majority(&mut bench, false, &["fra-1", "iad-1", "sin-1"]);
     assert!(bench.down().is_empty());
-    // Disabling the brake applies the failures that it held back.
+    // Disabling the mass-failure brake applies the failures that it held back.
     bench.put(&traffic("", "brake = \"off\""));
     assert_eq!(bench.down(), ["fra-1", "iad-1", "sin-1"]);
 }
@@ -386,7 +388,7 @@ fn config_uses_layout_1_when_possible() {
     ] {
         let config = read(monitor, pool);
         assert_eq!(kind(&config), (70, 2), "{monitor}{pool}");
-        // A state with such a configuration is written in format 4 even in generation 1.
+        // A state that uses these settings is written in snapshot format 4, even in format generation 1.
         let state = State { config, ..State::default() };
         assert_eq!((state.encode()[0], State::decode(&state.encode())), (4, Ok(state)));
     }

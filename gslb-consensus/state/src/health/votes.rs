@@ -98,8 +98,8 @@ impl HealthTable {
             }
             _ => false,
         };
-        // Missing heartbeats count only after an endpoint's first heartbeat, so clear the up state of a newly
-        // push-monitored endpoint.
+        // If an endpoint that is up starts to use pushed heartbeats, drop its committed health. Missing heartbeats must
+        // count only after its first heartbeat.
         let waits = |id: &EndpointId| {
             new.endpoint(id).is_some_and(|(pool, _)| uses_push(new, pool)) && !same(id)
         };
@@ -117,11 +117,11 @@ impl State {
         self.recompute_health(&touched);
     }
 
-    /// Returns the endpoints whose quorum rule differs from that in `old`, so that the same votes may give another
-    /// result.
+    /// Returns the endpoints whose quorum rule has changed since the configuration `old`. Their existing votes may now
+    /// give a different result.
     ///
-    /// The result is empty in generation 1, which supports only one quorum rule and whose members never recompute
-    /// health.
+    /// The result is empty in format generation 1. That generation supports only one quorum rule, and older members
+    /// never recompute health after a configuration change.
     pub(crate) fn endpoints_with_changed_quorum(&self, old: &Config) -> BTreeSet<EndpointId> {
         let is_other = |pool: &&Arc<Pool>| {
             let known = pool.monitor.as_ref().and_then(|id| old.monitors.get(id));
@@ -154,7 +154,7 @@ impl State {
         let due = endpoints.iter().cloned();
         let mut due: Vec<(EndpointId, bool)> =
             due.filter_map(|id| self.voted_health(&id, monitor).map(|up| (id, up))).collect();
-        // Members of generation 1 have no brake, and all members must reach the same state.
+        // Skip the mass-failure brake in format generation 1, because older members lack it and would diverge.
         if self.generation > Generation::FIRST {
             due = self.apply_brake(pool, monitor, due);
         }
@@ -209,7 +209,7 @@ impl State {
 
     fn transition(&self, endpoint: &EndpointId, up: bool, monitor: &Monitor) -> HealthTransition {
         let counted: Vec<(u64, &Vote)> = self.live_votes(endpoint).collect();
-        // Only the brake changes health against the votes.
+        // If the change contradicts the votes, the mass-failure brake caused it.
         let is_against = self.voted_health(endpoint, monitor) == Some(!up);
         let supporting = counted.iter().filter(|(_, vote)| vote.up == up && !is_against);
         let newest = supporting.max_by_key(|(node, vote)| (vote.since_ms, *node));

@@ -107,7 +107,8 @@ impl AppliedConfigs {
 }
 
 impl State {
-    /// Returns whether the configuration history is recorded. Members older than generation 13 do not record it.
+    /// Returns whether the configuration history is recorded. This requires format generation 13, because older members
+    /// do not record it.
     pub fn keeps_applied(&self) -> bool {
         self.generation >= Generation::THIRTEENTH
     }
@@ -123,7 +124,7 @@ impl State {
         if !self.keeps_applied() {
             return;
         }
-        // A configuration has far fewer than `u32::MAX` objects.
+        // The count never saturates, because a configuration has far fewer than `u32::MAX` objects.
         let count = |objects: &Objects| u32::try_from(objects.len()).unwrap_or(u32::MAX);
         let applied = AppliedConfig {
             revision: self.revision(),
@@ -162,8 +163,8 @@ impl State {
         self.walked_back_to(revision)
     }
 
-    /// Calls `visit` with each configuration that was replaced since `at_ms` and the time of its replacement, newest
-    /// first.
+    /// Calls `visit` for each configuration that was replaced since `at_ms`, newest first. Passes the configuration and
+    /// the time of its replacement.
     pub(crate) fn replaced_since(&self, at_ms: u64, mut visit: impl FnMut(u64, &Config)) {
         let mut config = (*self.config).clone();
         for applied in self.applied.iter().rev().take_while(|entry| entry.at_ms >= at_ms) {
@@ -178,7 +179,7 @@ impl State {
     pub fn had_monitor(&self, predicate: impl Fn(&Monitor) -> bool) -> bool {
         let records: Result<Vec<UndoRecord>, String> =
             self.applied.iter().rev().map(AppliedConfig::undo_record).collect();
-        // An unreadable entry could contain a matching monitor.
+        // If an entry is unreadable, return `true`, because it could contain a matching monitor.
         let Ok(records) = records else { return true };
         let Some(last) = records.iter().rposition(|back| back.changes.has_old_monitors()) else {
             return false;

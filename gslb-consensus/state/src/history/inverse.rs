@@ -36,8 +36,8 @@ impl Inverses {
         self.iter().find(|entry| entry.revision == revision)
     }
 
-    /// Adds an inverse. DNS updates can be very frequent, so they have a separate limit and never evict the changes of
-    /// operators.
+    /// Adds an inverse. Inverses of DNS updates have a separate limit, because these updates can be very frequent. They
+    /// never evict the inverses of operators' changes.
     fn push(&mut self, inverse: Inverse) {
         let is_update = inverse.is_dns_update();
         let limit = if is_update { UPDATE_INVERSES_MAX } else { INVERSES_MAX };
@@ -66,7 +66,7 @@ impl Inverse {
 impl State {
     /// Records the inverse of a change to the state `before`, if the change can be undone.
     pub(crate) fn record_inverse(&mut self, before: &Self, proposal: &Proposal, actor: &str) {
-        // Members older than generation 13 do not record inverses.
+        // Record nothing before format generation 13, because older members do not record inverses and would diverge.
         if self.generation < Generation::THIRTEENTH {
             return;
         }

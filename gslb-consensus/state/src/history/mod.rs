@@ -9,7 +9,7 @@
 //! ```
 //!
 //! Authorization, drills, safety rules and the audit trail treat the result of a [`Revert`] as if it had been sent as a
-//! file. No history is recorded below generation 13, because older members do not record it.
+//! file. No changes are recorded before format generation 13, because older members do not record them.
 //!
 //! A change of a weight, an override, a rule, a schedule or a user is undone by an [`Inverse`], which is the command
 //! that restores the previous value.

@@ -1,4 +1,4 @@
-//! The reverse delta from a configuration to its predecessor.
+//! The reverse delta, which turns a configuration back into its predecessor.
 
 use crate::command::codec::append;
 use crate::config::changes::Changes;
@@ -10,16 +10,17 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The data needed to undo one applied configuration. Its encoding is part of the replicated state and may change only
-/// with a new generation.
+/// with a new format generation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct UndoRecord {
     pub(super) changes: Changes,
     pub(super) ended: DroppedSettings,
-    /// Delta from the new versions of the changed objects to the old versions of the changed and removed objects.
+    /// A delta that restores the old versions of the changed and removed objects. Its base is the new versions of the
+    /// changed objects.
     delta: ChunkBytes,
 }
 
-/// The part of an [`UndoRecord`] that depends only on the two configurations.
+/// The data of an [`UndoRecord`] that depends only on the old and the new configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ReverseDelta {
     pub(super) changes: Changes,

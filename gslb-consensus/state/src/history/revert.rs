@@ -61,7 +61,8 @@ impl Change for Revert {
 
 impl Revert {
     pub(crate) fn scope(&self, _: &State) -> Scope {
-        // A revert that is not resolved to another command is refused by its own check, so its scope is empty.
+        // Return an empty scope. A revert gets here only if it cannot be resolved to another command, and it is then
+        // refused anyway.
         Scope::Regions(Vec::new())
     }
 }
@@ -135,8 +136,8 @@ impl State {
         Ok(())
     }
 
-    /// When a configuration is undone, restores the overrides and weights that it dropped, unless they have been set
-    /// again.
+    /// Restores the overrides and runtime weights that an undone configuration had dropped. Skips those that have been
+    /// set again since.
     pub(crate) fn restore_dropped_settings(&mut self, past: Option<RevertTarget>) {
         let Some(RevertTarget::Undo(revision)) = past else { return };
         let Some(applied) = self.applied.at(revision) else { return };
@@ -167,7 +168,7 @@ impl State {
         weights.put(key, Some(runtime));
     }
 
-    /// Restores an override for the duration that remained at `ended_ms`.
+    /// Restores an override that was dropped at `ended_ms`, for the duration that it had left at that time.
     fn restore_override(&mut self, target: OverrideTarget, dropped: Override, ended_ms: u64) {
         let is_free = !self.overrides.contains_key(&target) && self.overrides.len() < OVERRIDES_MAX;
         if !is_free || !target.exists(&self.config) {

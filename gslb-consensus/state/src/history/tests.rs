@@ -31,7 +31,7 @@ endpoints = [
 ]
 "#;
 
-/// A traffic file of another team, used as a mistaken apply.
+/// Another team's traffic file, which the tests apply as if by mistake.
 const OTHER: &str = r#"
 regions = [{ id = "iad", weight = 7 }]
 [[zones]]
@@ -113,7 +113,8 @@ fn undo_restores_config_overrides_and_weights() {
     let back = bench.commit(undo(mistake));
     assert_eq!(bench.state.config, before.config);
     assert_eq!(bench.history_lines()[1..], ["0.7 file +1 ~2 -4", "0.8 undo 0.7 +4 ~2 -1"]);
-    // The remaining duration counts from the undo, and the override gets a new revision for preconditions.
+    // The restored override's remaining duration counts from the undo. The override also gets the revision of the undo,
+    // for compare-and-set.
     let drained = &bench.state.overrides[&region("fra")];
     assert_eq!((drained.expires_ms, drained.changed), (Some(bench.now_ms + 50_000), back));
     assert_eq!((drained.owner.as_str(), drained.since_ms), ("ann", 1_000_000));
@@ -146,7 +147,8 @@ fn undo_keeps_overrides_and_restores_dropped_weight() {
     assert!(bench.state.weights.regions.is_empty(), "another weight is declared");
     bench.done(weigh("iad", None, 5));
     bench.done(undo(mistake));
-    // The newer runtime weight referred to the mistaken configured weight, so the undo replaces it with the original.
+    // The runtime weight of 5 was set under the mistaken configuration, so the undo replaces it with the original
+    // runtime weight of 20.
     assert_eq!(bench.state.weights.regions["iad"].weight, 20);
 }
 
@@ -210,7 +212,8 @@ fn rollback_restores_any_retained_revision() {
     {
         bench.refused_because(command, RefusalCode::NotFound, reason);
     }
-    // After a restore from a backup, only listed revisions of an earlier history can be resolved.
+    // A restore from a backup raises the history number. A revision from before the restore then resolves only if it is
+    // listed as a configuration change.
     bench.state.history = 2;
     bench.done(at(first));
     bench.refused_because(at(between), RefusalCode::NotFound, "is not kept");
@@ -301,8 +304,8 @@ fn the_bytes_of_the_commands_are_golden() {
     golden(Command::SetRule(rule), 112, b"\x01r\x01\x04\x01x");
 }
 
-/// Every node computes the reverse delta itself, so different chunk boundaries would make nodes of two versions
-/// diverge.
+/// Pins the bytes of a history entry. Every node computes the reverse delta itself, so nodes would diverge if two
+/// versions split the data into different chunks.
 #[test]
 fn history_entry_bytes_are_golden() {
     let mut bench = cluster(Generation::NEWEST);

@@ -13,7 +13,7 @@ pub struct Joining {
     pub issuer: Option<SealedIssuer>,
     /// Invites by the name of the invited node.
     pub invites: BTreeMap<String, Invite>,
-    /// The newest certificate that the issuing key granted to each node.
+    /// The newest certificate that was granted to each node, by node ID.
     pub granted: BTreeMap<u64, Granted>,
 }
 
@@ -60,7 +60,7 @@ impl State {
         self.joining.invites.values().map(|invite| invite.expires_ms).min()
     }
 
-    /// Removes expired invites. Only unused invites are returned for the audit trail.
+    /// Removes expired invites. Returns those that were never used, for the audit trail.
     pub(crate) fn expire_invites(&mut self) -> Vec<Expired> {
         let now = self.time_ms;
         if self.next_invite_expiry().is_none_or(|at| at > now) {

@@ -1,12 +1,12 @@
-//! Lets the next table of measured RTTs exceed the budget for large changes.
+//! Lets the next table of measured RTTs exceed the memory and CPU budget for large changes.
 
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Ends a rollback of the RTT table and records a budget override in the audit trail. The leader acts on the override
-/// when it logs the command.
+/// Ends a rollback of the RTT table, and lets the next table exceed the memory and CPU budget for large changes. The
+/// state only records this permission in the audit trail. The leader grants it when it logs the command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForceLatency {
     pub reason: String,

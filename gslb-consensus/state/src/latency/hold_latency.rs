@@ -86,7 +86,7 @@ mod tests {
             assert_eq!(networks(&bench), count - 1);
             bench.done(Command::UseMeasured(UseMeasured {}));
             assert_eq!(networks(&bench), count);
-            // The chunks of an applied table are no longer staged.
+            // Applying a table removes its staged chunks, so repeating the command is refused.
             assert!(bench.state.staged.is_empty());
             assert_eq!(bench.refused(put).0, RefusalCode::NotStaged);
         }

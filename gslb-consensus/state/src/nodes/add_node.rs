@@ -3,7 +3,7 @@
 use crate::command::change::{Change, Sender, describe_both};
 use crate::{Generation, NodeRecord, Reply, State};
 
-/// As a command, a node record adds a new node.
+/// A node record is also the command that adds the node.
 impl Change for NodeRecord {
     fn summary(&self, _: Generation) -> String {
         format!("node add {}", self.name)

@@ -23,7 +23,8 @@ pub struct DesiredRole {
     pub learner: bool,
     /// Whether the node is drained, so that it does not lead and signals that queries should go elsewhere.
     pub drained: bool,
-    /// The node that takes over this node's vote. This node is then removed, or becomes a standby if `learner` is set.
+    /// The ID of the node that replaces this node as a voter. The replaced node is then removed, or becomes a standby
+    /// if `learner` is set.
     pub replaced_by: Option<u64>,
 }
 

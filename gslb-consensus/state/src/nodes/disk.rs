@@ -9,8 +9,8 @@ const MIB: u64 = 1 << 20;
 /// commits.
 const SLOW_COMMITS_MIN: u64 = 3;
 
-/// Multiple of the limit at which a single commit marks the disk as slow, because such a stall comes close to
-/// triggering an election.
+/// A single commit that takes this many times the slow-commit threshold marks the disk as slow. Such a stall comes
+/// close to triggering an election.
 const STALL_FACTOR: u64 = 8;
 
 /// How low a node is on disk space. The variants are ordered by severity.
@@ -47,7 +47,7 @@ pub struct DiskPace {
     pub total_us: u64,
     /// Number of commits in the last minute.
     pub last_minute: u64,
-    /// Number of commits in the last minute that exceeded the limit.
+    /// Number of commits in the last minute that took longer than `limit_ms`.
     pub slow: u64,
     /// Duration of the slowest commit in the last minute, including a commit in progress, in ms.
     pub slowest_ms: u64,

@@ -116,7 +116,7 @@ fn generation_2_snapshot_stores_observers() {
     bench.state.generation = Generation::SECOND;
     bench.done(observer("e"));
     let bytes = bench.state.encode();
-    // All snapshot fields after the observers are empty.
+    // The snapshot ends with the encoded observer, followed by zero bytes for the empty fields after it.
     let tail = b"\x02\x01\x04\x01e\x03f:1\x03a:1\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0";
     assert_eq!((bytes[0], &bytes[bytes.len() - tail.len()..]), (4, &tail[..]));
     assert_eq!(State::decode(&bytes), Ok(bench.state));

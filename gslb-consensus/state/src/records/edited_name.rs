@@ -1,6 +1,7 @@
 //! The dynamic records of one name while an update edits them.
 //!
-//! The state keeps records packed, so an edit there would copy all records of the name.
+//! The records are unpacked for the update. The state stores them packed, where each edit would copy all records of the
+//! name.
 
 use gslb_model::record::rtype;
 use gslb_model::zone::{Records, RecordsBuilder};

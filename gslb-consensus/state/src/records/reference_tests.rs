@@ -1,7 +1,7 @@
-//! Compares [`UpdateRecords`] with a reference that repacks the records of a name for each edit.
+//! Compares [`UpdateRecords`] with a reference implementation that repacks the records of a name for each edit.
 //!
-//! Released nodes use the algorithm of the reference. Any difference would make their state diverge from that of newer
-//! nodes. Audit texts are derived from the command and the states, so equal states give equal texts.
+//! Released nodes use the reference algorithm, so any difference would make their state diverge from that of newer
+//! nodes. Audit texts need no comparison, because they are derived from the command and the states.
 
 use super::clash::{check_removal, clash, steered_wildcard};
 use super::update_records::tests::FILE;
@@ -149,7 +149,8 @@ fn reference_update(before: &State, update: &UpdateRecords) -> Result<State, Rep
     Ok(state)
 }
 
-/// Applies seeded sequences of updates to `start` both ways. Returns the distinct refusal messages.
+/// Applies seeded sequences of updates to `start` with both the real and the reference implementation, and compares the
+/// results. Returns the distinct refusal messages.
 fn compare_with_reference(
     start: &State,
     cases: u32,
@@ -188,7 +189,8 @@ fn update_of(conditions: Vec<Condition>, edits: Vec<Edit>, is_dynamic: bool) -> 
     }
 }
 
-/// Generates mostly names without declared records, because one refused edit discards the whole update.
+/// Generates mostly names that the traffic file does not define. Edits of defined names may be refused, which discards
+/// the whole update.
 fn any_name() -> impl Strategy<Value = DnsName> {
     let free = ["x.a.example.", "y.x.a.example.", "_x.w.a.example."];
     let taken = ["host1.a.example.", "www.a.example.", "x.b.example."];
@@ -238,7 +240,8 @@ fn the_limit_below_a_wildcard_refuses_the_same_edit_as_the_reference() {
     let mut start = Bench::new(Generation::NEWEST, 1, FILE).state;
     let zone = Arc::clone(&start.config.zones[&name("a.example.")]);
     let below = (1..BELOW_WILDCARD_MAX).map(|number| name(&format!("_{number:05}.w.a.example.")));
-    // These two sort right before and after the names that count.
+    // Also add two names that sort right before and right after the names below the wildcard. They must not count
+    // towards the limit.
     for owner in below.chain(["v.a.example.", "w0.a.example."].map(name)) {
         let record = RecordRef { owner: owner.wire(), rtype: TXT, ttl: 60, rdata: b"\x01x" };
         store(&mut start, &zone, &owner, [record]);

@@ -31,8 +31,8 @@ impl State {
         })
     }
 
-    /// Returns the configuration as served: with dynamic records merged into its zones, and with the copies of steered
-    /// wildcards that they require.
+    /// Returns the configuration as served, with the dynamic records merged into its zones. Also adds the copies of
+    /// steered wildcards that dynamic names below a wildcard require.
     pub fn served_config(&self) -> Arc<Config> {
         let whole = self.with_secondary_zones();
         if self.dynamic_records.is_empty() {
@@ -137,7 +137,8 @@ mod tests {
         assert!(bench.state.records_of_zone(zone).iter().count() == zone.records.len());
         bench.put(FILE);
         assert_eq!(served(&bench.state).0, alone);
-        // Repeat below a wildcard that a later file adds. A hidden record must not exclude its name from the wildcard.
+        // Repeat the test with a wildcard that a later traffic file adds. The wildcard hides a dynamic record, and must
+        // still match that record's name.
         let later = "\n[[names]]\nname = \"*.new.a.example\"\npool = \"web\"\n";
         bench.done(update(vec![add("x.new.a.example.", "A", "192.0.2.7")]));
         bench.done(update(vec![add("_y.x.new.a.example.", "TXT", "y")]));

@@ -38,7 +38,8 @@ impl<'s> ServedZone<'s> {
             additions.records.extend(records);
             let previous = previous.replace(name);
             let Some(wildcard) = steered_wildcard(self.config, self.zone, name) else { continue };
-            // In canonical order, a name at or above the previous one has records or is a copy already.
+            // Skip ancestors that are at or above the previous name. Names are visited in canonical order, so those
+            // ancestors already have records or a wildcard copy.
             let is_new = |above: &DnsName| previous.is_none_or(|previous| !previous.is_in(above));
             let above = successors(name.parent(), DnsName::parent);
             let above = above.take_while(|ancestor| {
@@ -67,7 +68,8 @@ impl<'s> ServedZone<'s> {
     /// them are served as copies of that wildcard.
     pub fn answered_as(self, name: &DnsName) -> Option<&'s Arc<SteeredName>> {
         let between = |name: &DnsName| {
-            // A name with its own records stopped matching the wildcard when those records were set.
+            // A name that has dynamic records itself is not a copy, because those records stop the wildcard from
+            // matching it.
             let wildcard = steered_wildcard(self.config, self.zone, name)?;
             (self.first_dynamic(name)? != name).then_some(wildcard)
         };

@@ -160,7 +160,8 @@ impl UpdateRecords {
                     }
                 }
             }
-            // Store the name now, because the limit below a wildcard counts the names that exist at each edit.
+            // If the name was just created or emptied, store it now. The limit on names below a wildcard counts the
+            // stored names at each edit.
             if own.is_empty() != was_empty {
                 state.put_dynamic_records(zone, name, own)?;
             }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl State {
-    /// Refuses a command that violates a safety rule more than the state `before` did.
+    /// Refuses a command that violates a safety rule, or worsens a violation that existed in the state `before`.
     ///
     /// Only commands from operators and schedules are checked, never health reports.
     pub(crate) fn check_safety_rules(
@@ -73,7 +73,8 @@ impl State {
             Rule::SitesNeverTogether(sites) => {
                 self.too_few_sites(before, sites, sites.len().saturating_sub(1))
             }
-            // The node that handles the request checks this rule, because the state has no data on queries.
+            // Skip `MaxRemoval` here, because the state has no data on queries. The node that handles the request
+            // checks it.
             Rule::MaxRemoval => None,
             Rule::Freeze(freeze) => freeze.is_active_at(self.time_ms).then(|| {
                 worded!(
@@ -158,19 +159,22 @@ impl State {
             && self.region_in(pool, region).up > 0
     }
 
-    /// Refuses a command that leaves a used pool without any region that is up, since that would be a self-inflicted
+    /// Refuses a command that leaves a pool in use without any region that is up, since that would be a self-inflicted
     /// outage. Also refuses a command that leaves only regions of weight 0, which were deliberately given no traffic.
-    /// Pools with one region are exempt because their clients stay there; see [`State::stuck_names`].
+    ///
+    /// Pools with one region are exempt, because their clients stay on that region; see [`State::stuck_names`].
     pub(crate) fn check_remaining_regions(
         &self,
         before: &Self,
         proposal: &Proposal,
     ) -> Result<(), Reply> {
         let command = &proposal.command;
-        // Older generations check fewer commands or none, and all members must reach the same result.
+        // In older format generations, check only the commands that older members check, so that all members reach the
+        // same result.
         let is_checked = match self.generation {
             Generation::FIRST => false,
-            // Clearing an override only lets probe results apply again, and those are never checked.
+            // Do not check a command that clears an override. It only lets probe results apply again, and probe results
+            // are never refused.
             generation if generation >= Generation::THIRTEENTH => {
                 command.moves_traffic() && !matches!(command, Command::ClearOverride(_))
             }
@@ -192,7 +196,8 @@ impl State {
             |state: &Self, pool: &Pool| state.remaining(pool, None, None).max(Remaining::Down);
         let used: LazyCell<BTreeSet<&PoolId>, _> =
             LazyCell::new(|| self.config.names.values().map(|name| &name.pool).collect());
-        // Returns the pool and its remaining regions if the command made them worse.
+        // If the command lowered the best kind of region that remains in a pool, returns the pool's ID and the new
+        // kind.
         let worse = |pool: &Arc<Pool>| {
             let was = before.config.pools.get(&pool.id).filter(|was| !has_single_region(was))?;
             if self.first_region_takes_traffic(pool) {
@@ -227,7 +232,8 @@ impl State {
     /// Returns whether the first region of a pool is up and has a weight. This shortcut avoids a full evaluation for
     /// most pools.
     fn first_region_takes_traffic(&self, pool: &Pool) -> bool {
-        // Earlier generations do not count endpoints that are forced up.
+        // Skip the shortcut before format generation 13, where an endpoint that is forced up but fails its probes does
+        // not count as up.
         let first = pool.endpoints.first().filter(|_| self.generation >= Generation::THIRTEENTH);
         let region = first.map(|endpoint| self.region_in(pool, &endpoint.region));
         region.is_some_and(|region| region.is_up() && region.weight > 0)

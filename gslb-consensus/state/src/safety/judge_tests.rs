@@ -1,6 +1,7 @@
-//! Compares [`State::check_remaining_regions`] with a reference that evaluates every region of every pool.
+//! Compares [`State::check_remaining_regions`] with a reference implementation that evaluates every region of every
+//! pool.
 //!
-//! Released nodes use the algorithm of the reference, and all nodes must refuse the same log entries with the same text.
+//! Released nodes use the reference algorithm, and all nodes must refuse the same log entries with the same text.
 
 use super::Remaining;
 use crate::bench::{overriding, put, region, set_override, weigh};
@@ -17,7 +18,7 @@ use std::sync::Arc;
 
 const REGIONS: [&str; 2] = ["fra", "iad"];
 
-/// The settings and the regions of the endpoints of the pool `web`.
+/// Variants of the pool `web`. Each has the pool's settings and the region of each endpoint.
 const LAYOUTS: [(&str, &str); 5] = [
     ("monitor = \"m\"", "fra iad"),
     ("monitor = \"m\"", "iad fra iad"),
@@ -67,7 +68,7 @@ impl Scenario {
                 has_no_weight.then(|| weigh(id, 0)),
             ];
             for command in commands.into_iter().flatten() {
-                // A command for a region without endpoints may be refused.
+                // Ignore refusals, which can occur if the region has no endpoints.
                 if let Ok(next) = state.dry_run(overriding("INC-1", command)) {
                     state = next;
                 }
@@ -107,7 +108,8 @@ fn reference_remaining(state: &State, pool: &Pool) -> Remaining {
     pool.regions().into_iter().map(of_region).max().unwrap()
 }
 
-/// Returns the first pool in use that had several regions and is worse off than `before`.
+/// Returns the first pool whose best remaining region is worse than in `before`. Skips pools that are unused or had
+/// only one region.
 fn reference_worse_pool(before: &State, after: &State) -> Option<(PoolId, Remaining)> {
     after.config.pools.values().find_map(|pool| {
         let previous = before.config.pools.get(&pool.id)?;
@@ -145,7 +147,7 @@ fn every_generation_refuses_the_same_changes_as_the_reference() {
     let empty = State { generation: Generation::NEWEST, ..State::default() };
     let commands = LAYOUTS.map(|(settings, regions)| put(&traffic_file(settings, regions)));
     let layouts: Vec<State> = commands.iter().map(|put| empty.dry_run(put).unwrap()).collect();
-    // A new configuration is judged in all pools.
+    // Use a command that applies a configuration, because such a command is checked against all pools.
     let proposal: Proposal = commands[0].clone().into();
     let (rng_seed, failure_persistence) = (RngSeed::Fixed(13), None);
     let config = ProptestConfig { cases: 60, rng_seed, failure_persistence, ..Default::default() };

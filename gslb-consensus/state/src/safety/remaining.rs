@@ -50,14 +50,15 @@ impl State {
         family: Option<Family>,
     ) -> Remaining {
         let state = |endpoint| self.endpoint_state(pool, endpoint).0;
-        // Before generation 13, an endpoint that is forced up while its probes fail counted only in checks for drills.
+        // Before format generation 13, an endpoint that is forced up but fails its probes counts as up only in checks
+        // for drills.
         let counts_forced = self.generation >= Generation::THIRTEENTH || gone.is_some();
         let is_up = |endpoint| {
             state(endpoint) == EndpointState::Up
                 && (counts_forced || self.health.is_up(&endpoint.id))
         };
-        // A region that awaits failback still serves as a last resort. Before generation 14, drills could not rely on
-        // such a region.
+        // A region that awaits failback counts, because it still serves as a last resort. Before format generation 14,
+        // checks for drills do not count it.
         let waits = |status: &RegionInPool| {
             status.awaits_failback && gone.is_some() && self.generation < Generation::FOURTEENTH
         };
@@ -82,11 +83,11 @@ impl State {
         others.map(takes).max().unwrap_or(Remaining::Nothing)
     }
 
-    /// Returns the pools that a drill of `region` affects, which are the pools that have another region. Clients of
-    /// single-region pools stay.
+    /// Returns the pools that a drill of `region` affects, which are its pools that also have another region. Clients
+    /// of single-region pools stay on the region.
     ///
-    /// If all pools have only this region, returns them all, so that the drill is refused. Before generation 14, all
-    /// pools are always returned.
+    /// If all of the region's pools have no other region, returns them all, so that the drill is refused. Before format
+    /// generation 14, it always returns all of the region's pools.
     pub(crate) fn drilled_pools(
         &self,
         region: &RegionId,
@@ -103,8 +104,9 @@ impl State {
 
     /// Returns whether drills skip a pool because it has only one region.
     pub(crate) fn is_spared_by_drills(&self, pool: &PoolId) -> bool {
-        // An observer's state always has generation 1, and only members that support skipping send it such drills. A
-        // real cluster of generation 1 has no drills.
+        // Skip such pools from format generation 14 on, and also in generation 1, which an observer's state always has.
+        // An observer receives these drills only from members that skip such pools. A real cluster of generation 1 has
+        // no drills.
         let is_known =
             self.generation >= Generation::FOURTEENTH || self.generation == Generation::FIRST;
         is_known && self.config.pools.get(pool).is_some_and(|pool| has_single_region(pool))
@@ -136,7 +138,8 @@ impl State {
         let ids: BTreeSet<&PoolId> = pools.iter().map(|pool| &pool.id).collect();
         let here = |name: &&Arc<SteeredName>| ids.contains(&name.pool);
         let mut names = self.config.names.values().filter(here).peekable();
-        // A weight or a drill leaves the region up, so only an override triggers the fallback.
+        // Count a fallback only if the command is an override. A weight or a drill leaves the region up, so the
+        // fallback would not be served.
         let has_fallback = |name: &Arc<SteeredName>| {
             matches!(command, Command::SetOverride(_))
                 && matches!(self.all_down(name), AllDown::Fallback(_))

@@ -27,8 +27,8 @@ ns1 60 A 192.0.2.53
 """
 "#;
 
-/// Builds a state from pools and their endpoints, where `fra4` means an IPv4 address in fra. Each pool gets the name
-/// `POOL.g.example`.
+/// Builds a state from pools and their endpoints, where `fra4` means an IPv4 address in region `fra`. Each pool gets
+/// the steered name `POOL.g.example`.
 fn state(pools: &[(&str, &str)]) -> State {
     let mut file = TrafficFile::extending(DOCUMENT);
     for (n, (pool, endpoints)) in pools.iter().enumerate() {
@@ -106,7 +106,7 @@ fn remaining_regions_are_computed_per_address_family() {
     }
 }
 
-/// Returns the stuck names, each formatted as `region: pool answer`.
+/// Returns the names whose clients cannot leave a region that was taken out, each formatted as `region: pool answer`.
 fn stuck(state: &State) -> Vec<String> {
     let lines = state.stuck_names().into_iter().map(|stuck| {
         let name = stuck.names[0].to_string();
@@ -139,7 +139,7 @@ fn names_are_stuck_without_another_region() {
         (drain(region("fra")), &out),
         (set_override(region("fra"), OverrideKind::ForceDown, 60_000), &out),
         (set_override(region("fra"), OverrideKind::ForceUp, 60_000), &Vec::new()),
-        // The region is still up, so the all-down policies do not apply.
+        // A region of weight 0 is still up, so the policies' settings for a pool without any region up do not apply.
         (weigh("fra", 0), &with_family),
         (weigh("fra", 1), &Vec::new()),
         (drain(region("iad")), &Vec::new()),
@@ -191,7 +191,7 @@ fn region_removal_requires_traffic_to_move() {
         (&alone, drain(region("spare")), None),
         (&shared, drain(region("fra")), None),
         (&shared, drill("fra"), None),
-        // With a fallback, clients have somewhere to go.
+        // The drain is allowed, because the clients receive the fallback.
         (&sorry, drain(region("fra")), None),
         (&sorry, weigh("fra", 0), Some(two)),
     ] {
@@ -205,7 +205,8 @@ fn region_removal_requires_traffic_to_move() {
             (message, reason) => message.is_none() && reason.is_none(),
         };
         assert!(fits, "{}: {message:?}", command.summary());
-        // `apply` does not repeat this check, so logged commands behave as before.
+        // `apply` does not repeat this check, so it accepts the same command. Replaying a logged command must give the
+        // same result in every version.
         if !matches!(command, Command::StartDrill(_)) {
             assert!(state(pools).dry_run(&command).is_ok(), "{}", command.summary());
         }

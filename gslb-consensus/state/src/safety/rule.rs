@@ -20,8 +20,8 @@ pub enum Rule {
     WeightStep(u16, BTreeSet<RegionId>),
     /// No manual or scheduled traffic changes are allowed during this time.
     Freeze(Freeze),
-    // The following variants require generation 13.
-    /// A configuration may not remove names that receive queries, or a large part of all names, without confirmation.
+    // The following variants require format generation 13.
+    /// A configuration needs confirmation if it removes names that receive queries, or a large share of all names.
     MaxRemoval,
     /// At least this many of these anycast sites must be announced.
     SitesAtLeast(u16, BTreeSet<String>),

@@ -74,7 +74,7 @@ impl SetRule {
     }
 }
 
-/// Newer kinds of rules use their own command numbers, so that older versions detect that they do not support them.
+/// Newer kinds of rules are logged under separate command kinds, so that older versions can detect them as unsupported.
 impl InLog for SetRule {
     fn kind(&self) -> u16 {
         match &self.rule {

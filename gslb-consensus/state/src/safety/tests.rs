@@ -75,7 +75,7 @@ fn region_count_rules_cover_every_kind_of_removal() {
                 let mut bench = cluster();
                 bench.rule(text);
                 bench.done(first.clone());
-                // A second drill is already refused because of the first drill.
+                // Skip pairs of drills, because the running drill blocks the second one regardless of the rule.
                 if matches!((&first, &out), (Command::StartDrill(_), Command::StartDrill(_))) {
                     continue;
                 }
@@ -95,7 +95,7 @@ fn region_count_rules_apply_per_pool() {
     bench.rule("never-together fra,iad");
     bench.done(drain(in_pool("web", "fra")));
     bench.assert_blocked(drain(in_pool("web", "iad")), "in pool web 0 of 2 regions would be left");
-    // In pool mail, iad is the first region to be taken out.
+    // Draining region `iad` in pool `mail` is allowed, because region `fra` is still enabled in that pool.
     bench.done(drain(in_pool("mail", "iad")));
 }
 
@@ -112,7 +112,7 @@ fn removing_last_region_requires_override() {
     // A region of weight 0 was deliberately given no traffic, so it must not silently receive all of it.
     bench.assert_blocked(weigh("sin", 0), "pool web would have only regions of weight 0 left");
     bench.done(overriding("INC-1", drain(region("sin"))));
-    // Once no region is left, further removals make nothing worse.
+    // No region is up any more, so forcing an endpoint down makes nothing worse and is allowed.
     bench.done(force_down);
 }
 

@@ -32,7 +32,7 @@ pub struct Secondary {
     /// The source prefixes that requests must come from. Empty means any address.
     pub from: Vec<Prefix>,
     pub notify: Vec<SocketAddr>,
-    /// The client whose answers are used for steered names in the transferred zone. `None` omits steered names.
+    /// Transfers contain the answers that this client would get for steered names. `None` omits steered names.
     pub steered: Option<Client>,
     pub needs_tls: bool,
 }

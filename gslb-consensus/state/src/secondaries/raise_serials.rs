@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// For each zone with secondaries, the SHA-256 hash of the generated content of its transfers, excluding the zone's own
-/// records.
+/// For each zone with secondaries, the SHA-256 hash of the steered answers and signatures in its transfers. The zone's
+/// static records are not hashed.
 pub type TransferDigests = BTreeMap<DnsName, [u8; 32]>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RaiseSerials {
-    /// The changed digests by zone. `None` if the transfer contains only the zone's own records.
+    /// The changed digests by zone. `None` if the transfer contains only the zone's static records.
     pub digests: BTreeMap<DnsName, Option<[u8; 32]>>,
 }
 

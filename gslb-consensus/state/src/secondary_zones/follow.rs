@@ -26,8 +26,8 @@ impl State {
             }
             let known = self.known_zone(&apex, before);
             let catalog = &member.catalog;
-            // RFC 9432 5.4 resets a zone whose member name changed. The old records are served until the new transfer
-            // completes.
+            // Request a full transfer if the zone's member name in the catalog changed (RFC 9432 5.4). The old records
+            // are served until that transfer completes.
             let source_changed = known.member_of.as_ref() != Some(&member)
                 || before.zones.get(catalog) != self.config.zones.get(catalog);
             next.insert(apex, self.renewed(known, Some(member), source_changed));
@@ -51,7 +51,8 @@ impl State {
 
     /// Updates the catalog members after the NS records of the declared zone `apex` changed.
     ///
-    /// Every first transfer changes NS records, so the evaluation of all zones is skipped where it cannot have an effect.
+    /// This evaluates all zones, so it returns early if the change cannot affect any member. The shortcut matters
+    /// because the first transfer of every zone changes NS records.
     pub(super) fn reconcile_delegations(&mut self, apex: &DnsName) {
         match &self.secondary_zones.catalogs {
             Catalogs::Absent => return,
@@ -76,7 +77,8 @@ impl State {
         Arc::make_mut(&mut self.secondary_zones).catalogs = catalogs;
     }
 
-    /// Returns the members of all catalogs, plus the listed zones that are neither accepted as members nor configured.
+    /// Returns the zones that are catalog members or are listed in a catalog. Omits the zones that the traffic file
+    /// declares.
     fn listed_zones(&self) -> BTreeSet<DnsName> {
         let mut listed = BTreeSet::new();
         for (apex, known) in self.secondary_zones.iter() {

@@ -7,8 +7,9 @@ use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The result of a refresh. It is logged when refreshes start or stop failing, and otherwise four times per SOA
-/// `expire` interval. A new leader therefore expires a zone at most a quarter of that interval early.
+/// The result of a zone refresh. The leader logs it when refreshes start or stop failing, and otherwise four times per
+/// SOA `expire` interval. A new leader sees only logged refreshes, so it may expire a zone up to a quarter of that
+/// interval early.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NoteRefresh {
     pub zone: DnsName,

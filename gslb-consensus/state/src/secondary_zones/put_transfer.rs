@@ -12,8 +12,8 @@ use gslb_model::{DnsName, Zone};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The changes of one zone transfer. The payload is the staged chunks followed by `rest`. It holds the length of the
-/// removed records, the removed records and the added records.
+/// The changes of one zone transfer. The payload is the staged chunks followed by the field `rest`. It has three
+/// sections: the byte length of the removed records, the removed records, and the added records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutTransfer {
     pub zone: DnsName,

@@ -27,7 +27,7 @@ pub struct Size {
 /// The result of the last evaluation of the catalogs.
 #[derive(Clone, Debug, Default)]
 pub(super) enum Catalogs {
-    /// Another evaluation may change the members.
+    /// The catalogs must be evaluated again, because their members may change.
     #[default]
     Unsettled,
     /// The configuration declares no catalog.

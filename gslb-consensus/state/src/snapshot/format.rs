@@ -51,7 +51,7 @@ impl DialsAndHistory {
 }
 
 impl State {
-    /// Encodes the whole state in the format of its generation. Equal states produce equal bytes.
+    /// Encodes the whole state in the snapshot format of its format generation. Equal states produce equal bytes.
     pub fn encode(&self) -> Vec<u8> {
         self.encode_after(Vec::new())
     }
@@ -93,7 +93,7 @@ impl State {
             bytes = append(&self.secondaries, append(&self.tsig_keys, bytes));
             bytes = append(&self.secondary_zones, append(&self.transfer_digests, bytes));
         }
-        // `in_previous_format_if_lossless` must check each of these fields.
+        // `in_previous_format_if_lossless` must check every field that format 13 adds.
         if format >= FORMAT_13 {
             bytes = append(&self.audit_retention, bytes);
         }
@@ -150,8 +150,8 @@ impl State {
         check_generation(check_no_trailing_bytes(state, body)?)
     }
 
-    /// Returns the state in generation 14 if it uses no field that requires format 13, so that release b4a7068 can read
-    /// a backup of it. The leader raises the generation again after a restore.
+    /// Lowers the state to format generation 14 if it uses no field that requires snapshot format 13. Release b4a7068
+    /// can then read a backup of it. The leader raises the generation again after a restore.
     #[must_use]
     pub fn in_previous_format_if_lossless(mut self) -> Self {
         if self.generation == Generation::FIFTEENTH
@@ -183,7 +183,7 @@ impl State {
     }
 }
 
-/// Refuses a state whose generation this version does not support.
+/// Refuses a state whose format generation this version does not support.
 fn check_generation(state: State) -> Result<State, UnknownFormat> {
     if state.generation.is_known() {
         return Ok(state);

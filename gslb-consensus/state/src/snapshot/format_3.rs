@@ -1,8 +1,10 @@
-//! Snapshot format 3, which predates generations.
+//! Snapshot format 3, which predates format generations.
 //!
-//! This format is still written, because a cluster of generation 1 may have members that cannot read newer formats. It
-//! omits only fields that require generation 2. Types that are not defined here are shared with the current format. If
-//! you change the encoding of such a type, keep a copy of the old definition here.
+//! This format is still written, because a cluster of format generation 1 may have members that cannot read newer
+//! formats. It omits only fields that require generation 2.
+//!
+//! Types that are not defined here are shared with the current format. If you change the encoding of such a type, keep
+//! a copy of the old definition here.
 
 use crate::config::layout_1::ConfigV1;
 use crate::{

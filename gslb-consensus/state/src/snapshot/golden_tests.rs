@@ -1,7 +1,8 @@
-//! Data written by any release must stay readable forever, so its golden files and command encodings must never change.
+//! Tests that data written by any release stays readable. The golden files and command encodings of a release must
+//! never change.
 //!
-//! A command that needs more fields gets a new kind in a new generation. When a version is released, add its files to
-//! [`RELEASED`] and set [`GENERATION`] to its generation.
+//! A command that needs more fields gets a new kind in a new format generation. When a version is released, add its
+//! files to [`RELEASED`] and set [`GENERATION`] to its format generation.
 
 use crate::command::codec::is_known_kind;
 use crate::command::{
@@ -38,10 +39,10 @@ const RELEASED: [(&[u8], &str); 4] = [
     ),
 ];
 
-/// The newest generation that a released version writes.
+/// The newest format generation that a released version writes.
 const GENERATION: u16 = 2;
 
-/// A traffic file that uses every table of a generation 1 configuration.
+/// A traffic file that uses every table available in format generation 1.
 const DOCUMENT: &str = r#"
 [[zones]]
 name = "gslb.example"
@@ -102,7 +103,7 @@ prefix = "203.0.113.0/24"
 country = "DE"
 "#;
 
-/// Returns sample commands of generation 1, keyed by kind.
+/// Returns sample commands of format generation 1, keyed by kind.
 fn commands() -> BTreeMap<u16, Proposal> {
     let config = Arc::new(document::read(DOCUMENT, None, &|_| Err(String::new())).unwrap());
     let record = NodeRecord { name: "n1".into(), raft: "r:1".into(), api: "a:1".into() };
@@ -208,17 +209,17 @@ fn released_golden_files_are_unchanged() {
     }
 }
 
-/// Returns the command kinds that a generation introduced.
+/// Returns the command kinds that a format generation introduced.
 fn kinds_of(generation: u16) -> Vec<u16> {
     let is_in_generation = |kind: &u16| Generation::of_kind(*kind).number() == generation;
     (0..1_000).filter(is_in_generation).filter(|kind| is_known_kind(*kind)).collect()
 }
 
-/// Kinds of generation 2 that are covered only by the golden tests in their own modules, because no released node
-/// logged a sample of reasonable size.
+/// Command kinds of format generation 2 for which no released node logged a sample of reasonable size. The golden tests
+/// in their own modules cover them instead.
 const NOT_LOGGED: [u16; 6] = [34, 40, 81, 85, 88, 100];
 
-/// The golden commands of generation 2 are taken from the log of a released node.
+/// The golden commands of format generation 2 are taken from the log of a released node.
 #[test]
 fn released_log_entries_round_trip() {
     let golden = include_str!("golden/commands-2.txt").lines();

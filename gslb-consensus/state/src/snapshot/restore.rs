@@ -4,7 +4,7 @@ use crate::{AuditEntry, Caller, NodeRecord, Proof, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The details of a restore, which become the first audit record of the new history.
+/// The details of a restore from a backup, which become the first audit record after it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RestoreDetails {
     pub by: String,
@@ -19,11 +19,11 @@ pub struct RestoreDetails {
     pub at_ms: u64,
 }
 
-/// Size of the block of node IDs that each history gets.
+/// Size of the block of node IDs reserved for each history number. A restore raises the history number.
 const NODE_IDS_PER_HISTORY: u64 = 1_000;
 
 impl State {
-    /// Returns the state with which a single node continues under a higher history number.
+    /// Returns the state with which a single node continues after a restore, under the higher history number `history`.
     ///
     /// The log index continues, so that indexes stored in the state keep their order. Desired roles and invites are
     /// dropped. Votes are dropped because their nodes are gone, and the committed health stays unchanged until this
@@ -38,7 +38,7 @@ impl State {
         self.history = history;
         self.nodes = Arc::new(BTreeMap::from([(id, record)]));
         self.desired_roles = Arc::default();
-        // An invite may have been used since the backup, and must not be usable again.
+        // Drop all invites, because one may have been used since the backup and must not be usable again.
         let joining = Arc::make_mut(&mut self.joining);
         joining.invites.clear();
         joining.granted.clear();
@@ -78,7 +78,7 @@ impl State {
         self
     }
 
-    /// Adds the first audit record of the new history. It has no log entry, because the new log starts with this state.
+    /// Adds the audit record of the restore. It has no log entry, because the new log starts with this state.
     fn audit_restore(&mut self, details: RestoreDetails) {
         let after = format!("history {}, revision {}", self.history, self.revision());
         Arc::make_mut(&mut self.audit).add(AuditEntry {

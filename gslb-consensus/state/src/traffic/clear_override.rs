@@ -31,7 +31,7 @@ impl Change for ClearOverride {
     }
 }
 
-/// Pool overrides use their own command kind, because generation 1 does not support them.
+/// Pool overrides use a separate command kind, because format generation 1 does not support them.
 impl InLog for ClearOverride {
     fn kind(&self) -> u16 {
         if matches!(self.target, OverrideTarget::Pool(..)) { 81 } else { 4 }
@@ -49,8 +49,8 @@ impl ClearOverride {
 }
 
 impl State {
-    /// Returns a hint for clearing a region that has no override itself. The hint names a drill or a narrower override
-    /// in that region and how to end it.
+    /// Returns a hint for an operator who tries to clear a region that has no region-wide override. The hint names a
+    /// drill or a narrower override in that region, and explains how to end it.
     pub fn hint_for_clear(&self, target: &OverrideTarget) -> Option<String> {
         let OverrideTarget::Region(region) = target else { return None };
         if let Some(drill) = self.drills.running.values().find(|drill| drill.region == *region) {
@@ -60,7 +60,8 @@ impl State {
             OverrideTarget::Pool(pool, other) if other == region => {
                 Some(format!("; one stands on pool {pool}: gslbctl clear {region} --pool {pool}"))
             }
-            // Members of generation 1 give no hint about endpoints, and all members must return the same reply.
+            // Omit the hint about endpoints in format generation 1, because older members lack it and all members must
+            // return the same reply.
             OverrideTarget::Endpoint(id) if self.generation > Generation::FIRST => {
                 let (_, endpoint) = self.config.endpoint(id)?;
                 let is_here = endpoint.region == *region;

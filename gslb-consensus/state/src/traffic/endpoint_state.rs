@@ -68,9 +68,9 @@ impl State {
 
     /// Returns the states of a pool's endpoints, in pool order.
     ///
-    /// If operators have taken out all endpoints, clients still receive some of them. In that case, endpoints that
-    /// would be up without the override of their region count as drained. The others count as forced down, so that they
-    /// are served last.
+    /// If operators have taken out all endpoints, clients still receive some of them. An endpoint then counts as
+    /// drained if it would be up without the override of its region. All other endpoints count as forced down, so that
+    /// they are served last.
     pub fn endpoint_states(&self, pool: &Pool) -> Vec<EndpointState> {
         let states = pool.endpoints.iter().map(|endpoint| self.endpoint_state(pool, endpoint).0);
         let states: Vec<EndpointState> = states.collect();
@@ -91,9 +91,11 @@ impl State {
         pool.endpoints.iter().map(last).collect()
     }
 
-    /// Returns the override that applies to an endpoint: its own, else that of its pool and region, else that of its
-    /// region. A wider override that takes the endpoint out beats a narrower force-up, so that a forgotten force-up
-    /// cannot keep a drained region in service.
+    /// Returns the override that applies to an endpoint. The narrowest override takes precedence: first the endpoint's,
+    /// then the one for its pool in its region, then the region's.
+    ///
+    /// As an exception, a wider override that takes the endpoint out beats a narrower force-up. A forgotten force-up
+    /// therefore cannot keep a drained region in service.
     pub fn override_for(
         &self,
         pool: &Pool,

@@ -24,8 +24,8 @@ impl State {
 
     /// Updates the derived state of the pools in the scope `touched`.
     pub(crate) fn reconcile_pools(&mut self, touched: &Scope) {
-        // Older generations recompute every pool. The result should be the same, but do as they do to rule out
-        // divergence.
+        // Before format generation 13, recompute every pool, as older members do. The result should be the same, but
+        // this rules out divergence.
         let touched =
             if self.generation < Generation::THIRTEENTH { &Scope::Cluster } else { touched };
         let config = Arc::clone(&self.config);

@@ -7,8 +7,8 @@
 //! ```
 //!
 //! A region fails over only to regions that come later in the policy's order. A standby that fails briefly while the
-//! first choice is serving has not failed over, and stays available. If a waiting region steps in because an operator
-//! or a drill took out the others, it waits again once one of them returns.
+//! first choice is serving has not failed over, and stays available. A waiting region serves temporarily if an operator
+//! or a drill takes out all other regions. It waits again once one of them returns.
 
 use crate::{EndpointState, State};
 use gslb_model::{Config, Endpoint, Failover, Pool, PoolId, RegionId};
@@ -118,8 +118,9 @@ impl State {
         first(1).or_else(|| first(0))
     }
 
-    /// Returns whether a region that is not awaiting failback has failed, or there is no such region. Regions taken out
-    /// by an operator or a drill do not count as failed, because they will return.
+    /// Returns whether the regions that await failback have lost their replacement. This is the case if one of the
+    /// other regions has failed, or if there is no other region. Regions taken out by an operator or a drill do not
+    /// count as failed, because they will return.
     fn are_others_lost(&self, pool: &Pool) -> bool {
         let regions = pool.regions();
         let mut others = regions.iter().filter(|id| !self.awaits_failback(&pool.id, id)).peekable();
@@ -137,7 +138,8 @@ impl State {
         !self.region_in(pool, region).is_up() && here.any(is_sick)
     }
 
-    /// Cancels the failovers of a pool since `since_ms`, after the brake has identified them as a false alarm.
+    /// Cancels the failovers of a pool since `since_ms`, after the mass-failure brake has identified them as a false
+    /// alarm.
     pub(crate) fn cancel_failovers_since(&mut self, pool: &PoolId, since_ms: u64) {
         let is_false = |pool_id: &PoolId, at_ms: u64| pool_id == pool && at_ms >= since_ms;
         if self.awaiting_failback.iter().any(|((pool_id, _), at_ms)| is_false(pool_id, *at_ms)) {
@@ -178,7 +180,7 @@ fn manual_failovers<'c>(
     failovers.filter(|failover| failover.is_manual())
 }
 
-/// Returns the pools that have a name without a policy.
+/// Returns the pools used by a steered name that has no policy.
 pub(super) fn pools_without_policy(config: &Config) -> BTreeSet<PoolId> {
     let names = config.names.values().filter(|name| name.policy.is_none());
     names.map(|name| name.pool.clone()).collect()

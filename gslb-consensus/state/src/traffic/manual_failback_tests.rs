@@ -109,7 +109,7 @@ fn resume_uses_slow_start_if_region_had_no_traffic() {
         bench.votes(&[("f1", true), ("i1", true)]);
         bench.votes(&[("f1", false)]);
         bench.votes(&[("f1", true)]);
-        // Each report takes one second, so any slow start from the recovery is over by the end.
+        // Send 11 reports of one second each, so that any slow start caused by the recovery is over.
         (0..11).for_each(|_| bench.votes(&[("i1", true)]));
         assert_eq!(bench.kept_share("fra"), 1_000);
         bench.done(resume("fra", None));
@@ -122,7 +122,7 @@ fn no_failover_without_an_alternative() {
     let mut bench = all_up();
     bench.votes(&[("f1", false), ("i1", false), ("s1", false)]);
     assert!(bench.waiting().is_empty());
-    // The first region to recover takes the traffic, and the preferred region then awaits failback.
+    // Region `iad` recovers first and takes the traffic, so the preferred region `fra` now awaits failback.
     bench.votes(&[("i1", true)]);
     assert_eq!(bench.waiting(), ["fra"]);
 }
@@ -154,7 +154,7 @@ fn overrides_take_precedence_over_probes_for_failback() {
     bench.done(set_override(region("fra"), OverrideKind::ForceUp, None));
     bench.votes(&[("f1", false)]);
     assert!(bench.waiting().is_empty());
-    // In the opposite order, a region that failed over and is then forced up can be resumed.
+    // If a region fails over first and is forced up afterwards, an operator can fail back to it.
     let mut bench = all_up();
     bench.votes(&[("f1", false)]);
     bench.done(set_override(region("fra"), OverrideKind::ForceUp, None));
@@ -183,12 +183,12 @@ fn region_that_must_serve_stops_waiting() {
     bench.votes(&[("f1", false)]);
     bench.votes(&[("f1", true)]);
     assert_eq!(bench.waiting(), ["fra"]);
-    // No other region is up, so fra serves again and keeps serving after iad recovers.
+    // No other region is up, so region `fra` serves again. It keeps serving after region `iad` recovers.
     bench.votes(&[("i1", false)]);
     assert!(bench.waiting().is_empty());
     bench.votes(&[("i1", true)]);
     assert!(bench.waiting().is_empty());
-    // The same applies if a third region is healthy but drained.
+    // Region `fra` also stops waiting if region `iad` fails while region `sin` is healthy but drained.
     bench.votes(&[("f1", false)]);
     bench.votes(&[("f1", true), ("s1", true)]);
     bench.done(set_override(region("sin"), OverrideKind::Drain, None));
@@ -205,7 +205,8 @@ fn stand_in_for_drained_regions_keeps_waiting() {
     for id in ["iad", "sin"] {
         bench.done(set_override(region(id), OverrideKind::Drain, None));
     }
-    // Reports in the meantime change nothing, even if a drained region is restarted.
+    // While the other regions are drained, region `fra` keeps awaiting failback, even if a drained region fails and
+    // recovers.
     bench.votes(&[("s1", true)]);
     bench.votes(&[("i1", false)]);
     bench.votes(&[("i1", true)]);

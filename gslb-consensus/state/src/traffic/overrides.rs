@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub enum OverrideTarget {
     Region(RegionId),
     Endpoint(EndpointId),
-    /// The endpoints of one region in one pool. Requires generation 2.
+    /// The endpoints of one region in one pool. Requires format generation 2.
     Pool(PoolId, RegionId),
 }
 

@@ -16,7 +16,7 @@ pub struct RegionInPool {
     pub needs: usize,
     /// The effective weight, either configured or set at run time.
     pub weight: u16,
-    /// The traffic dial set by the region's runtime weight.
+    /// The traffic dial: the fraction of its steered traffic that the region keeps under its runtime weight.
     pub dial: Dial,
     /// Share of its traffic that the region keeps after drills, load shedding and slow start, per mille.
     pub kept: u16,

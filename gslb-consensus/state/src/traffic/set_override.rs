@@ -40,7 +40,7 @@ impl Change for SetOverride {
     }
 }
 
-/// Pool overrides use their own command kind, because generation 1 does not support them.
+/// Pool overrides use a separate command kind, because format generation 1 does not support them.
 impl InLog for SetOverride {
     fn kind(&self) -> u16 {
         if matches!(self.target, OverrideTarget::Pool(..)) { 80 } else { 3 }

@@ -17,8 +17,8 @@ pub struct SetWeight {
     /// The weight, from 0 to 1000. `None` restores the configured weight.
     pub weight: Option<u16>,
     pub reason: String,
-    /// Whether the weight is a traffic dial. Otherwise it only splits traffic among tied regions. This flag is encoded
-    /// in the command kind.
+    /// Whether the weight is a traffic dial, which scales all traffic steered to the region. Otherwise it only splits
+    /// traffic among equally ranked regions. This flag is encoded in the command kind.
     #[serde(skip)]
     pub dial: bool,
 }

@@ -74,7 +74,8 @@ impl State {
         }
     }
 
-    /// Clears the outage marks of a pool after a false alarm, so that its regions return without a slow start.
+    /// Forgets which regions of a pool were out of service, so that they return without a slow start. The mass-failure
+    /// brake calls this after a false alarm.
     pub(crate) fn forget_outages(&mut self, pool: &PoolId) {
         let is_out = |id: &PoolId, start: &SlowStart| id == pool && start.keep == 0;
         if self.slow_starts.iter().any(|((id, _), start)| is_out(id, start)) {

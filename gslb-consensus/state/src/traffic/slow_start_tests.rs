@@ -123,7 +123,7 @@ fn false_alarm_triggers_no_slow_start() {
     assert_eq!(bench.down().len(), 4);
     bench.vote(1, false, &["sin-1", "sin-2"]);
     assert_eq!((bench.down().len(), bench.all_kept()), (0, [1_000; 3]));
-    // The first recovery does not release the brake for the other regions.
+    // When one endpoint recovers, the mass-failure brake still keeps the other failed endpoints up.
     bench.vote(1, true, &["sin-1"]);
     assert_eq!((bench.down().len(), bench.all_kept()), (0, [1_000; 3]));
     bench.vote(1, true, &ALL);

@@ -1,8 +1,8 @@
 //! Weights that an operator set at run time.
 //!
 //! A runtime weight is a **traffic dial**. With a runtime weight of 20 and a configured weight of 100, a region gets a
-//! fifth of the traffic that any policy steers to it, and the rest goes to the next regions. Weights set before
-//! generation 13 only split traffic among tied regions until they are set again.
+//! fifth of the traffic that any policy steers to it, and the rest goes to the next regions. Weights set before format
+//! generation 13 only split traffic among equally ranked regions until they are set again.
 
 use crate::{Revision, State};
 use gslb_model::limits::WEIGHT_MAX;
@@ -35,7 +35,8 @@ pub struct Weights {
     pub regions: BTreeMap<RegionId, RuntimeWeight>,
     /// Per-pool weights, which take precedence over the weight of the region.
     pub pools: BTreeMap<(PoolId, RegionId), RuntimeWeight>,
-    /// The weights in either map that are traffic dials. Snapshot format 4 does not store them; see `snapshot`.
+    /// The keys in `regions` and `pools` whose weights are traffic dials. Snapshot format 4 does not store them; see
+    /// `snapshot`.
     #[serde(skip)]
     pub dials: Dials,
 }
@@ -75,7 +76,7 @@ impl Weights {
     }
 }
 
-/// The fraction of its steered traffic that a region's runtime weight lets it keep, in millionths.
+/// A traffic dial: the fraction of its steered traffic that a region keeps under its runtime weight, in millionths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Dial(u32);
 
@@ -106,8 +107,9 @@ impl State {
         of_pool.map_or_else(|| self.region_weight(region), |w| w.weight)
     }
 
-    /// Returns the weight with which a region shares a pool's traffic. If the pool has its own weights, they are scaled
-    /// by the ratio of the region's effective weight to its configured weight.
+    /// Returns the weight that determines a region's share of a pool's traffic. If the traffic file gives the pool a
+    /// weight for the region, that weight is scaled by the ratio of the region's effective weight to its configured
+    /// weight.
     pub fn share(&self, pool: &Pool, region: &RegionId) -> u16 {
         let weight = self.weight(&pool.id, region);
         let Some(share) = pool.weights.get(region) else { return weight };
@@ -172,7 +174,7 @@ endpoints = [{ id = "f1", region = "fra", address = "192.0.2.1" }]
         let state = state.dry_run(put(DOCUMENT)).unwrap();
         let steps = [
             (set(None, Some(20), true), 200_000),
-            // A per-pool weight takes precedence over the region's weight, whether or not either is a dial.
+            // A per-pool weight takes precedence over the region's weight, whether or not they are traffic dials.
             (set(Some("web"), Some(50), false), 1_000_000),
             (set(Some("web"), Some(50), true), 500_000),
             (set(Some("web"), None, false), 200_000),

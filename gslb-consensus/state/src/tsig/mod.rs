@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
-/// Prefix that forms the actor name of a DNS update from its key name. It cannot collide with users or tokens, whose
-/// names contain no spaces.
+/// The actor name of a DNS update is this prefix followed by the key name. It cannot collide with the name of a user or
+/// token, because those names contain no spaces.
 pub const KEY_ACTOR: &str = "key ";
 
 /// TSIG keys by the key name that clients send.

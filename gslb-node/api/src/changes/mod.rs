@@ -1,6 +1,6 @@
 //! The table of all changes that operators can request.
 //!
-//! Each change has a row here, and a file that defines its request fields and converts them into a command.
+//! Each change has an entry in this table. A separate file defines its request fields and converts them into a command.
 
 mod access;
 mod cluster;
@@ -52,8 +52,8 @@ use std::str::FromStr;
 
 /// Generates the enum of all changes, their routes, and the conversion from request to command.
 ///
-/// `at` declares the route of a change. `own` declares a route whose handler returns its own response type. Path
-/// parameters are fields of the request.
+/// The attribute `at` declares the route of a change. The attribute `own` declares a route whose handler returns a
+/// dedicated response type. Path parameters are fields of the request.
 macro_rules! changes {
     ($(#[$of:meta])* pub enum $changes:ident {
         $(#[doc = $doc:literal] #[$kind:ident($method:ident, $path:literal)] $name:ident($request:ty),)+
@@ -212,7 +212,8 @@ changes! {
 }
 
 impl ChangeRequest {
-    /// Returns whether the request overrides the budget for large changes, or `None` if it needs no trial.
+    /// Returns whether the request overrides the memory and CPU budget for large changes. Returns `None` if the change
+    /// needs no trial build to check that budget.
     pub fn overrides_budget(&self) -> Option<bool> {
         match self {
             Self::PlaceData(request) => Some(request.override_safety),

@@ -5,7 +5,7 @@ use gslb_state::Revision;
 use gslb_state::anycast::Route;
 use serde::{Deserialize, Serialize};
 
-/// The path at which one node queries whether another will keep announcing its routes. `ipv4` or `ipv6` is appended.
+/// The path that a node requests to check whether a peer will keep announcing its routes. `ipv4` or `ipv6` is appended.
 pub const STAYS_PATH: &str = "/v1/anycast/stays/";
 
 /// The response to `GET /v1/anycast`.
@@ -31,9 +31,9 @@ pub struct AnycastReply {
 pub struct SiteLine {
     /// The name of the site.
     pub site: String,
-    /// The site's last committed route state; `nodes` shows the current announcements. One of `announced`, `kept` (not
-    /// withdrawn because too few sites would remain), `draining`, `drained`, `withdrawn` or `gone` (none of the site's
-    /// nodes both answers queries and reaches a router).
+    /// The site's last committed route state: `announced`, `kept`, `draining`, `drained`, `withdrawn` or `gone`. `kept`
+    /// means still announced, because too few sites would remain otherwise. `gone` means that no node of the site both
+    /// answers queries and reaches a router. `nodes` shows the current announcements.
     pub route: RouteState,
     /// The time at which the site entered this state, in ms since 1970.
     pub since_ms: u64,

@@ -31,8 +31,8 @@ pub struct InvitesReply {
     pub read: ReadLabel,
     /// The time of the last committed change, in ms since 1970.
     pub time_ms: u64,
-    /// The expiry time of the issuing key, with which the nodes sign certificates, in seconds since 1970; null if there
-    /// is no such key.
+    /// The expiry time of the key with which the nodes sign certificates, in seconds since 1970; null if there is no
+    /// such key.
     pub issuer_ends_s: Option<u64>,
     /// All invites, sorted by node name.
     pub invites: Vec<InviteLine>,

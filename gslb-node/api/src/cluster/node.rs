@@ -33,7 +33,7 @@ pub struct NodeReport {
     pub is_stranger: bool,
     /// The ID of a former member that recently contacted this node; null if there is none.
     pub stray: Option<u64>,
-    /// The IDs of the nodes that, within the last day, lost log entries that they had acknowledged to this node.
+    /// The IDs of the nodes that acknowledged log entries to this node and then lost them, within the last day.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub lost_entries: BTreeSet<u64>,
     /// The disk space of the node's data directory.
@@ -45,8 +45,8 @@ pub struct NodeReport {
     /// The state of the node's connection to each other node, by node ID.
     #[serde(default)]
     pub ways: BTreeMap<u64, Way>,
-    /// The endpoints that the node omits from answers based only on its own probes, while it is cut off from the
-    /// cluster.
+    /// The endpoints that the node omits from answers while it is cut off from the cluster, because its own probes of
+    /// them fail.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub subtracted: Vec<String>,
     /// The error of the last scheduled backup; null if that backup did not fail.
@@ -72,12 +72,12 @@ pub struct NodeReport {
     /// The revision from which the node answers DNS queries.
     #[serde(with = "revision")]
     pub served: Revision,
-    /// Present while the node is building a large change, or after it has given up building one.
+    /// The progress of a large change. Present while the node is building its serving data, or after it has given up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pending: Option<PendingChange>,
     /// The GeoIP data that the node uses.
     pub places: PlaceEdition,
-    /// The builds that the node has not finished. Absent in the reports of older releases.
+    /// The latency table and GeoIP data that the node is still building. Absent in the reports of older releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub building: Option<PendingBuilds>,
     /// The time since the node started, in ms.
@@ -104,7 +104,7 @@ pub struct NodeReport {
     /// The number of signed zones for which the node returns SERVFAIL because it cannot decrypt their keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zones_without_key: Option<usize>,
-    /// The node's budget for large changes. Absent in the reports of older releases.
+    /// The node's memory and CPU budget for large changes. Absent in the reports of older releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub budget: Option<Budget>,
     /// On the leader: the reasons why latency tables and scheduled key rollovers were refused.

@@ -11,8 +11,8 @@ pub struct PendingChange {
     /// The revision up to which the node serves health states, drains and weights.
     #[serde(with = "revision")]
     pub traffic_served: Revision,
-    /// The parts of the state whose latest version has crashed the node twice. The node serves their last working
-    /// versions.
+    /// The parts of the state, such as the traffic file or the DNSSEC keys, whose latest version has crashed the node
+    /// twice. The node serves their last working versions.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub failed: BTreeSet<ServingPart>,
 }
@@ -67,7 +67,7 @@ pub struct FeedLine {
     pub path: Vec<String>,
     /// The error of the last attempt to follow an upstream node; null if there is none.
     pub failed: Option<String>,
-    /// The number of times that the observer requested the full state again because an update did not match its state.
+    /// The number of resyncs. The observer requests the full state again whenever an update does not match its state.
     pub resyncs: u64,
     /// The time since the last resync, in ms; null if there was none or the observer runs an older release.
     pub resynced_ms_ago: Option<u64>,

@@ -53,7 +53,7 @@ pub struct StatusReply {
     /// A summary of the RTTs that load balancers measured. Absent if no load balancer reports RTTs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latency: Option<MeasuredLatency>,
-    /// The names that no other region can take over from a region that is taken out of service.
+    /// The names whose clients stay on a region that is taken out of service, because no other region can serve them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
     /// The problems that need an operator's attention, starting with problems that affect clients. Empty if all is
@@ -105,8 +105,7 @@ pub struct RegionStatus {
     pub capacity: Option<u32>,
     /// The region's load over the last 5 s, as a percentage of its capacity.
     pub used_percent: Option<f64>,
-    /// The share of its answers that the region keeps while it sheds load above its capacity, per mille; null if it
-    /// keeps all.
+    /// The share of its answers that the region keeps during load shedding, per mille; null if it sheds no load.
     pub kept_per_mille: Option<u16>,
     /// The load that the region's load balancers report. Absent if no monitor queries them, or if one of them does not
     /// respond.

@@ -26,19 +26,19 @@ pub struct ConfigParams {
     /// reason.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
-    /// The revision of the configuration from which the file was exported. The response then lists the later changes by
-    /// other users that the file reverts.
+    /// The revision of the configuration from which the file was exported. If the file reverts later changes by other
+    /// users, the response lists them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exported: Option<String>,
     /// Confirms that the caller has reviewed the names that the file removes, and accepts their removal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub confirmed: bool,
-    /// Indicates that the document is the current configuration with only one zone added or replaced, so it does not
-    /// confirm the other objects.
+    /// Indicates that the document is the current configuration with only one zone added or replaced. Such a request is
+    /// refused if it would approve sending secret headers to endpoints that await approval.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub one_zone: bool,
-    /// A comma-separated list of the parts that the document contains, in addition to regions, monitors, policies and
-    /// places. Use `GET /v1/config/sums` to find the parts that differ.
+    /// The parts of a large configuration that the document contains, separated by commas. The document also contains
+    /// all regions, monitors, policies and places. Use `GET /v1/config/sums` to find the parts that differ.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub parts: String,
     /// Required with `parts`: the `config` revision returned by `GET /v1/config/sums`. Parts that are not sent are kept
@@ -52,7 +52,8 @@ pub struct ConfigParams {
 pub struct ConfigSums {
     /// The revision of the last configuration change.
     pub config: String,
-    /// The SHA-256 of the canonical text of each part.
+    /// The SHA-256 of the canonical text of each part. A part is one large zone, or a group of names, pools and small
+    /// zones.
     pub sums: BTreeMap<String, String>,
 }
 
@@ -69,7 +70,7 @@ pub struct ConfigApplied {
     pub changes: Vec<ObjectChange>,
     /// Human-readable notes, for example about runtime weights that override the weights in the file.
     pub notes: Vec<String>,
-    /// The names that no other region can take over from a region that is taken out of service.
+    /// The names whose clients stay on a region that is taken out of service, because no other region can serve them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
     /// The forecast of how traffic would move. Present only if `plan` was requested.

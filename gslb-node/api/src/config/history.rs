@@ -54,7 +54,7 @@ pub struct AppliedLine {
     pub actor: String,
     /// The reason given for the change.
     pub reason: String,
-    /// The command that made the change: `apply`, or `undo` or `apply --from-revision` followed by a revision.
+    /// The command that made the change: `apply`, `undo REVISION` or `apply --from-revision REVISION`.
     pub command: String,
     /// The number of added objects.
     pub added: u32,

@@ -41,7 +41,7 @@ pub struct PlanReply {
     /// Human-readable notes, for example that the change would end another user's override.
     #[serde(default)]
     pub notes: Vec<String>,
-    /// The names that no other region can take over from a region that is taken out of service.
+    /// The names whose clients stay on a region that is taken out of service, because no other region can serve them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
     /// The reason why the change would be refused for exceeding a region's capacity. Absent if the capacities suffice.

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A removal is significant if it exceeds both this percentage of all names and [`SIGNIFICANT_NAMES`].
+/// Percentage of all names above which a removal is significant. It must also exceed [`SIGNIFICANT_NAMES`] names.
 const SIGNIFICANT_PERCENT: usize = 30;
 /// Number of unqueried names that can always be removed at once, regardless of their share of all names.
 const SIGNIFICANT_NAMES: usize = 10;

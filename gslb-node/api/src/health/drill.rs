@@ -22,7 +22,7 @@ pub struct DrillStarted {
     pub projected: BTreeMap<String, u16>,
     /// True if the projection is based on recent queries. If false, all locations have the same weight.
     pub measured: bool,
-    /// The names that no other region can take over from a region that is taken out of service.
+    /// The names whose clients stay on a region that is taken out of service, because no other region can serve them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
 }

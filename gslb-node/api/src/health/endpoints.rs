@@ -59,8 +59,8 @@ pub struct EndpointHealth {
     pub why: EndpointCause,
     /// The combined verdict of the probing nodes, regardless of overrides; null if no node has voted.
     pub agreed_up: Option<bool>,
-    /// The time at which the override was set or, without an override, the combined verdict last changed, in ms since
-    /// 1970.
+    /// The time at which the override was set, in ms since 1970. Without an override, the time at which the combined
+    /// verdict last changed.
     pub since_ms: Option<u64>,
     /// The errors reported by the nodes that consider the endpoint down, most common first. Empty if no node considers
     /// it down.
@@ -136,7 +136,7 @@ pub struct OverrideLine {
 pub enum Recovery {
     /// More successful probes are needed.
     Rising,
-    /// Only the cooldown remains.
+    /// Enough probes have succeeded, but the endpoint stays down until its cooldown ends.
     Held,
 }
 

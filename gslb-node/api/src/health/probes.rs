@@ -41,7 +41,8 @@ pub struct ProbeLine {
     pub endpoint: String,
     /// The ID of the monitor.
     pub monitor: String,
-    /// The phase of the node's verdict: `up`, `falling`, `down`, `rising`, `held` or `unknown`.
+    /// The phase of the node's verdict: `up`, `falling` (still up, but probes fail), `down`, `rising` (still down, but
+    /// probes succeed), `held` (down until the cooldown ends) or `unknown`.
     pub phase: ProbePhase,
     /// The number of times that the endpoint went down without a stable period in between.
     pub flaps: u32,
@@ -94,7 +95,7 @@ pub struct BalancerLoad {
 pub struct FrozenPool {
     /// The ID of the pool.
     pub pool: String,
-    /// The time at which the brake engaged, in ms since 1970.
+    /// The time at which the mass-failure brake engaged, in ms since 1970.
     pub since_ms: u64,
     /// The endpoints that fail their probes but are still included in answers.
     pub held: Vec<String>,

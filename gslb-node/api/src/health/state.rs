@@ -9,7 +9,7 @@ use std::fmt;
 pub enum HealthState {
     /// The target passes its health checks, or has none, and receives clients. A region must be up in every pool.
     Up,
-    /// The region is up in only some pools, or some of its endpoints in answers are failing.
+    /// The region is up in only some pools, or answers contain some of its failing endpoints.
     Partial,
     /// The target fails its health checks but still receives clients.
     Failing,

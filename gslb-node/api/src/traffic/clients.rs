@@ -32,8 +32,8 @@ pub struct ClientsNow {
     pub fallback: f64,
     /// The percentage of queries answered without an address (NODATA or SERVFAIL).
     pub unanswered: f64,
-    /// The percentage of queries routed to a different region than if everything were up and no manual changes were
-    /// active.
+    /// The percentage of queries routed away from their usual region. The usual region is the one chosen when
+    /// everything is up and no manual changes are active.
     pub away: f64,
     /// True if the percentages are based on the queries of the last few minutes. If false, all names and countries have
     /// the same weight.

@@ -32,7 +32,8 @@ pub struct Explanation {
     pub place: Place,
     /// The prefix in the GeoIP data that provides the client's location.
     pub place_prefix: String,
-    /// The client's class in the name's location map; 0 if the answer does not depend on location.
+    /// The client's location class, a group of locations that are steered alike for this name. It is 0 if the answer
+    /// does not depend on location, or if the name has no precomputed location table.
     pub class: u16,
     /// The ECS scope prefix length of the answer to a query that carries the client's /24 or /56.
     pub scope: u8,

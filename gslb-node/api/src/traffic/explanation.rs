@@ -43,7 +43,7 @@ pub struct ExplainReply {
     /// same or the resolver already sends ECS.
     pub with_subnet: Option<String>,
     /// One sentence on the answer to a query from the client's own address. Present only if the client's subnet spans
-    /// several locations and most of it gets a different answer.
+    /// several locations, and most of the subnet gets a different answer than the client's address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from_own_address: Option<String>,
     /// The name of the node that produced the explanation.

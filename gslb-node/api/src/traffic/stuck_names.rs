@@ -1,4 +1,4 @@
-//! Names that no other region can take over from a region that is taken out of service.
+//! Names whose clients stay on a region that is taken out of service, because no other region can serve them.
 
 use gslb_model::{PoolId, RegionId};
 use gslb_state::safety::{StillGet, StuckNames};
@@ -10,7 +10,7 @@ const LISTED_NAMES_MAX: usize = 100;
 /// Maximum number of names, and of pools, mentioned in one sentence.
 const SENTENCE_ITEMS_MAX: usize = 3;
 
-/// The names in a pool that no other region can take over from a region that is taken out of service.
+/// The names in one pool that no other region can serve while their region is out of service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StayingNames {
     /// The region that is out of service.

@@ -131,8 +131,8 @@ pub struct RolloverLine {
 pub struct DisablingLine {
     /// The time since which a CDS record has requested that the parent remove the DS record, in ms since 1970.
     pub since_ms: u64,
-    /// The time at which signing stops, once the DS record and keys have expired from caches, in ms since 1970; null if
-    /// the parent may still have the DS record.
+    /// The time at which signing stops, in ms since 1970; null if the parent may still have the DS record. Signing
+    /// stops once the DS record and keys have expired from caches.
     pub until_ms: Option<u64>,
 }
 

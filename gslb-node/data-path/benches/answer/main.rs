@@ -39,7 +39,8 @@ use stages::Bench;
 use std::process::ExitCode;
 use std::time::Instant;
 
-/// Rounds per instruction count. With this many, the overhead of counting is below one instruction per round.
+/// Number of benchmark rounds over which instructions are counted. With this many rounds, counting adds less than one
+/// instruction per round.
 const COUNTED_ROUNDS: u32 = 200;
 
 /// Rounds per timed run, and the number of runs. The fastest run is reported.

@@ -21,8 +21,8 @@ mod made_up;
 mod region_sets;
 
 const REGIONS: u8 = 64;
-/// Number of networks with measured RTTs. At four rows each, this is close to the limit of the replicated latency
-/// table.
+/// Number of client networks with measured RTTs. With RTTs to four regions each, they almost fill the replicated
+/// latency table.
 const MEASURED_NETWORKS: u32 = 62_000;
 const DURATION_MAX_S: f64 = 3.0;
 

@@ -91,7 +91,8 @@ fn traffic(kind: &str) -> String {
         let pool = format!("p{set:04}");
         file.name(format!("n{set}.g.example"), &pool).policy("p");
         file.pool(&pool);
-        // Each octal digit chooses one of eight regions; an odd factor keeps the sets distinct.
+        // Each octal digit of `digits` selects one region out of a group of eight. The multiplier is odd, so different
+        // set numbers give different regions.
         let digits = set * 0x9e_3779;
         for n in 0..8 {
             let region = n * 8 + (digits >> (n * 3)) % 8;

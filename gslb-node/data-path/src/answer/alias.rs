@@ -62,7 +62,8 @@ pub(super) fn write<T: Tail>(
     let length = target_body.write(out.get_mut(start..)?, name_length, turn)?;
     let [target_count, ..] = target_body.counts;
     let (length, counts) = tail.write(out, start + length, [alias_count + target_count, 0, 0])?;
-    // The steered records were encoded with a pointer to the query name as their owner, so patch each owner.
+    // Change the owner of each steered record to the last CNAME target. The records were encoded with the query name as
+    // their owner.
     let ([all, ..], mut at) = (counts, start);
     for _ in alias_count..all {
         let head = out.get_mut(at..)?.first_chunk_mut::<RECORD_HEADER_LENGTH>()?;

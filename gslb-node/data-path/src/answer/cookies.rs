@@ -10,9 +10,9 @@ pub(super) struct Cookies {
     secrets: Option<CookieSecrets>,
     /// Version of the secrets, which lets the caller detect that they need updating.
     version: u32,
-    /// The cookie in the response to the most recent query that had a cookie.
+    /// The cookie that the worker most recently sent in a response.
     last_sent: [u8; LENGTH],
-    /// Whether the most recent cookie contained a valid server cookie.
+    /// Whether the most recent query with a cookie had a valid server cookie.
     is_known: bool,
 }
 

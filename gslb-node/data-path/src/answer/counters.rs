@@ -17,8 +17,8 @@ pub const CODES: [&str; 8] =
 /// The labels of [`Counters::by_cookie`], in order.
 pub const COOKIES: [&str; 3] = ["new", "known", "unknown"];
 
-/// Number of region counters. Regions with a higher index share the last counter. Indexes are never reused, so this
-/// limit applies to all regions in the lifetime of the process, not to a single configuration.
+/// Number of per-region counters. Regions whose index is too high share the last counter. Region indexes are never
+/// reused, so the limit counts every region that has existed since the process started.
 const REGION_COUNTERS: usize = 1024;
 
 /// A counter that one thread increments and other threads read.

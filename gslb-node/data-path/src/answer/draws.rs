@@ -17,10 +17,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// Number of reservation slots per worker. A sequence whose slot is overwritten makes a new reservation.
+/// Size of each worker's table of reserved sequence numbers. If a table entry is overwritten, the worker reserves new
+/// numbers for that sequence.
 const SLOTS: usize = 4_096;
 
-/// Number of sequence slots shared by the workers of a node. A sequence whose slot is overwritten restarts at 0.
+/// Size of the table of sequence numbers that the workers of a node share. If a table entry is overwritten, its
+/// sequence restarts at 0.
 const SHARED_SLOTS: usize = 1 << 16;
 
 /// The most sequence numbers that a worker reserves at once.
@@ -31,7 +33,8 @@ const WINDOW_S: u64 = 2;
 /// The inputs of a draw.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Draw {
-    /// The replicated key combined with the key of the steered name, so that nested weighted names draw independently.
+    /// The cluster's replicated draw key, combined with the key of the steered name. Including the name makes the draws
+    /// independent when one weighted name points to another.
     pub(super) key: u64,
     /// The hash of the ECS prefix or source address, from [`client`].
     pub(super) client: u64,
@@ -43,7 +46,7 @@ pub(super) struct Draw {
 #[derive(Debug)]
 pub(super) struct Draws {
     slots: Box<[Reservation; SLOTS]>,
-    /// `None` for the only worker of a node.
+    /// The table of sequence numbers that all workers share, or `None` if the node has only one worker.
     shared: Option<Arc<SharedSequences>>,
 }
 
@@ -56,7 +59,8 @@ struct Reservation {
     size: u8,
 }
 
-/// The sequences of all workers of a node. A slot has the tag in its upper half and the next number in its lower half.
+/// The table of sequence numbers that all workers of a node share. In each entry, the upper 32 bits hold a hash tag
+/// that identifies the sequence, and the lower 32 bits hold its next number.
 #[derive(Debug)]
 pub struct SharedSequences(Box<[AtomicU64]>);
 
@@ -77,7 +81,8 @@ impl SharedSequences {
                 return 0;
             }
         }
-        // If another worker has just reused the slot for a different sequence, numbers from that sequence are fine too.
+        // Another worker may have just reused this table entry for a different sequence. That race is harmless, because
+        // numbers from the other sequence work too.
         slot.fetch_add(count.into(), Relaxed) as u16
     }
 }
@@ -92,14 +97,14 @@ impl Draws {
     pub(super) fn next(&mut self, draw: Draw) -> u64 {
         let seed = mix(draw.key ^ draw.client, draw.now_s / WINDOW_S);
         let number = self.sequence_number(mix(seed, draw.qtype.into()));
-        // Mix twice, because after one multiplication the draws of consecutive sequence numbers are a constant step
-        // apart.
+        // Apply the hash mixer twice. After only one multiplication, consecutive sequence numbers would give draws that
+        // are a constant step apart.
         mix(mix(seed, number.into()), seed)
     }
 
     #[inline]
     fn sequence_number(&mut self, hash: u64) -> u16 {
-        // Tag 0 marks an unused slot.
+        // Set the lowest bit of the hash tag, because tag 0 marks an unused table entry.
         let (index, tag) = (hash as usize, (hash >> 32) as u32 | 1);
         let Some(slot) = self.slots.get_mut(index % SLOTS) else { return 0 };
         if slot.tag != tag || slot.left == 0 {
@@ -159,12 +164,13 @@ mod tests {
 
     const QUERY: Draw = Draw { key: 3, client: 7, qtype: rtype::A, now_s: 1_000_000 };
 
-    /// Returns the index of the tenth of the `u64` range that contains `draw`.
+    /// Divides the `u64` range into ten equal buckets, and returns the index of the bucket that contains `draw`.
     fn tenth(draw: u64) -> usize {
         ((u128::from(draw) * 10) >> 64) as usize
     }
 
-    /// Asserts that 50,000 digits are uniform, to five standard deviations.
+    /// Calls `digit` 50,000 times, and asserts that the results 0 to 9 are equally frequent within five standard
+    /// deviations.
     fn assert_uniform(case: &str, mut digit: impl FnMut(u64) -> usize) {
         let mut hits = [0_u32; 10];
         (0..50_000).for_each(|n| hits[digit(n)] += 1);

@@ -178,10 +178,11 @@ fn slow(worker: &Worker) -> Disposition {
     Disposition::Slow
 }
 
-/// Chooses the reply, first by checking the query itself and then by its name. For a steered name, stores the ID of the
-/// answer in `chosen`.
+/// Chooses the reply to a query. Checks the query for errors first, and then answers by its name. For a steered name,
+/// stores the ID of the answer in `chosen`.
 ///
-/// Always inlined, so that the signed path gets its own copy and adds no cost to unsigned answers.
+/// The function is always inlined. The code for signed responses thus gets a separate copy and does not slow down
+/// unsigned responses.
 #[inline(always)]
 pub(super) fn reply<'a>(
     worker: &mut Worker,
@@ -274,7 +275,8 @@ fn draw_sticky(
     (row.draw(client, qtype), if subnet.is_some() { length } else { 0 })
 }
 
-/// Chooses the answer and its scope for a region set without its own table.
+/// Ranks the regions at query time, and returns the answer and its ECS scope. Used for region sets that have no
+/// precomputed class table.
 #[cold]
 #[inline(never)]
 fn rank(
@@ -297,8 +299,8 @@ fn rank(
     Some((drawn, if is_sticky && subnet.is_some() { scope.max(site_length) } else { scope }))
 }
 
-/// Chooses the answer of a steered name: finds the client's class and draws from the row of that class. Returns the
-/// reply and the ID of the answer.
+/// Chooses the answer of a steered name. Looks up the client class, and draws one of the weighted answers for that
+/// class. Returns the reply and the ID of the answer.
 #[inline(always)]
 pub(super) fn steer<'a>(
     worker: &mut Worker,
@@ -321,7 +323,8 @@ pub(super) fn steer<'a>(
     } else if let Some(row) = steered.table.sticky(class) {
         let (sticky_answer, length) =
             draw_sticky(row, published.draw_key, subnet, meta.source, qtype);
-        // With a shorter scope prefix, resolvers would serve the sticky answer to other clients.
+        // Make the ECS scope at least as long as the prefix that identifies the sticky client. Otherwise resolvers
+        // would serve the answer to other clients.
         scope = length.max(scope);
         sticky_answer
     } else {
@@ -330,8 +333,8 @@ pub(super) fn steer<'a>(
         let draw = Draw { key: published.draw_key ^ steered.key, client, qtype, now_s: meta.now_s };
         steered.table.draw(class, worker.draws.next(draw))
     };
-    // Ranked region sets have a table without rows. Handling them only after a failed draw adds no cost to the other
-    // paths.
+    // If the draw found no answer, rank the regions now. Region sets that are ranked at query time have an empty
+    // decision table, and detecting them this late costs other queries nothing.
     let (drawn, scope) = match drawn {
         Some(drawn) => (drawn, scope),
         None => match rank(worker, published, steered, qtype, edns, meta) {

@@ -8,9 +8,9 @@ use crate::wire::name;
 /// Bytes between the owner name of a record and its RDATA.
 const FIXED_FIELDS_LENGTH: usize = 10;
 
-/// Writes the zone's negative response and caps the TTLs of its SOA and denial records at `ttl_s`, which limits
-/// negative caching (RFC 2308 5, RFC 8198 5.4). Signatures are valid for any TTL up to their original TTL (RFC 4035
-/// 5.3.3).
+/// Writes the zone's negative response, with the TTLs of its SOA and denial records capped at `ttl_s`. The cap limits
+/// negative caching (RFC 2308 5, RFC 8198 5.4). The signatures stay valid, because they allow any TTL up to the
+/// original TTL (RFC 4035 5.3.3).
 #[cold]
 #[inline(never)]
 pub(super) fn write<T: Tail>(

@@ -56,7 +56,7 @@ impl ParsedQuery {
         self.question = Some(question);
     }
 
-    /// Parses the OPT record of a query that contains nothing else.
+    /// Parses the OPT record of a cookie-only query, which has no question.
     #[cold]
     fn read_without_question(&mut self, message: &[u8]) {
         if self.header.is_some_and(Header::is_cookie_only) {

@@ -84,8 +84,8 @@ pub(super) fn follow<'a>(
 }
 
 impl Records {
-    /// Adds all records that the zone has for the query. Returns a reply that carries only the RCODE, ECS scope and
-    /// EDE.
+    /// Follows the DNAME chain and adds all records that the zone has for the query. The returned reply holds no
+    /// records, only the RCODE, ECS scope and EDE.
     fn add_all<'a>(
         &mut self,
         worker: &mut Worker,

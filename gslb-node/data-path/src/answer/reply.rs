@@ -30,7 +30,7 @@ pub(super) enum Content<'a> {
     NoRecords(StoredBody<'a>, u32),
     /// The node's identity record for this CHAOS name.
     Chaos(&'a [u8]),
-    /// The records that were stored in the worker for a name below this DNAME record.
+    /// The answer for a name below this DNAME record. Its encoded records are in the worker's buffer.
     Redirect(&'a Dname, DnameRecords),
     /// CNAME records, and the answer of the steered name at the end of their chain.
     Alias(StoredBody<'a>, StoredBody<'a>),
@@ -63,8 +63,8 @@ impl<'a> Reply<'a> {
         Self { has_question: false, ..Self::error(code) }
     }
 
-    /// Creates a reply from a stored body. A missing body gives SERVFAIL, which is either requested by a policy or
-    /// caused by a compiler bug.
+    /// Creates a reply from a stored body, or a SERVFAIL reply if `body` is `None`. The body is missing if a policy
+    /// requests SERVFAIL or if the compiler has a bug.
     #[inline]
     pub(super) fn body(body: Option<StoredBody<'a>>, scope: u8) -> Self {
         let Some(body) = body else { return Self::error(rcode::SERVFAIL) };

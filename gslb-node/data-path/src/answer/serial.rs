@@ -73,8 +73,8 @@ fn patch_soa(names: &Names, parsed_query: &ParsedQuery, message: &mut [u8]) -> O
     Some(())
 }
 
-/// Returns the owner of the SOA record at offset `at`. The owner is a suffix of the query name, so its length
-/// identifies it.
+/// Returns the owner name of the SOA record at offset `at`. The owner is always a suffix of the query name, so it is
+/// enough to determine its length.
 fn apex<'n>(message: &[u8], mut at: usize, qname: &'n [u8]) -> Option<&'n [u8]> {
     let (mut length, question_end) = (0, header::LENGTH + qname.len());
     for _ in 0..name::MAX_LENGTH {

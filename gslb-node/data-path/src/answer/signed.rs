@@ -45,7 +45,8 @@ pub(super) fn answer(
 ) -> Disposition {
     let mut chosen = None;
     let mut reply = reply(worker, published, question, parsed_query, meta, &mut chosen);
-    // Pass the reply by value. If its address escaped, every reply would have to live in memory instead of registers.
+    // Pass the reply to `refuse_signed` by value. Passing a reference would force the compiler to keep every reply in
+    // memory instead of in registers.
     if meta.signatures_expired {
         reply = refuse_signed(published, parsed_query, reply);
     }
@@ -186,8 +187,8 @@ fn sign_alias<'a>(
     )
 }
 
-/// Returns whether a body already contains a proof, added for another name. The proof is recognized by the end of its
-/// signature.
+/// Returns whether a body already contains this denial proof, because the proof was added for another name. Searches
+/// the body for the last bytes of the proof's signature.
 fn contains_proof(body: &StoredBody<'_>, proof: &[u8]) -> bool {
     let [_, authorities, _] = body.counts;
     let signature = proof.last_chunk::<SIGNATURE_SUFFIX_LENGTH>().filter(|_| authorities > 0);

@@ -13,10 +13,11 @@ use crate::demand::{ClientPrefix, SampledQuery};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-/// Number of queries after which a worker retries sampling when it is disabled or the ring is full.
+/// Number of queries that a worker waits before it tries to sample again, if sampling is disabled or the sample ring
+/// buffer is full.
 const SAMPLING_RETRY_QUERIES: u32 = 1_000;
 
-/// The state of one thread of the data path. No two threads share one.
+/// The state of one thread of the data path. It is never shared between threads.
 #[derive(Debug)]
 pub struct Worker {
     /// Scratch space for [`answer`](super::answer()), which parses its own message.
@@ -70,8 +71,8 @@ impl Worker {
         &self.static_samples
     }
 
-    /// Samples one query of a batch, if its name is not steered. With one sample per batch, the cost is negligible
-    /// under high load.
+    /// Picks one query of a batch, and samples it if its name is not steered. Taking at most one sample per batch keeps
+    /// the cost negligible under high load.
     #[inline]
     pub fn sample_static(&mut self, names: &Names, batch: &[ParsedQuery]) {
         if self.static_samples.has_room()

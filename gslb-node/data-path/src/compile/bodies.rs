@@ -21,7 +21,8 @@ impl BodyId {
     pub const LIMIT: u32 = 1 << 31;
 }
 
-/// The bodies and names exceed 2 GiB, or a name has more types than its record can hold.
+/// The error for exceeding a size limit. Either the bodies and names exceed 2 GiB, or a name has more record types than
+/// its name table entry can hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ArenaFull;
 
@@ -32,7 +33,8 @@ pub enum Proof {
     NotNeeded,
     /// A proof that the query name does not exist, because the answer comes from a wildcard.
     Wildcard,
-    /// Like `Wildcard`, but omitted if the proof is the wildcard's own denial record, which the body already contains.
+    /// Like `Wildcard`, but the body already contains the wildcard's denial record. The proof is added only if it is a
+    /// different record.
     OtherThanWildcard,
     /// A proof that the name, or the type at that name, does not exist.
     Negative,
@@ -49,7 +51,7 @@ pub struct BodyArena {
 
 #[derive(Debug, Default)]
 pub struct BodyArenaBuilder {
-    /// The ID of the builder's first byte.
+    /// The arena offset of the first byte that this builder holds.
     start: usize,
     bytes: Vec<u8>,
 }
@@ -258,8 +260,8 @@ impl StoredBody<'_> {
         Some(at + records.len())
     }
 
-    /// Like `write_after`, but for offsets beyond the range of compression pointers. Each record repeats the shared
-    /// owner name.
+    /// Like `write_after`, but for message offsets that a compression pointer cannot address. Repeats the owner name in
+    /// each record instead of pointing to its first occurrence.
     #[cold]
     #[inline(never)]
     fn write_with_repeated_owner(
@@ -291,7 +293,8 @@ impl StoredBody<'_> {
         let Rotation { start, count, size } = self.rotation;
         let (start, count, size) = (usize::from(start), usize::from(count), usize::from(size));
         let set = start..start + count * size;
-        // `turn` has 16 bits, so a multiplication and a shift can replace a division.
+        // Map `turn` to a record index. `turn` has only 16 bits, so a multiplication and a shift can replace a
+        // division.
         let first = ((turn as usize & 0xffff) * count) >> 16;
         let from = self.rest.get(set.clone())?;
         let to = out.get_mut(set)?;

@@ -21,7 +21,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Maximum number of answer sources whose encoded answers are cached for reuse during pre-signing.
+/// Maximum number of answer sources (a pool with its policy) whose encoded answers are cached while answers are signed
+/// in advance.
 const CACHED_BODIES_MAX: usize = 64;
 
 /// An error in compiling a state. For a state that passed model validation, such an error is a bug.
@@ -53,11 +54,11 @@ pub struct Compiler {
     geoip: Option<PatchedGeoIp>,
     maps: Maps,
     pub(super) table_limits: TableLimits,
-    /// The GeoIP database that a trial has prepared for the next state, with the class maps built from it.
+    /// The GeoIP database and the class maps from a trial compilation of a state that may be committed next.
     next_geoip: Option<(PatchedGeoIp, Maps)>,
     declared: DeclaredNames,
     names: Option<BuiltNames>,
-    /// The names that a trial has compiled for a state that may be committed next.
+    /// The name table from a trial compilation of a state that may be committed next.
     tried_names: Option<BuiltNames>,
     /// The signing keys of the signed zones.
     keys: Arc<ZoneKeys>,
@@ -83,7 +84,8 @@ impl Compiler {
         self.keys = keys;
     }
 
-    /// Adopts the results that a clone of this compiler has built in the trial of a possible next state.
+    /// Adopts the results of a trial compilation, in which a clone of this compiler has compiled a state that may be
+    /// committed next.
     pub fn adopt_trial(&mut self, tried: Self) {
         let geoip_ptr =
             |compiler: &Self| compiler.geoip.as_ref().map(|places| Arc::as_ptr(&places.patched));
@@ -95,8 +97,8 @@ impl Compiler {
         self.tried_names = tried.names;
     }
 
-    /// Recompiles all names of the last state, so that queries and changes need no overlay. This can be slow, so run it
-    /// on a clone and then [adopt the names](Self::adopt_names).
+    /// Recompiles all names of the last state into one table, so that no overlay of changed names remains. This can be
+    /// slow, so run it on a clone of the compiler and then [adopt the names](Self::adopt_names).
     ///
     /// # Errors
     /// Fails if a key can no longer sign.
@@ -108,14 +110,15 @@ impl Compiler {
         Ok(())
     }
 
-    /// Applies the changes that the `later` compiler has seen in the meantime. Discards the compiled names if too much
-    /// changed.
+    /// Updates the compiled names with the changes that the compiler `later` has received since this clone was made.
+    /// Discards the compiled names if too much changed.
     pub fn catch_up(&mut self, later: &Self) {
         let both = self.names.take().zip(later.names.as_ref());
         self.names = both.and_then(|(own, later)| own.updated(&later.inputs));
     }
 
-    /// Adopts the names of a clone, if they have a smaller overlay and differ from the current names only in records.
+    /// Adopts the name table of a clone of this compiler. Does so only if that table has a smaller overlay of changed
+    /// names, and its inputs differ from the current inputs only in records.
     pub fn adopt_names(&mut self, copy: Self) {
         if let (Some(own), Some(other)) = (&mut self.names, copy.names)
             && other.names.overlay_size() < own.names.overlay_size()
@@ -139,10 +142,11 @@ impl Compiler {
         Ok(published)
     }
 
-    /// Like [`Self::compile`], but leaves the changed answers of signed names in the backlog for [`Self::sign`].
+    /// Like [`Self::compile`], but does not sign the changed answers of signed names. They stay in the signing backlog
+    /// for [`Self::sign`].
     ///
-    /// Names in the backlog still refer to the previous class maps. If the structure of the state has changed, they
-    /// must be signed before the result is served.
+    /// Names in the backlog still refer to the previous class maps. After a structural change, such as a new
+    /// configuration, these names must be signed before the result is served.
     ///
     /// # Errors
     /// As for [`Self::compile`].
@@ -229,8 +233,9 @@ impl Compiler {
         }
     }
 
-    /// Returns the next class maps that a state needs. The caller builds them in parallel and [adds](Self::add_maps)
-    /// them. Their sizes determine which maps come next, so repeat the call until it returns an empty list.
+    /// Returns the next class maps to build for a state. The caller builds them in parallel and [adds](Self::add_maps)
+    /// them. The sizes of the built maps determine which maps are needed next, so repeat the call until it returns an
+    /// empty list.
     ///
     /// # Errors
     /// Fails if the operator's prefixes cannot be added to the GeoIP database.
@@ -280,7 +285,7 @@ impl Compiler {
     fn names(&mut self, state: &State) -> Result<BuiltNames, ZoneError> {
         let known = self.names.as_ref();
         let inputs = Inputs::of(state, &self.keys, known.map(|built| &built.inputs));
-        // Keep the names from a trial until the configuration changes.
+        // Keep the name table from a trial compilation until the configuration changes, and try to reuse it then.
         let is_same_config = known.is_some_and(|built| built.inputs.has_same_zones(state));
         let tried = self.tried_names.take_if(|_| !is_same_config);
         let built = match known.into_iter().chain(&tried).find_map(|known| known.updated(&inputs)) {
@@ -291,8 +296,8 @@ impl Compiler {
     }
 }
 
-/// Appends the copies of wildcards after the declared names. Queries for a copy are counted as queries for its
-/// wildcard.
+/// Appends the names that are served as copies of a steered wildcard to the declared names. Queries for a copy are
+/// counted as queries for its wildcard.
 fn add_copies(ids: &SteeredIds, steered: &mut Vec<Steered>) {
     let (table, bodies) = (Arc::default(), Arc::default());
     steered.resize(ids.count as usize, Steered { map: None, table, bodies, key: 0, signed: None });

@@ -174,7 +174,8 @@ fn same_pool_and_policy_share_table_and_map() {
     let mut fixture = Fixture::new(TWO_REGIONS);
     let published = fixture.compile();
     let maps: Vec<Option<u16>> = published.steered.iter().map(|s| s.map).collect();
-    // The names are sorted: *.any, near, rule. Class maps are numbered in the order of pool and policy.
+    // The names are in sorted order: `*.any` (no class map), `near` and `rule`. Class maps are numbered by pool and
+    // policy instead, so the map of `rule` comes first.
     assert_eq!(maps, [None, Some(1), Some(0)]);
     assert_eq!(published.maps.len(), 2);
 }
@@ -195,7 +196,7 @@ fn explain_matches_only_closest_encloser_wildcard() {
 }
 
 impl Fixture {
-    /// Starts a drill in which fra keeps `per_mille` thousandths of its traffic.
+    /// Starts a drill in which region `fra` keeps `per_mille` thousandths of its traffic.
     fn start_drill(&mut self, per_mille: u16) {
         let drill = Drill::minimal(1, "fra".parse().unwrap(), None, per_mille);
         Arc::make_mut(&mut self.state.drills).running.insert(1, drill);
@@ -210,7 +211,8 @@ impl Fixture {
 #[test]
 fn drill_reduces_region_share_under_any_policy() {
     let mut fixture = Fixture::new(TWO_REGIONS);
-    // The names are steered by distance, by rule and by weight. The last value is the share of fra without a drill.
+    // Each case has a name, a client address, and the share of region `fra` without a drill. The three names are
+    // steered by distance, by geo rule and by weight.
     let names = [
         ("near.g.example", "10.1.0.1", 1.0),
         ("rule.g.example", "10.2.0.1", 1.0),
@@ -232,7 +234,7 @@ fn drill_reduces_region_share_under_any_policy() {
             );
         }
     }
-    // The drill does not affect clients that are not steered to fra.
+    // The drill does not affect clients that are steered to regions other than `fra`.
     fixture.start_drill(500);
     assert!((fixture.share_of("near.g.example", "10.2.0.1", "iad") - 1.0).abs() < 1e-9);
 }
@@ -275,7 +277,7 @@ impl Fixture {
 
 #[test]
 fn each_family_uses_regions_that_serve_it() {
-    // fra has no IPv6 endpoint, and iad has one endpoint of each family.
+    // Region `fra` has no IPv6 endpoint. Region `iad` has one IPv4 and one IPv6 endpoint.
     let i1 = r#"{ id = "i1", region = "iad", address = "192.0.2.3" },"#;
     let i6 = r#"{ id = "i6", region = "iad", address = "2001:db8::3" },"#;
     let text = TWO_REGIONS.replace(i1, &[i1, i6].concat());
@@ -283,14 +285,14 @@ fn each_family_uses_regions_that_serve_it() {
     let near_fra = "10.1.0.1";
     assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "iad 100".into(), 0.0));
     assert_eq!(fixture.by_type("10.2.0.1"), ("iad 100".into(), "iad 100".into(), 100.0));
-    // With weighted steering, clients that get iad for A also get iad for AAAA.
+    // With weighted steering, clients that get region `iad` for A queries also get it for AAAA queries.
     fixture = Fixture::new(&text.replace(
         r#"[{ kind = "proximity" }]"#,
         r#"[{ kind = "geo", rules = [{ country = "JP", regions = ["fra"] }] }]"#,
     ));
     assert_eq!(fixture.by_type(near_fra), ("fra 50, iad 50".into(), "iad 100".into(), 50.0));
 
-    // With an IPv6 endpoint, fra serves both families until that endpoint goes down.
+    // Once region `fra` has an IPv6 endpoint, it serves both address families until that endpoint goes down.
     let both = text.replace(r#"address = "192.0.2.2" },"#, r#"address = "2001:db8::2" },"#);
     fixture = Fixture::new(&both);
     assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
@@ -302,7 +304,7 @@ fn each_family_uses_regions_that_serve_it() {
     assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
 }
 
-/// Counts its signatures, and cancels pre-signing after `cancel_after` of them.
+/// A test signer that counts its signatures and cancels pre-signing after `cancel_after` signatures.
 #[derive(Debug)]
 struct CancellingSigner {
     cancel_after: usize,

@@ -1,4 +1,4 @@
-//! Labels compilation work with the configuration objects that it is for, so that a trial can report which objects are
+//! Attributes compilation work to configuration objects, so that a trial compilation can report which objects are
 //! expensive.
 
 use geo::checkpoint::{self, Object};

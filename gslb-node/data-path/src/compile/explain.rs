@@ -83,7 +83,7 @@ impl Published {
 
 #[derive(Default)]
 struct Classified {
-    /// The client class, or 0 if the region set has no table of its own.
+    /// The client class, or 0 if the region set has no class table and is ranked at query time.
     class: u16,
     scope: u8,
     ranks: Ranks,
@@ -340,8 +340,8 @@ fn family_exclusion_reason(
     is_out.then(|| format!("has no {family} endpoint that is up, so it gets no {rtype} queries"))
 }
 
-/// Describes the current state of a pool's regions. Shares and served endpoints come from `chosen`, which may use
-/// another view of the same pool.
+/// Describes the current state of a pool's regions. The shares and the served endpoints come from `chosen`, which may
+/// be based on another state of the same pool, such as its last good state.
 fn regions(state: &State, view: &PoolView, chosen: &Chosen<'_>) -> Vec<ExplainedRegion> {
     let shares = shares(chosen.parts(chosen.query_kind));
     let frozen_ids: BTreeSet<&EndpointId> =

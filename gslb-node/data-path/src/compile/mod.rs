@@ -15,7 +15,8 @@
 //! the weighted answers of one class, and draws follow the weights exactly. The encoded answers are stored separately,
 //! in [`AnswerBodies`]. [`Published`] is the complete serving set, which is swapped atomically.
 //!
-//! When only records change, the affected names are recompiled into an overlay. See `changes`.
+//! When only records change, the affected names are recompiled into an overlay, a small table that takes precedence
+//! over the main name table. See `changes`.
 //!
 //! `zone` compiles the names, `pool` derives the state of each pool, `decision` builds the tables, and `dnssec` signs.
 //!

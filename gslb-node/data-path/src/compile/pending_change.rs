@@ -9,7 +9,8 @@ use gslb_state::{Override, OverrideKind, OverrideTarget, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Returns whether two states share their structure. Parts are compared by pointer, so equal copies count as different.
+/// Returns whether two states share their structure: the configuration, records, keys, latency table and GeoIP data.
+/// These are compared by pointer, so equal copies count as different.
 pub fn has_same_structure(one: &State, other: &State) -> bool {
     one.history == other.history
         && Arc::ptr_eq(&one.config, &other.config)
@@ -39,12 +40,12 @@ pub fn has_same_traffic(one: &State, other: &State) -> bool {
 #[derive(Debug)]
 pub struct Combined {
     pub state: State,
-    /// Whether an override was deferred for a pool, because the pool's replacement region exists only in the pending
-    /// configuration.
+    /// Whether an override was deferred for some pool. This happens if the override would take out the pool's last
+    /// region, and the replacement region exists only in the pending configuration.
     pub defers_override: bool,
 }
 
-/// Returns `latest` with the whole structure of `active`.
+/// Returns `latest` with the configuration, records, keys, latency table and GeoIP data of `active`.
 pub fn with_structure_of(latest: &State, active: &State) -> Combined {
     let mut combined = with_zones_of(latest, active);
     combined.state.dnssec = Arc::clone(&active.dnssec);
@@ -55,8 +56,8 @@ pub fn with_structure_of(latest: &State, active: &State) -> Combined {
 
 /// Returns `latest` with the configuration and records of `active`.
 ///
-/// A new configuration drops the traffic state of the objects that it removes, and probes the new addresses of the
-/// endpoints that it changes. Those objects keep their state from `active`.
+/// Objects that the new configuration removes or changes keep their traffic state from `active`. In `latest`, removed
+/// objects have no traffic state, and the health of a changed endpoint refers to its new address.
 pub fn with_zones_of(latest: &State, active: &State) -> Combined {
     let mut state = State {
         config: Arc::clone(&active.config),
@@ -131,8 +132,8 @@ fn copy_entry<V: Clone>(
     };
 }
 
-/// Keeps the runtime weights that the pending configuration clears, because they must stay in effect until it is
-/// served.
+/// Restores the runtime weights that the pending configuration clears. They must stay in effect until that
+/// configuration is served.
 fn keep_weights(state: &mut State, active: &State, pending: &Config) {
     let region_weights = active.weights.regions.iter().map(|(region, set)| (None, region, set));
     let pool_weights =
@@ -155,8 +156,8 @@ fn keep_weights(state: &mut State, active: &State, pending: &Config) {
     }
 }
 
-/// Defers new overrides that would take out the last region of a pool for which the pending configuration has a
-/// replacement. Returns whether any override was deferred.
+/// Defers each new override that would take out the last region of a pool, if the pending configuration gives that pool
+/// a replacement region. Returns whether any override was deferred.
 fn defer_overrides(state: &mut State, active: &State, latest: &State) -> bool {
     let is_up = |state: &State, pool: &Pool| state.regions_in(pool).values().any(|r| r.is_up());
     let is_stranded = |pool: &&Arc<Pool>| {

@@ -12,8 +12,8 @@ use std::sync::Arc;
 /// The data for answering a steered name. Its [`SteeredId`](super::SteeredId) is its index in the serving set.
 #[derive(Clone, Debug)]
 pub struct Steered {
-    /// The index of the map in [`Published::maps`] that classifies clients. With `None`, all clients are in
-    /// class 0 and the scope is 0, unless the table [ranks regions for each query](Table::ranked).
+    /// The index of the map in [`Published::maps`] that classifies clients. With `None`, either the table [ranks
+    /// regions for each query](Table::ranked), or all clients are in class 0 and get ECS scope 0.
     pub map: Option<u16>,
     pub table: Arc<Table>,
     /// The encoded answers that the table's rows refer to.

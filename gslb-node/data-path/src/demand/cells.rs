@@ -81,7 +81,7 @@ impl Cells {
         }
         let (more, least, _) =
             rates.select_nth_unstable_by(LARGEST_CELLS_MAX - 1, |a, b| b.total_cmp(a));
-        // Cells that tie with the smallest retained rate fill the remaining room.
+        // Several cells may have exactly the smallest rate that is kept. Keep only as many of them as the limit allows.
         let mut room = LARGEST_CELLS_MAX - more.iter().filter(|rate| **rate > *least).count();
         for cells in largest.groups.values_mut() {
             cells.retain(|(_, rate)| {

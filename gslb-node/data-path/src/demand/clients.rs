@@ -9,7 +9,7 @@ use gslb_model::{DnsName, EndpointId, Pool, RegionId, SteeredName};
 use gslb_state::{CheckResult, Checks, EndpointState, State};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The fractions of all queries by kind of answer. Apart from `away`, they add up to 1.
+/// The fractions of all queries by kind of answer. The fields other than `away` add up to 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct ClientShares {
     /// Fraction of answers with endpoints that pass their health checks.
@@ -21,8 +21,8 @@ pub struct ClientShares {
     pub fallback: f64,
     /// Fraction of queries that get no address (NODATA or SERVFAIL).
     pub unanswered: f64,
-    /// Fraction of all queries that are steered to a different region than they would be with everything up and no
-    /// operator changes.
+    /// Fraction of all queries that are steered away from their normal region. The normal region is the one they would
+    /// get with everything up and no operator changes.
     pub away: f64,
 }
 

@@ -204,7 +204,8 @@ impl PoolRegions {
     }
 }
 
-/// Number of deciders that keep their decisions for reuse by later pools. It bounds memory use.
+/// Number of recent deciders that are cached, so that later pools can reuse their decisions. The limit bounds memory
+/// use.
 const RECENT_MAX: usize = 8;
 
 /// The deciders of one state. A pool reuses the decisions of a recent pool with the same regions, health and policy.

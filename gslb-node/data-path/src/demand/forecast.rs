@@ -81,8 +81,8 @@ mod tests {
         let mut tally = tally(&geoip, &seen);
         let drained = with_override(&now, "fra", OverrideKind::Drain);
         let result = forecast(&tally, &now, &drained);
-        // fra gets 30 queries from Germany and half of the 40 that are spread by weight. The name that is not steered
-        // is ignored.
+        // Before the drain, region `fra` gets 50 queries: 30 from Germany, and half of the 40 that are steered by
+        // weight. Queries for `gone.g.example` are ignored, because that name is not steered.
         assert_eq!((result.queries.round(), result.samples), (90.0, 16));
         assert_eq!((load(&result, "fra"), load(&result, "iad")), ((50.0, 0.0), (40.0, 90.0)));
         let moved: Vec<_> = result.moved.iter().map(|(c, q)| (c.as_str(), q.round())).collect();

@@ -38,7 +38,8 @@ pub(super) fn baseline_state(state: &State) -> State {
 }
 
 /// Returns the clients that are steered away, grouped by the region that they would get with everything up and in
-/// service. A runtime weight takes a region out of service only if it is 0. Any other runtime weight is a dial.
+/// service. A runtime weight of 0 counts as out of service. Any other runtime weight is a traffic dial, which leaves
+/// the region in service.
 pub fn moved(state: &State) -> Vec<Moved<'_>> {
     let baseline = baseline_state(state);
     let mut found: BTreeMap<&RegionId, (Vec<&DnsName>, BTreeMap<RegionId, f64>)> = BTreeMap::new();
@@ -90,8 +91,8 @@ fn reduced_regions<'s>(state: &State, pool: &'s Pool) -> Vec<&'s RegionId> {
     regions.filter(is_short).map(|(region, _)| region).collect()
 }
 
-/// Returns sample client locations that may be steered to a region: one for each geo rule that names the region, widest
-/// first, then the region's own location.
+/// Returns sample client locations that may be steered to a region. The list has one location for each geo rule that
+/// names the region, widest rule first, and ends with the location of the region itself.
 fn sample_locations<'s>(
     state: &State,
     policy: Option<&'s Policy>,

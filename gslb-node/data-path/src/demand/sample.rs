@@ -42,7 +42,7 @@ impl Sample {
             if !is_full && first.at_s > since {
                 break;
             }
-            // Once an entry of a second is dropped, that whole second is excluded from the sample.
+            // After dropping an entry, exclude the whole second in which it was recorded from the sample.
             since = since.max(first.at_s);
             self.entries.pop_front();
         }
@@ -93,7 +93,7 @@ mod tests {
         sample.add(100, 1_000, &[samples(1, 3), samples(2, 1)].concat());
         assert!((rate(&sample, 1) - 750.0).abs() < 1e-3 && (rate(&sample, 2) - 250.0).abs() < 1e-3);
         assert_eq!(sample.represented_queries(), 1_000);
-        // A second without queries still counts, which halves the rate.
+        // A second without queries doubles the covered period, so the rate is halved.
         sample.add(101, 0, &[]);
         assert_eq!(sample.covers_s(), 2);
         assert!((rate(&sample, 1) - 375.0).abs() < 1e-3);

@@ -16,7 +16,8 @@ use std::collections::BTreeMap;
 
 /// Maximum number of iterations for redistributing shed load.
 const ROUNDS_MAX: usize = 24;
-/// Number of bisection steps for the fill level, which find the level to about 1 %.
+/// Number of bisection steps in the search for the lowest achievable ratio of load to capacity. They find the ratio to
+/// about 1 %.
 const BISECTION_STEPS: usize = 8;
 /// Overload factor that is too small to act on: half a percent.
 const TOLERANCE_FACTOR: f64 = 1.005;
@@ -60,13 +61,13 @@ pub fn spread(cells: &Cells, state: &State) -> KeptShares {
 struct RegionCapacity {
     /// The region's capacity, in answers per second.
     answers_max: f64,
-    /// Answers per second that no other region can take. This load stays, and is no reason to overload the other
-    /// regions.
+    /// Answers per second that no other region can take over. This load stays in the region, and must not cause other
+    /// regions to be overloaded.
     immovable: f64,
 }
 
-/// Returns the shares to keep so that no region exceeds `level` times its capacity, or `None` if the demand is too high
-/// for that.
+/// Returns the share of its traffic that each region may keep, so that no load exceeds `level` times the region's
+/// capacity. Returns `None` if the demand is too high for that.
 fn fill_to_level(
     cells: &Cells,
     state: &State,
@@ -105,10 +106,10 @@ pub fn capacities(state: &State) -> BTreeMap<RegionId, f64> {
     regions.filter_map(|region| Some((region.id.clone(), region.answers_max()?))).collect()
 }
 
-/// Returns the regions that a change would overload, or overload further. Each has its answers per second before the
-/// change, after it, and at capacity.
+/// Returns the regions that a change would overload, or overload further. Each region comes with three values in
+/// answers per second: its load before the change, its load after the change, and its capacity.
 ///
-/// Each state is paired with the demand as grouped by its own configuration.
+/// `now` and `after` each pair a state with the demand, grouped by the configuration of that state.
 pub fn overloaded(now: (&Cells, &State), after: (&Cells, &State)) -> Vec<(RegionId, [f64; 3])> {
     let limits = capacities(after.1);
     if limits.is_empty() {
@@ -143,7 +144,7 @@ mod tests {
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
-    /// Returns a state with the regions a, b and c in failover order. The pool `fixed` has only region a.
+    /// Returns a state with the regions `a`, `b` and `c` in failover order. The pool `fixed` has only region `a`.
     fn world(capacities: [Option<u32>; 3]) -> State {
         let mut file = TrafficFile::default();
         for (id, capacity) in ["a", "b", "c"].iter().zip(capacities) {
@@ -250,8 +251,8 @@ mod tests {
         assert_eq!(report(&now, &drained(&now, "a")), [("b".parse().unwrap(), [0.0, 80.0, 50.0])]);
         assert_eq!(report(&drained(&now, "a"), &now), []);
         assert_eq!(report(&drained(&now, "a"), &drained(&now, "c")), []);
-        // b and c are overloaded while a is drained. The return of a is not reported, although a will be overloaded
-        // too.
+        // Regions `b` and `c` are overloaded while region `a` is drained. Ending the drain overloads `a`, but is not
+        // reported because the total overload does not grow.
         let small = world([Some(100), Some(50), Some(50)]);
         let demand = cells(&small, &[("order", 120)]);
         let back = overloaded((&demand, &drained(&small, "a")), (&demand, &small));

@@ -16,13 +16,14 @@ pub struct Tally {
     /// Number of queries that the samples represent.
     pub seen: u64,
     lines: Vec<Line>,
-    /// Queries per second for names that are not steered, by name key. This list is encoded after the other fields,
-    /// where older versions stop reading.
+    /// Queries per second for names that are not steered, by name key. This list is encoded last, so that older
+    /// versions can decode the other fields and ignore it.
     #[serde(skip)]
     statics: Vec<(u64, f64)>,
 }
 
-/// A thinned tally keeps one non-steered name for every this many steered lines that it may have.
+/// When a tally is reduced to `lines_max` entries for steered names, it keeps at most `lines_max` divided by this
+/// number of non-steered names.
 const LINES_PER_STATIC_NAME: usize = 4;
 
 /// The queries for one name from one location.
@@ -76,20 +77,22 @@ impl Tally {
         Some(Self { statics: postcard::from_bytes(rest).unwrap_or_default(), ..tally })
     }
 
-    /// Reduces the tally to at most `lines_max` lines. Each remaining line absorbs the rates of its dropped neighbours.
+    /// Reduces the tally to at most `lines_max` entries, each for one name and location. The rates of dropped entries
+    /// are added to neighbouring entries.
     pub fn thinned(mut self, lines_max: usize) -> Self {
         self.statics.sort_unstable_by(|a, b| b.1.total_cmp(&a.1).then(a.0.cmp(&b.0)));
         self.statics.truncate(lines_max / LINES_PER_STATIC_NAME);
         if self.lines.len() <= lines_max {
             return self;
         }
-        // Sort by name and then location, so that neighbouring lines tend to share a name and a country.
+        // Sort by name and then location, so that neighbouring entries tend to share a name and a country.
         self.lines.sort_unstable_by(|a, b| (a.name, &a.place).cmp(&(b.name, &b.place)));
         let step = self.lines.iter().map(|line| line.queries).sum::<f64>() / lines_max as f64;
         let (mut passed, mut steps) = (0.0, 0.0);
         self.lines.retain_mut(|line| {
             passed += line.queries;
-            // Round to the nearest step, so that floating-point error in the sum never loses the last step.
+            // Round the running total to the nearest multiple of `step`. Rounding down could lose the last step to
+            // floating-point error.
             let until = (passed / step + 0.5).floor();
             line.queries = (until - steps) * step;
             steps = until;
@@ -120,7 +123,7 @@ impl Tally {
         names
     }
 
-    /// Returns each line as a name key, a client location and its queries per second.
+    /// Returns each entry of the tally as a name key, a client location and its queries per second.
     pub(super) fn lines(&self) -> impl Iterator<Item = (u64, &Place, f64)> {
         self.lines.iter().map(|line| (line.name, &line.place, line.queries))
     }
@@ -178,7 +181,7 @@ mod tests {
     #[test]
     fn thinning_preserves_name_and_country_shares() {
         let countries = ["DE", "FR", "US", "SG", "JP"];
-        // One line has a tenth of all queries, and many small lines have the rest.
+        // One entry has a tenth of all queries, and 3,000 small entries share the remaining queries.
         let small = |n: usize| line(n as u64 % 50, countries[n * 7 % 5], (n % 3 + 1) as f64);
         let mut lines: Vec<Line> = (0..3_000).map(small).collect();
         lines.push(line(7, "BR", 660.0));

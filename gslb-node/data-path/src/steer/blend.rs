@@ -22,8 +22,8 @@ pub const WHOLE: u16 = 1_000;
 /// Fixed-point value that represents all answers of a class while they are being split.
 const ALL_ANSWERS: u64 = 1 << 40;
 
-/// Smallest part that is split further, 1/512 of all answers. It bounds the work regardless of how many regions are
-/// ramping.
+/// Smallest share of the answers that is split further, 1/512 of all answers. It bounds the work, regardless of how
+/// many regions keep only part of their traffic.
 const SPLIT_PART_MIN: u64 = ALL_ANSWERS >> 9;
 
 /// A choice of regions and the share of the answers that use it.
@@ -44,7 +44,7 @@ pub struct Portion {
 /// A list of portions with inline capacity for one per region plus one per failover tier.
 pub(super) type Portions = SmallVec<[Portion; 512]>;
 
-/// A part of the answers that still has to be split.
+/// A share of the answers that still has to be split by whether each ramping region is in service.
 #[derive(Clone, Copy)]
 struct PendingPart {
     part: u64,
@@ -54,12 +54,14 @@ struct PendingPart {
     ramping: RegionSet,
 }
 
-/// Calls `each` with the portions of a client class. There is a single portion unless failover tiers share traffic, a
-/// dial is turned down, or a chosen region is ramping. A ramping region gives some portions that include it and some
-/// that treat it as out of service.
+/// Calls `each` with the portions of a client class. A portion is a choice of regions with its share of the answers.
+///
+/// There is a single portion unless failover tiers share traffic, a traffic dial is turned down, or a chosen region is
+/// ramping (keeps only part of its traffic). Some portions then include the ramping region, and the others treat it as
+/// out of service.
 ///
 /// As a result, a drill moves traffic linearly from the normal answers to the answers without the region, under any
-/// policy. Lowering a weight would not achieve that when an order or a distance decides.
+/// policy. Lowering a weight would not achieve that for a policy that chooses by failover order or by distance.
 pub(super) fn portions(
     tiers: &Tiers,
     status: &[RegionStatus],
@@ -129,7 +131,7 @@ fn share_out(
     }
 }
 
-/// Sets `portions` to the choices of a class, ignoring drills, load shedding and slow start.
+/// Sets `portions` to the region choices of a client class, ignoring drills, load shedding and slow start.
 fn choices(tiers: &Tiers, health: Health<'_>, stages: Option<&Stages>, portions: &mut Portions) {
     portions.clear();
     match stages {
@@ -199,8 +201,8 @@ mod tests {
             // No other region is up, so the ramping region keeps all its traffic.
             ([UP, OUT, OUT], [300, 1_000, 1_000], [1_000, 0, 0]),
             ([UP, SICK, OUT], [300, 1_000, 1_000], [1_000, 0, 0]),
-            // Each ramping region keeps its part of the traffic that reaches it, including traffic shed by the other
-            // region.
+            // Two regions are ramping. Each keeps its configured share of the traffic that reaches it, including the
+            // traffic that the other ramping region sheds.
             ([UP; 3], [300, 400, 1_000], [240, 340, 420]),
         ] {
             // The last region has weight 0, so it is used only if no other region is left.
@@ -219,7 +221,8 @@ mod tests {
         let mut kept = [500; 8];
         kept[7] = 1_000;
         let shares = per_mille_shares(&[10; 8], &[UP; 8], &kept);
-        // The non-ramping region competes with 0 to 7 others, so it gets (1 - 2^-8) / 4 of the answers.
+        // Seven regions are each in service for half of the answers. The eighth region is always in service and
+        // competes with 0 to 7 others, so it gets (1 - 2^-8) / 4 of the answers.
         assert_eq!(shares, [107, 107, 107, 107, 107, 107, 107, 249]);
     }
 }

@@ -9,12 +9,13 @@ use gslb_state::Dial;
 pub struct RegionStatus {
     /// Whether the region has as many endpoints up as the pool requires.
     pub up: bool,
-    /// Whether the region has endpoints that are up or merely sick, as opposed to drained or forced down.
+    /// Whether the region has an endpoint that is neither drained nor forced down. That endpoint may be failing its
+    /// probes.
     pub servable: bool,
     /// The number of the region's endpoints that are up, and their total number.
     pub endpoints: (usize, usize),
     pub weight: u16,
-    /// The fraction to which the region's weight is turned down.
+    /// The region's traffic dial: the fraction to which its weight is turned down at runtime.
     pub dial: Dial,
     /// The share of its traffic that the region keeps, in per mille. Drills, load shedding and slow start reduce it.
     pub kept_per_mille: u16,
@@ -82,8 +83,8 @@ impl<'s> Health<'s> {
     }
 }
 
-/// Selects from the first tier with a region that is up, or else the first tier with a servable region, or else the
-/// first tier.
+/// Selects the regions of the first tier that has a region up. Falls back to the first tier with a servable region,
+/// which operators have not taken out, and finally to the first tier.
 pub(super) fn choose(tiers: &Tiers, health: Health<'_>) -> Selection {
     let pick = |basis, wanted: RegionSet| {
         let mut groups = tiers.groups().map(|tier| tier.intersection(wanted));

@@ -9,8 +9,9 @@ use smallvec::SmallVec;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// The region ranks of a client class: one row for each location-dependent filter in policy order, with one rank per
-/// region. If RTTs are measured, a final row marks with 1 the regions that get a few answers for measurement.
+/// The region ranks of a client class. There is one row for each location-dependent filter, in policy order, and each
+/// row has one rank per region. If RTTs are measured, an extra last row has a 1 for each region that gets a few answers
+/// so that it can measure RTTs.
 pub type Ranks = Vec<Vec<u8>>;
 
 /// Row access to [`Ranks`], whether they are stored on the heap or on the stack.
@@ -74,7 +75,7 @@ impl Classifier {
         all.filter(|filter| filter.depends_on_location())
     }
 
-    /// Attributes the subsequent work of a trial to the policy.
+    /// Attributes the cost of the subsequent work to the policy, for the report of a trial compilation.
     pub fn attribute_work(&self) {
         if let Some(policy) = &self.policy {
             geo::checkpoint::begin("policy", &policy.id);
@@ -171,15 +172,15 @@ impl Classifier {
     }
 }
 
-/// A region and its group, which holds the regions that the previous filters left tied with it.
+/// A region and the number of its group. A group consists of the regions that the previous filters ranked equally.
 struct Tied<'r> {
     group: u16,
     position: u8,
     region: &'r Region,
 }
 
-/// Ranks each group separately. A filter may have only a few distinct ranks, and regions from less preferred groups
-/// must not use them up.
+/// Ranks each group of tied regions separately. A filter may have only a few distinct ranks to assign, and regions from
+/// less preferred groups must not use them up.
 fn ranks_within(
     tied: &[Tied<'_>],
     ranks: impl Fn(&[&Region]) -> Option<PerRegion<u8>>,

@@ -54,7 +54,8 @@ impl<'s> Steering<'s> {
         };
         if let Some(serving) = self.serving {
             let serves = RegionSet::filter(&serving.regions, |serves| *serves);
-            // If a fence leaves no region that serves this address family, keep the tiers unfiltered.
+            // Restrict the tiers to the regions that serve this address family, unless a fence has excluded all those
+            // regions.
             if !serves.intersection(decision.tiers.regions()).is_empty() {
                 decision.tiers.retain(serves);
                 decision.status = &serving.status;
@@ -104,14 +105,15 @@ impl Decision<'_> {
         shares
     }
 
-    /// Sends a small share to the second choices of a `latency` filter. Regions that shed traffic get no such share,
-    /// and sticky clients are never moved.
+    /// Sends a small share of the answers to the second-choice regions of a `latency` filter, so that those regions can
+    /// measure RTTs. Regions that shed traffic get no such share, and sticky clients are never moved.
     fn explore(&mut self, policy: &Policy, ranks: &impl RankRows) {
         let percent = policy.latency().map_or(0, |latency| latency.explore);
         if percent == 0 || policy.is_sticky() || policy.answers_all() {
             return;
         }
-        // If RTTs are measured, the row of second choices follows the rows of all filters.
+        // If RTTs are measured, the ranks have an extra row that marks the second-choice regions. It follows the rows
+        // of all filters.
         let filter_rows =
             policy.filters.iter().filter(|filter| filter.depends_on_location()).count();
         let Some(worth_measuring) = ranks.rows().nth(filter_rows) else { return };

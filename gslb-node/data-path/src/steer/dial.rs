@@ -1,4 +1,4 @@
-//! The traffic dial, which limits the share of its incoming traffic that a group of tied regions keeps.
+//! The traffic dial, which makes a group of equally ranked regions keep only a share of its incoming traffic.
 //!
 //! ```text
 //! groups, best first    fra 20 of 100      ams, iad 100 of 100
@@ -16,16 +16,17 @@ use super::stages::{Stage, Stages, UNIT};
 use super::tiers::Tiers;
 use gslb_state::Dial;
 
-/// A group of regions that can receive traffic, and the share in per mille that its failover tier accepts of the
-/// traffic passed on by earlier groups.
+/// A group of equally ranked regions that can receive traffic. `accepted_per_mille` is the share that the group's
+/// failover tier accepts of the traffic that earlier groups pass on.
 struct Group {
     selection: Selection,
     accepted_per_mille: u16,
 }
 
-/// Changes the portions of a class so that each group keeps only what its dials allow.
+/// Applies the traffic dials to the portions of a client class, so that each group of regions keeps only the share that
+/// its dial allows.
 ///
-/// On entry, `portions` must be based on health alone. In `health`, regions that await manual failback must not be up.
+/// On entry, `portions` must be based on health alone. `health` must mark regions that await manual failback as down.
 pub(super) fn turn_down(
     portions: &mut Portions,
     tiers: &Tiers,
@@ -41,8 +42,8 @@ pub(super) fn turn_down(
     let whole: u64 = portions.iter().map(|portion| portion.part).sum::<u64>().max(1);
     portions.iter_mut().for_each(|portion| portion.part = portion.part * UNIT / whole);
     let rest = UNIT - portions.iter().map(|portion| portion.part).sum::<u64>();
-    // The first `unseen` portions belong to groups that have not been processed yet. The results are appended after
-    // them.
+    // The first `unseen` entries of `portions` belong to groups that have not been processed yet. The portions of
+    // processed groups are appended to the end of the list.
     let (mut unseen, mut passed_on) = (portions.len(), 0);
     for Group { selection, accepted_per_mille: lets_in } in groups(tiers, health, stages) {
         let position = portions.iter().take(unseen).position(|own| own.selection == selection);
@@ -60,14 +61,14 @@ pub(super) fn turn_down(
             break;
         }
     }
-    // Dials do not affect portions outside all groups.
+    // Traffic dials do not affect portions that belong to no group of regions.
     portions.rotate_left(unseen);
     if let Some(first) = portions.first_mut() {
         first.part += rest + passed_on;
     }
 }
 
-/// Returns the dial of a group, which is the highest dial among its regions.
+/// Returns the traffic dial of a group of regions, which is the highest dial among those regions.
 fn dial_of(selection: Selection, status: &[RegionStatus]) -> Dial {
     let regions = selection.regions.iter().filter_map(|region| status.get(region));
     regions.map(|region| region.dial).max().unwrap_or(Dial::WHOLE)
@@ -174,8 +175,8 @@ mod tests {
             // Traffic that no group keeps returns to the first group.
             ([0, 1, 2], [(100, 20), (100, 50), (100, 50)], [40.0, 40.0, 20.0]),
             ([0, 0, 0], [(100, 20), (100, 20), (100, 20)], [33.33, 33.33, 33.33]),
-            // A region with weight 0 gets nothing while another is up. A declared weight of 0 that is raised at runtime
-            // counts as a full dial.
+            // A region with weight 0 gets no traffic while another region is up. If a declared weight of 0 is raised at
+            // runtime, the region's traffic dial counts as 100 %.
             ([0, 1, 2], [(100, 0), whole, whole], [0.0, 100.0, 0.0]),
             ([0, 1, 2], [(100, 20), (100, 0), (0, 0)], [100.0, 0.0, 0.0]),
             ([0, 1, 2], [(0, 5), whole, whole], [100.0, 0.0, 0.0]),
@@ -233,20 +234,23 @@ mod tests {
         assert_eq!(world([false, true, true], none).percent_shares(), [0.0, 100.0, 0.0]);
         assert_eq!(world([true, false, false], none).percent_shares(), [100.0, 0.0, 0.0]);
         assert_eq!(world([false; 3], none).percent_shares(), [100.0, 0.0, 0.0]);
-        // For half of the answers, region a is available and keeps a fifth. For the other half, it counts as down.
+        // A drill makes region `a` count as down for half of the answers. Of the other half, its traffic dial keeps a
+        // fifth, so the region gets 10 %.
         assert_eq!(world([true; 3], [500, 1_000, 1_000]).percent_shares(), [10.0, 90.0, 0.0]);
         assert_eq!(world([true; 3], [1_000, 500, 1_000]).percent_shares(), [20.0, 40.0, 40.0]);
     }
 
     #[test]
     fn dial_does_not_reduce_tier_health() {
-        // The tier of a and b needs all its endpoints up, and they are.
+        // The tier of regions `a` and `b` needs all its endpoints up. They are all up, so the tier keeps all traffic
+        // although the dial of `a` is at 1 %.
         let filters = vec![order(&["a b", "c"], Spill::Proportion, 100)];
         let weights = [(100, 1), (100, 100), (100, 100)];
         let world = World { filters, ..World::new(&[0; 3], &weights) };
         assert_eq!(world.percent_shares(), [0.99, 99.01, 0.0]);
         let half = World { up: vec![true, false, true], ..world };
-        // Half of the tier is up, so it keeps half of the traffic. The dial of region a keeps 1 % of that half.
+        // With region `b` down, the tier keeps half of the traffic. The traffic dial of region `a` keeps 1 % of that
+        // half.
         assert_eq!(half.percent_shares(), [0.5, 0.0, 99.5]);
     }
 

@@ -10,9 +10,9 @@
 //! RTTs are measured --[decision: sends a few answers to the second choice]--> weighted choices
 //! ```
 //!
-//! This module is pure, and computing a client's [`Decision`] never allocates. For a region set with its own table,
-//! [`crate::compile`] stores the result for every class. For the other sets, each query runs the same code. [`explain`]
-//! records the steps.
+//! This module is pure, and computing a client's [`Decision`] never allocates. For a region set with a class table,
+//! [`crate::compile`] stores the decision of every client class in advance. For other region sets, each query runs the
+//! same code. [`explain`] records the steps.
 
 pub mod blend;
 mod choice;

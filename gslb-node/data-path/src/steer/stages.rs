@@ -85,11 +85,14 @@ impl Stages {
         }
     }
 
-    /// Fills the empty `portions` with the choices of a class, whose parts add up to [`UNIT`].
+    /// Fills the empty `portions` with the region choices of a client class. Their shares add up to [`UNIT`].
     ///
-    /// Each tier, in the class's order, keeps its share of the traffic that earlier tiers passed on. Traffic that the
-    /// last tier passes on, or that would go to regions with weight 0, returns to the tiers that keep some. If no tier
-    /// keeps any, because none is healthy enough or all healthy regions await manual failback, only the order matters.
+    /// The tiers are visited in the order that the class prefers. Each tier keeps its share of the traffic that earlier
+    /// tiers passed on. Traffic that the last tier passes on, or that would go to regions with weight 0, returns to the
+    /// tiers that keep traffic.
+    ///
+    /// If no tier keeps any traffic, the regions are chosen by tier order alone. This happens if no tier is healthy
+    /// enough, or if all healthy regions await manual failback.
     pub(super) fn share(&self, tiers: &Tiers, health: Health<'_>, portions: &mut Portions) {
         let whole = choose(tiers, self.without_awaiting_failback(tiers, health));
         if whole.basis == Basis::Up {
@@ -108,8 +111,8 @@ impl Stages {
         }
     }
 
-    /// Marks the regions that await manual failback as down. They stay down even if no tier has enough endpoints, as
-    /// long as another region that the client may use is up.
+    /// Returns `health` with the regions that await manual failback marked as down, even if no tier has enough
+    /// endpoints up. Returns `health` unchanged if that would leave the client no region that is up.
     pub(super) fn without_awaiting_failback<'s>(
         &self,
         tiers: &Tiers,
@@ -215,7 +218,7 @@ mod tests {
             (two(all), vec![10, 0, 10], vec![100.0, 0.0, 0.0]),
             (two(all), vec![9, 0, 10], vec![0.0, 0.0, 100.0]),
             (two(all), vec![9, 0, 0], vec![100.0, 0.0, 0.0]),
-            // The first tier needs ten endpoints up.
+            // The first tier needs ten endpoints up. With fewer, it keeps a proportional share of the traffic.
             (two(part), vec![9, 0, 10], vec![90.0, 0.0, 10.0]),
             (two(part), vec![3, 2, 10], vec![25.0, 25.0, 50.0]),
             (two(part), vec![3, 2, 0], vec![50.0, 50.0, 0.0]),
@@ -225,9 +228,9 @@ mod tests {
             // The last tier cannot pass traffic on, so the remainder is split in proportion to what the tiers keep.
             (strict(part), vec![5, 5], vec![66.67, 33.33]),
             (strict(part), vec![1, 0], vec![100.0, 0.0]),
-            // No tier is healthy enough, so only the order matters.
+            // No tier has enough endpoints up, so the first tier gets all traffic.
             (strict(all), vec![5, 8], vec![100.0, 0.0]),
-            // No region is up.
+            // No region is up, so the first tier gets all traffic.
             (strict(part), vec![0, 0], vec![100.0, 0.0]),
         ] {
             let got = percent_shares(&failover, &status(&up, &[100; 3]));
@@ -251,7 +254,8 @@ mod tests {
             let got = percent_shares(&order(trickle), &status(&up, &weights));
             assert_eq!(got, expected, "{trickle} {up:?} {weights:?}");
         }
-        // Traffic that a short tier spills counts towards the trickle.
+        // The trickle is the small share that the next tier always gets. Traffic that spills over from a tier with too
+        // few endpoints up counts towards it.
         let both = failover(vec![tier("a", 100), tier("b", 0)], Spill::Proportion, 20);
         assert_eq!(percent_shares(&both, &status(&[9, 10], &[5, 5])), [90.0, 10.0]);
         assert_eq!(percent_shares(&both, &status(&[10, 10], &[5, 5])), [98.0, 2.0]);
@@ -272,7 +276,8 @@ mod tests {
             (&manual, [1, 1, 1], [true, false, false], vec![(1, 1.0)]),
             (&manual, [1, 0, 1], [true, false, false], vec![(2, 1.0)]),
             (&manual, [1, 0, 0], [true, false, true], vec![(0, 1.0)]),
-            // The failback flag belongs to the pool, and has no effect under a policy with automatic failback.
+            // A policy with automatic failback ignores that a region awaits failback. The flag can still be set,
+            // because it belongs to the pool and not to the policy.
             (&auto, [1, 0, 1], [true, false, false], vec![(0, 0.5), (2, 0.5)]),
         ] {
             let mut regions = status(&up, &[5; 3]);
@@ -286,7 +291,8 @@ mod tests {
     #[test]
     fn drill_also_reduces_tier_health() {
         let two = failover(vec![tier("a b", 100), tier("c", 0)], Spill::Proportion, 0);
-        // Region b keeps 40 %. That part is steered with both regions up, and the rest with half of the tier up.
+        // A drill leaves region `b` in service for 40 % of the answers. For the other 60 %, only half of its tier is
+        // up, so the tier passes half of that traffic to region `c`.
         let mut regions = status(&[10; 3], &[5; 3]);
         regions[1].kept_per_mille = 400;
         assert_eq!(percent_shares(&two, &regions), [50.0, 20.0, 30.0]);

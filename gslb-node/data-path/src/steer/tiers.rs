@@ -158,12 +158,12 @@ impl Tiers {
     }
 }
 
-/// Scale factor for weights, so that a small weight that is turned down keeps some precision. The largest weight, 1000,
-/// still fits in `u16`.
+/// Scale factor for weights, so that a small weight keeps some precision when a traffic dial reduces it. The largest
+/// weight, 1000, still fits in `u16` after scaling.
 const WEIGHT_SCALE: u16 = 60;
 
-/// Returns a region's weight for a client class, scaled by [`WEIGHT_SCALE`]. This is the rule's weight multiplied by
-/// the dial, or the region's own weight if no rule sets one.
+/// Returns a region's weight for a client class, scaled by [`WEIGHT_SCALE`]. If a filter rule sets a weight for the
+/// class, that weight is multiplied by the region's traffic dial. Otherwise the region's normal weight applies.
 fn weight_for(candidate: &Candidate, weights: &[u8], status: &[RegionStatus]) -> u16 {
     let declared = weights.get(candidate.region).copied().filter(|weight| *weight != OWN_WEIGHT);
     let Some(declared) = declared.filter(|_| candidate.weight > 0) else {

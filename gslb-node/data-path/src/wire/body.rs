@@ -35,7 +35,7 @@ pub enum Section {
     Additional,
 }
 
-/// A run of equal-sized records whose order may be rotated.
+/// Consecutive records of equal size whose order may be rotated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Rotation {
     /// Offset of the first record in the body.
@@ -221,8 +221,8 @@ impl<'b> BodyEncoder<'b> {
     }
 }
 
-/// Returns the layout of the compressible names in a type's RDATA: the number of bytes before them, and their count
-/// (RFC 3597 4).
+/// Returns where the RDATA of a record type has compressible names: the offset of the first name, and the number of
+/// names (RFC 3597 4).
 pub fn compressed_names(rtype: u16) -> (usize, usize) {
     match rtype {
         rtype::NS | rtype::CNAME | rtype::PTR => (0, 1),

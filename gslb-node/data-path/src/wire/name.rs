@@ -73,7 +73,8 @@ pub fn lower_and_hash(
     }
     let mut last = 0;
     if !tail.is_empty() {
-        // Load the eight bytes that end with the name, and shift out the bytes before the tail.
+        // Load the last bytes of the name with one eight-byte read that ends where the name ends. Then shift out the
+        // leading bytes, which are not part of `tail`.
         let eight = u64::from_le_bytes(*whole.last_chunk()?);
         last = lower_word(eight >> (64 - 8 * tail.len()));
         *targets.get_mut(words.len())? = last.to_le_bytes();

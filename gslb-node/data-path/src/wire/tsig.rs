@@ -160,8 +160,8 @@ impl Tsig {
         [names.concat(), self.times(), self.end()].concat()
     }
 
-    /// Appends a TSIG record to the response to this record's request, and returns the MAC. Without `sign`, the record
-    /// is unsigned and only reports the error (RFC 8945 5.3).
+    /// Appends a TSIG record to the response `answer`, and returns the MAC. `self` is the TSIG record of the request.
+    /// Without `sign`, the appended record is unsigned and only reports the error (RFC 8945 5.3).
     ///
     /// If the response would exceed `limit` bytes, the record is omitted and `None` is returned.
     pub fn answer(
@@ -245,8 +245,8 @@ mod tests {
             ..Tsig::default()
         };
         let mut message = head;
-        // Sign it as a response to an empty request MAC. Without the leading two-byte MAC length, that equals a request
-        // signature.
+        // Sign the request with the code for responses, using an empty request MAC. Dropping the leading two-byte MAC
+        // length from the signed data turns the result into a request signature.
         let signed = |bytes: &[u8]| sign(&bytes[2..]);
         tsig.answer(&mut message, 0, 1_000, Some(&signed), 512).unwrap();
         message

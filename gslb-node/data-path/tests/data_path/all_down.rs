@@ -227,8 +227,8 @@ fn nodata_has_soa_and_servfail_is_empty() {
     for (zone, ttl) in [("g.example", 60), ("other.example", 300)] {
         for rtype in [rtype::A, rtype::AAAA, rtype::ANY, rtype::TXT] {
             let (reply, ede) = world.ask(&format!("nodata.{zone}"), rtype);
-            // The name never has TXT records, so that denial keeps the zone's TTL. Addresses can return, so their
-            // denial has their TTL of 30 s.
+            // The name never has TXT records, so the negative TXT answer has the zone's negative TTL. The addresses can
+            // come back, so the other negative answers have the address TTL of 30 s.
             let ttl = if rtype == rtype::TXT { ttl } else { 30 };
             reply.assert_negative(NoError, &format!("{zone}."), ttl);
             let expected = Some((0, "all endpoints down: no data".to_owned()));
@@ -266,9 +266,10 @@ fn nodata_ttl_is_capped_at_address_ttl() {
                 ttls
             })
         };
-        // The last name never has records, so it keeps the zone's negative TTL.
+        // The name `alias` never has records, so it keeps the zone's negative TTL of 300 s. The other three names get
+        // the steered TTL of 30 s.
         assert_eq!(negative_ttls(&[]), [[30], [30], [30], [300]]);
-        // One node finds the endpoints up again, so the minimum TTL applies.
+        // One node finds the endpoints up again, so the minimum TTL of 10 s replaces the steered TTL.
         assert_eq!(negative_ttls(&["f1", "a1"]), [[10], [10], [10], [300]]);
     }
 }

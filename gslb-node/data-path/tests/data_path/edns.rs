@@ -118,7 +118,8 @@ fn hidden_subnet_uses_source_with_scope_0() {
         assert_eq!(reply.option(8), Some(data.to_vec()));
         assert_eq!(reply.answers(), ["www.example.org. 30 A 10.0.1.1"]);
     }
-    // Family 0 is accepted too. Check the raw bytes, because hickory cannot parse it.
+    // An ECS option with address family 0 is accepted too. Check the raw response bytes, because hickory cannot parse
+    // that option.
     let query = ask("www.example.org", rtype::A).option(8, &[0; 4]).bytes();
     let (verdict, buffer) = engine.run(&query);
     let Disposition::Send(length) = verdict else { panic!("{verdict:?}") };

@@ -185,7 +185,8 @@ fn fenced_clients_never_get_other_regions() {
     world.fail(&["f1", "f2", "f6"]);
     let reply = world.engine.ask(&ask("www.g.example", rtype::A).subnet(german));
     assert_eq!(reply.code(), ServFail);
-    // Only the IPv6 endpoint of fra fails. The fenced clients still get it, because they may use no other.
+    // Only the IPv6 endpoint of region `fra` fails. The fenced clients still get that endpoint, because the fence
+    // allows them no other IPv6 endpoint.
     let mut world = World::new(fence);
     world.fail(&["f6"]);
     assert_eq!(world.ask(german, rtype::AAAA).0, set(&["2001:db8::1"]));

@@ -44,7 +44,8 @@ pub(crate) fn kinds() -> Vec<(&'static str, Ask)> {
     ]
 }
 
-/// Returns the signed test zone with an overlay, as it is right after a dynamic update.
+/// Returns the signed test zone right after a dynamic update. The updated name is in the overlay, which holds the names
+/// that were recompiled since the last full compilation.
 pub(crate) fn updated() -> Published {
     let data = vec![192, 0, 2, 7];
     let edits = vec![Edit::Add { name: name("bb.z.example"), rtype: rtype::A, ttl: 300, data }];
@@ -64,7 +65,7 @@ pub(crate) fn updated() -> Published {
     published
 }
 
-/// Returns the kinds of query that take a different code path when there is an overlay.
+/// Returns the kinds of query that take a different code path while there is an overlay of recompiled names.
 pub(crate) fn kinds_after_update() -> Vec<(&'static str, Ask)> {
     let plain = |name: &str| ask(name, rtype::A);
     vec![

@@ -1,4 +1,4 @@
-//! Tests complete responses for region sets that are ranked at query time.
+//! Tests complete responses for steered names whose regions are ranked at query time instead of at compile time.
 
 use crate::ask::{Engine, Reply, ask};
 use crate::ranked_world::{RANKED, published};

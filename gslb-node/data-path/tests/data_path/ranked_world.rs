@@ -1,4 +1,5 @@
-//! A signed test zone with more region sets than can get their own class table.
+//! A signed test zone in which some names rank their regions at query time. The zone has too many region sets for each
+//! set to get its own table of client classes.
 
 use crate::signed_world::{Signed, keys};
 use geo::PlaceTable;
@@ -8,7 +9,7 @@ use gslb_state::command::SetWeight;
 use gslb_state::{Command, Drill, State};
 use std::sync::Arc;
 
-/// The first label and the filters of each name under `z.example` that is ranked at query time.
+/// The names under `z.example` whose regions are ranked at query time, as pairs of first label and policy filters.
 pub(crate) const RANKED: [(&str, &str); 4] = [
     ("near", r#"{ kind = "proximity" }"#),
     (
@@ -23,7 +24,8 @@ pub(crate) const RANKED: [(&str, &str); 4] = [
 ];
 
 /// Returns the serving set. Region `rN` has the address 192.0.2.N and the longitude N / 2. Clients in 10.1.0.0/16 are
-/// located at `r7`, and 10.2.0.0/24 spans two locations. `r0` has a dial and `r1` has a drill.
+/// located at region `r7`, and 10.2.0.0/24 spans two locations. Region `r0` has a runtime weight of 50, and region `r1`
+/// has a running drill.
 pub(crate) fn published(regions: u8) -> Published {
     let mut text = r#"
         zones = [{ name = "z.example", records = "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.253" }]

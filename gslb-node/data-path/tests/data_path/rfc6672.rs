@@ -31,7 +31,8 @@ fn section_2_2_star_is_an_ordinary_label() {
 
 #[test]
 fn section_3_2_substituted_name_is_answered() {
-    // Normalize the records. Their order may vary, and a compressed owner has the case of the name that it points to.
+    // Sort the records, because their order may vary. Convert them to lower case, because a compressed owner name takes
+    // the letter case of the name that it points to.
     let texts = |records: &[Record]| {
         let mut texts: Vec<_> =
             records.iter().map(|record| record.to_string().to_lowercase()).collect();
@@ -74,7 +75,8 @@ fn section_3_2_chain_is_followed_within_zone() {
         // For CNAME and ANY queries, the synthesized CNAME is the final answer.
         ("b.top", CNAME, &[DNAME, CNAME]),
         ("b.top", 255, &[DNAME, CNAME]),
-        // The chain stops at a loop, a delegation, another zone, or records that do not fit.
+        // The CNAME chain is not followed into a loop, a delegation or another zone, or to records that do not fit in
+        // the response.
         ("x.deeper", 1, &[DNAME, CNAME]),
         ("x.sub.top", 1, &[DNAME, CNAME]),
         ("www.out", 1, &[DNAME, CNAME]),

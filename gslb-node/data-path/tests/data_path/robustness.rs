@@ -25,7 +25,7 @@ const NAMES: [&str; 5] = [
     "nothing.wild.example",
 ];
 
-/// Generates an EDNS option with random data and a small code, which is often that of ECS.
+/// Generates an EDNS option with random data. The option code is below 20, so that the ECS code (8) occurs often.
 fn option() -> impl Strategy<Value = (u8, Vec<u8>)> {
     (0_u8..20, prop::collection::vec(any::<u8>(), 0..24))
 }

@@ -39,7 +39,8 @@ fn signatures_are_sent_only_with_do_bit() {
         ("www.z.example", 1, [1, 0, 0, 0], [2, 0, 1, 0]),
         ("www.z.example", 28, [0, 1, 0, 0], [0, 4, 2, 1]),
         ("x.wild.z.example", 1, [1, 0, 0, 0], [2, 2, 2, 1]),
-        // The wildcard's own NSEC record proves both that the name does not exist and which types the wildcard has.
+        // One NSEC record is enough here. The wildcard's NSEC record proves that the query name does not exist, and
+        // also lists the wildcard's types.
         ("a.wild.z.example", 28, [0, 1, 0, 0], [0, 4, 2, 1]),
         ("x.wild.z.example", 28, [0, 1, 0, 0], [0, 6, 3, 2]),
         ("ent.z.example", 1, [0, 1, 0, 0], [0, 4, 2, 1]),
@@ -59,7 +60,8 @@ fn nsec3_zone_proves_nonexistence() {
         ("z.example", 51, [2, 0, 1, 0]),
         ("b.z.example", 46, [1, 0, 1, 0]),
         ("www.z.example", 28, [0, 4, 2, 1]),
-        // Only the nonexistence of the query name needs a proof, because the RRSIG identifies the closest encloser.
+        // A wildcard answer only has to prove that the query name does not exist, because the RRSIG identifies the
+        // closest encloser.
         ("x.wild.z.example", 1, [2, 2, 2, 1]),
         ("ent.z.example", 1, [0, 4, 2, 1]),
         ("x.sub.z.example", 1, [0, 3, 1, 1]),
@@ -136,7 +138,7 @@ fn proof_beyond_pointer_range_repeats_owner() {
 
 #[test]
 fn cds_requests_ds_removal() {
-    // The delete records are `CDS 0 0 0 00` and `CDNSKEY 0 3 0 AA==` (RFC 8078 4).
+    // The records that request the removal of the DS record are `CDS 0 0 0 00` and `CDNSKEY 0 3 0 AA==` (RFC 8078 4).
     for (qtype, rdata) in [(59, [0, 0, 0, 0, 0]), (60, [0, 0, 3, 0, 0])] {
         let reply = engine(Signed::Plainly).plain("z.example", qtype);
         let record = [[0, 5].as_slice(), &rdata].concat();

@@ -33,7 +33,7 @@ impl Sign for Recorder {
     }
 }
 
-/// A signed zone whose names fail over from `fra` (10.0.1.x) to `iad` (10.0.2.x).
+/// A signed zone whose names fail over from region `fra` (10.0.1.x) to region `iad` (10.0.2.x).
 struct Zone {
     state: State,
     compiler: Compiler,
@@ -86,7 +86,7 @@ impl Zone {
         self.engine.published = self.compiler.update(&self.state, &self.geoip).unwrap();
     }
 
-    /// Signs up to `limit`, and returns the number of new signatures.
+    /// Signs as many answers as `limit` allows, and returns the number of new signatures.
     fn sign(&mut self, limit: SigningLimit) -> usize {
         let before = self.signatures();
         self.compiler.sign(&mut self.engine.published, limit).unwrap();
@@ -160,7 +160,8 @@ fn second_failure_needs_no_new_signature() {
 #[test]
 fn spares_serve_when_previous_answers_run_out() {
     let mut zone = Zone::new(120);
-    // Each subset has every 15th endpoint, so only one subset avoids all the failed endpoints.
+    // Each pre-signed answer contains every 15th endpoint. When endpoints 1 to 14 fail, only one of these answers has
+    // no failed endpoint.
     zone.set_health("fra", 1..=14, false);
     assert_eq!(zone.sign(SigningLimit::SomeOutdated(100)), 0);
     assert_eq!(zone.sign(SigningLimit::Signatures(NAMES)), NAMES);
@@ -187,7 +188,7 @@ fn failed_region_needs_one_signature_per_name() {
 #[test]
 fn further_failures_resign_only_affected_names() {
     let mut zone = Zone::new(40);
-    // Every signed subset contains one of these endpoints.
+    // Fail endpoints 1 to 9, so that every pre-signed answer contains a failed endpoint.
     zone.set_health("fra", 1..=9, false);
     assert_eq!(zone.sign(SigningLimit::Outdated), NAMES);
     let (net, host) = zone.answered("n0").pop_first().unwrap();

@@ -142,8 +142,8 @@ fn transfer_and_expiry_recompile_one_zone() {
     let others = (0..200).map(|number| format!("z{number}.example"));
     declare(&mut fixture, &secondary_zones(others.chain(ZONES.map(String::from))));
     fixture.compile();
-    // Each zone adds its apex, one host and its serial to the overlay. The answers stay below the 4 KiB that would
-    // count as another name.
+    // Each transferred zone adds three entries to the overlay of recompiled names: its apex, one host and its serial.
+    // Every 4 KiB of answer data would count as one more entry, but these answers are smaller.
     const PER_ZONE: usize = 3;
     for number in 0..5 {
         transfer(&mut fixture, &zone(&format!("z{number}.example"), LINES[0], 60));

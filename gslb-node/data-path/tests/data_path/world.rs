@@ -71,7 +71,7 @@ sub   IN NS  ns.sub
 ns.sub IN A  192.0.2.53
 ";
 
-/// The prefix that the test class map puts in class 1.
+/// The IPv4 prefix whose clients are in client class 1 in the tests.
 pub(crate) const WEST: &str = "198.51.100.0/24";
 
 /// The IDs of the steered names.
@@ -178,7 +178,8 @@ fn decided(rows: &[&[WeightedAnswer]], bodies: AnswerBodiesBuilder) -> TableAndB
     (table.finish(), bodies.finish())
 }
 
-/// Returns a class map with class 1 for [`WEST`] and 2001:db8:100::/40, and class 0 for all other addresses.
+/// Returns a table that maps [`WEST`] and 2001:db8:100::/40 to client class 1, and all other addresses to client class
+/// 0.
 fn map() -> ClassTable {
     let west = || PlacePatch { country: "US".parse::<Country>().ok(), ..PlacePatch::default() };
     let overlay = [WEST, "2001:db8:100::/40"].map(|prefix| (prefix.parse().unwrap(), west()));

@@ -45,7 +45,8 @@ impl Add {
             return session.plan(&change).await;
         }
         let (context, client) = session.connect()?;
-        // Issue the certificate first, because that can fail locally and a role without a certificate is useless.
+        // Issue the certificate before adding the role. Issuing can fail locally, and a role without a certificate is
+        // useless.
         let issued = match &out {
             Some(out) => {
                 let hint = token_hint(&name, &grant, out);

@@ -20,7 +20,7 @@ pub struct Set {
     name: String,
     #[command(flatten)]
     grant: GrantArgs,
-    /// Refuse unless the user last changed at this index (see `list`).
+    /// Refuse unless the user's last change has this index, as shown by `user list`.
     #[arg(long, value_name = "INDEX")]
     expect: Option<u64>,
 }
@@ -42,7 +42,7 @@ Examples:
 pub struct Remove {
     /// The user's name.
     name: String,
-    /// Refuse unless the user last changed at this index (see `list`).
+    /// Refuse unless the user's last change has this index, as shown by `user list`.
     #[arg(long, value_name = "INDEX")]
     expect: Option<u64>,
     #[command(flatten)]
@@ -63,7 +63,8 @@ impl Remove {
     }
 }
 
-/// Warns if the removed user was not listed. The name may be a typo, since only admins by certificate are unlisted.
+/// Warns if the removed user was not in the user list, because the name may be a typo. The only valid users that are
+/// not listed are admins whose rights come from a certificate.
 fn warn_if_unlisted(name: &str, users: &UsersReply, output: Output) {
     if output.json || users.users.iter().any(|user| user.name == name) {
         return;

@@ -54,12 +54,12 @@ pub(crate) struct SettingArgs {
     pub preview: Preview,
 }
 
-/// The option that makes a change conditional on the revision of the previous change.
+/// The `--expect` option, which applies a change only if the value was last changed at a given revision.
 #[derive(Debug, Args)]
 #[group(skip)]
 pub struct Expect {
-    /// Refuse unless the value was last set at this revision (`changed` in the list with --json); `none` requires that
-    /// it is not set.
+    /// Refuse unless the value was last set at this revision (the `changed` field of the --json list); `none` requires
+    /// an unset value.
     #[arg(long, value_name = "REV")]
     pub expect: Option<String>,
 }

@@ -1,5 +1,5 @@
-//! Chooses the API route for a change. Nodes of the first release lack the generic `POST /v1/changes`, so a specific
-//! route is preferred.
+//! Chooses the API route for a change. A route that is specific to the kind of change is preferred, because nodes of
+//! the first release lack the generic `POST /v1/changes`.
 
 use crate::{CtlError, Result};
 use gslb_api::{ChangeRequest, ROUTES};
@@ -18,7 +18,8 @@ pub(crate) fn route(change: &ChangeRequest) -> Result<(Method, String, Value)> {
             && let Some((field, tail)) = rest.split_once('}')
         {
             let name = match fields.as_object_mut()?.remove(field)? {
-                // A slash would split the name into two path segments.
+                // Use the generic route if the name contains a slash, which would split the name into two path
+                // segments.
                 Value::String(text) if text.contains('/') => return None,
                 Value::String(text) => text,
                 number => number.to_string(),

@@ -52,8 +52,8 @@ impl Wait {
     }
 }
 
-/// Repeats a request about a committed change for up to `timeout` while no node responds, because the change may have
-/// crashed the node.
+/// Retries a request about a committed change until a node responds or `timeout` expires. The retries are needed
+/// because the change itself may have crashed the node.
 pub(crate) async fn retry_until<T, F: Future<Output = Result<T>>>(
     revision: Revision,
     timeout: Duration,

@@ -14,7 +14,7 @@ use std::str::FromStr;
 /// continents (RU, TR, CY).
 const COUNTRIES: &str = "US CA MX PA BR AR CL CO GB IE FR DE NL ES IT SE PL UA RU TR CY ZA NG KE EG MA \
                          AE SA IL IN PK SG ID VN HK CN KR JP AU NZ";
-/// The default US states, since the country is too large to count as one location for proximity steering. Only
+/// The US states to query from by default. The US is too large to count as one location for proximity steering. Only
 /// city-level GeoIP databases have states.
 const STATES: &str = "US-CA US-WA US-TX US-IL US-NY US-VA US-FL";
 /// Maximum number of prefixes to query from, for each `subnet` filter and for `[[places]]`.
@@ -65,17 +65,20 @@ pub(super) struct Network {
 }
 
 impl Network {
-    /// Returns the network that represents this machine. It uses shared address space: the nodes locate such subnets by
-    /// the query's source address, but still make a separate weighted choice for each subnet.
+    /// Returns the network that represents this machine, which is the shared address space 100.64.0.0/10. For a client
+    /// subnet in that range, the nodes take the location from the query's source address. They still make a separate
+    /// weighted choice for each subnet.
     pub(super) fn here() -> Self {
         let shared = IpAddr::from([100, 64, 0, 0]);
         let prefix = Prefix::containing(shared, 10).unwrap_or(Prefix::host(shared));
         Self { location: "this machine".to_owned(), prefix, is_here: true }
     }
 
-    /// Returns a distinct subnet for each `number`: first one from every /24 or /48, then narrower subnets unless
-    /// `sites_only` is set. Each subnet is used once, because a server may pin a client to an answer. Returns `None`
-    /// when the subnets are exhausted.
+    /// Returns a distinct client subnet for each `number`, or `None` when the subnets are exhausted. Subnets must not
+    /// repeat, because a server may pin a client to an answer.
+    ///
+    /// The first numbers select one subnet from every /24 (IPv4) or /48 (IPv6) of the network. Higher numbers select
+    /// further, narrower subnets, unless `sites_only` is set.
     pub(super) fn subnet(&self, number: u32, sites_only: bool) -> Option<Prefix> {
         let (first, bits, site, usual, host) = match self.prefix.address() {
             IpAddr::V4(v4) => (u128::from(v4.to_bits()), 32, 24, 24, 32),
@@ -199,7 +202,8 @@ fn clients_in_config(config: &Config) -> Vec<ClientSpec> {
 
 /// Returns the widest prefix of each location in each address family.
 fn widest_prefixes(table: &PlaceTable) -> Vec<(&Place, Prefix)> {
-    // Key by the location's address in memory: hashing its fields millions of times is too slow.
+    // Use the pointer to the location as the map key, because hashing the location's fields millions of times is too
+    // slow.
     let mut families: BTreeMap<bool, HashMap<*const Place, (&Place, Prefix)>> = BTreeMap::new();
     for (location, prefix) in known_prefixes(table) {
         let family = families.entry(prefix.address().is_ipv4()).or_default();

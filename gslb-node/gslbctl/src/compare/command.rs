@@ -98,8 +98,8 @@ impl Compare {
         let by_location = questions
             .iter()
             .find(|question| question.steering.is_some_and(|steering| steering.is_by_location));
-        // With `--places`, assume the nodes use the same databases, so a location that is missing from them has no
-        // clients.
+        // Report locations that are missing from the GeoIP data only without `--places`. With `--places`, the nodes are
+        // assumed to use the same databases, so a missing location has no clients.
         if let Some(question) = by_location
             && self.places.is_empty()
             && !clients.missing.is_empty()

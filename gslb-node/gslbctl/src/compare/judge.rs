@@ -21,12 +21,12 @@ use gslb_model::{Config, DnsName};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Number of clients per location that query a steered name at first. The second constant applies once the two sides
-/// have disagreed at that location.
+/// The initial number of clients per location that query a steered name. Once the old servers and the cluster have
+/// disagreed at a location, `CLIENTS_AFTER_MISMATCH` applies there.
 const INITIAL_CLIENTS: u32 = 3;
 const CLIENTS_AFTER_MISMATCH: u32 = 12;
-/// With at most this many networks (one location in both address families), shares are measured even if the first
-/// answers agree.
+/// With at most this many client networks, shares are measured even if the first answers agree. Two networks are one
+/// location in IPv4 and IPv6.
 const ALWAYS_MEASURED_NETWORKS_MAX: usize = 2;
 /// Maximum length of a CNAME chain to follow.
 const ALIASES_MAX: usize = 8;
@@ -203,8 +203,8 @@ impl Comparison<'_> {
         Ok(Some(if is_everywhere { finding } else { finding.with_networks(group) }))
     }
 
-    /// Returns whether one side returned only CNAMEs that could not be followed, while the other side returned other
-    /// records.
+    /// Returns whether one side (the old servers or the cluster) returned only CNAMEs that could not be followed, while
+    /// the other side returned records of another type.
     fn has_foreign_alias(&self, shares: &Shares) -> bool {
         let has_alias = [&shares.old, &shares.new]
             .map(|seen| seen.taken.keys().all(|item| item.starts_with("CNAME ")));

@@ -10,7 +10,7 @@ use gslb_model::zone::type_mnemonic;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Without `--wide`, the maximum number of locations printed per finding, and of names printed per note.
+/// Maximum number of locations that are printed per finding, and of names per note. `--wide` removes the limit.
 const LISTED_MAX: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

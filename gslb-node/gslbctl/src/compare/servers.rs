@@ -20,10 +20,10 @@ use tokio::time::{Instant, sleep_until};
 
 /// Number of attempts per query. The last attempt uses TCP, to which servers do not apply response rate limiting.
 const ATTEMPTS: usize = 4;
-/// Maximum number of outstanding queries per side. Each query uses a socket, and some systems allow only 256 open
-/// files.
+/// Maximum number of outstanding queries to each side (the old servers or the cluster). Each query uses a socket, and
+/// some systems allow only 256 open files.
 const IN_FLIGHT_MAX: usize = 64;
-/// Number of consecutive unanswered queries after which a side is no longer queried.
+/// Number of consecutive unanswered queries after which a side (the old servers or the cluster) is no longer queried.
 const UNANSWERED_MAX: usize = 32;
 
 pub(super) struct Servers {
@@ -122,7 +122,8 @@ impl Side {
                 let code = rcode_name(answer.code);
                 return Some(format!("{server} answers {code} for this zone"));
             }
-            // Check the AA bit, not the SOA record: on the old server our zone may be part of a larger zone.
+            // Check the AA bit instead of looking for an SOA record, because on the old server the zone may be part of
+            // a larger zone.
             if !answer.is_authoritative {
                 return Some(format!("{server} is not authoritative for this zone"));
             }

@@ -1,4 +1,5 @@
-//! A statistical test of whether varying answers have the same shares on both sides.
+//! A statistical test of whether each record has the same share of the clients on both sides: the old servers and the
+//! cluster.
 //!
 //! Each client queries both sides and picks one record from each answer. Consider the clients that got a record from
 //! only one side. If the record has the same share on both sides, then half of these clients got it from the old side
@@ -9,11 +10,11 @@ use super::outcome::Outcome;
 use gslb_data_path::wire::name::fold;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Log-likelihood threshold for reporting a difference. It gives one false alarm in e^21.4 / 2 = 10^9 tests; ten
-/// thousand weighted names need fewer than 10^6 tests.
+/// Log-likelihood threshold for reporting a difference. It gives one false alarm in e^21.4 / 2 = 10^9 tests. For
+/// comparison, ten thousand weighted names need fewer than 10^6 tests.
 const EVIDENCE: f64 = 21.4;
-/// Number of standard deviations by which a difference must be below the tolerance to count as equal. Each evaluation
-/// misses 1 in 700 differences that are as large as the tolerance.
+/// The safety margin, in standard deviations. Two shares count as equal if their difference plus this margin is below
+/// the tolerance. A real difference as large as the tolerance is then missed in 1 of 700 evaluations.
 const MARGIN: f64 = 3.0;
 /// Number of clients after which two constant but unequal answers count as different. The chance of a false alarm,
 /// 2^-31, is below the rate that `EVIDENCE` allows.
@@ -54,7 +55,8 @@ struct Split {
 }
 
 impl Split {
-    /// Returns whether the split is too uneven to be chance, by the Chernoff bound for a fair coin.
+    /// Returns whether the counts of the old and the new side are too uneven to be chance. Uses the Chernoff bound for
+    /// a fair coin.
     fn is_significant(self) -> bool {
         let half = (self.old + self.new) / 2.0;
         let term = |count: f64| if count > 0.0 { count * (count / half).ln() } else { 0.0 };
@@ -84,7 +86,8 @@ impl Shares {
         self.new.add(new);
         self.more_records.old += f64::from(old.len() > new.len());
         self.more_records.new += f64::from(new.len() > old.len());
-        // Pick the record by a hash. A counter could run in step with servers that rotate their records.
+        // Pick each client's record by a hash of the client count. The plain count could stay in step with a server
+        // that rotates its records, which would bias the shares.
         let hash = fold(self.clients as u64 ^ 0xa076_1d64_78bd_642f, 0xe703_7ed1_a0b4_28db);
         let hash = fold(hash, 0x9e37_79b9_7f4a_7c15) as usize;
         let take = |items: &BTreeSet<String>| items.iter().nth(hash % items.len().max(1)).cloned();
@@ -120,7 +123,8 @@ impl Shares {
         }
         let is_on_both =
             |item: &String| self.old.taken.contains_key(item) && self.new.taken.contains_key(item);
-        // Ignore small gaps: both sides round weights, which becomes significant with enough clients.
+        // Ignore a small gap for a record that both sides return. Both sides round weights, and with enough clients
+        // even the rounding error becomes statistically significant.
         let counts =
             |item, split: Split| split.gap() > clients * tolerance / 4.0 || !is_on_both(item);
         let mut splits = self.one_side_only.iter();
@@ -130,10 +134,11 @@ impl Shares {
         let splits = self.one_side_only.values().copied().chain([Split::default()]);
         let at_most = |split: Split| split.gap() + MARGIN * (split.old + split.new + 4.0).sqrt();
         let is_close = splits.map(at_most).all(|gap| gap < clients * tolerance);
-        // A record that only one side has returned may be a canary with a share of a few percent.
+        // Do not stop early while only one side has returned some record. That record may be a canary with a share of a
+        // few percent.
         let is_complete = self.old.taken.keys().eq(self.new.taken.keys());
-        // With this many clients, a gap as large as the tolerance is detected even between shares near 50 %, which have
-        // the highest variance.
+        // Compute the number of clients that is always enough to detect a gap as large as the tolerance. The worst case
+        // is shares near 50 %, which have the highest variance.
         let enough = ((2.0 * EVIDENCE).sqrt() + MARGIN).powi(2) / 2.0 / tolerance.powi(2);
         if (is_close && is_complete) || clients >= enough {
             TestResult::Same
@@ -147,8 +152,8 @@ impl Shares {
 mod tests {
     use super::*;
 
-    /// Simulates clients until there is a result, and returns the result and the statistics. Each side is a list of
-    /// weighted answers, with one letter per record.
+    /// Simulates clients until the test has a result, and returns the result and the statistics. `old` and `new` list
+    /// the answers of each side with their weights. Each letter of an answer stands for one record.
     fn simulate(old: &[(&str, u64)], new: &[(&str, u64)], seed: u64) -> (TestResult, Shares) {
         let mut state = seed;
         let mut draw = |answers: &[(&str, u64)]| {

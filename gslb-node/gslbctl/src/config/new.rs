@@ -206,7 +206,7 @@ fn parse_name(text: &str, zone: &DnsName) -> Parsed<DnsName> {
 }
 
 fn parse_regions(text: &str) -> Parsed<Vec<Region>> {
-    // Some region names contain spaces, such as West Europe.
+    // Do not split the text at spaces if it names a single cloud region, such as `West Europe`.
     let place = text.split_once('=').filter(|(name, _)| !name.trim().contains(' '));
     let is_one = cloud::find(place.map_or(text, |(_, place)| place)).is_some();
     let has_commas = text.contains([',', ';']) || is_one;

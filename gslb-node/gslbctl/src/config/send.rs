@@ -9,14 +9,15 @@ use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{ChangeKind, ConfigApplied, ConfigParams, ObjectChange, Removal, TakenBack};
 
-/// Maximum number of reverted changes by other users that are listed.
+/// Maximum number of entries in the list of other users' changes that a traffic file would revert.
 const REVERTED_LISTED_MAX: usize = 10;
 
 pub(super) enum Source {
     File(TrafficFile),
     /// The whole configuration as of this revision.
     At(String),
-    /// The current configuration with one apply reverted: the apply at this revision, or the newest apply if `None`.
+    /// The current configuration with the effect of one `gslbctl apply` reverted. Holds the revision of that apply, or
+    /// `None` for the newest apply.
     Undo(Option<String>),
 }
 
@@ -82,7 +83,7 @@ impl SendArgs {
             one_zone,
             ..ConfigParams::default()
         };
-        // On a terminal, the real run would prompt for confirmation, so the preview assumes it.
+        // On a terminal, treat a dry run as confirmed, because the real command would prompt for confirmation.
         params.confirmed = dry_run && confirm::is_interactive();
         let may_prompt = !(dry_run || yes || override_safety) && confirm::is_interactive();
         if may_prompt || confirm_removal > 0 {
@@ -124,8 +125,8 @@ impl SendArgs {
     }
 }
 
-/// Describes the changes that other users made since the file was exported and that the file reverts. Returns `None` if
-/// there are no such changes.
+/// Describes the changes by other users that applying the file would revert. These changes were made after the file was
+/// exported. Returns `None` if there are no such changes.
 fn describe_reverted(changes: &[TakenBack]) -> Option<String> {
     let line = |change: &TakenBack| {
         let reason =

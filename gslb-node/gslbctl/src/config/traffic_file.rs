@@ -15,10 +15,12 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
-/// The limit of a traffic file applies to its decoded text. UTF-16 and the escapes of an export in JSON can each double the size.
+/// Maximum size of a traffic file before decoding, in bytes. It is four times the limit for the decoded text, because
+/// UTF-16 and the escapes in a JSON export can each double the size.
 const ENCODED_BYTES_MAX: u64 = 4 * DOCUMENT_BYTES_MAX as u64;
 
-/// A zone file can be much larger than its records, which are sent without comments and signatures.
+/// Maximum size of a file that the traffic file refers to, in bytes. The limit is high because a zone file can be much
+/// larger than the data that is sent, which omits comments and signatures.
 const NAMED_FILE_BYTES_MAX: u64 = 1 << 30;
 
 #[derive(Debug)]
@@ -119,8 +121,8 @@ impl TrafficFile {
         };
         let mut applied: ConfigApplied =
             applied.map_err(|error| with_file_positions(error, &self.tolerated))?;
-        // The node reports the same problems without their positions in the file. Replace those notes with the local
-        // ones.
+        // The node's notes repeat the problems that were found locally, but without their positions in the file.
+        // Replace those notes with the local diagnostics.
         let local = self.tolerated.iter().chain(&self.warnings);
         let local: HashSet<String> =
             local.map(|Fault { path, message, .. }| format!("{path}: {message}")).collect();
@@ -136,8 +138,8 @@ impl TrafficFile {
         Ok(applied)
     }
 
-    /// Returns the parts of a large configuration that differ from the node's. Returns `None` if the whole
-    /// configuration must be sent, as for older nodes.
+    /// Returns the parts of a large configuration that differ from the node's configuration. Returns `None` if the
+    /// whole configuration must be sent, for example to an older node.
     async fn parts_for(&self, client: &Client) -> Option<SentParts> {
         if !is_large(&self.config) {
             return None;

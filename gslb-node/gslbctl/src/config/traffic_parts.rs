@@ -7,7 +7,8 @@ use gslb_model::document::write_portable;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Number of names, pools and records from which it is worth fetching the node's checksums first.
+/// Minimum number of names, pools and records for a partial upload. For a smaller configuration, fetching the node's
+/// checksums first is not worth the extra request.
 const LARGE_OBJECT_COUNT: usize = 5_000;
 
 /// Maximum length of the list of parts, in bytes. With a longer list, the whole configuration is sent.

@@ -21,8 +21,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The header that stops nginx from buffering the events.
 const UNBUFFERED: [(HeaderName, &str); 1] = [(HeaderName::from_static("x-accel-buffering"), "no")];
 
-/// The result of one poll: a summary of the status for change detection and the cluster time, or the reason why no node
-/// responds.
+/// The result of one poll. `Ok` holds a status summary, which is used to detect changes, and the cluster time. `Err`
+/// holds the reason why no node responds.
 type PollResult = Result<(String, String), String>;
 
 /// Polls the cluster status once.
@@ -44,8 +44,9 @@ async fn poll(console: &Console) -> Result<PollResult> {
     Ok(Ok((summary, clock(status.now_ms))))
 }
 
-/// Handles `GET /live`. Sends one event per second: `alive` or `changed` with the cluster time, or `lost` with the
-/// reason while no node responds. The stream ends when the user's session ends or the user loses access.
+/// Handles `GET /live` by sending one event per second. The events `alive` and `changed` carry the cluster time. The
+/// event `lost` carries the reason why no node responds. The stream ends when the user's session ends or the user loses
+/// access.
 pub(super) async fn live(
     State(console): State<Arc<Console>>,
 ) -> Result<impl IntoResponse, Failure> {

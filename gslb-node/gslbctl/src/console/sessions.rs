@@ -20,9 +20,10 @@ pub(super) type UserAddress = Arc<Mutex<Option<String>>>;
 /// The session of one user in one browser.
 pub(super) struct Session {
     pub(super) user: String,
-    /// The slot from which the session's API client reads the user's IP address.
+    /// The user's IP address, shared with the session's API client.
     pub(super) user_address: UserAddress,
-    /// The session's router. It is the only owner of the session's state, so the event streams end when it is dropped.
+    /// The session's HTTP router. It is the only owner of the session's state, so dropping the router ends the
+    /// session's event streams.
     pub(super) pages: Router,
     pub(super) expires_at: Instant,
 }
@@ -54,7 +55,8 @@ impl Sessions {
         all.insert(id, session);
     }
 
-    /// Returns the router and the address slot of a session, or `None` if the session is unknown or has expired.
+    /// Returns a session's HTTP router and the shared variable for its user's IP address. Returns `None` if the session
+    /// is unknown or has expired.
     pub(super) fn pages(&self, id: &str, now: Instant) -> Option<(Router, UserAddress)> {
         let all = self.all();
         let session = all.get(id).filter(|session| now < session.expires_at)?;

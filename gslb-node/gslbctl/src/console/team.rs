@@ -169,7 +169,7 @@ async fn page(
         if response.status() != StatusCode::UNAUTHORIZED {
             return response;
         }
-        // The token was revoked.
+        // End the session, because the cluster no longer accepts its token.
         team.sessions.end(&id);
     }
     // Remember the requested page, so that a deep link still works after signing in.

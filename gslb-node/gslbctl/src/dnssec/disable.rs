@@ -91,9 +91,10 @@ impl Disable {
     }
 }
 
-/// Takes the second step at once if the parent has no DS record, so that a following `dnssec enable` replaces the key.
+/// Checks the parent for DS records, and reports to the cluster at once if there are none. This is the second step of
+/// disabling DNSSEC. After this step, `dnssec enable` creates a new key.
 ///
-/// Errors are ignored: the leader may have taken the step already, and otherwise `dnssec status` shows it as pending.
+/// Errors are ignored. Either the leader has already taken this step, or `dnssec status` shows the step as pending.
 async fn report_missing_ds(session: &Session, request: DisableZoneRequest, parent: &[SocketAddr]) {
     let is_missing =
         ds_at_parent(&request.zone, parent).await.is_ok_and(|(tags, _)| tags.is_empty());

@@ -99,8 +99,8 @@ impl Roll {
         match (self.abandon, has_new, has_old) {
             (true, false, _) => {
                 self.send(session, self.request(RolloverStep::Abandon)).await?;
-                // Ignore errors: older nodes do not wait for the parent after an abandoned rollover, and refuse this
-                // step.
+                // Also send the step that ends the wait for the parent. Ignore errors, because older nodes have no such
+                // wait after an abandoned rollover and refuse the step.
                 let change = ChangeRequest::Rollover(proceed);
                 let _ = session.client()?.change::<Applied>(&change).await;
                 Ok(())

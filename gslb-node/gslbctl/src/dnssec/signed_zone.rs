@@ -27,8 +27,8 @@ pub(super) async fn fetch_key(session: &Session, zone: &str) -> Result<(Option<Z
     Ok((line.key.clone(), reply.now_ms))
 }
 
-/// Returns whether the other key of a rollover is the incoming key, which will replace the key in the parent's DS
-/// record.
+/// Returns whether `other`, the second key of a rollover, is the incoming key. The incoming key will replace the key in
+/// the parent's DS record.
 pub(super) fn is_incoming(other: &RolloverLine) -> bool {
     matches!(other.stage, RolloverStage::Next | RolloverStage::Signing)
 }

@@ -38,7 +38,8 @@ pub(super) async fn check(context: &Context, findings: &mut Findings) -> Result<
     }
     let offsets: Vec<_> = all.iter().map(|server| (server.address, server.ahead_s)).collect();
     check_clocks(&offsets, findings.check("clock"));
-    // Prefer a client for all servers, which skips removed nodes: they also respond, but with stale state.
+    // If every server responded, return a client that can use all of them. That client skips nodes that were removed
+    // from the cluster, which still respond but have stale state.
     if all.len() == context.servers().len() {
         return Client::new(context).map(Some);
     }

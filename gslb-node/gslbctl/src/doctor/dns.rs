@@ -171,7 +171,8 @@ async fn check_address(at: SocketAddr, node: &str, queries: &Queries, mut check:
     }
 }
 
-/// Checks that an answer that arrives over TCP and fits in a datagram also arrives over UDP.
+/// Checks that a large answer arrives over UDP. The answer is first fetched over TCP, to confirm that it fits in a
+/// datagram.
 async fn check_large_answer(at: SocketAddr, node: &str, queries: &[Message], mut check: Check<'_>) {
     let mut sizes = Vec::new();
     for query in queries {

@@ -57,11 +57,12 @@ pub(super) fn check_reports(served: &Served, findings: &mut Findings) {
     }
 }
 
-/// Checks the Raft connections between members. It relies on their reports, because these connections cannot be tested
-/// from here.
+/// Checks the Raft connections between members. Uses the members' reports, because these connections cannot be tested
+/// from this machine.
 fn check_links(status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
     let (mut working, mut broken) = (0, 0);
-    // Skip observers: an observer contacts the members only while it handles a status request itself.
+    // Skip the reports of observers, because an observer contacts the members only while it is itself handling a status
+    // request.
     let members = reports.iter().filter(|report| report.feed.is_none());
     for (report, (id, way)) in
         members.flat_map(|report| report.ways.iter().map(move |way| (report, way)))
@@ -102,7 +103,7 @@ fn check_disks(reports: &[&NodeReport], mut check: Check<'_>) {
             }
             _ => check.fault(format!("node {name}: {space}"), ""),
         }
-        // Slow and failing disks are already reported by the status warnings.
+        // Add no finding for a slow or failing disk, because the status warnings already report it.
         let has_room = space.level == SpaceLevel::Roomy && space.free_bytes.is_some();
         is_healthy &= has_room && !disk.is_slow() && halted.is_none();
     }

@@ -140,7 +140,8 @@ pub(super) struct WaitForNodes {
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 impl WaitForNodes {
-    /// Sends the request and prints the result. `cancelled` has the files of a pending rollout that the request ends.
+    /// Sends the rollout request and prints the result. If the request cancels a pending rollout, `cancelled` lists the
+    /// files of that rollout.
     pub(super) async fn roll_out(
         &self,
         session: &Session,

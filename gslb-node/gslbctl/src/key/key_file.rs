@@ -101,7 +101,8 @@ fn tokenize(mut text: &str) -> Vec<&str> {
     loop {
         text = text.trim_start_matches(is_separator);
         let up_to = |rest, end| str::split_once(rest, end).unwrap_or((rest, ""));
-        // An unquoted Base64 secret may start with `//`, like a comment.
+        // Do not treat `//` as a comment after `secret:`, because an unquoted Base64 secret may start with these
+        // characters.
         let is_secret = words.last() == Some(&"secret:");
         let word;
         (word, text) = if text.is_empty() {

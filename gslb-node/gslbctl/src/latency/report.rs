@@ -16,8 +16,8 @@ use std::time::Duration;
 use tokio::sync::mpsc::{Receiver, channel};
 use tokio::time::{Instant, timeout_at};
 
-/// The weight, in connections, that a network's earlier RTTs keep after each report. The median thus follows the newest
-/// connections.
+/// After each report, the earlier RTTs of a network count as only this many connections. The median RTT therefore
+/// follows the newest connections.
 const RETAINED_CONNECTIONS: u32 = 10;
 /// Number of networks per request, which keeps a request within its size limit.
 const BATCH_SIZE: usize = 500;
@@ -85,7 +85,7 @@ impl Report {
                     session.output.progress(&describe_report(sent, taken, &log));
                     decay(&mut log, &mut counted, every);
                 }
-                // A client error would recur on every retry, so give up.
+                // Give up on an HTTP 4xx error, because it would recur on every retry.
                 Err(error @ CtlError::Refused { status: 400..=499, .. }) => return Err(error),
                 Err(error) if !is_open => return Err(error),
                 Err(error) => session.output.progress(&format!("{error}; trying again")),

@@ -67,8 +67,8 @@ impl Status {
     }
 }
 
-/// Describes how much clients would gain from a faster region than their nearest. Returns `None` if the nearest region
-/// is always the fastest.
+/// Describes how much RTT clients save by using the fastest region instead of the nearest region. Returns `None` if the
+/// nearest region is always the fastest.
 pub(crate) fn gain(measured: &MeasuredLatency) -> Option<String> {
     let MeasuredLatency { detour_percent: percent, gain_ms, .. } = measured;
     (*percent > 0.0).then(|| {

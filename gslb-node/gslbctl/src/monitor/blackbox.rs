@@ -65,7 +65,7 @@ fn module(name: &str, config: &Value) -> Module {
     if let Some(timeout) = text(&mut fields, "timeout") {
         draft.put("timeout", timeout);
     }
-    // Nodes probe the address of each endpoint.
+    // Drop the IP protocol settings without a note, because the nodes probe each endpoint at its own address.
     for key in ["preferred_ip_protocol", "ip_protocol_fallback"] {
         probe.remove(key);
     }

@@ -26,7 +26,8 @@ impl List {
             let voters: Vec<String> = voters.map(|node| format!("https://{}", node.api)).collect();
             let missing = voters.iter().filter(|server| !context.servers().contains(server));
             let missing: Vec<&str> = missing.map(String::as_str).collect();
-            // Compare the counts too, because the context may list the same nodes under other host names.
+            // Print the hint only if the context lists fewer servers than there are voters, because it may list the
+            // same nodes under other host names.
             if !missing.is_empty() && context.servers().len() < voters.len() {
                 let (missing, path) = (missing.join(", "), context.path().display());
                 let hint = format!(

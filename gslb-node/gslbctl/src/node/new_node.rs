@@ -129,7 +129,7 @@ fn issue(dir: &Path, authority: &Authority, new: &NewNode, id: u64) -> Result<u6
     authority
         .issue_node(id, &new.name, id == FOUNDER_ID, &hosts_of(&new.api, &new.raft))?
         .save(&new.out)?;
-    // Cluster directories from older releases have no cluster key.
+    // Copy the cluster key only if it exists, because cluster directories from older releases have none.
     if let Some(key) = ClusterKey::load(dir)? {
         key.save(&new.out)?;
     }

@@ -61,14 +61,15 @@ impl Output {
         Self { json, view, page: None }
     }
 
-    /// Returns a copy that writes to `page`. Reads the terminal size again, because it may have changed.
+    /// Returns a copy of this output that writes to the buffer `page`. Reads the terminal size again, because it may
+    /// have changed.
     pub fn with_page(self, page: &'static Page) -> Self {
         let screen = self.view.screen.map(|_| Screen::current());
         Self { view: View { screen, ..self.view }, page: Some(page), ..self }
     }
 
-    /// Creates an output that writes to a new page, formatted for a terminal of the given size, or for a pipe if
-    /// `screen` is `None`.
+    /// Creates an output that writes to a new buffer. The text is formatted for a terminal of size `screen`, or for a
+    /// pipe if `screen` is `None`.
     pub fn on_page(screen: Option<(usize, usize)>) -> (Self, &'static Page) {
         let page: &'static Page = Box::leak(Box::default());
         let screen = screen.map(|(columns, lines)| Screen { columns, lines });

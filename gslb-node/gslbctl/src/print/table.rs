@@ -239,7 +239,7 @@ impl Table {
         let fits = screen.lines.saturating_sub(RESERVED_LINES).max(ROWS_MIN);
         let limit = self.at_most.unwrap_or(fits);
         let all = rows.len();
-        // Do not omit a single row, because the footer would take up the same space.
+        // Truncate only if that omits at least two rows, because the footer itself takes up one line.
         if all > limit.saturating_add(1) {
             rows.truncate(limit);
         }

@@ -58,7 +58,7 @@ pub struct Replay {
 #[derive(Default)]
 struct Baseline {
     config: Option<Config>,
-    /// The cluster's history number, on which weighted choices depend.
+    /// The cluster's history number, which changes when a backup is restored. Weighted choices depend on this number.
     history: u32,
     warnings: Vec<String>,
 }

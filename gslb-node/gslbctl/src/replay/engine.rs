@@ -16,7 +16,8 @@ pub(super) struct Engine {
     published: Published,
     worker: Worker,
     buffer: Vec<u8>,
-    /// The name of each region, with the last value read from the worker's answer counter for that region.
+    /// The name of each region and the last value of its answer counter. The counter that a query increments identifies
+    /// the chosen region.
     regions: Vec<(Arc<str>, u64)>,
 }
 
@@ -42,7 +43,7 @@ impl Engine {
     }
 
     pub(super) fn answer(&mut self, query: &[u8], source: IpAddr, now_s: u64) -> Response<'_> {
-        // Answer as over TCP, because a real client would retry a truncated answer.
+        // Treat the query as a TCP query, because a real client would retry a truncated answer over TCP.
         let meta =
             Meta { source, tcp: true, now_s, stale: Staleness::Fresh, signatures_expired: false };
         if let Some(start) = self.buffer.get_mut(..query.len()) {

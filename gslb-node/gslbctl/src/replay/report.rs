@@ -29,11 +29,13 @@ pub(super) struct Tally {
     /// The earliest and latest query time, in seconds since the Unix epoch.
     times: Option<(u64, u64)>,
     codes: BTreeMap<u16, u64>,
-    /// Query counts, keyed by the current region and the region with the candidate.
+    /// Query counts, keyed by the region that the current configuration chooses and the region that the candidate
+    /// chooses.
     by_regions: BTreeMap<(Region, Region), u64>,
     changes: HashMap<(DnsName, u16), Change>,
-    /// The failed names. The second map holds the names that the log shows as answered, so that a flood of other names
-    /// cannot crowd them out.
+    /// The names for which the candidate returns an error RCODE. The second map holds the names that the log shows as
+    /// answered, and the first holds all other names. Separate maps keep a flood of other names from crowding out the
+    /// answered names.
     failures: [HashMap<DnsName, Failure>; 2],
 }
 
@@ -54,7 +56,7 @@ struct Failure {
     answered_in_log: bool,
 }
 
-/// One query with its current answer and its answer with the candidate.
+/// One query with two answers: from the current configuration and from the candidate configuration.
 #[derive(Serialize)]
 pub(super) struct Line {
     client: IpAddr,

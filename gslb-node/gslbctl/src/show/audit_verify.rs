@@ -42,7 +42,8 @@ impl Verify {
                 .await
                 .map_or_else(|error| errors.push(error), |verdict| verdicts.push(verdict));
         }
-        // If every node failed, as with a missing role, return the error itself.
+        // If the request failed on every node, for example because the user lacks the role, return the last error
+        // instead of an empty report.
         if verdicts.is_empty()
             && let Some(error) = errors.pop()
         {

@@ -158,12 +158,14 @@ impl<'r> HealthView<'r> {
         let downs = || endpoint.votes.iter().filter(|vote| !vote.up);
         let phase = |vote: &VoteLine| {
             let probes = self.probes_of(&endpoint.id, vote.node);
-            // A calculated monitor has several probes; the first failing probe is the most informative.
+            // Prefer the first failing probe, which is the most informative. A calculated monitor combines several
+            // monitors and so has several probes.
             let first =
                 probes.iter().find(|probe| probe.phase == ProbePhase::Down).or(probes.first());
             first.map(|probe| &probe.phase)
         };
-        // Older nodes report a reason only in their votes.
+        // If the endpoint has no reason, use the reason of the first down vote. Older nodes report reasons only in
+        // their votes.
         let reason = match (endpoint.reason.as_str(), downs().next()) {
             ("", Some(vote)) => vote.reason.as_str(),
             (reason, _) => reason,
@@ -190,7 +192,8 @@ impl<'r> HealthView<'r> {
     /// Returns whether a node's current probe result differs from its committed vote. This happens when the new vote
     /// could not be committed, as without a quorum.
     fn is_outdated(&self, endpoint: &'r EndpointHealth, vote: &VoteLine) -> bool {
-        // With a calculated monitor, a single probe does not determine the vote.
+        // Compare only if the node has exactly one probe. A calculated monitor has several, and no single probe
+        // determines the vote.
         let [probe] = self.probes_of(&endpoint.id, vote.node) else { return false };
         matches!(
             (vote.up, &probe.phase),

@@ -70,7 +70,8 @@ pub(crate) fn change(record: &AuditLine) -> String {
 pub(crate) struct Observation {
     /// The recent health transitions and changes.
     pub(crate) events: BTreeSet<Event>,
-    /// The active warnings, keyed by their text without numbers and times, which change while a warning is active.
+    /// The active warnings, keyed by their text. The key omits numbers and times, because they change while a warning
+    /// is active.
     warnings: BTreeMap<String, Event>,
     pub(crate) status: StatusReply,
 }
@@ -151,8 +152,8 @@ pub(crate) async fn observe(
     Ok(Observation { events: transitions.chain(changes).collect(), warnings, status })
 }
 
-/// Returns the text of a warning without numbers and time units, which identifies the warning for as long as it is
-/// active.
+/// Returns the text of a warning without numbers and time units. The result stays the same while the warning is active,
+/// so it identifies the warning.
 pub(crate) fn stable_text(warning: &str) -> String {
     const TIMES: [&str; 10] =
         ["s", "second", "seconds", "minute", "minutes", "hour", "hours", "day", "days", "ago"];

@@ -86,8 +86,8 @@ impl Explain {
     }
 }
 
-/// Returns the steps with their positions. The last step is omitted if it follows a weighted step and leaves the tiers
-/// unchanged.
+/// Returns the filter steps with their positions. The last step is omitted if it follows a `weighted` filter and does
+/// not change the ranking of the regions.
 fn steps<'r>(
     reasons: &'r [StepReasons],
     decision: &Explanation,

@@ -9,8 +9,8 @@ use gslb_api::{
 };
 use serde::Serialize;
 
-/// The quorum age, in ms, above which the quorum counts as lost. With any Raft timers, a leader hears from its quorum
-/// several times within this time.
+/// The quorum counts as lost after this long without contact, in ms. With any setting of the Raft timers, a leader
+/// hears from its quorum several times within this period.
 const QUORUM_AGE_MS_MAX: u64 = 8_000;
 /// The warning codes that are critical and should page an operator.
 const CRITICAL: [WarningCode; 3] =
@@ -40,8 +40,8 @@ impl CheckResult {
     pub(crate) fn from_status(reply: &StatusReply) -> Self {
         let (state, mut summary) = (severity(reply), reply.summary.clone());
         if !reply.down.is_empty() {
-            // `status` has no warning for down endpoints while others in their region take over, so mention them in the
-            // summary.
+            // Add the number of down endpoints to the summary. `status` has no warning for them as long as other
+            // endpoints in their region take over.
             let rest = released_text::without_all_well(&summary);
             summary = format!("{} down. {rest}", plural(reply.down.len(), "endpoint"));
         }

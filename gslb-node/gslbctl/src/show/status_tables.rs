@@ -7,7 +7,8 @@ use gslb_api::{Answers, DownEndpoint, NodeRole, NodeStatus, RegionPool, RegionSt
 
 /// A node that was last seen longer ago than this, in ms, has missed a heartbeat.
 const LATE_MS: u64 = 2_500;
-/// On a terminal, the maximum number of warnings, and of rows in a table that is followed by more output.
+/// Maximum number of warnings that are printed on a terminal. It also limits the rows of each table that is followed by
+/// more output.
 pub(super) const LIST_ROWS_MAX: usize = 8;
 /// Maximum number of a region's pools that are listed by name on a terminal.
 const NAMED_POOLS_MAX: usize = 3;
@@ -58,12 +59,13 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
         let served = if report.served < report.revision { Tone::Warn } else { Tone::Plain };
         let served = Cell::new(served, report.served.to_string());
         let id: String = report.places.id.chars().take(8).collect();
-        // Drop the details that follow the colon in a label.
+        // Shorten the label of the GeoIP data by dropping the details after the colon.
         let label = report.places.label.split(':').next().unwrap_or_default();
         let places = format!("{label} [{id}]");
         let answers = report.answers.values().map(Answers::per_second).sum::<f64>() + 0.0;
         let (answers, uptime) = (format!("{answers:.1}"), span(report.uptime_ms));
-        // The last report of an unreachable node may claim leadership although another node has taken over.
+        // Show "was leader" if a node's last report claims leadership but the node no longer leads. This happens when
+        // the node is unreachable and another node has taken over.
         let role = match &report.role {
             NodeRole::Leader if !status.node.leads => "was leader",
             role => role.as_str(),
@@ -139,8 +141,8 @@ pub(super) fn balancers(regions: &[RegionStatus]) -> Option<Table> {
     (reporting.count() > 0).then_some(table)
 }
 
-/// Formats a region's effective weight, with the declared weight if a runtime weight overrides it, and any per-pool
-/// runtime weights.
+/// Formats a region's effective weight. Appends the declared weight if a runtime weight overrides it, and then the
+/// runtime weights of individual pools.
 fn weight(region: &RegionStatus) -> String {
     let mut text = region.weight.to_string();
     if region.runtime.is_some() {

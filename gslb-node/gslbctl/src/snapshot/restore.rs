@@ -58,7 +58,7 @@ pub struct SnapshotRestore {
     /// Restore without secrets, if cluster.key is lost: signed zones then get SERVFAIL.
     #[arg(long)]
     pub without_secrets: bool,
-    /// Also start above this history number, if another restore created it.
+    /// Make the new history number higher than this one; use it if another restore has created that number.
     #[arg(long, value_name = "HISTORY", default_value_t = 0)]
     pub above: u32,
 }

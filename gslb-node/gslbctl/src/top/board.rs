@@ -248,7 +248,7 @@ mod tests {
         assert!(board.error.is_some() && matches!(board.mode, Mode::Type(Field::Weight)));
         assert!(matches!(press_keys(&mut board, "<<\nINC-1\n"), Action::Preview));
         assert_eq!((&*board.form.weight, &*board.form.reason), ("99", "INC-1"));
-        // After the cluster refuses the change, the next attempt suggests the same reason.
+        // After the cluster refuses the change, the next attempt suggests the reason that the user entered before.
         board.mode = Mode::Read(Topic::Refused, Vec::new());
         assert!(matches!(press_keys(&mut board, "!jd\n\n"), Action::Preview));
         assert_eq!((&*board.form.region, &*board.form.reason), ("iad", "INC-1"));

@@ -108,7 +108,7 @@ async fn ui_loop(
     refresh: &Notify,
 ) -> std::io::Result<()> {
     let (mut board, mut ticks) = (InputState::default(), interval(REDRAW_INTERVAL));
-    // The request that a key press started, until the cluster responds.
+    // The pending request that a key press started. `None` once the cluster has responded.
     let mut in_flight: Option<Pin<Box<dyn Future<Output = Mode> + '_>>> = None;
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {

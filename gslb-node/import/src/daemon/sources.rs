@@ -89,8 +89,8 @@ impl<'s> Sources<'s> {
         self.input.files.list(path).is_some() || self.input.files.read(path).is_ok()
     }
 
-    /// Resolves the path `named`, which appears in `file`. If an absolute path does not exist, as in a configuration
-    /// that was copied from its server, its trailing components are looked up relative to the main file.
+    /// Resolves the path `named`, which appears in `file`. An absolute path may not exist if the configuration was
+    /// copied from its server. In that case, ever shorter suffixes of the path are looked up relative to the main file.
     pub(crate) fn locate(&self, file: &str, named: &str) -> String {
         let path = sibling_path(file, named);
         let is_present = |path: &String| match is_pattern(path) {

@@ -132,7 +132,7 @@ fn pairs(set: &[Endpoint], records: &BTreeMap<String, Vec<String>>) -> Vec<(u64,
 struct Regions<'v> {
     all: BTreeMap<String, (Vec<Endpoint>, &'v Answer)>,
     by_content: HashMap<String, String>,
-    /// Number of regions that use each label.
+    /// Number of regions that are named after each label. The count gives later regions a unique suffix.
     labels: HashMap<String, usize>,
     distances_from_zero: Vec<(u32, String)>,
 }

@@ -82,7 +82,8 @@ pub(crate) fn read_zone(
         let sources = &|_: &str| Err(String::new());
         let index =
             |diagnostic: &Fault| (diagnostic.line.unwrap_or(1).saturating_sub(1) / 2) as usize;
-        // Work on a copy, so that only the successful attempt counts against the `$GENERATE` budget.
+        // Parse with a copy of the `$GENERATE` budget. Parsing is repeated after errors, and only the successful
+        // attempt must count against the budget.
         let mut budget = draft.generate_budget.clone();
         let text = ZoneText { bytes: text.as_bytes(), file: None, sources };
         let errors = match read_all(&apex, &text, &mut budget) {

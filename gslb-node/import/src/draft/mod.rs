@@ -45,8 +45,8 @@ impl Draft {
         Self { options, ..Self::default() }
     }
 
-    /// Adds a note about something that was imported but may behave differently. The note is written above the steered
-    /// name with the same `origin`.
+    /// Adds a note about something that was imported but may behave differently. In the traffic file, the note appears
+    /// above the steered name that has the same `origin`.
     pub fn guess(&mut self, origin: &Origin, text: impl Into<String>) {
         self.note(Note { kind: NoteKind::Guess, origin: origin.clone(), text: text.into() });
     }

@@ -10,8 +10,8 @@ use gslb_model::{DnsName, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-/// Denominator of the smallest accurate endpoint share. Shares within a region are multiples of 1/64, so a share below
-/// 1/32 has a noticeable rounding error.
+/// An endpoint's share of its region has a noticeable rounding error if it is below 1/`SHARE_MIN`, because shares are
+/// rounded to multiples of 1/64.
 const SHARE_MIN: u64 = 32;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -154,8 +154,8 @@ impl Steered {
         }
     }
 
-    /// Merges the declaration of the same name for the other address family. Returns the text of a note if the merge is
-    /// inexact.
+    /// Merges `other`, which declares the same name for the other address family, into this name. Returns the text of a
+    /// note if the merge is inexact.
     ///
     /// A and AAAA queries are answered from the regions that have addresses of that type. If the two families are
     /// steered differently, the second family therefore gets its own regions, and each filter orders only the regions
@@ -206,7 +206,8 @@ impl Steered {
             false => region.to_owned(),
         });
         let ordering = other.filters.drain(..).filter(|filter| !filter.is_for_all_regions());
-        // A filter that picks a region ends the ordering, so the filters of the other family must come first.
+        // Put the filters of `other` first, because filters have no effect after an earlier filter has picked a single
+        // region.
         self.filters.splice(..0, ordering);
     }
 }
@@ -214,7 +215,7 @@ impl Steered {
 const FAMILIES_DIFFER_NOTE: &str =
     "A and AAAA are steered differently: both now use the settings of the first";
 
-/// Suffixes of the regions that [`Steered::add_family`] splits off. Such a region has the location of the region
-/// without the suffix.
+/// Suffixes for the regions that [`Steered::add_family`] creates for one address family. Such a region has the same
+/// location as the region whose name lacks the suffix.
 pub(crate) const V4_SUFFIX: &str = "-ipv4";
 pub(crate) const V6_SUFFIX: &str = "-ipv6";

@@ -105,8 +105,8 @@ impl<'g> Gtm<'g> {
         }
     }
 
-    /// Returns the block that enables the setting `key`: the wide IP, or else the global settings. Returns `None` if
-    /// neither enables it.
+    /// Returns the configuration block that enables the setting `key`. Checks the wide IP first and then the global
+    /// settings. Returns `None` if neither enables the setting.
     pub(super) fn block_enabling(&self, wide_ip: &'g Block, key: &str) -> Option<&'g Block> {
         [wide_ip].into_iter().chain(self.defaults).find(|body| body.is_on(key))
     }

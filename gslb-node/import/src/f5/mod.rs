@@ -42,7 +42,8 @@ struct Reader<'r> {
     gtm: &'r Gtm<'r>,
     topology: topology::Topology<'r>,
     draft: &'r mut Draft,
-    /// Origin of the wide IP that is being read. Notes are written above the name of that wide IP.
+    /// Source position of the wide IP that is being read. Notes with this origin appear above the wide IP's name in the
+    /// traffic file.
     origin: Origin,
     /// Cache of the HTTP status codes that each receive string matches. Many monitors share the same receive string.
     status_codes: HashMap<&'r str, Option<Vec<u16>>>,

@@ -272,8 +272,9 @@ fn status_codes(source: &str) -> Option<Vec<u16>> {
     let matches = |code: &u16| {
         let reason =
             REASONS.iter().find(|(known, _)| known == code).map_or("", |(_, reason)| reason);
-        // Include the reason phrase only for 200 and for codes that the expression names. A word such as `available` is
-        // meant for the body, although it also occurs in a reason phrase.
+        // Include the HTTP reason phrase in the status line only for code 200 and for codes that the expression
+        // mentions. Otherwise a word such as `available`, which is meant for the body, would match the reason phrase of
+        // an error code.
         let reason = if *code == 200 || source.contains(&code.to_string()) { reason } else { "" };
         [0, 1]
             .iter()

@@ -38,8 +38,8 @@ pub(super) struct SyntaxError {
     pub(super) message: &'static str,
 }
 
-/// Parses the objects in `text`. Lines without a brace between objects are skipped, because a terminal log has prompts
-/// and questions there.
+/// Parses the objects in `text`. Between objects, lines that have no opening brace are skipped, because a terminal log
+/// contains prompts and questions there.
 pub(super) fn parse(text: &str) -> Result<Vec<Object>, SyntaxError> {
     let mut reader = Reader { rest: text.chars().peekable(), line: 1 };
     let mut objects = Vec::new();
@@ -252,8 +252,8 @@ impl Block {
     }
 }
 
-/// Returns the number of items that form the value of `key`. In one-line syntax, only the key determines where the
-/// value ends.
+/// Returns the number of items that form the value of `key`. When an object is written on one line, no delimiter ends a
+/// value, so the length depends on the key.
 fn value_length(key: &str, line: usize, rest: &[Item]) -> usize {
     let word = |at: usize| match rest.get(at) {
         Some(Item::Word { text, line: word_line }) if *word_line == line => Some(text.as_str()),
@@ -262,7 +262,7 @@ fn value_length(key: &str, line: usize, rest: &[Item]) -> usize {
     let length = match (key, word(0)) {
         ("enabled" | "disabled", _) => 0,
         (_, None) => usize::from(rest.first().is_some_and(|item| item.block().is_some())),
-        // These rules end with a block, as in `min 1 of { a b }` and `require 1 from 2 { a }`.
+        // These monitor rules end with a block, as in `min 1 of { a b }` and `require 1 from 2 { a }`.
         ("monitor", Some("min" | "require")) => {
             rest.iter().take(5).position(|item| item.block().is_some()).map_or(1, |at| at + 1)
         }

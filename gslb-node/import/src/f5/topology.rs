@@ -1,5 +1,5 @@
-//! Evaluates BIG-IP topology records. Each pool or member gets the score of the first record that matches both it and
-//! the client. The highest score wins.
+//! Evaluates BIG-IP topology records. Each pool or member gets the score of the first record that matches both the
+//! client and that pool or member. The highest score wins.
 
 use super::gtm::{Declared, Gtm, short_name};
 use super::states::state;
@@ -13,8 +13,8 @@ use std::rc::Rc;
 
 /// Maximum nesting depth of topology regions. Deeper nesting is treated as a loop.
 const NESTING_MAX: usize = 8;
-/// Maximum number of nested regions with exceptions in one topology region. A nested region counts once for each time
-/// it is evaluated.
+/// Limits the complexity of one topology region: the number of its nested regions that have exceptions (`not` entries).
+/// A nested region counts once for each time it is evaluated.
 const PARTS_MAX: usize = 100;
 
 /// A pool or pool member that a topology record can score.
@@ -43,8 +43,8 @@ struct Set<'g> {
 }
 
 impl<'g> Set<'g> {
-    /// Returns whether the set matches a client or candidate. `terms` lists all terms that apply to that client or
-    /// candidate.
+    /// Returns whether the set matches a client, pool or pool member. `terms` lists everything that describes it, such
+    /// as its locations, networks, pool and data centre.
     fn matches(&self, terms: &[Term<'g>]) -> bool {
         let is_rest = self.terms.is_empty() && self.nested.is_empty() && !self.except.is_empty();
         let is_listed = terms.iter().any(|term| self.terms.contains(term))
@@ -73,8 +73,8 @@ impl<'g> Set<'g> {
 /// The index of a client set, and the score that a topology record gives for those clients.
 type Score = (usize, u32);
 
-/// An index of the topology records of one candidate, storing the position and score of each record. There may be
-/// thousands of records with one subnet each.
+/// A lookup table for the topology records that match one pool or member. It stores the position and score of each
+/// record. The table avoids scanning what may be thousands of records with one subnet each.
 #[derive(Default)]
 struct Index<'s, 'g> {
     by_term: HashMap<&'s Term<'g>, (usize, u32)>,
@@ -109,8 +109,8 @@ impl<'s, 'g> Index<'s, 'g> {
 pub(super) struct Topology<'g> {
     clients: Vec<Rc<Set<'g>>>,
     scores: Vec<Score>,
-    /// Record indexes, keyed by the terms on their server side. Records with exceptions on the server side are in
-    /// `others`.
+    /// Positions of the topology records, keyed by the terms on the `server:` side of each record. Records with
+    /// exceptions on that side are in `others`.
     by_term: HashMap<Term<'g>, Vec<usize>>,
     others: Vec<(usize, Rc<Set<'g>>)>,
     /// Cache of computed ranks. Most wide IPs choose among the same data centres.
@@ -120,7 +120,8 @@ pub(super) struct Topology<'g> {
 impl<'g> Topology<'g> {
     pub(super) fn new(gtm: &'g Gtm<'g>, draft: &mut Draft) -> Self {
         let mut records: Vec<&Declared<'g>> = gtm.records.iter().collect();
-        // If longest match is enabled, BIG-IP has already sorted the `order` values accordingly.
+        // Sorting by `order` is enough. If the longest match setting is enabled, BIG-IP has already assigned the
+        // `order` values accordingly.
         records.sort_by_cached_key(|record| record.body.number("order").unwrap_or(u32::MAX));
         let mut sets = Sets { gtm, draft, regions: HashMap::new() };
         let (mut topology, mut numbers) = (Self::default(), HashMap::new());

@@ -39,7 +39,8 @@ impl<'r> Reader<'r> {
             for rule in wide_ip.body.words("rules") {
                 self.left_out(format!("iRule {}: the answers ignore it", short_name(rule)));
             }
-            // A CNAME pool serves both address families, so only one of the A and AAAA wide IPs of a name imports it.
+            // A CNAME pool serves both address families, so import it only once. The AAAA wide IP skips its CNAME pools
+            // if the A wide IP of the same name has any.
             let has_hosts =
                 kind != "aaaa" || twin("a").is_none_or(|body| body.words("pools-cname").is_empty());
             let steered = match kind {
@@ -220,8 +221,8 @@ impl<'r> Reader<'r> {
         ranks
     }
 
-    /// Returns the answer for the case that all members are down. The `return-to-dns` mode maps to all endpoints,
-    /// because it queries BIND on the BIG-IP, which has the addresses of all members.
+    /// Returns the answer to give when all members are down. The `return-to-dns` mode is converted to answering with
+    /// all endpoints. In that mode, BIG-IP queries its local BIND server, which has the addresses of all members.
     fn all_down(&mut self, wide_ip: &'r Block, choices: &[Choice<'r>]) -> AllDown {
         let last_resort = choices.iter().filter(|choice| choice.is_last_resort);
         for pool in last_resort.chain(choices).map(|choice| choice.pool.declared.body) {

@@ -43,7 +43,8 @@ impl<'c> Family<'c> {
 pub(super) fn target(node: &Node) -> Result<Target, String> {
     let text = node.text().unwrap_or_default();
     match Endpoint::parse_target(text).map_err(|reason| format!("{}: {reason}", node.at))? {
-        // gdnsd 2 completed a relative name with the origin of the DYNC record.
+        // Reject a relative name. gdnsd 2 completed such a name with the origin of the DYNC record, which is not known
+        // here.
         Target::Alias(_) if !text.ends_with('.') => Err(format!(
             "{}: {text:?} is a relative name: write it in full, with a final dot",
             node.at

@@ -104,8 +104,8 @@ impl Map {
 }
 
 impl Reader<'_> {
-    /// Reads a nested map table. The table covers `location`. If `location` is `None`, the table covers a part of
-    /// `country` that rules cannot match.
+    /// Reads a nested table of a geoip map. `location` is the area that the table covers. It is `None` if the area is a
+    /// part of `country` that steering rules cannot match.
     fn read_locations(
         &mut self,
         location: Option<&Selector>,

@@ -23,8 +23,8 @@ const RESOURCES_MAX: usize = 1_000;
 pub(super) struct Settings<'c>(BTreeMap<&'c str, &'c Node>);
 
 impl<'c> Settings<'c> {
-    /// Setting keys. The data centres of geoip and metafo resources inherit the `INHERITED` keys, but not the `OWN`
-    /// keys.
+    /// The keys of the settings that apply only to the resource itself. In contrast, the data centres of a geoip or
+    /// metafo resource inherit the settings in `INHERITED`.
     const OWN: [&'static str; 5] = ["plugin", "map", "datacenters", "dcmap", "skip_first"];
     const INHERITED: [&'static str; 4] = ["service_types", "up_thresh", "ignore_health", "multi"];
 
@@ -288,7 +288,8 @@ impl<'c> Walk<'_, 'c> {
                     let skipped = usize::from(skips && all.len() > 1);
                     all.into_iter().skip(skipped).flatten().cloned().collect()
                 }
-                // Put all regions into one tier. The order within a data centre comes from `locations`.
+                // Make all regions equally preferred. The order of the regions within a data centre comes from
+                // `locations`.
                 Order::Auto => vec![
                     map.coordinates
                         .keys()

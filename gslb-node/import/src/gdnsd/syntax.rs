@@ -170,8 +170,8 @@ impl<'p> Parser<'p> {
         Ok(node)
     }
 
-    /// Parses the entries of a hash, up to the brace that closes the brace at `opened`. If `opened` is `None`, parses
-    /// to the end of the file.
+    /// Parses the entries of a hash up to its closing brace. `opened` is the position of the opening brace. If `opened`
+    /// is `None`, parses to the end of the file.
     fn table(&mut self, opened: Option<&Position>) -> Result<Value, Fault> {
         let mut entries = Vec::new();
         while !(opened.is_some() && self.eat("}")) {

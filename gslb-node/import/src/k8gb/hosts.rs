@@ -32,9 +32,9 @@ pub(super) struct Host<'o> {
 }
 
 impl Host<'_> {
-    /// Returns whether the host already has the cluster of `object`. If the cluster was guessed from the file name,
-    /// compares addresses instead: one cluster may have several files, and two clusters may have files with the same
-    /// name.
+    /// Returns whether the cluster of `object` was already added to this host. If the cluster name was guessed from the
+    /// file name, compares addresses instead of names. A guessed name is unreliable, because one cluster may have
+    /// several files and two clusters may have files with the same name.
     fn has_cluster_of<'t>(
         &self,
         object: &Object,
@@ -107,8 +107,8 @@ fn target<'o>(object: &'o Object, index: &Index<'o>) -> Option<&'o Object> {
     index.get(&[&*object.cluster, namespace, kind, label, value])?.iter().copied().find(has_all)
 }
 
-/// Returns the sources of an object's addresses in order of preference. The host name of a cloud load balancer stays
-/// valid longer than the addresses that k8gb resolved it to.
+/// Returns the sources of an object's addresses in order of preference. The host name of a cloud load balancer is
+/// preferred, because it stays valid longer than its resolved addresses.
 fn address_sources<'o>(object: &'o Object, target: Option<&'o Object>) -> [BTreeSet<&'o str>; 5] {
     let [hostnames, annotated] = ["exposed-hostnames", "exposed-ip-addresses"].map(|name| {
         [object]

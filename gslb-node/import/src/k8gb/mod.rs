@@ -44,7 +44,8 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
     let others: BTreeSet<&str> =
         host.answered.iter().copied().filter(|address| !is_known(address)).collect();
     if !others.is_empty() {
-        // A standby cluster answers with the addresses of the primary cluster.
+        // With failover, assign the unknown addresses to the primary cluster if that cluster was not exported. A
+        // standby cluster answers with the addresses of the primary cluster.
         let primary = strategy
             .primary
             .filter(|tag| strategy.kind == "failover" && !clusters.contains_key(tag));
@@ -84,8 +85,8 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
         }
         "roundrobin" => steered.filters = vec![Filter::All],
         "failover" => {
-            // A healthy primary cluster answers only with its own addresses, so its export does not reveal the standby
-            // clusters.
+            // Add a note if only one cluster is known. A healthy primary cluster answers only with its own addresses,
+            // so its export does not reveal the standby clusters.
             if clusters.len() == 1 {
                 draft.guess(origin, "it has no cluster to fail over to: export the others too");
             }

@@ -155,7 +155,8 @@ fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft)
             );
             continue;
         }
-        // The filters preserve the module order only if subnet modules precede geodb modules.
+        // Add a note if the filters cannot preserve the order of the modules. They preserve it only where a subnet
+        // module precedes a geodb module.
         if sections
             .iter()
             .take(position)
@@ -248,8 +249,8 @@ fn qualified(rtype: &str, data: &str, owner: &DnsName) -> Result<String, String>
     Ok(words.join(" "))
 }
 
-/// Removes the static records that the views replace from the zone, and returns them as an answer. Removes nothing if
-/// no view has an address, because the name is then not steered.
+/// Removes from the zone the static records that the views replace, and returns those records as an answer. Removes
+/// nothing unless some view has an address, because only then is the name steered.
 fn take_from_zone<'v>(
     name: &DnsName,
     views: impl Iterator<Item = &'v Answer>,

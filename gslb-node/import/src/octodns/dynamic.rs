@@ -54,8 +54,9 @@ pub(super) fn add(record: &Record, draft: &mut Draft) {
         let unchecked = defaults.iter().map(|member| Endpoint { monitor: None, ..member.clone() });
         steered.all_down = AllDown::Fallback(unchecked.collect());
     }
-    // A policy's fallback is used only after all pools are down. Clients whose chain omits a pool must get the default
-    // values sooner, so those values also become a region.
+    // Also add the record's default values as a region if the failover chain of some clients omits a pool. Those
+    // clients must get the default values once their chain is exhausted, but a policy's fallback applies only after all
+    // pools are down.
     if endpoints.is_empty() || chains.values().any(|chain| chain.len() < pools.len()) {
         let is_checked = endpoints.iter().any(|member| member.monitor.is_some());
         let with_pool_monitor = |member: Endpoint| Endpoint {
@@ -109,8 +110,9 @@ fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
             all.push(("", Ok(Clients::ALL)));
         }
         for (code, clients) in all {
-            // octoDNS assigns some countries to a different continent than the nodes do, so a rule for EU must not
-            // shadow AS-CY.
+            // A continent rule covers a country only if the country's octoDNS code names that continent. For example,
+            // octoDNS puts Cyprus in Asia (`AS-CY`) and the nodes put it in Europe, so an earlier rule for `EU` must
+            // not hide the rule for `AS-CY`.
             let has_rule = |wider: Clients| match wider {
                 Clients::Location(Selector::Continent(continent))
                     if code.get(..2).and_then(|prefix| prefix.parse().ok()) != Some(continent) =>
@@ -120,7 +122,7 @@ fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
                 _ => chains.contains_key(&wider),
             };
             match clients {
-                // An earlier rule already matches these clients.
+                // Skip these clients, because an earlier rule already matches them.
                 Ok(clients) if clients.ancestors().any(has_rule) => {}
                 Ok(clients) => drop(chains.insert(clients, chain.clone())),
                 Err(reason) => draft.left_out(&record.origin, reason),

@@ -101,7 +101,8 @@ pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, 
             ),
         }
     }
-    // If there are notes, the import fails later and prints them, which is more informative than this error.
+    // Return this error only if there are no notes. Otherwise the import fails later and prints the notes, which are
+    // more informative.
     if sources.is_empty() && draft.notes.is_empty() {
         let message = "no zone found: expected files such as example.com.yaml, or directories such as example.com./";
         return Err(error_in(input.paths.first().map_or("", String::as_str), None, message));
@@ -147,7 +148,8 @@ fn configured(input: &Input<'_>, path: &str, main: &Node, draft: &mut Draft) -> 
                     continue;
                 }
             };
-            // `*` matches all zones of the sources that are not listed by name.
+            // The zone name `*` stands for every zone that the sources provide, except the zones that the configuration
+            // lists by name.
             let is_unlisted = |zone: &String| !zones.contains_key(zone.as_str());
             let found: Vec<String> = match name.starts_with('*') {
                 true => provider.zones().into_iter().filter(is_unlisted).collect(),
@@ -207,7 +209,8 @@ impl<'p> Provider<'p> {
             let paths = input.files.list(&directory)?.into_iter().collect();
             Some(Self { settings, directory, paths, split })
         };
-        // The path `.` exists relative to every base, so prefer the first directory that contains zones.
+        // Prefer the first candidate directory that contains zones. Existence is not enough, because a path such as `.`
+        // exists relative to every base directory.
         let found = directories
             .into_iter()
             .filter_map(open_directory)

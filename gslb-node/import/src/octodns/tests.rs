@@ -120,7 +120,8 @@ fn rules_select_pool_then_fallbacks_then_defaults() {
 
 #[test]
 fn narrow_rule_overrides_continent_rule() {
-    // The test helper gives clients with a location an address in this subnet.
+    // Use 100.128.0.0/24 in the subnet rule, because the test helper gives a client such as `DE` an address in that
+    // subnet.
     let subnet = DYNAMIC.replace("[10.0.0.0/8], pool: office", "[100.128.0.0/24], pool: iad");
     let imported = import("octodns", &[("example.com.yaml", &subnet)]);
     assert_eq!(imported.preference("www.example.com", "DE", 2), ["198.51.100.1", "203.0.113.99"]);

@@ -1,4 +1,5 @@
-//! Converts a first-match decision function into rules in which the narrowest match wins.
+//! Converts a decision function, in which the first matching condition wins, into rules in which the narrowest match
+//! wins.
 //!
 //! The function is evaluated for an unknown client, and then for a client in every location and network that the
 //! function tested.
@@ -41,7 +42,8 @@ impl Client {
 
 pub(super) type Branches<T> = BTreeMap<Clients, T>;
 
-/// Returns the result of `decide` for each client group that it distinguishes, starting with the groups in `known`.
+/// Calls `decide` for each client group that it distinguishes, and returns the result for each group. Starts with the
+/// groups in `known`, and adds each group that `decide` tests for.
 pub(super) fn explore<T>(
     known: impl IntoIterator<Item = Clients>,
     mut decide: impl FnMut(&Client) -> Result<T, String>,

@@ -213,8 +213,8 @@ impl Zone {
         }
     }
 
-    /// Returns the records of `name`, or else of the closest matching wildcard. PowerDNS follows its own CNAME to those
-    /// records.
+    /// Returns the records of `name`, or else of the closest matching wildcard. PowerDNS answers a service with a CNAME
+    /// to `name`, and then follows that CNAME to these records.
     fn find_records(&self, name: &DnsName) -> Option<(&DnsName, &Records)> {
         let ancestors = std::iter::successors(name.parent(), DnsName::parent);
         let mut all = [name.clone()]

@@ -39,8 +39,8 @@ impl<'n> Names<'n> {
         Self { settings, files, geoip_table: OnceCell::new() }
     }
 
-    /// Adds a name whose answers `decide` computes. `known` lists the client groups that `decide` distinguishes without
-    /// testing for them explicitly.
+    /// Adds a name to the draft. `decide` computes the name's answer for a client. `known` lists client groups that
+    /// must be evaluated even if `decide` never tests for them.
     pub(super) fn add(
         &self,
         apex: &DnsName,
@@ -120,8 +120,8 @@ impl<'n> Names<'n> {
         Ok(())
     }
 
-    /// Converts a decision to an answer. The first A, AAAA and CNAME sets are merged into one set, then the second
-    /// sets, and so on.
+    /// Converts a decision to an answer. Each of the types A, AAAA and CNAME has a list of sets in failover order. The
+    /// sets at the same position in these lists are merged into one set.
     fn answer(
         &self,
         decision: &Decision,
@@ -199,7 +199,7 @@ impl<'n> Names<'n> {
             kind => {
                 let agent = option("useragent").map(|agent| format!("user-agent: {agent}"));
                 let headers: Vec<String> = check.headers.iter().cloned().chain(agent).collect();
-                // PowerDNS accepts any certificate.
+                // Turn certificate verification off, because PowerDNS accepts any certificate.
                 if kind == "https" {
                     Monitor::new("https").with("verify", false)
                 } else {

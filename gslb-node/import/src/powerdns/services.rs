@@ -133,7 +133,7 @@ impl<'f> Service<'f> {
         Ok(service)
     }
 
-    /// Records the client groups implied by each text in `texts` that matches `format`.
+    /// Matches each text in `texts` against `format`, and records the client groups that the placeholder values imply.
     fn collect_clients(&mut self, format: &str, texts: &[&str]) -> Result<(), String> {
         let is_known = |rest: &&str| PLACEHOLDERS.iter().any(|known| rest.starts_with(known));
         if let Some(rest) = format.split('%').skip(1).find(|rest| !is_known(rest)) {
@@ -178,7 +178,8 @@ impl<'f> Service<'f> {
         Ok(())
     }
 
-    /// Expands the formats for `client` and returns the first name that `exists`, or else the last name.
+    /// Expands the name formats for `client`, and returns the first name for which `exists` returns `true`. If there is
+    /// no such name, returns the last name.
     pub(super) fn target(
         &self,
         client: &Client,

@@ -18,7 +18,8 @@ pub(super) struct Settings {
     pub(super) databases: Vec<String>,
     /// Default interval of LUA health checks, in seconds.
     pub(super) check_interval: u32,
-    /// Origin of a pdns.conf that does not enable EDNS Client Subnet (ECS), if there is one.
+    /// The source position of a pdns.conf that leaves EDNS Client Subnet (ECS) disabled. `None` if there is no such
+    /// file.
     pub(super) ignores_subnets: Option<Origin>,
 }
 
@@ -152,8 +153,8 @@ impl Settings {
     }
 }
 
-/// Returns the origin of a zone file: the zone that the operator specified if there is exactly one, or else the file
-/// name without common prefixes and suffixes.
+/// Returns the origin of a zone file. If the operator specified exactly one zone, that zone is the origin. Otherwise
+/// the origin is the file name without affixes such as `db.` and `.zone`.
 fn origin_of(file: &str, input: &Input<'_>) -> DnsName {
     if let [zone] = input.options.zones.as_slice() {
         return zone.clone();

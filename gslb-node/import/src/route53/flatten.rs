@@ -85,8 +85,8 @@ fn order_of<'t>(tree: &'t Tree, id: &'t str) -> Option<Vec<(&'t str, &'t Tree)>>
 }
 
 impl Flattener<'_> {
-    /// Converts geolocation routing over failover routing into one order of shared regions per location. Returns
-    /// `false` if the tree has another shape.
+    /// Converts a tree that has geolocation routing at the top and failover routing below it. Each location gets a
+    /// failover order, and the locations share their regions. Returns `false` if the tree has another shape.
     fn try_as_geo_orders(&mut self, tree: &Tree, start: &TreePath) -> bool {
         let Tree::Choice(branches) = tree else { return false };
         let is_geo = |branch: &&Branch| {
@@ -206,8 +206,8 @@ impl Flattener<'_> {
         }
     }
 
-    /// Adds a note if flattening the weights changes the behaviour. Weights are applied once, across all remaining
-    /// regions, which makes a difference only when a region fails.
+    /// Adds a note if flattening the weights changes the behaviour. Route 53 applies weights at each level of the tree,
+    /// while the policy applies them once across all remaining regions. The results differ only when a region fails.
     fn note_weights(&mut self, branches: &[Branch], path: &TreePath) {
         self.weighted_choices += 1;
         let zeros =
@@ -230,8 +230,8 @@ impl Flattener<'_> {
         let label = aws_region(endpoints).filter(|_| path.site.is_none()).unwrap_or(&path.label);
         let mut label = if label.is_empty() { "default".to_owned() } else { label.to_lowercase() };
         let mut site = path.site;
-        // The distance filter applies to all regions, but leaves regions at the same location tied. Regions without a
-        // location therefore all get the same dummy location.
+        // Give all regions without a location the same dummy location. The distance filter applies to every region, but
+        // leaves regions at the same location tied.
         if site.is_none() && self.is_by_distance {
             label.push_str("-anywhere");
             site = Some(Site { location: Point::from_degrees(-90.0, 0.0), bias: 0 });
@@ -346,8 +346,8 @@ impl Level {
         if filters.iter().any(|filter| matches!(filter, Filter::Failover(_)))
             && !self.primaries.is_empty()
         {
-            // A policy can have only one failover filter with tiers. A `geo` rule for all clients expresses the same
-            // preference.
+            // Express the preference for the primaries as a `geo` rule for all clients. The policy already has a
+            // failover filter with tiers, and can have only one.
             filters.push(Filter::Geo(vec![rule((Selector::Anywhere, self.primaries))]));
         } else if !self.primaries.is_empty() {
             filters.push(Filter::tiers([self.primaries, self.secondaries]));
@@ -378,8 +378,8 @@ fn drop_own_hosts(steered: &mut Steered, draft: &mut Draft) {
     }
 }
 
-/// Returns the AWS region of the first endpoint, if its host name has the region as a label, as the host names of AWS
-/// services do.
+/// Returns the AWS region that appears in the host name of the first endpoint, or `None` if there is none. The host
+/// names of AWS services contain their region as a label.
 fn aws_region(endpoints: &[Endpoint]) -> Option<&'static str> {
     let Target::Alias(host) = &endpoints.first()?.target else { return None };
     let mut known =

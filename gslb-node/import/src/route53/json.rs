@@ -137,7 +137,8 @@ pub(super) fn read(
         return Err(text.error(None, reason));
     }
     let sets = sets.get_mut(first..).unwrap_or_default();
-    // Record sets are listed by name, so the sets of a zone apex, including its SOA record, are adjacent.
+    // Assign each record set to the zone of the latest SOA record. The export is ordered by name, so all record sets of
+    // a zone apex are adjacent to its SOA record.
     for same_name in sets.chunk_by_mut(|a, b| a.name == b.name) {
         zone = same_name.iter().find(|set| set.rtype == "SOA").map(|set| set.name.clone()).or(zone);
         same_name.iter_mut().for_each(|set| set.zone.clone_from(&zone));

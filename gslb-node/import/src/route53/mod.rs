@@ -28,14 +28,14 @@ struct Account {
     locations: HashMap<String, CidrLocation>,
 }
 
-/// All CIDR locations with the same name. They are merged, because an exported list of blocks does not identify its
-/// collection.
+/// All Route 53 CIDR locations (named lists of address blocks) that have the same name. They are merged, because an
+/// exported list of blocks does not identify its CIDR collection.
 #[derive(Default)]
 struct CidrLocation {
     blocks: Vec<Prefix>,
     /// The files that list blocks for this location.
     files: BTreeSet<String>,
-    /// The CIDR collections that record sets refer to together with this location.
+    /// The CIDR collections that record sets specify together with this location name.
     collections: BTreeSet<String>,
 }
 
@@ -83,7 +83,8 @@ fn exported_zones(sets: &[RecordSet]) -> Result<BTreeSet<DnsName>, Fault> {
     Ok(zones.into_keys().collect())
 }
 
-/// Returns whether a record set was exported with a parent zone, but is at or below the apex of an exported child zone.
+/// Returns whether a record set from a parent zone's export lies inside a child zone that was also exported. The
+/// child's apex counts as inside.
 fn is_shadowed_by_child(set: &RecordSet, exported: &BTreeSet<DnsName>) -> bool {
     let mut ancestors = std::iter::successors(Some(set.name.clone()), DnsName::parent);
     let closest = ancestors.find(|apex| exported.contains(apex));
@@ -92,8 +93,8 @@ fn is_shadowed_by_child(set: &RecordSet, exported: &BTreeSet<DnsName>) -> bool {
         .is_some_and(|zone| set.name.is_in(zone) && closest.is_some_and(|found| found != *zone))
 }
 
-/// Declares zones for record sets that have none, as in a filtered export without an SOA record. The zone is assumed to
-/// be the last two labels of the name.
+/// Declares a zone for each record set that belongs to no known zone, as in a filtered export without an SOA record.
+/// The zone is assumed to be the last two labels of the name.
 fn guess_zones(sets: &[RecordSet], draft: &mut Draft) {
     for set in sets {
         let ancestors = std::iter::successors(Some(set.name.clone()), DnsName::parent);
@@ -174,8 +175,8 @@ impl Account {
         self.sets.get(&(name.clone(), rtype.to_owned()))?.first()
     }
 
-    /// Returns the set whose values all clients get: `set` itself, or the set at the end of its alias chain. Returns
-    /// `None` if any set in the chain uses routing.
+    /// Returns the record set whose values all clients get: `set` itself, or the record set at the end of its alias
+    /// chain. Returns `None` if any record set in the chain has a routing policy other than simple routing.
     fn plain<'a>(&'a self, set: &'a RecordSet) -> Option<&'a RecordSet> {
         let next = |set: &&'a RecordSet| match &set.data {
             Data::Alias { target, .. } => self.simple(target, &set.rtype),

@@ -88,7 +88,8 @@ impl Routing {
         selector.map(Self::Geolocation).ok_or_else(|| format!("unknown location {:?}", shown()))
     }
 
-    /// Returns a score that is highest for the record set that most clients get.
+    /// Returns a score for comparing the record sets of one name. The record set that most clients get has the highest
+    /// score.
     pub(super) fn preference(&self) -> u64 {
         match self {
             Self::Weighted(weight) => *weight,

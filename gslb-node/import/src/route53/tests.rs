@@ -71,7 +71,8 @@ fn routing_policies_match_route_53_documentation() {
         ("lb", "DE", &[], "lb-1.eu-west-1.elb.example.net"),
         ("lb", "DE", &["lb-1.eu-west-1.elb.example.net"], "lb-2.us-east-1.elb.example.net"),
         ("near", "50.1,8.7", &[], "192.0.2.1"),
-        // The client in Dublin is 1,400 km from Munich. The bias makes the 5,400 km to Ashburn count as 1,100 km.
+        // A client in Dublin gets the endpoint in Ashburn, although Munich is only 1,400 km away. The geoproximity bias
+        // makes the 5,400 km to Ashburn count as 1,100 km.
         ("near", "53.3,-6.3", &[], "198.51.100.1"),
         ("office", "203.0.113.9", &[], "192.0.2.7"),
         ("office", "DE", &[], "192.0.2.8"),
@@ -216,7 +217,8 @@ two 60 AWS ALIAS A lb.example.net. Z1 false ; AWS routing="WEIGHTED" weight=1 id
 two 60 AWS ALIAS AAAA lb.example.net. Z1 false ; AWS routing="WEIGHTED" weight=2 identifier="a"
 "#;
     let result = imported(&cli53("example.com", "a.example.org", records));
-    // Route 53 would return 192.0.2.2, so this is a known difference.
+    // While 192.0.2.1 is down, the imported name returns the secondary record, 192.0.2.3. This is a known difference:
+    // Route 53 would return the record of weight 0, 192.0.2.2.
     assert_eq!(result.answer("zero.example.com", "DE", &["192.0.2.1"]), "192.0.2.3");
     result.assert_guessed(&[
         "zero (records:7): a record of weight 0",

@@ -1,4 +1,4 @@
-//! The routing tree of a name, with aliases into the exported zones resolved.
+//! Builds the routing tree of a name from its record sets. Aliases that point into the exported zones are resolved.
 
 use super::Account;
 use super::health::{Probe, probe};
@@ -25,7 +25,8 @@ pub(super) enum Tree {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Branch {
     pub(super) id: String,
-    /// The routing settings of the branch. There are several if record sets for different clients have the same target.
+    /// The routing settings of the branch. A branch has several settings if record sets for different clients point to
+    /// the same target.
     pub(super) routings: Vec<Routing>,
     pub(super) blocks: Vec<Prefix>,
     pub(super) tree: Tree,
@@ -34,7 +35,7 @@ pub(super) struct Branch {
 struct Builder<'a> {
     account: &'a Account,
     draft: &'a mut Draft,
-    /// Origin of the name whose tree is being built.
+    /// The position in the input files of the name whose tree is being built.
     origin: &'a Origin,
     sets_left: usize,
 }

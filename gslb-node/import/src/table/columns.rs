@@ -159,8 +159,8 @@ impl Columns {
     }
 }
 
-/// Computes the line number of each CSV record. The CSV reader's own line number points to the empty lines before the
-/// record.
+/// Computes the line number of each CSV record. The CSV reader's line number cannot be used, because it points to any
+/// empty lines that precede the record.
 #[derive(Default)]
 struct LineCounter {
     byte: usize,

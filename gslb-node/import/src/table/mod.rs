@@ -67,8 +67,8 @@ fn rows(text: &Text, draft: &mut Draft) -> Result<Vec<Row>, Fault> {
     Ok(rows)
 }
 
-/// Gives a row without a region its own region if the row has a weight, a priority or clients, because those settings
-/// choose between regions.
+/// Creates regions for table rows that specify no region. A row gets a separate region if it has a weight, a priority
+/// or clients, because those settings choose between regions.
 fn assign_regions(rows: &mut [Row], draft: &mut Draft) {
     let is_chosen = rows.iter().any(|row| row.policy.is_some_and(|policy| policy != "all"));
     let mut number = 0;
@@ -103,7 +103,8 @@ fn steered(rows: &[Row], draft: &mut Draft) -> Option<Steered> {
     if rows.iter().filter_map(|row| row.policy).collect::<BTreeSet<_>>().len() > 1 {
         draft.guess(&first.origin, "its rows have different policies: the first is used");
     }
-    // Settings for a whole name are often written only in its first row.
+    // Use the name's first health check for table rows that have none. Users often write the settings of a whole name
+    // only in its first row.
     let monitor = rows.iter().find_map(|row| row.monitor.clone());
     for row in rows {
         for mut endpoint in row.endpoints.clone() {
@@ -163,7 +164,7 @@ fn set_region_weights(rows: &[Row], steered: &mut Steered, draft: &mut Draft) {
         };
         steered.weights.insert(region.to_owned(), weight);
     }
-    // Weights were parsed in hundredths. Scale them back if all are whole numbers.
+    // Weights were parsed in hundredths. Divide them by 100 if the result is a whole number for every region.
     if steered.weights.values().all(|weight| weight % 100 == 0) {
         steered.weights.values_mut().for_each(|weight| *weight /= 100);
     }

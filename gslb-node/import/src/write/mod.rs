@@ -47,8 +47,8 @@ impl Draft {
     /// Generates the output files. Each file starts with `heading` as a comment.
     ///
     /// # Errors
-    /// Returns the errors from validation that cannot be fixed by removing single names or records, such as too many
-    /// endpoints.
+    /// Returns the validation errors if removing single names or records cannot fix them, for example if there are too
+    /// many endpoints.
     pub fn finish(mut self, heading: &str) -> Result<Imported, Faults> {
         self.resolve_aliases();
         self.assign_zones();

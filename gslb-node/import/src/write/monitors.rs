@@ -8,7 +8,8 @@ use gslb_model::{Target, document};
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
 
-/// The part of a monitor that `apply` accepts, and the reasons why the other parts were dropped.
+/// The result of validating a monitor: the monitor without the settings that `apply` rejects, and the reasons why those
+/// settings were dropped.
 type Checked = (Option<Monitor>, Vec<String>);
 
 /// Gives all endpoints of each pool the same monitor.
@@ -31,8 +32,8 @@ pub(super) fn unify(draft: &mut Draft) {
     draft.names = names;
 }
 
-/// Returns the most common monitor of the endpoints, and a note if that changes the check of any endpoint. Endpoints
-/// whose check differs only in the port get a probe address instead.
+/// Returns the most common monitor of the endpoints. Also returns a note if using that monitor changes the health check
+/// of any endpoint. An endpoint whose check differs only in the port keeps its port through a probe address.
 fn common(endpoints: &mut [Endpoint]) -> Option<(Monitor, Option<&'static str>)> {
     let mut counts: BTreeMap<&Monitor, usize> = BTreeMap::new();
     let monitors = || endpoints.iter().filter_map(|endpoint| endpoint.monitor.as_ref());

@@ -60,7 +60,8 @@ fn remove_records(draft: &mut Draft, apex: &str, field: &str, reason: &str) -> O
         .into_iter()
         .find(|candidate| present_types.contains(candidate));
     let rtype = words.next().and_then(type_number).or(likely).or(present_types.first().copied())?;
-    // A zone needs its apex SOA and NS records, so the operator must specify other name servers instead.
+    // Never remove the SOA or NS records at the apex, because a zone needs them. The operator must specify other name
+    // servers instead.
     if owner == apex && [rtype::SOA, rtype::NS].contains(&rtype) {
         return None;
     }

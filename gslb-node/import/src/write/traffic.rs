@@ -187,8 +187,8 @@ impl Writer {
             |filter| Some((Filter::kind(filter), filters::format_filter(filter, &regions)?));
         let (kinds, mut filters): (Vec<_>, Vec<_>) =
             steered.filters.iter().filter_map(written).unzip();
-        // Add an explicit `weighted` filter. Otherwise `apply` warns that the regions of a rule may have been meant as
-        // an order.
+        // Add an explicit `weighted` filter if the last filter has a geo rule with several equally ranked regions.
+        // Otherwise `apply` warns that the list of regions may have been meant as an order of preference.
         let has_ties = |filter: &Filter| matches!(filter, Filter::Geo(rules) if rules.iter().any(|rule| rule.regions.len() > 1 && !rule.is_order));
         if steered.filters.last().is_some_and(has_ties) {
             filters.extend(filters::format_filter(&Filter::Weighted, &regions));

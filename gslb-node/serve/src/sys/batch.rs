@@ -65,7 +65,8 @@ struct Storage {
     sources: [libc::sockaddr_storage; WIDTH],
     controls: [Control; WIDTH],
     buffers: [Buffer; WIDTH],
-    /// Proxy addresses. The answer to a client behind a proxy is sent to this address instead of the source.
+    /// For each datagram that a proxy relayed, the address of the proxy. The answer is sent to the proxy instead of the
+    /// client.
     proxies: [libc::sockaddr_storage; WIDTH],
 }
 
@@ -76,7 +77,8 @@ pub(crate) struct Batch {
     wildcard: bool,
     received: usize,
     queued: usize,
-    /// Whether any header was moved or points to a proxy address, so that the pointers must be reset.
+    /// Whether the pointers in the message headers must be reset, because a header was moved or points to a proxy
+    /// address.
     moved: bool,
 }
 
@@ -203,8 +205,8 @@ impl Batch {
         let header = header.min(length);
         buffer.copy_within(header..length, 0);
         let client = socket2::SockAddr::from(client);
-        // SAFETY: n is below WIDTH, because datagram n exists. A sockaddr_storage can hold any address. The header's
-        // name length is still that of the sender's address, which the header points to again afterwards.
+        // SAFETY: n is below WIDTH, because datagram n exists. A sockaddr_storage can hold any address. The sender's
+        // address is copied to `proxies[n]` and `msg_name` is pointed at that copy, so `msg_namelen` remains correct.
         unsafe {
             let raw = self.storage.as_ptr();
             let (source, proxy) = (&raw mut (*raw).sources[n], &raw mut (*raw).proxies[n]);
@@ -216,8 +218,8 @@ impl Batch {
         self.moved = true;
     }
 
-    /// Returns the destination of the answer to datagram `n`. The call order is restricted as for
-    /// [`datagram`](Self::datagram).
+    /// Returns the destination of the answer to datagram `n`. Like [`datagram`](Self::datagram), this must be called
+    /// before `keep` is called for this datagram or a later one.
     pub(crate) fn sender(&self, n: usize) -> Option<SocketAddr> {
         // SAFETY: the index is below WIDTH, and every header points to a sockaddr_storage in the batch.
         read_address(unsafe {
@@ -225,11 +227,11 @@ impl Batch {
         })
     }
 
-    /// Returns the control message with the local address of datagram `n`. The call order is restricted as for
-    /// [`datagram`](Self::datagram).
+    /// Returns the control message with the local address of datagram `n`. Like [`datagram`](Self::datagram), this must
+    /// be called before `keep` is called for this datagram or a later one.
     pub(crate) fn control(&self, n: usize) -> Control {
         let n = n.min(WIDTH - 1);
-        // SAFETY: n is below WIDTH; both fields are plain data.
+        // SAFETY: n is below WIDTH. The control buffer and `msg_controllen` are plain data.
         unsafe {
             let raw = self.storage.as_ptr();
             let mut control = (&raw const (*raw).controls[n]).read();
@@ -247,8 +249,8 @@ impl Batch {
         if n >= self.received || self.queued > n {
             return;
         }
-        // SAFETY: both indexes are below WIDTH. The I/O vector of datagram n is no longer than its buffer, and its
-        // header is still at index n, because only lower indexes were overwritten.
+        // SAFETY: `n` and `self.queued` are below WIDTH. The I/O vector of datagram n is no longer than its buffer. The
+        // header of datagram n is still at index n, because only lower indexes were overwritten.
         unsafe {
             let raw = self.storage.as_ptr();
             (*raw).vectors[n].iov_len = length.min(BUFFER_SIZE);
@@ -271,7 +273,8 @@ impl Batch {
             let raw = self.storage.as_ptr();
             ((*raw).vectors[n].iov_len, &(*raw).buffers[n].bytes)
         };
-        // The I/O vector spans the whole buffer until an answer is queued, and no answer fills the whole buffer.
+        // A length of `BUFFER_SIZE` means that no answer was queued. The I/O vector spans the whole buffer until an
+        // answer is queued, and every answer is shorter than the buffer.
         if length < BUFFER_SIZE { &bytes[..length] } else { &[] }
     }
 
@@ -399,7 +402,8 @@ fn wait(sockets: &[BorrowedFd<'_>], events: i16, timeout_ms: i32, mut ready: imp
     for (slot, socket) in polled.iter_mut().zip(sockets) {
         slot.write(libc::pollfd { fd: socket.as_raw_fd(), events, revents: 0 });
     }
-    // SAFETY: the first `count` entries are written, and all of them are valid as zeroes anyway.
+    // SAFETY: `poll` accesses only the first `count` entries, which were just written. All entries were also zeroed,
+    // which is a valid `pollfd`.
     let found = unsafe { libc::poll(polled.as_mut_ptr().cast(), count as _, timeout_ms) };
     if found <= 0 {
         return;

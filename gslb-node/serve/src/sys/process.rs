@@ -37,9 +37,11 @@ fn set_nice(nice: i32) {
     unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, nice) };
 }
 
-/// Makes glibc return large blocks to the system as soon as they are freed. By default, glibc raises its threshold to
-/// the largest block ever freed, up to 32 MiB, and retains smaller blocks. That wastes tens of MiB after a large zone.
-/// Call this function once, before the node starts any threads.
+/// Makes glibc return large memory blocks to the system as soon as they are freed. Call this function once, before the
+/// node starts any threads.
+///
+/// By default, glibc retains freed blocks below a threshold, and raises that threshold to the largest block ever freed,
+/// up to 32 MiB. That wastes tens of MiB after a large zone has been processed.
 pub fn limit_malloc_thresholds() {
     #[cfg(target_env = "gnu")]
     // SAFETY: the calls take integers and change two settings of the allocator.

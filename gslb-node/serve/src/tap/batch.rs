@@ -1,4 +1,5 @@
-//! Query log taps for a batch of datagrams. Answers overwrite their queries, so the sampled queries are copied first.
+//! Copies sampled queries and answers from a batch of datagrams to the query logs. Answers overwrite their queries in
+//! the batch, so the queries are copied before they are answered.
 
 use super::{Exchange, Tap, Writer, is_query};
 use crate::protocol::Protocol;

@@ -28,7 +28,7 @@ pub struct StreamCounters {
     pub accept_failed: Count,
 }
 
-/// Admits connections within the limits. Only the accepting thread uses the gate.
+/// Admits connections within the connection limits. Only the thread that accepts connections uses this type.
 #[derive(Clone)]
 pub(super) struct Gate {
     limits: TcpLimits,
@@ -49,7 +49,7 @@ struct Connection {
     end: Rc<Notify>,
 }
 
-/// The slot of one admitted connection. Dropping the slot frees it.
+/// A guard that counts one admitted connection against the connection limits until the guard is dropped.
 pub(super) struct Admission {
     open: Rc<RefCell<OpenConnections>>,
     used: u64,
@@ -116,7 +116,7 @@ impl Admission {
     /// Marks the connection as recently used.
     pub(super) fn touch(&mut self) {
         let mut open = self.open.borrow_mut();
-        // A connection that was already evicted has no slot to update.
+        // Do nothing if the connection was already evicted.
         if let Some(connection) = open.remove(self.used) {
             self.used = open.add(connection);
         }

@@ -167,8 +167,8 @@ impl TlsServer {
     }
 }
 
-/// A mock node that answers an update only when the test permits it, and transfers [`TRANSFER_MESSAGES`] messages
-/// without records.
+/// A mock node that answers an update only when the test permits it. Each of its zone transfers consists of
+/// [`TRANSFER_MESSAGES`] messages without records.
 #[derive(Debug)]
 pub(crate) struct MockNode {
     /// Each permit lets one update complete.

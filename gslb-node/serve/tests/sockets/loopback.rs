@@ -100,8 +100,8 @@ fn unknown_tsig_key_gets_badkey() {
     let query = ask("static.example.org", rtype::A).tail(&tsig).byte(11, 1);
     let reply = udp(running.addresses()[0], &query);
     assert_eq!((reply.code(), reply.answers().len()), (ResponseCode::NotAuth, 0));
-    // The response must end with the key name, the algorithm, time signed and fudge, an empty MAC, the original ID and
-    // BADKEY.
+    // The response must end with a TSIG record that has the error BADKEY. The record also holds the key name, the
+    // algorithm, the time signed and fudge, an empty MAC and the original ID.
     let refused =
         [&b"\x03key\0\0\xfa\0\xff\0\0\0\0"[..], &[0, 29], algorithm, &[0; 6], &[1, 44]].concat();
     let end = [&[0, 0][..], &reply.bytes[..2], &[0, 17, 0, 0]].concat();

@@ -12,7 +12,7 @@ use hickory_proto::op::ResponseCode;
 use std::io::Write;
 use std::net::{IpAddr, SocketAddr, TcpStream};
 
-/// A client that `www` steers to a different region than loopback clients.
+/// The address of a client that gets a different region for the name `www` than loopback clients get.
 const WEST: &str = "198.51.100.7:4000";
 const WEST_ANSWER: [&str; 1] = ["www.example.org. 30 A 10.0.1.1"];
 const DEFAULT_ANSWER: [&str; 1] = ["www.example.org. 30 A 10.0.0.1"];
@@ -60,7 +60,8 @@ fn udp_steers_by_client_and_replies_to_proxy() {
     let (running, _) = start(behind_proxy);
     let to = running.addresses()[0];
     let (proxy, direct) = (udp_socket("127.0.0.1:0", to), udp_socket("127.0.0.2:0", to));
-    // Send many datagrams at once, so that each batch has a mix of kinds, including some that get no answer.
+    // Send many datagrams at once, so that each batch mixes proxied and direct queries with datagrams that get no
+    // answer.
     for _ in 0..10 {
         for _ in 0..10 {
             proxy.send(&www().bytes()).unwrap();

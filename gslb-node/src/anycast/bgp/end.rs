@@ -94,7 +94,8 @@ mod tests {
         for (body, wanted) in [
             (&b"\x02\x02"[..], "it expects another AS number of this node: compare `as`"),
             (b"\x06\x02\x0apower work", "the session was shut down there: power work"),
-            // A shutdown without a message, and a reset with a truncated message.
+            // The next two cases are a shutdown without a message and a reset with a truncated message. Both must still
+            // be described.
             (b"\x06\x02\x00", "the session was shut down there"),
             (b"\x06\x04\xffbye\n", "the session was reset there: bye\\n"),
             (b"\x06\x09\x04\x00", "it heard nothing from this node"),

@@ -208,7 +208,8 @@ mod tests {
                 Attributes { asn, path_length: length, four_octet_as: is_wide, ..attributes() };
             body(&announce("192.0.2.0/24".parse().unwrap(), &with))
         };
-        // AS_PATH: 23456 twice; AS4_PATH: 4200000000 twice.
+        // A router that supports only two-octet AS numbers gets AS_TRANS (23456) twice in AS_PATH, and the real AS
+        // number 4200000000 twice in AS4_PATH.
         let (short, whole) = ("5002000602025ba05ba0", "d011000a0202fa56ea00fa56ea00");
         let old = with(4_200_000_000, 2, false);
         assert!(old.contains(short) && old.contains(whole), "{old}");

@@ -283,8 +283,8 @@ mod tests {
             Received::Refresh(Some(Family::Ipv6)),
         ];
         assert_eq!((found.as_slice(), end), (&wanted[..], None));
-        // An OPEN without capabilities means two-octet AS numbers and IPv4 only. The last two cases use the extended
-        // parameter format.
+        // An OPEN without capabilities means that the router supports only two-octet AS numbers and IPv4. The second
+        // and third case encode the optional parameters in the extended format (RFC 9072).
         let plain = [&[4, 0xfd, 0xe8, 0, 9][..], &ID.octets()].concat();
         let old =
             PeerOpen { asn: 65_000, four_octet_as: false, families: vec![Family::Ipv4], ..wide };
@@ -340,8 +340,8 @@ mod tests {
             ..ProptestConfig::with_cases(2_000)
         })]
 
-        /// Any input parses the same way however it is split into chunks, and every error has a header, OPEN or UPDATE
-        /// error code.
+        /// The result of parsing must not depend on how the input is split into chunks. Every error must have the error
+        /// code for a header, an OPEN message or an UPDATE message.
         #[test]
         fn corrupted_messages_are_parsed_or_rejected(
             order in prop::collection::vec(any::<prop::sample::Index>(), 1..5),

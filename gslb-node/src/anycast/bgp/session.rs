@@ -245,8 +245,8 @@ impl Session {
         }
     }
 
-    /// Encodes the UPDATE messages that bring a router to `levels`. `sent` holds the level last sent for each prefix,
-    /// and is updated.
+    /// Encodes an UPDATE message for each prefix whose announcement level in `levels` differs from the level last sent
+    /// to the router. `sent` holds the last sent level of each prefix, and this function updates it.
     fn updates(
         &self,
         levels: &Levels,
@@ -276,7 +276,8 @@ impl Session {
         match (self.config.router_id, local) {
             (Some(id), _) => id,
             (None, IpAddr::V4(v4)) => v4,
-            // An ID derived from an IPv6 address may not be unique. It must not be 0 (RFC 6286).
+            // Derive the router ID from the last 32 bits of the IPv6 address, although the result may not be unique.
+            // The ID must not be 0 (RFC 6286).
             (None, IpAddr::V6(v6)) => Ipv4Addr::from_bits((v6.to_bits() as u32).max(1)),
         }
     }

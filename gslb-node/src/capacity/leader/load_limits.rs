@@ -13,20 +13,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Time in addition to the TTL that a step needs to take effect, for connections to close and load reports to arrive.
+/// Time that an adjustment of the traffic shares needs in addition to the TTL to take effect. It lets connections close
+/// and load reports arrive.
 const SETTLE_TIME: Duration = Duration::from_secs(45);
-/// Maximum interval between steps, regardless of the TTL.
+/// Maximum interval between two adjustments of the traffic shares, regardless of the TTL.
 const STEP_INTERVAL_MAX: Duration = Duration::from_secs(600);
 /// How long a region's traffic share stays unchanged while its load reports are missing.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(600);
 /// Ratio of load to limit below which a region accepts traffic from other regions and gets its own traffic back.
 const HEADROOM_THRESHOLD: f64 = 0.9;
-/// Smallest factor by which one step multiplies the share of its traffic that a region keeps.
+/// Limits how fast a region sheds load: one adjustment multiplies the region's traffic share by at least this factor.
 const DECREASE_FACTOR_MIN: f64 = 0.8;
 /// Largest and smallest increase of a region's share in one step, in per mille of its full traffic.
 const INCREASE_MAX: f64 = 100.0;
 const INCREASE_MIN: f64 = 10.0;
-/// Smallest share that a region keeps, in per mille. Without any traffic, its recovery could not be detected.
+/// Smallest share of its traffic that a region keeps, in per mille. The recovery of a region without any traffic could
+/// not be detected.
 const SHARE_MIN: f64 = 50.0;
 const SHARE_FULL: f64 = 1_000.0;
 
@@ -56,7 +58,7 @@ pub(crate) struct LoadLimiter {
     shares: KeptShares,
     last_step_at: Option<Instant>,
     last_report_at: BTreeMap<RegionId, Instant>,
-    /// Description of the limits that were exceeded at the last step.
+    /// Description of the limits that were exceeded at the last adjustment of the traffic shares.
     pub(crate) exceeded_limits: Option<String>,
 }
 
@@ -65,13 +67,14 @@ impl LoadLimiter {
     pub(crate) fn from_state(state: &State) -> Self {
         let limited = state.load_shedding.iter().filter(|(region, _)| is_limited(state, region));
         let kept = limited.map(|(region, kept)| (region.clone(), *kept)).collect();
-        // The previous leader's last step may not have taken effect yet.
+        // Wait before the first adjustment, because the previous leader's last adjustment may not have taken effect
+        // yet.
         let last_step_at = (!state.load_shedding.is_empty()).then(Instant::now);
         Self { shares: kept, last_step_at, ..Self::default() }
     }
 
-    /// Takes the next step if it is due. Returns the share of its traffic that each region keeps, in per mille. Regions
-    /// that are not listed keep all of their traffic.
+    /// Adjusts the traffic shares if an adjustment is due. Returns the share of its traffic that each region keeps, in
+    /// per mille. Regions that are not listed keep all of their traffic.
     pub(crate) async fn update(&mut self, capacity: &Capacity, state: &State) -> &KeptShares {
         let regions = &state.config.regions;
         // Regions whose limits were removed no longer shed load.
@@ -119,7 +122,7 @@ fn is_limited(state: &State, region: &RegionId) -> bool {
     state.config.regions.get(region).is_some_and(|region| region.limits.is_some())
 }
 
-/// Returns how long a step needs to take effect.
+/// Returns how long an adjustment of the traffic shares needs to take effect.
 fn step_interval(state: &State) -> Duration {
     let pools = state.config.pools.values();
     let limited =
@@ -185,7 +188,7 @@ fn step(
 mod tests {
     use super::*;
 
-    /// Computes the next step for regions that are all in one pool.
+    /// Computes the traffic shares after one adjustment, for regions that are all in one pool.
     fn next_step(kept: &KeptShares, utilizations: &BTreeMap<RegionId, Utilization>) -> KeptShares {
         step(kept, utilizations, |region| {
             utilizations.iter().any(|(id, utilization)| id != region && utilization.has_headroom())
@@ -198,7 +201,8 @@ mod tests {
         format!("r{region}").parse().unwrap()
     }
 
-    /// A simulation of regions whose clients follow the shares with the delay of caches and open connections.
+    /// A simulation of regions whose load follows changes of the traffic shares with a delay, as DNS caches and open
+    /// connections cause.
     struct Simulation {
         /// The connection limit of each region.
         limits: [f64; REGIONS],

@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Minimum interval between changes of load shedding that are not urgent.
 const CHANGE_INTERVAL_MIN: Duration = Duration::from_secs(60);
-/// Largest difference in a region's share that does not cause a change, in per mille.
+/// Tolerance for a region's traffic share, in per mille. A new share is proposed only if it differs by more than this.
 const SHARE_TOLERANCE: u16 = 20;
 /// Ratio of demand to capacity above which a region sheds load immediately.
 const URGENT_LOAD_RATIO: f64 = 1.02;
@@ -74,8 +74,8 @@ struct Limited {
     exceeded: Option<String>,
 }
 
-/// Proposes new traffic shares if they differ enough and a change is urgent or due. Returns whether the proposal
-/// succeeded.
+/// Proposes new traffic shares if they differ enough from the committed shares. A change that is not urgent waits for
+/// the minimum interval between changes. Returns whether the proposal succeeded.
 async fn shed_load(
     capacity: &Capacity,
     demand: Demand,

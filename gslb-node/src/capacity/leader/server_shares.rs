@@ -41,8 +41,8 @@ fn uses_server_shares(state: &State) -> bool {
         .any(|monitor| matches!(monitor.check, Check::Balancer(_) | Check::Agent(_)))
 }
 
-/// Returns the shares to commit, using the median of the nodes' measurements. A share of `None` means that all servers
-/// are up.
+/// Returns the endpoints whose percentage of working servers has changed, each with the median of the nodes'
+/// measurements. A value of `None` means that all servers are up.
 fn changed_shares(
     committed: &BTreeMap<EndpointId, u8>,
     probes: &[ProbeResult],

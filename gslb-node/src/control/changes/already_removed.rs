@@ -19,21 +19,22 @@ const SEARCH_LIMIT: usize = 100 * AUDIT_MAX;
 pub(crate) const NO_CHANGES: &str = "no changes";
 
 pub(crate) struct AlreadyRemoved {
-    /// Proposal that would have removed the object. The caller must have the role that it requires.
+    /// The proposal that would have removed the object. The caller must have the role that this proposal requires.
     pub(crate) proposal: Proposal,
     pub(crate) revision: Revision,
     pub(crate) notes: Vec<String>,
 }
 
-/// Checks whether a request was refused only because its object is already removed. Otherwise returns `refusal` as the
-/// error.
+/// Returns the details of the earlier removal if a request was refused only because its object is already removed.
+/// Otherwise returns `refusal` as the error.
 pub(crate) async fn already_removed(
     changes: &Changes,
     request: &ChangeRequest,
     refusal: ApiError,
 ) -> Result<AlreadyRemoved> {
     let has_code = |code: ErrorCode| refusal.body.code == code;
-    // With `expect`, clearing an override that has already ended is refused as a conflict.
+    // Also accept a conflict for a `Clear` request. If the request sets `expect`, an override that has already ended
+    // causes a conflict instead of "not found".
     let is_clear = matches!(request, ChangeRequest::Clear(_));
     if !(has_code(ErrorCode::NotFound) || is_clear && has_code(ErrorCode::Conflict)) {
         return Err(refusal);
@@ -56,8 +57,8 @@ pub(crate) async fn already_removed(
     Ok(AlreadyRemoved { proposal, revision: state.revision(), notes })
 }
 
-/// Finds the earlier removal of a node in the audit trail, by name or ID. Returns the proposal, which needs the ID, and
-/// a note.
+/// Finds the earlier removal of a node in the audit trail, by node name or ID. Returns a removal proposal with the node
+/// ID from the audit record, and a note for the caller.
 async fn find_node_removal(
     changes: &Changes,
     state: &State,
@@ -75,8 +76,8 @@ async fn find_node_removal(
     Some((Command::RemoveNode(RemoveNode { id: removed_id(&entry)? }).into(), removal_note(&entry)))
 }
 
-/// Returns a note on why a removal has nothing left to do. Returns `None` if the command is not a removal, or if its
-/// object is unknown.
+/// Returns a note that explains that the object of a removal is already gone. Returns `None` if the command is not a
+/// removal, or if the object is not known to have existed.
 async fn already_removed_note(
     changes: &Changes,
     state: &State,
@@ -89,7 +90,7 @@ async fn already_removed_note(
         Command::SetSecondary(set) if set.secondary.is_none() => None,
         Command::SetRule(set) if set.rule.is_none() => None,
         Command::SetSchedule(set) if set.plan.is_none() => None,
-        // Only a removal of records has a condition, namely that the records exist.
+        // A record update with conditions is a removal, because only removals have a condition: that the records exist.
         Command::UpdateRecords(update) if !update.conditions.is_empty() => None,
         _ => return already_ended_note(state, proposal),
     };
@@ -102,8 +103,8 @@ async fn already_removed_note(
         .map(|entry| removal_note(&entry))
 }
 
-/// Returns a note if a command would end an override, probe pause, drill or zone signing that is not active. No audit
-/// record is needed: it is enough that the target exists.
+/// Returns a note if a command tries to end something that is not active: an override, a probe pause, a drill or the
+/// signing of a zone. The audit trail is not searched, because it is enough that the command's target exists.
 fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
     let unsigned = |zone| {
         let is_unsigned = state.config.zones.contains_key(zone) && !state.dnssec.contains_key(zone);
@@ -113,8 +114,8 @@ fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
         Command::ClearOverride(clear) => {
             let target = &clear.target;
             let hint = state.hint_for_clear(target);
-            // Keep the refusal if `gslbctl clear` needs it: the CLI then clears the weight, or reports the setting that
-            // keeps traffic away.
+            // Keep the refusal if the target has a runtime weight, or if a drill or a narrower override affects it.
+            // `gslbctl clear` reacts to the refusal by clearing the weight or by reporting the other setting.
             let keeps_refusal =
                 proposal.expect.is_none() && (has_weight(state, target) || hint.is_some());
             let is_clear = target.exists(&state.config) && !state.overrides.contains_key(target);

@@ -48,7 +48,8 @@ impl Changes {
         if region.is_none() && !matches!(proposal.command, Command::AcceptBrake(_)) {
             return Summary::default();
         }
-        // A repeated request returns the revision of the first one, whose prior state is gone.
+        // Return no summary for a repeated request. It has the revision of the original request, and the state before
+        // that revision is no longer available.
         if before.revision() >= revision {
             return Summary::default();
         }
@@ -70,7 +71,7 @@ impl Changes {
         let Some(Some((stays, after))) = found else {
             return Summary { is_incomplete: found.is_none(), ..Summary::default() };
         };
-        // A drill takes its steps later, and reports their effect.
+        // Report no effect for the start of a drill. The drill's steps run later, and each step reports its effect.
         if matches!(command, Command::StartDrill(_)) {
             return Summary { stays, ..Summary::default() };
         }
@@ -133,8 +134,8 @@ fn effect(
         let own = shares.get(region).copied().unwrap_or_default();
         let until = describe_expiry(after, command).unwrap_or_default();
         let others = describe_other_regions(region, own, &shares, moved);
-        // The names that stay on the region may have had no recent queries, so a share of zero does not prove that it
-        // gets no clients.
+        // Do not report that the region gets no traffic if some names have no other region. Those names may have had no
+        // recent queries, so a measured share of zero is not proof.
         let region_text = match own.after < NEGLIGIBLE_SHARE && keeps_clients {
             true => format!("{region} keeps only clients that no other region can take"),
             false => describe_region(region, own),
@@ -388,7 +389,8 @@ policy = "order"
             StayingNames::describe(&stays),
             ["clients of pool old (old.shop.example) stay on fra: no other region can take them"]
         );
-        // The demand contains only the other name, www.shop.example.
+        // The measured demand has queries only for www.shop.example, none for old.shop.example. The summary must still
+        // report that region `fra` keeps some clients.
         let shift = cells.shift(&state, &after);
         let summary = effect(&state, &after, &region, &command, &shift, false, true).summary;
         let expected = "fra keeps only clients that no other region can take until 00:01 UTC; 100 % of all traffic moves, \

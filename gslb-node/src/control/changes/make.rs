@@ -63,7 +63,8 @@ async fn commit_change(
     if matches!(request, ChangeRequest::SignZone(_))
         && !changes.context.cluster.state().dnssec.is_empty()
     {
-        // A stale state must not decide whether a key is discarded.
+        // Bring the state up to date with a linearizable read, because the decision to discard a DNSSEC key must not
+        // rest on a stale state.
         changes.context.read(Consistency::Linearizable).await?;
     }
     let before = changes.context.cluster.state();

@@ -29,7 +29,7 @@ use gslb_model::document::parts::PartChecksums;
 use std::sync::{Arc, Mutex};
 use tokio::sync::OwnedMutexGuard;
 
-/// The features that a change passes through, and the limits on concurrent changes.
+/// The components of the node that are needed to make a change, and the limits on concurrent changes.
 pub(crate) struct Changes {
     pub(super) context: Arc<Context>,
     pub(super) admission: Arc<Admission>,
@@ -40,12 +40,12 @@ pub(crate) struct Changes {
     pub(super) summaries: summaries::Summaries,
     /// Lock that lets only one memory-intensive request run at a time.
     large_request_lock: Arc<tokio::sync::Mutex<()>>,
-    /// Cached checksums of the configuration's parts. Callers compare them to find the parts of a large configuration
-    /// that differ.
+    /// Cached checksums of the parts into which the configuration is split. API clients compare the checksums to find
+    /// the parts of a large configuration that differ.
     pub(super) sums: Mutex<PartChecksums>,
 }
 
-/// Guards that let a caller process whole configurations until they are dropped.
+/// The lock guards that a caller holds while its request processes a whole configuration.
 pub(crate) type Turn = (OwnedMutexGuard<()>, OwnedMutexGuard<()>);
 
 impl Changes {

@@ -12,7 +12,8 @@ use tokio::time::timeout;
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Changes {
-    /// Returns a state that steers like the one just before `revision`, or `None` if this node has no such state.
+    /// Returns a state that steers clients in the same way as the state just before `revision`. Returns `None` if this
+    /// node has no such state.
     ///
     /// `seen` is the state of this node before it sent the proposal.
     pub(crate) async fn prior_state(
@@ -83,7 +84,8 @@ mod tests {
         let (missed, own) = (set_weight(Some(&pool), 20), set_weight(None, 50));
         node.control.features.context.commit(missed.clone(), Origin::new("ann")).await.unwrap();
         let current = node.cluster.state();
-        // This log entry adds a revision in between, but changes no answer.
+        // Repeat the same weight change. This adds a revision after the state `current` but changes no answer, so
+        // `current` is still usable for the summary.
         node.control.features.context.commit(missed, Origin::new("bob")).await.unwrap();
         let (revision, _) =
             node.control.features.context.commit(own.clone(), Origin::new("ann")).await.unwrap();

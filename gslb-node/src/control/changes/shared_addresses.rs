@@ -7,8 +7,8 @@ use gslb_state::{Command, OverrideKind, OverrideTarget, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-/// Returns a note for each shared address that keeps routing clients to a region although a command reduces the
-/// region's traffic.
+/// Returns notes for a command that reduces a region's traffic. There is one note for each address that the region
+/// shares with other regions, because such an address keeps routing clients to the region.
 pub(crate) fn shared_notes(state: &State, command: &Command) -> Vec<String> {
     let (region, pool) = match command {
         Command::SetOverride(set) if set.kind != OverrideKind::ForceUp => match &set.target {

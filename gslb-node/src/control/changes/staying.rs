@@ -9,7 +9,8 @@ pub(crate) fn staying(state: &State) -> Vec<StayingNames> {
     state.stuck_names().iter().map(StayingNames::new).collect()
 }
 
-/// Returns the names that a change leaves stuck on an out-of-service region, and all names that are stuck on `region`.
+/// Returns the names that become stuck through a change, and all names that are stuck on `region`. A name is stuck if
+/// it stays on an out-of-service region because no other region can take its clients.
 pub(crate) fn staying_after(
     before: &State,
     after: &State,
@@ -26,9 +27,11 @@ pub(crate) fn staying_after(
     reported.map(StayingNames::new).collect()
 }
 
-/// Returns the names that a new configuration would leave stuck on an out-of-service region.
+/// Returns the names that a new configuration would leave on an out-of-service region, because no other region could
+/// take their clients.
 pub(crate) fn staying_after_config(before: &State, put: &Command) -> Vec<StayingNames> {
-    // Applying a large configuration is slow, and no name can be stuck unless something is out of service.
+    // Skip the dry run, which is slow for a large configuration, if nothing is out of service. No name can then stay on
+    // an out-of-service region.
     if !before.takes_something_out() {
         return Vec::new();
     }

@@ -53,8 +53,8 @@ pub(crate) async fn put(
     Body(request): Body<InviteRequest>,
 ) -> Result<Json<Invited>> {
     let for_ms = duration("for", &request.lasts)?;
-    // An invite is useless without the issuing key. The new node may contact any member, so this node must be able to
-    // decrypt the key.
+    // Refuse the invite unless this node can decrypt the issuing key, which signs the new node's certificate. The new
+    // node may contact any member, including this one.
     issuing_key(&changes.context, &changes.context.cluster.state()).map(drop)?;
     let Json(Applied { revision, .. }) =
         change(&changes, operator, &ChangeRequest::Invite(request)).await?;
@@ -69,8 +69,8 @@ pub(crate) async fn put(
     }))
 }
 
-/// Returns commands that encrypt the DNSSEC and TSIG keys under both the current and the next cluster key. They are
-/// needed only if the new issuing key is encrypted under the next cluster key.
+/// Returns commands that encrypt the DNSSEC and TSIG keys under both the current and the next cluster key. Returns no
+/// commands unless the new issuing key is encrypted under the next cluster key.
 fn reseal_commands(
     context: &Context,
     issuer: &[u8],
@@ -117,7 +117,7 @@ fn next_cluster_key(cluster: &ClusterKey, request: &IssuerRequest) -> Option<Clu
     cluster.open_next(&unhex(request.next_cluster_key.as_deref()?)?).ok()
 }
 
-/// Rejects an issuing key that could not admit any node, before it replaces a working key.
+/// Validates a new issuing key, so that a key that could not admit any node never replaces a working key.
 fn check_issuer(context: &Context, sealed: &[u8], request: &IssuerRequest) -> Result<()> {
     let identity = &context.identity;
     // Without a cluster key, this node cannot decrypt the issuing key to check it.

@@ -19,7 +19,7 @@ pub(crate) async fn list(
     let (state, read) = reports.context.read(params.consistency).await?;
     let mut nodes = member_lines(&state, &reports.context.cluster.status());
     if reports.context.cluster.is_observer() {
-        // An observer has no records of other observers.
+        // An observer lists only itself among the observers, because it has no records of the others.
         nodes.extend(
             state
                 .observers

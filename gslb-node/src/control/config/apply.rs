@@ -54,8 +54,8 @@ pub(crate) async fn apply(
     };
     let turn = changes.turn(&operator.principal).await;
     let (before, geoip_table) = (changes.context.cluster.state(), changes.geoip.table());
-    // An apply by an unrestricted caller approves sending secret headers to all endpoints, so the caller must send the
-    // whole file.
+    // Refuse a single-zone apply from an unrestricted caller while some endpoints wait for secret monitor headers. Any
+    // apply by such a caller approves sending those headers to all endpoints, so the caller must send the whole file.
     if params.one_zone
         && operator.principal.grant.covers_whole_config()
         && !before.secrets_withheld.is_empty()
@@ -86,7 +86,8 @@ pub(crate) async fn apply(
             errors,
         )
     })?;
-    // The parts that were not sent come from the configuration that was compared, so require that it is still current.
+    // If the request contains only some parts of the configuration, the other parts come from the configuration that
+    // the client compared its file with. Require that this configuration is still current.
     let base_index = sent.map(|_| before.config_index);
     let expect = parse_expect(params.expect.as_deref(), &before)?.or(base_index);
     let (reason, overrules) = (params.reason.clone(), params.override_safety);
@@ -157,8 +158,8 @@ pub(super) async fn replace(
     };
     notes.extend(withheld_notes(&before, &put, &operator.principal.grant));
     let is_preview = params.dry_run || params.plan;
-    // The removal rule does not apply if the caller confirmed the removal, overrides the safety rules, or rolls back a
-    // configuration that killed this node.
+    // Skip the safety rule against removing names in use if the caller confirmed the removal or overrides the safety
+    // rules. Also skip it for the rollback of a configuration that crashed this node.
     let is_exempt = params.confirmed || params.override_safety || changes.ends_fallback(&proposal);
     let rule = max_removal(&before).filter(|_| !is_exempt);
     let needs_removal = is_preview || rule.is_some();
@@ -201,7 +202,8 @@ pub(super) async fn replace(
     Ok(Json(with_trial(changes, &before, &proposal, reply).await))
 }
 
-/// Adds to a preview the result of the trial, which builds the change within the memory and CPU budget.
+/// Adds the result of a trial build to a preview. A trial build checks that the change can be built within the memory
+/// and CPU budget.
 async fn with_trial(
     changes: &Changes,
     before: &State,
@@ -239,8 +241,8 @@ async fn commit(
         Err(error) if !error.is_safety_refusal() => return Err(error),
         committed => committed,
     };
-    // This comparison has no timeout and is never omitted, because an empty list of changes would mean that nothing
-    // changed.
+    // Always compare the old and the new configuration, without a timeout. Omitting the comparison would leave the list
+    // of changes empty, which means that nothing changed.
     let compared = diff_reply(&before, &put, params, notes).await;
     let mut reply = match (committed, compared) {
         (Ok((revision, _)), Ok(reply)) => ConfigApplied { revision, ..reply },
@@ -249,7 +251,7 @@ async fn commit(
             let reply = base_reply(&before, params, omitted);
             return Ok(Json(ConfigApplied { revision, ..reply }));
         }
-        // A safety rule does not refuse a configuration that changes nothing.
+        // Ignore the refusal by a safety rule if the configuration changes nothing.
         (Err(_), Ok(reply)) if reply.changes.is_empty() => reply,
         (Err(refusal), _) => return Err(refusal),
     };
@@ -264,7 +266,7 @@ async fn commit(
     Ok(Json(reply))
 }
 
-/// The parts of a reply that can cost much more than a comparison of two configurations.
+/// The parts of a reply that can take much longer to compute than the diff of two configurations.
 struct Consequences {
     stays: Vec<StayingNames>,
     takes_back: Result<Vec<TakenBack>, String>,
@@ -281,8 +283,8 @@ impl Consequences {
     }
 }
 
-/// Returns a closure that finds the names that a configuration leaves stuck, and the changes by other users that it
-/// reverts.
+/// Returns a closure that computes two consequences of a new configuration. It finds the names that would stay on an
+/// out-of-service region, and the changes by other users that would be reverted.
 fn consequences(
     before: &Arc<State>,
     put: &PutConfig,
@@ -422,8 +424,8 @@ fn existing_problem_notes(
     Faults(new).or(known.iter().map(note).collect())
 }
 
-/// Returns the reason why a change would be refused: no quorum, the replicated state, or the capacity of the regions.
-/// Change freezes are ignored, because they are temporary.
+/// Returns the reason why a change would be refused: there is no quorum, the state machine rejects the change, or a
+/// region would exceed its capacity. Change freezes are ignored, because they are temporary.
 async fn predict_refusal(
     changes: &Changes,
     before: &Arc<State>,
@@ -462,7 +464,8 @@ pub(crate) async fn export(
     Ok((headers, text))
 }
 
-/// Parses `expect` into a log index. Accepts `42`, or `1.42` if 1 is the current history number.
+/// Parses the `expect` parameter into a log index. Accepts a plain index such as `42`, or a revision such as `1.42`. In
+/// a revision, the `1` must be the current history number, which changes when the cluster is restored from a backup.
 pub(crate) fn parse_expect(text: Option<&str>, state: &State) -> Result<Option<u64>> {
     let Some(text) = text else { return Ok(None) };
     let revision = parse_revision(text, state)
@@ -476,14 +479,15 @@ pub(crate) fn parse_expect(text: Option<&str>, state: &State) -> Result<Option<u
     Ok(Some(revision.index))
 }
 
-/// Parses a revision such as `1.42`. A plain index such as `42` refers to the current history.
+/// Parses a revision such as `1.42`, which is a history number and a log index. A plain index such as `42` gets the
+/// current history number, which changes when the cluster is restored from a backup.
 pub(crate) fn parse_revision(text: &str, state: &State) -> Result<Revision, &'static str> {
     let in_current_history = |index| Revision { history: state.history, index };
     text.parse().map(in_current_history).or_else(|_| text.parse())
 }
 
-/// Returns a note for each runtime weight, on whether it stays in effect under `next` or ends. Also returns a note for
-/// each override that `next` ends.
+/// Returns a note for each runtime weight that states whether the weight stays in effect under the configuration
+/// `next`. Also returns a note for each override that `next` ends.
 fn runtime_notes(state: &State, next: &Config) -> Vec<String> {
     let note = |region: &RegionId, runtime: &RuntimeWeight, pool: String| {
         let flag = if pool.is_empty() { String::new() } else { format!(" --pool {pool}") };

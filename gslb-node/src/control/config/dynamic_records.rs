@@ -11,8 +11,7 @@ const NOTES_MAX: usize = 10;
 /// Maximum number of dynamic records that are listed at the top of an exported traffic file.
 const EXPORTED_MAX: usize = 1_000;
 
-/// Returns notes on the dynamic records that the configuration `next` hides, and on the hidden records that it serves
-/// again.
+/// Returns notes on the dynamic records that the configuration `next` would stop serving or would serve again.
 pub(crate) fn record_notes(state: &State, next: &Config) -> Vec<String> {
     if state.dynamic_records.is_empty() {
         return Vec::new();

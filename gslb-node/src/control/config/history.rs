@@ -120,7 +120,8 @@ async fn revert(
     let command = Command::Revert(Revert { to, expect, reason, overrules });
     let mut notes = undo_notes(&state, to);
     notes.extend(rollback_warning(&state, to));
-    // Undoing a drain or a weight must not wait while a large traffic file is being parsed.
+    // Undoing a drain or a weight skips the queue for whole configurations, so that it never waits while a large
+    // traffic file is being parsed.
     let turn = match state.undoes_one_change(&command) {
         true => None,
         false => Some(changes.turn(&operator.principal).await),
@@ -156,7 +157,7 @@ fn revision(text: &str, state: &State) -> Result<Revision> {
     parsed.map_err(|expected| ApiError::bad_request(format!("{text:?}: {expected}")))
 }
 
-/// Fails during an upgrade from a version that keeps no configuration history.
+/// Returns an error until the upgrade from a version without configuration history is finished.
 fn check_history_supported(state: &State) -> Result<()> {
     if state.keeps_applied() {
         return Ok(());

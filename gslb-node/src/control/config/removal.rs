@@ -16,8 +16,8 @@ use tokio::task::spawn_blocking;
 const LISTED_MAX: usize = 100;
 
 impl Changes {
-    /// Returns whether a proposal rolls back a configuration that has killed this node. The node never served the names
-    /// of that configuration.
+    /// Returns whether a proposal is a rollback while the current configuration has crashed this node. The node never
+    /// served that configuration, so removing its names is harmless.
     pub(crate) fn ends_fallback(&self, proposal: &Proposal) -> bool {
         matches!(proposal.command, Command::Revert(_))
             && self.context.pending.borrow().failed.contains(&ServingPart::Configuration)
@@ -40,8 +40,8 @@ impl Changes {
     }
 }
 
-/// Returns the name and definition of the safety rule that requires confirmation before names in use are removed, if it
-/// is set.
+/// Returns the name and definition of the removal rule, or `None` if it is not set. This safety rule requires
+/// confirmation before names in use are removed.
 pub(crate) fn max_removal(state: &State) -> Option<(&String, &SafetyRule)> {
     state.rules.iter().find(|(_, entry)| entry.rule == Rule::MaxRemoval)
 }
@@ -83,7 +83,7 @@ fn removed(old: &Config, new: &Config) -> Vec<(DnsName, DnsName)> {
         if !old.names.contains_key(name) || is_answered(new, name) {
             continue;
         }
-        // A steered name that also has static records was already found by the loop over the zones.
+        // Skip a steered name that also has static records, because the loop over the zones has already found it.
         if let Some(zone) = old.zone_of(name).filter(|_| !has_records(old, name)) {
             removed_names.push((zone.name.clone(), name.clone()));
         }

@@ -6,10 +6,12 @@ use gslb_state::history::AppliedConfig;
 use gslb_state::{Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Maximum number of configurations applied since the export. An older file is not checked.
+/// The check for reverted changes is skipped if more than this many configurations were applied since the file was
+/// exported.
 const STEPS_MAX: usize = 100;
 
-/// Returns the `changed` objects that a user other than `actor` changed last, after the file was `exported`.
+/// Returns the changes by other users that applying a file would revert. An object in `changed` is reported if its last
+/// change came after the revision `exported` and was not made by `actor`.
 pub(crate) fn reverted_changes(
     state: &State,
     actor: &str,

@@ -104,8 +104,8 @@ pub(crate) async fn identify(
     Ok(next.run(request).await)
 }
 
-/// Returns the origin of a request for logs and audit records. A console sends the addresses of its user and proxy in a
-/// header, and they precede the socket address.
+/// Returns the source addresses of a request for logs and audit records. A web console forwards the addresses of its
+/// user and of the user's proxy in a header. The result lists these addresses first and the socket address last.
 fn request_origin(address: &str, headers: &HeaderMap) -> String {
     /// Maximum number of forwarded addresses: the user and one proxy.
     const FORWARDED_MAX: usize = 2;
@@ -197,7 +197,7 @@ fn authenticate(
         });
     }
     let (name, proof) = match peer {
-        // The certificate of a removed node may remain valid for years.
+        // Reject a removed node explicitly, because its certificate may remain valid for years.
         Some(Peer::Node(id) | Peer::Observer(id)) if state.has_removed(id) => {
             return Err(ApiError::forbidden(format!("node {id} was removed from this cluster")));
         }

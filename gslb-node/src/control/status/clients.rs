@@ -95,7 +95,8 @@ impl Inputs {
         let answers_for =
             |cells: &Cells| ClientAnswers::new(cells, &state, &checks, &self.servfail);
         let measured = current_cells.as_deref().and_then(answers_for);
-        // Also check uniform demand, because a name without recent queries may be queried at any time.
+        // Also compute the answers for equal demand on all names, because a name without recent queries may be queried
+        // at any time.
         let uniform = match measured.is_none() || checks.have_failures() {
             true => answers_for(&uniform_demand(&state)),
             false => None,
@@ -130,7 +131,7 @@ impl Clients {
         let Features { context, capacity, dnssec, probes, serving, .. } = &*self.features;
         let cells = capacity.recent_demand(DEMAND_TIMEOUT).await;
         let raft = context.cluster.status();
-        // Local probe results count only while this node cannot commit them, for lack of a quorum.
+        // Use this node's local probe results only while it has no quorum and therefore cannot commit them.
         let lacks_quorum = has_lost_quorum(&raft) && !context.cluster.is_observer();
         let own = if lacks_quorum { probes.board.verdicts() } else { OwnVerdicts::new() };
         let state = Arc::clone(&committed);

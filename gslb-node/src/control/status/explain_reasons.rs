@@ -77,8 +77,8 @@ fn weight_reason(state: &State, pool: &str, weight: u16, region: &Region) -> Str
         .map(|(_, set)| (set.weight, " for this pool"))
         .or_else(|| Some((state.weights.regions.get(&region.id)?.weight, "")));
     let origin = runtime.map_or_else(String::new, |(runtime, scope)| {
-        // If the pool declares no weight for the region, the runtime weight equals the weight shown, so do not repeat
-        // it.
+        // Show the value of the runtime weight only if the pool declares a weight for the region. Otherwise the text
+        // already starts with the runtime weight.
         let value = own.map_or_else(String::new, |_| format!(" {runtime}"));
         format!(", runtime weight{value}{scope} (declared: {})", region.weight)
     });

@@ -76,7 +76,8 @@ pub(crate) fn feed_line(features: &Features) -> Option<FeedLine> {
     let cluster = &features.context.cluster;
     let status = cluster.feed_status()?;
     let upstream_edition = cluster.fed_places().map(|geoip| geoip.borrow().edition.clone());
-    // Compare only the GeoIP files, because both nodes apply the same declared locations on top of them.
+    // Compare only the editions of the GeoIP files, because this observer and its upstream node apply the same declared
+    // locations on top of the files.
     let own = features.geoip.report.borrow().edition.clone();
     let upstream_edition =
         upstream_edition.filter(|offered| !offered.is_empty() && *offered != own);

@@ -46,7 +46,8 @@ pub(crate) fn regions(
             id: region.id.to_string(),
             state: match (health_state(&pools, override_kind), full_drill(state, &region.id)) {
                 (HealthState::Down, Some(_)) => HealthState::Drill,
-                // A drilled region keeps serving the pools that have no other region, so it can be partly up.
+                // Show a partly up region as drilled too. During a drill, the region keeps serving the pools that have
+                // no other region.
                 (HealthState::Partial, Some(drill)) if drill.pool.is_none() => HealthState::Drill,
                 (state, _) => state,
             },
@@ -186,8 +187,9 @@ mod tests {
         assert_eq!(percent(0.0, 0.0), None);
     }
 
-    /// Builds a pool with two endpoints, of which one must be up. The arguments count the endpoints that are up, that
-    /// pass their checks, that are in answers although failing, and that have no result.
+    /// Builds the status of a pool with two endpoints, of which one must be up. The arguments are endpoint counts: `up`
+    /// count as up, `sound` pass their checks, `failing` are in answers although they fail, and `unknown` have no
+    /// result.
     fn pool(up: usize, sound: usize, failing: usize, unknown: usize) -> RegionPool {
         let (declared, min_healthy, is_up) = (2, 1, up > 0);
         let (pool, weight, runtime, started_per_mille) = ("web".to_owned(), 100, None, None);
@@ -219,8 +221,8 @@ mod tests {
             (vec![pool(0, 2, 0, 0)], Some(OverrideKind::Drain), Drained),
             (vec![pool(0, 2, 0, 0)], Some(OverrideKind::ForceDown), ForcedDown),
             (vec![up.clone(), down.clone()], Some(OverrideKind::Drain), Partial),
-            // Failing endpoints stay in answers because of the mass-failure brake, a force-up override, or the lack of
-            // an alternative.
+            // The region is `Failing` if its failing endpoints stay in answers. The cause may be the mass-failure
+            // brake, a force-up override, or the lack of an alternative.
             (vec![pool(2, 0, 2, 0)], None, Failing),
             (vec![pool(0, 0, 2, 0)], None, Failing),
             (vec![up, pool(2, 0, 2, 0)], None, Failing),

@@ -32,7 +32,8 @@ pub(crate) struct SummaryInputs<'a> {
     pub(crate) nodes: &'a [NodeStatus],
     pub(crate) warnings: &'a [String],
     pub(crate) codes: &'a [WarningCode],
-    /// Reason why this node's state is too stale to show which answers clients get, if it is.
+    /// The reason why this node's state is too stale to show which answers clients get. `None` if the state is recent
+    /// enough.
     pub(crate) stale_reason: Option<String>,
     /// This node's Raft status and its behaviour when stale. `None` while it has a quorum.
     pub(crate) lost_quorum: Option<(&'a RaftStatus, WhenStale)>,
@@ -160,8 +161,8 @@ impl SummaryInputs<'_> {
             .map(|endpoint| endpoint.region.as_str())
             .collect();
         let regions = self.regions.iter().filter(|region| affected.contains(region.id.as_str()));
-        // Name only the regions that an operator or a drill took out. Failed health checks are the obvious cause for
-        // the rest.
+        // Name only the regions that an operator or a drill took out of service. The other affected regions need no
+        // mention, because failed health checks are the obvious cause.
         let taken_out = regions.filter(|region| {
             matches!(
                 region.state,
@@ -376,7 +377,8 @@ mod tests {
 
     const MINUTE: u64 = 60_000;
 
-    /// Builds a state with two names, one of which prefers fra. The endpoints in `down` have been down since minute 1.
+    /// Builds a state with two names, one of which prefers region `fra`. The endpoints in `down` have been down since
+    /// minute 1.
     fn state_with_down(down: &[&str]) -> State {
         let probed = TRAFFIC.replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
         let more = "[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n[[names]]\nname = \"api.g.example\"\npool = \"web\"\n";
@@ -445,7 +447,8 @@ mod tests {
             fra.contains("fra was drained 6 minutes ago by ") && fra.contains("(CHG-1)"),
             "{fra}"
         );
-        // www is not affected, because it sends no clients to iad while fra is up.
+        // Draining region `iad` affects only the name `api`. The name `www` sends no clients to `iad` while region
+        // `fra` is up.
         assert!(drained("iad").starts_with("Clients of api.g.example get fra instead of iad"));
     }
 

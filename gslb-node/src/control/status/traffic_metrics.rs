@@ -45,8 +45,8 @@ mod tests {
     use gslb_state::Health;
     use std::sync::Arc;
 
-    /// Traffic file with the pool `web`, which has endpoints in fra, iad and sin, and three names with different
-    /// policies.
+    /// Traffic file with three names that have different policies. Its pool `web` has endpoints in the regions `fra`,
+    /// `iad` and `sin`.
     const DOCUMENT: &str = r#"
 [[zones]]
 name = "g.example"
@@ -101,8 +101,8 @@ pool = "web"
         }
     }
 
-    /// Returns the metric lines while the endpoints in `down` are down. If `awaits_failback` is set, fra awaits manual
-    /// failback.
+    /// Returns the metric lines while the endpoints in `down` are down. If `awaits_failback` is set, region `fra`
+    /// awaits manual failback.
     fn metric_lines(down: &[&str], awaits_failback: bool) -> Vec<String> {
         let mut state = State { config: parse_config(DOCUMENT), ..State::default() };
         let failed =

@@ -93,7 +93,7 @@ async fn wait_for_observers(
 
 /// Returns whether a node serves the change at `revision`.
 ///
-/// A drain or a weight counts as served while an earlier large change is still being built.
+/// A drain or a weight change can count as served even while the node is still building an earlier, large change.
 fn serves(context: &Context, report: &NodeReport, revision: Revision) -> bool {
     report.served >= revision
         || report.pending.as_ref().is_some_and(|pending| serves_early(context, pending, revision))
@@ -119,7 +119,8 @@ async fn until_served(context: &Context, revision: Revision) {
 
 enum WaitOutcome {
     Serves,
-    /// The node responded within the last 5 s. Holds the revision that it served then.
+    /// The node responded within the last 5 s but does not serve the requested revision. The value is the revision that
+    /// it last reported.
     Behind(Option<Revision>),
     /// The node has not responded for 5 s.
     Silent,

@@ -104,7 +104,8 @@ async fn connection_near_idle_timeout_is_not_reused() {
     }));
     client.get_text("/", &()).await.unwrap();
     tokio::time::pause();
-    // Advance the time in steps, because a separate task returns the connection to the pool.
+    // Advance the time in small steps, so that a separate task can run and return the connection to the HTTP client's
+    // connection pool.
     for _ in 0..80 {
         tokio::time::advance(gslb_listener::HEADER_TIMEOUT / 100).await;
     }

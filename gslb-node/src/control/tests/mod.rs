@@ -69,7 +69,8 @@ async fn unknown_country_code_rejected_unless_already_committed() {
     assert_eq!(status, 422, "{error}");
     let message = "UK is not an ISO 3166-1 code; did you mean GB?";
     assert_eq!(error["faults"][0]["message"], message);
-    // Commit the invalid code directly, as an earlier version would have accepted it.
+    // Commit the invalid country code `UK` without validation, to simulate a configuration that an earlier version
+    // accepted.
     let put = PutConfig::new(declared(&with(&["UK"])).config);
     let done = node.cluster.propose(Command::PutConfig(put), Origin::new("ann")).await.unwrap();
     assert!(matches!(done, Reply::Done { .. }), "{done:?}");
@@ -265,7 +266,8 @@ async fn retry_does_not_apply_twice() {
 async fn only_identical_request_is_a_repeat() {
     let node = TestNode::with_traffic().await;
     let body = |weight: u8| format!(r#"{{"region":"fra","weight":{weight}}}"#);
-    // Sequence numbers arrive out of order or are reused, and a second user has the same client ID.
+    // Each request must apply as a new change. The sequence numbers arrive out of order or are reused, and a second
+    // user has the same client ID.
     let requests = [("ann", "8", 20), ("ann", "7", 21), ("ann", "8", 22), ("bo", "8", 20)];
     let mut revisions = std::collections::BTreeSet::new();
     for (name, seq, weight) in requests {
@@ -318,7 +320,7 @@ async fn override_needs_duration_or_permanent() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn wait_reports_serving_silent_and_lagging_nodes() {
     let node = TestNode::with_traffic().await;
-    // A node that was added but never started.
+    // Add a node that never starts. The wait must report it as silent.
     let record =
         NodeRecord { name: "n2".into(), raft: "127.0.0.1:1".into(), api: "127.0.0.1:1".into() };
     node.cluster.add_node(None, record, Origin::new("ann")).await.unwrap();

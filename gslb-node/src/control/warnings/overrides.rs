@@ -1,4 +1,5 @@
-//! Warnings about overrides that are forgotten or end soon, and about runtime weights that predate traffic dials.
+//! Warnings about overrides that are forgotten or end soon, and about runtime weights that were set before an upgrade
+//! and do not work under every policy.
 
 use crate::context::text::{attribution, format_span};
 use gslb_model::{PoolId, RegionId};
@@ -72,8 +73,8 @@ fn clear_arguments(target: &OverrideTarget) -> String {
     }
 }
 
-/// Returns warnings for runtime weights that predate traffic dials. Such a weight does not reduce a region's traffic
-/// under every policy.
+/// Returns warnings for runtime weights that were set before format generation 13. Such a weight only applies among
+/// regions that a policy ranks equally, whereas a newer weight reduces a region's traffic under every policy.
 pub(crate) fn old_weight_warnings(state: &State) -> Vec<String> {
     if state.generation < Generation::THIRTEENTH {
         return Vec::new();

@@ -7,8 +7,8 @@ use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Endpoint, Pool, RegionId, Target};
 use gslb_state::{EndpointState, State};
 
-/// Returns warnings for regions that are up in a pool although none of their IPv4 endpoints, or none of their IPv6
-/// endpoints, is up. Queries for that address family are routed to other regions.
+/// Returns a warning for each region that is up in a pool but has no endpoint up in one address family (IPv4 or IPv6).
+/// Queries for that address family are routed to other regions.
 pub(crate) fn family_warnings(state: &State) -> Vec<String> {
     let pools = state.config.pools.values();
     pools.flat_map(|pool| pool_family_warnings(state, pool)).collect()

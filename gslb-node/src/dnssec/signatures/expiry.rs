@@ -49,8 +49,8 @@ impl SignatureExpiry {
         }
     }
 
-    /// Publishes the expiry time by the local clock. The time changes when clocks are compared, and when an observer
-    /// hears from its upstream node.
+    /// Publishes the expiry time, converted to the local clock. The result changes when this node compares its clock
+    /// with other nodes, and when an observer hears from its upstream node.
     fn publish(&self) {
         let own_s = |at_s: u64| self.clock.own_ms(at_s.saturating_mul(1_000)) / 1_000;
         let good_s = self.feed.as_ref().map_or(0, SignatureFeed::valid_until_s);

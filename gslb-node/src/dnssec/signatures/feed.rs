@@ -30,8 +30,8 @@ use crate::dnssec::keyring;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Retry interval and number of attempts for signatures that the upstream node has not created yet.
 const RETRY: (Duration, usize) = (Duration::from_millis(100), 30);
-/// Number of signatures in one fetch above which the upstream node is assumed to be signing a large change rather than
-/// DNS updates.
+/// If one fetch returns more signatures than this, the upstream node is assumed to be signing a large change rather
+/// than DNS updates.
 const LARGE_CHANGE_SIGNATURES: u64 = 200;
 
 /// A signed zone as it is sent to observers. A zone without a key cannot be served.
@@ -46,7 +46,7 @@ struct FeedKey {
     published: Option<Vec<u8>>,
     inception: u32,
     expiration: u32,
-    /// The CDS record to publish. It has only two possible values up to format generation 13.
+    /// The CDS record to publish. Up to format generation 13, it is never `Cds::Delete`.
     cds: signing::Cds,
     hashes_names: bool,
 }
@@ -160,8 +160,8 @@ pub(crate) struct SignatureFeed {
     store: Arc<SignatureStore>,
     /// The signer for all served answers. It fails if a signature is missing.
     strict: Arc<FedSigner>,
-    /// Time of the last list of signed zones from the upstream node, in seconds since the Unix epoch by the local
-    /// clock.
+    /// Time at which the list of signed zones was last fetched from the upstream node, in seconds since the Unix epoch
+    /// by the local clock.
     last_fetch_s: Arc<AtomicU64>,
 }
 

@@ -27,8 +27,8 @@ use crate::compiling::{SharedCompiler, run_low_priority};
 use feed::SignatureFeed;
 use gslb_identity::Identity;
 
-/// Pause after writing the file, per stored signature. It limits the write load, because every zone update adds
-/// signatures.
+/// Length of the pause after writing the signature file, per stored signature. The pause limits the write load, because
+/// every zone update adds signatures.
 const PAUSE_PER_SIGNATURE: Duration = Duration::from_micros(150);
 
 /// The signature store with its file and, on an observer, its feed. Clones share their state.

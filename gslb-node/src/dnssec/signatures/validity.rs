@@ -6,14 +6,14 @@ use gslb_model::DnsName;
 const DAY_S: u64 = 86_400;
 /// Interval at which signatures are renewed, in seconds.
 const PERIOD_S: u64 = 3 * DAY_S;
-/// How long signatures are valid from the start of a period, in seconds.
+/// How long signatures are valid, in seconds from the start of their renewal period.
 const LIFETIME_S: u64 = 14 * DAY_S;
 /// How far the inception is backdated to allow for clock skew at resolvers, in seconds.
 const BACKDATE_S: u64 = 3_600;
 /// The minimum remaining validity of a signature that a node serves, in seconds.
 pub(crate) const REMAINING_VALIDITY_MIN_S: u64 = LIFETIME_S - PERIOD_S - DAY_S;
-/// The largest clock error that signatures cover, enough for a clock set to the wrong year. It is limited because
-/// signatures can be replayed while they are valid.
+/// The largest clock error that a signature's validity is extended to cover, in seconds. It is enough for a clock set
+/// to the wrong year. The extension is limited because signatures can be replayed while they are valid.
 const CLOCK_ERROR_MAX_S: u64 = 400 * DAY_S;
 
 /// The current and the last confirmed time for signing, in seconds since the Unix epoch. They differ only while this
@@ -26,8 +26,10 @@ pub(crate) struct SigningTime {
 }
 
 impl SigningTime {
-    /// Returns the inception and expiration for `zone`. They cover both the current and the confirmed time, because a
-    /// node cannot distinguish a wrong clock from a long downtime, and resolvers cache validation failures.
+    /// Returns the inception and expiration of the signatures of `zone`.
+    ///
+    /// The validity covers both the current and the confirmed time. A node cannot distinguish a wrong clock from a long
+    /// downtime, and a wrong guess is costly because resolvers cache validation failures.
     pub(crate) fn validity(self, zone: &DnsName) -> (u32, u32) {
         let Self { now_s, confirmed_s } = self;
         let is_covered = now_s.abs_diff(confirmed_s) <= CLOCK_ERROR_MAX_S;
@@ -43,8 +45,8 @@ impl SigningTime {
     }
 }
 
-/// Estimates the confirmed time at which signatures with these inceptions were made, to within one period. Returns 0 if
-/// there are no signatures.
+/// Estimates the last confirmed time from the inceptions of stored signatures, to within one renewal period. Returns 0
+/// if there are no signatures.
 pub(crate) fn confirmed_s(inceptions: impl Iterator<Item = u32>) -> u64 {
     inceptions.max().map_or(0, |latest| u64::from(latest) + BACKDATE_S)
 }

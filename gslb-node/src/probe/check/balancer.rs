@@ -66,8 +66,10 @@ impl BalancerProbe {
     }
 }
 
-/// Builds the failure for a balancer that must get no new clients. `is_down` is false if an operator took it out of
-/// service. That is weaker evidence, because stopping all balancers at once is probably a mistake.
+/// Builds the failure for a load balancer that must get no new clients.
+///
+/// `is_down` is false if an operator took the balancer out of service. Such a failure counts as weaker evidence,
+/// because stopping all balancers at once is probably a mistake.
 pub(super) fn out_of_service(reason: impl Into<String>, is_down: bool) -> Failure {
     let evidence = if is_down { Evidence::Refusal } else { Evidence::Doubtful };
     Failure { reason: reason.into(), evidence }

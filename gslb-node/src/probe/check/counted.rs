@@ -31,8 +31,8 @@ impl BalancerCounters {
     }
 }
 
-/// Two earlier samples of the counters. Rates are computed against the older sample, which the newer one periodically
-/// replaces.
+/// Two earlier samples of the counters. Rates are computed against the older sample. The newer sample periodically
+/// takes the place of the older one.
 #[derive(Default)]
 pub(super) struct CounterHistory(Mutex<Option<[(Instant, BalancerCounters); 2]>>);
 
@@ -61,7 +61,8 @@ impl CounterHistory {
             load.errors_permille = u16::try_from(errors * 1_000 / requests).ok();
             load.response_ms = load.response_ms.or((time_ms > 0).then_some(time_ms / requests));
         } else {
-            // With so few recent requests, the average that the balancer itself reports may be outdated.
+            // There were too few recent requests, so drop the balancer's own average response time, which may be
+            // outdated.
             load.response_ms = None;
         }
     }

@@ -147,8 +147,8 @@ impl HttpProbe {
         is_same.then(|| format!("{}{query}", to.path()))
     }
 
-    /// Returns whether a redirect from `path` upgrades the same host to HTTPS, which most healthy sites do. This only
-    /// counts as a pass if the monitor has the default status range and no body match.
+    /// Returns whether a redirect from `path` counts as a pass because it upgrades the same host to HTTPS. Most healthy
+    /// sites redirect in this way. The monitor must have the default status range and must not match the body.
     fn is_https_upgrade(&self, path: &str, location: &str) -> bool {
         let has_default_status = self.check.status == [StatusRange { first: 200, last: 299 }];
         let from = Url::parse(&format!("{}://{}{path}", self.scheme(), self.host)).ok();

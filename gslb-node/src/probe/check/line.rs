@@ -117,7 +117,7 @@ async fn negotiate_starttls(stream: &mut TcpStream, protocol: StartTls) -> Resul
             line.clear();
             let length = (&mut reader).take(LINE_MAX).read_line(&mut line).await?;
             let is_refused = line.starts_with(['4', '5']) || line.starts_with("-ERR");
-            // A greeting that starts differently comes from another protocol.
+            // A greeting with an unexpected first character means that the server speaks another protocol.
             let is_other = number == 0 && line.get(..1) != wanted.get(..1);
             if length == 0 || is_refused || is_other {
                 return Err(format!("no TLS: {}", line.trim_end()).into());
@@ -174,7 +174,7 @@ fn handshake_failure(error: &io::Error) -> Failure {
             "the server does not speak TLS at this port, or only after `starttls`",
             failure.evidence,
         ),
-        // rustls has no variant for this error of webpki, so only its name identifies it.
+        // Match this webpki error by its name, because rustls has no variant for it.
         _ if failure.reason.contains("CaUsedAsEndEntity") => {
             ("its certificate is self-signed: put it in `ca`", failure.evidence)
         }

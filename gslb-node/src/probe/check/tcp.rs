@@ -60,7 +60,8 @@ impl TcpProbe {
         let mut read = Vec::new();
         if let Some(text) = &self.send {
             if self.expects_greeting {
-                // Not every server greets, so the other half of the remaining time is left for its reply.
+                // Wait at most half of the remaining time for a greeting. Not every server greets, and the reply needs
+                // time too.
                 let wait = until.saturating_duration_since(Instant::now()) / 2;
                 let _ = timeout(wait, read_greeting(&mut stream, &mut read)).await;
             }

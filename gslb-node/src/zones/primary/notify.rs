@@ -164,8 +164,8 @@ impl Target<'_> {
         sleep(PAUSE).await;
     }
 
-    /// Sends one NOTIFY. Any response counts as success (RFC 1996 3.6), because a secondary refuses NOTIFY messages
-    /// from nodes that it does not transfer from.
+    /// Sends one NOTIFY. Any response counts as success, even a refusal (RFC 1996 3.6). Refusals are expected, because
+    /// a secondary only accepts a NOTIFY from the nodes that it transfers from.
     async fn send(&self, apex: &DnsName, signer: Option<&Signer>) -> io::Result<()> {
         let mut exchange = Exchange::new(
             request(0, NOTIFY | AA, apex, rtype::SOA),

@@ -125,8 +125,10 @@ pub(crate) fn transfers_may_differ(old: &State, new: &State) -> bool {
         && !secondary_zones_differ(old, new))
 }
 
-/// Returns whether a secondary zone was added or removed, or whether the records of a secondary zone with steered names
-/// or signatures changed. The digests of all other zones do not depend on their records.
+/// Returns whether the secondary zones changed in a way that may affect their transfer digests.
+///
+/// Adding or removing a secondary zone always counts. Changed records only count in a zone with steered names or
+/// signatures, because the digests of other zones do not depend on their records.
 fn secondary_zones_differ(old: &State, new: &State) -> bool {
     old.secondary_zones.differing(&new.secondary_zones).any(|changed| {
         let (Some(was), Some(is)) = (changed.old, changed.new) else { return true };

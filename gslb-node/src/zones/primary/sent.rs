@@ -15,7 +15,8 @@ pub(crate) const PEER_PATH: &str = "/v1/transfers";
 
 /// Memory limit for all copies, in bytes. The oldest copies are evicted first.
 const BYTES_MAX: usize = 256 << 20;
-/// Size that each entry counts for in addition to its records, in bytes. This also limits the number of entries.
+/// Number of bytes that each entry counts towards the memory limit, in addition to its records. This overhead also
+/// limits the number of entries.
 const OVERHEAD: usize = 1 << 10;
 
 /// The recipient of a transfer: a secondary server at one address, for one zone.
@@ -29,7 +30,7 @@ pub(crate) struct Recipient {
 #[derive(Default)]
 pub(crate) struct SentCopies {
     all: BTreeMap<Recipient, LastTransfer>,
-    /// The keys of `all`, ordered by the time of their last transfer.
+    /// The recipients in `all`, ordered by the time of their last transfer.
     by_age: BTreeSet<(u64, Recipient)>,
     bytes: usize,
 }

@@ -123,8 +123,8 @@ impl Transfer<'_> {
         let failed = |reason: &str| (rcode::SERVFAIL, reason.to_owned());
         let zone = self.state.zone(apex).ok_or_else(|| failed("the zone has no records"))?;
         let serial = self.state.serials.get(apex).copied().unwrap_or_default();
-        // A lone SOA record shows a current client that it is up to date, and makes a UDP client retry over TCP (RFC
-        // 1995 2).
+        // Send only the SOA record if the client is up to date or uses UDP. An outdated UDP client then retries over
+        // TCP (RFC 1995 2).
         let is_current = self.query.since.is_some_and(|since| !is_newer(serial, since));
         if is_current || self.request.protocol == Protocol::Udp {
             let soa = zone.soa_record().zip(zone.soa_rdata_with_serial(serial));
@@ -157,8 +157,8 @@ impl Transfer<'_> {
         Ok(())
     }
 
-    /// Authorizes the request, and returns the secondary that sent it. Returns `None` for any other client whose key
-    /// may read the zone.
+    /// Authorizes the request, and returns the configured secondary that sent it. Returns `None` if the client is not a
+    /// secondary but its TSIG key may read the zone.
     fn authorize(&self, signed: Option<&Authenticated>) -> Result<Option<Recipient>, Refusal> {
         let (apex, Request { source, protocol, .. }) = (&self.query.apex, self.request);
         if !self.state.has_zone(apex) || self.state.is_catalog(apex) {
@@ -170,7 +170,7 @@ impl Transfer<'_> {
         });
         let may_read = signed
             .is_some_and(|auth| auth.key.may.allows_transfer && auth.key.may.zones.contains(apex));
-        // A match by key takes precedence over a match by address alone.
+        // A secondary that matches by TSIG key takes precedence over one that matches by address alone.
         match all.min_by_key(|(_, secondary)| secondary.key.is_none()) {
             Some((_, secondary)) if secondary.key.is_none() && may_read => Ok(None),
             Some((name, secondary)) if secondary.needs_tls && *protocol != Protocol::Tls => Err((
@@ -215,8 +215,9 @@ impl Transfer<'_> {
         spawn_blocking(copy).await.map_err(|error| error.to_string())?
     }
 
-    /// Waits briefly for a state whose serial covers the current steered answers. New answers sent under the old serial
-    /// would stay on the secondary if the change were undone immediately.
+    /// Waits briefly until the zone's serial has been raised for the current steered answers, and returns that state.
+    /// If new answers were sent under the old serial and the change were undone immediately, the secondary would keep
+    /// those answers.
     async fn state_with_current_serial(&self) -> Arc<State> {
         let (mut states, deadline) =
             (self.zones.context.cluster.watch(), Instant::now() + NEW_SERIAL_TIMEOUT);

@@ -42,7 +42,7 @@ struct Timer {
     failures: u32,
 }
 
-/// The timers of all zones. A zone is in one of the two queues unless its refresh is running.
+/// The refresh timers of all zones. A zone is in the queue `urgent` or `regular`, except while its refresh is running.
 #[derive(Default)]
 struct Timers {
     by_zone: BTreeMap<DnsName, Timer>,
@@ -83,8 +83,10 @@ pub(crate) async fn run(zones: &Zones) {
 }
 
 impl Timers {
-    /// Adds, expedites and removes the timers of the zones that changed. A new leader starts from an empty state and
-    /// therefore refreshes every zone immediately, because a NOTIFY may have been lost with the previous leader.
+    /// Adds, expedites and removes the timers of the zones that changed between two states.
+    ///
+    /// A new leader passes an empty state as `old`, and therefore refreshes every zone immediately. That is intended,
+    /// because a NOTIFY may have been lost with the previous leader.
     fn follow_state(&mut self, old: &State, new: &State) {
         for Differing { key, old, new } in old.secondary_zones.differing(&new.secondary_zones) {
             match (old, new) {
@@ -186,8 +188,8 @@ async fn refresh_and_commit(
 ) -> (DnsName, Option<u64>) {
     let state = zones.context.cluster.state();
     let Some(known) = state.secondary_zones.get(&apex) else { return (apex, None) };
-    // Without a NOTIFY or an operator's request, do not fetch a zone that was too large. It would only be refused
-    // again.
+    // Do not fetch a zone that was recently refused as too large, because it would be refused again. A NOTIFY or an
+    // operator's request still triggers the fetch.
     let is_held =
         !is_urgent && zones.admission.refusals.is_recent(&Subject::Transfer(apex.clone()));
     let refreshed = match known.failure.clone().filter(|_| is_held) {
@@ -225,7 +227,8 @@ async fn propose_transfer(zones: &Zones, known: SecondaryZone, zone: Zone) -> Re
     let (apex, serial, records) =
         (zone.name.clone(), zone.soa().map(|soa| soa.serial), zone.records.len());
     let (state, now_ms) = (zones.context.cluster.state(), zones.context.cluster.voters_ms());
-    // Validate the zone first, or each retry would stage the chunks of an invalid zone again.
+    // Validate the zone before its chunks are written to the Raft log. Otherwise each retry would write the chunks of
+    // an invalid zone again.
     let split_into_chunks = move || {
         if let Err(Reply::Refused { message, .. }) = state.check_transfer(&zone) {
             return Err(message);

@@ -8,8 +8,8 @@ use gslb_model::{DnsName, Record, RecordRef, Zone};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The record types of the primary's own DNSSEC signing. They are dropped, because they become invalid once steered
-/// names are overlaid on the zone.
+/// The record types that the primary's DNSSEC signing produces. These records are dropped, because they become invalid
+/// once steered names are added to the zone.
 const DNSSEC_TYPES: [u16; 4] = [rtype::RRSIG, rtype::NSEC, rtype::NSEC3, rtype::NSEC3PARAM];
 
 /// ```text
@@ -107,7 +107,8 @@ impl ZoneAssembler {
 
     fn add_data(&mut self, record: Record, stage: Stage) -> Result<(), String> {
         self.has_signatures |= record.rtype == rtype::RRSIG && stage != Stage::Removing;
-        // Ignore DNSSEC records and out-of-zone records. RFC 5936 3.3 does not specify how to handle the latter.
+        // Ignore DNSSEC records and out-of-zone records. RFC 5936 3.3 does not specify how to handle out-of-zone
+        // records.
         if DNSSEC_TYPES.contains(&record.rtype) || !record.owner.is_in(&self.apex) {
             return Ok(());
         }

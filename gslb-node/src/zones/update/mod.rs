@@ -97,7 +97,8 @@ async fn commit(
 ) -> Result<Revision, Refusal> {
     let (name, may) = (&authenticated.name, &authenticated.key.may);
     let mut update = read(message, &context.cluster.state().config)?;
-    // The key must cover the zone even without edits, because prerequisites alone would reveal the zone's contents.
+    // The TSIG key must be allowed for the zone even if the update has no edits, because prerequisites alone would
+    // reveal the zone's contents.
     let forbidden = if may.zones.contains(&update.zone) {
         let is_allowed = |edit: &&Edit| may.permits(&update.zone, edit.name(), edit.rtype());
         update.edits.iter().find(|edit| !is_allowed(edit)).map(Edit::name)
@@ -129,7 +130,8 @@ impl Refusal {
     }
 }
 
-/// Returns the RFC 2136 2.2 RCODE that a refusal message starts with, or REFUSED if it starts with none.
+/// Returns the RCODE (RFC 2136 2.2) that is named at the start of a refusal message. Returns REFUSED if the message
+/// names no RCODE.
 fn rcode_for_refusal(message: &str) -> u16 {
     match UpdateRcode::from_refusal(message) {
         Some(UpdateRcode::NxDomain) => rcode::NXDOMAIN,

@@ -178,8 +178,8 @@ mod tests {
     fn updates_of_all_forms_are_read() {
         let bytes = |message: hickory_proto::op::Message| message.to_bytes().unwrap();
         let name = |text: &str| text.parse::<DnsName>().unwrap();
-        // An addition (RFC 2136 2.5.1) with an "RRset does not exist" prerequisite (2.4.3), and compression pointers in
-        // the data.
+        // The update adds an MX record (RFC 2136 2.5.1) with an "RRset does not exist" prerequisite (2.4.3). The
+        // compression pointers in the record's data must be expanded.
         let read = |message: &[u8]| super::read(message, &config());
         let update = read(&bytes(update_message::create(exchange(), apex(), false))).unwrap();
         let mx = Edit::Add {

@@ -38,7 +38,7 @@ impl Pair {
         let places = ["city", "asn"].map(|kind| tree::data(&format!("place/lab/lab-{kind}.mmdb")));
         let mut cluster =
             Cluster::init(&["n1"], &Setup { geoip_files: places.into(), ..Setup::default() });
-        // Make the node its own resolver, so that it looks up names of other zones nowhere else.
+        // Configure the node as its own resolver, so that it sends no lookups to outside servers.
         let resolvers = format!("[dns]\nresolvers = [\"{}\"]\n", cluster.nodes[0].dns());
         cluster.nodes[0].edit_config(|text| text.replace("[dns]\n", &resolvers));
         cluster.start();
@@ -156,7 +156,8 @@ impl Pair {
             }
             shares
         };
-        // The difference of two counts has a standard deviation of 16 at most.
+        // Allow the two servers' counts of an answer to differ by 88. The standard deviation of that difference is at
+        // most 16.
         let are_close = |[old, new]: &[BTreeMap<_, usize>; 2]| {
             old.len() == count
                 && old.keys().eq(new.keys())

@@ -1,7 +1,7 @@
 //! Fuzzes query parsing and answering, including EDNS, ECS, cookies and DNSSEC.
 //!
-//! An input is a flag byte followed by one DNS message. Bits 0 and 1 of the flags select the
-//! serving set; the other bits are the constants below.
+//! An input is a flag byte followed by one DNS message. Bits 0 and 1 of the flags select the serving set. The next bits
+//! are `TCP`, `IPV6`, `STALE` and `SIGNATURES_EXPIRED`.
 
 #[allow(dead_code, reason = "shared with the tests of the data path")]
 #[path = "../../../../gslb-node/data-path/tests/data_path/signed_world.rs"]

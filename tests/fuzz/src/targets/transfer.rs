@@ -50,7 +50,7 @@ fn split_messages(mut stream: &[u8]) -> Vec<Vec<u8>> {
 
 /// Signs the messages as a primary server would, and returns whether the node accepts them.
 fn check_signatures(messages: &[Vec<u8>], flags: u8) -> bool {
-    // The TSIG record needs a header in which the additional count can be incremented.
+    // A message can be signed only if it has a complete header whose ARCOUNT can be incremented for the TSIG record.
     let is_signable = |message: &Vec<u8>| message.len() >= header::LENGTH && message[10] < 0xff;
     if messages.is_empty() || !messages.iter().all(is_signable) {
         return false;
@@ -66,7 +66,7 @@ fn check_signatures(messages: &[Vec<u8>], flags: u8) -> bool {
                 unsigned.extend_from_slice(response);
                 continue;
             }
-            // Unsigned messages follow the previous MAC in the next digest (RFC 8945 5.3.1).
+            // The digest covers the previous MAC, then all unsigned messages since, then this message (RFC 8945 5.3.1).
             let sign = |bytes: &[u8]| {
                 let (previous, rest) = bytes.split_at(2 + previous_mac.len());
                 mac(&[previous, &unsigned, rest].concat())

@@ -12,7 +12,7 @@ use gslb_node::Fuzzing;
 use gslb_state::records::Edit;
 use std::sync::LazyLock;
 
-/// The class of prerequisites and deletions in RFC 2136 2.4.3 and 2.5.4.
+/// The DNS class NONE, which prerequisites and deletions use (RFC 2136 2.4.3 and 2.5.4).
 const CLASS_NONE: u16 = 254;
 
 static CONFIG: LazyLock<Config> = LazyLock::new(|| Config {

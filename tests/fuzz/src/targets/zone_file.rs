@@ -3,7 +3,8 @@
 use super::fixtures::{apex, sample_records, small_zone};
 use gslb_model::zone::{read::read, write};
 
-/// `$GENERATE` can create zones whose round trip would take most of the fuzzer's time.
+/// Maximum number of records in a zone that is written and parsed again. `$GENERATE` can create zones so large that
+/// this check would take most of the fuzzer's time.
 const ROUND_TRIP_RECORDS_MAX: usize = 500;
 
 pub(super) fn run(input: &[u8]) -> bool {

@@ -198,7 +198,8 @@ impl<'a, 't> Fields<'a, 't> {
     /// Reads an angle in degrees. Returns `None` if the field is missing or invalid.
     pub fn degrees(&self, key: &'static str) -> Option<f64> {
         let text = as_text(self.get(key)?.get_ref()).unwrap_or_default();
-        // A comma must be a decimal separator, because an angle never reaches a thousand degrees.
+        // Treat a comma as a decimal separator. It cannot be a thousands separator, because an angle never reaches
+        // 1,000 degrees.
         let number = text.trim().replace(',', ".").parse();
         self.ok_or_report(key, number.map_err(|_| "expected degrees, such as 50.11"))
     }
@@ -237,8 +238,8 @@ impl<'a, 't> Fields<'a, 't> {
         self.ok_or_report(key, parse_ms(text).and_then(within)).unwrap_or(default)
     }
 
-    /// Reads an array of tables, which is empty if the field is missing. `label` is the field, such as `id`, whose
-    /// value names each table in error paths.
+    /// Reads an array of tables. Returns an empty list if the field is missing. Error paths identify each table by the
+    /// value of its `label` field, such as `id`.
     pub fn tables(&self, key: &'static str, label: &str) -> Vec<Self> {
         let Some(value) = self.get(key) else { return Vec::new() };
         let Some(array) = value.get_ref().as_array() else {
@@ -279,7 +280,8 @@ impl<'a, 't> Fields<'a, 't> {
         Some(Self::new(self.parser, table, Some(value.span().start), self.path(key)))
     }
 
-    /// Records an error for each key that `parse` maps to the same value as an earlier key, such as `fra` after `FRA`.
+    /// Records an error for each key that is a duplicate of an earlier key after `parse` is applied, such as `fra`
+    /// after `FRA`.
     pub(crate) fn reject_duplicate_keys<K: Ord>(&self, parse: impl Fn(&str) -> Option<K>) {
         let mut keys: Vec<_> = self.table.keys().collect();
         keys.sort_by_key(|key| key.span().start);

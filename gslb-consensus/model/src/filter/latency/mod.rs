@@ -23,10 +23,11 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 
 /// Number of RTT groups that get a distinct rank. The remaining regions share the last rank. Each additional rank
-/// multiplies the number of client classes.
+/// multiplies the number of client classes, which are the groups of clients with the same ranking.
 const RANKS: u8 = 2;
 
-/// Maximum RTT above the best region at which a second choice is still worth measuring, in tenths of a ms.
+/// Maximum amount by which a region's RTT may exceed the best RTT for the region to still get answers for measurement,
+/// in tenths of a ms.
 const EXPLORE_MARGIN_TENTHS: u32 = 500;
 
 const EXPLORE_DEFAULT: u8 = 1;
@@ -37,7 +38,7 @@ const EXPLORE_DEFAULT: u8 = 1;
 pub struct Latency {
     /// RTTs provided by the operator, in tenths of a ms.
     table: ByClients<u16>,
-    /// Share of answers that go to a second choice in order to measure its RTT, in percent.
+    /// Share of answers that go to a region other than the fastest in order to measure that region's RTT, in percent.
     pub explore: u8,
 }
 
@@ -143,16 +144,16 @@ impl Latency {
         self.explore > 0 && client.measured.is_some_and(|measured| !measured.reporting.is_empty())
     }
 
-    /// Returns 1 for each region that should get some answers in order to be measured, and 0 for the others. A region
-    /// qualifies if its RTT is close to the best RTT and its load balancers report measurements.
+    /// Returns one flag per region: 1 if the region should get some answers so that its RTT is measured, otherwise 0. A
+    /// region qualifies if its RTT is close to the best RTT and its load balancers report measurements.
     pub(super) fn explored(
         &self,
         regions: &[&Region],
         client: &Client<'_>,
     ) -> Option<PerRegion<u8>> {
         let measured = client.measured.filter(|_| self.explores(client))?;
-        // Congestion can end unnoticed while no clients are sent there, so keep measuring a region whose distance
-        // suggests a low RTT.
+        // Use the typical RTT for the distance if it is lower than the measured RTT. A nearby but congested region then
+        // keeps being measured. Otherwise it would get no clients, and the end of the congestion would go unnoticed.
         let best_case = |rtt: &RoundTrip| match rtt {
             RoundTrip::Measured(estimate, typical) => {
                 estimate.tenths.min(typical.unwrap_or(u32::MAX))

@@ -15,7 +15,7 @@ fn read(table: &[u8]) -> Result<Config, String> {
     read.map(|document| document.config).map_err(|errors| errors.to_string())
 }
 
-/// Returns the ranks of fra, iad and sin, and the explanation of fra's rank.
+/// Returns the ranks of the regions `fra`, `iad` and `sin`, and the explanation for the rank of `fra`.
 fn ranks(config: &Config, client: Client<'_>) -> (Vec<u8>, String) {
     let filter = &config.policies["p"].filters[0];
     let regions: Vec<&Region> = config.regions.values().map(AsRef::as_ref).collect();
@@ -39,7 +39,8 @@ fn ranks_by_most_specific_row_then_distance() {
     let network = "203.0.113.0/24".parse().ok();
     let client = Client { place: &telekom, network, measured: None };
     assert_eq!(ranks(&config, client), (vec![1, 0, 2], "80 ms (table: 203.0.113.0/24)".to_owned()));
-    // For Paris, only the `*` row for sin matches, so the other RTTs are estimated from the distance.
+    // For a client in Paris, only the `*` row for region `sin` matches. The RTTs to the other regions are estimated
+    // from the distance.
     let paris = Place { location: Point::from_degrees(48.86, 2.35), ..country("FR") };
     let (order, reason) = ranks(&config, (&paris).into());
     assert_eq!((order, reason), (vec![0, 1, 2], "about 19 ms (estimated from 478 km)".to_owned()));

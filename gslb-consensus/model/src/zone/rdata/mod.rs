@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Each record type is one line in [`types`] that lists its fields. Each field has a [`kind`], which defines both
-//! parsing and formatting. A record type with a special syntax has its own file for that kind.
+//! parsing and formatting. A field kind for the special syntax of one record type is defined in a separate file.
 
 mod addresses;
 mod encoded;

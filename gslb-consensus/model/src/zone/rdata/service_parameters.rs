@@ -29,8 +29,8 @@ enum Form {
 }
 
 const MANDATORY: u16 = 0;
-/// The last key defined by RFC 9460 itself. Clients and secondary servers reject a record with a malformed value for a
-/// key up to this one (section 2.2). Later keys can have any value in the generic form.
+/// The highest parameter key that RFC 9460 itself defines. For keys up to this number, clients and secondary servers
+/// reject a record with a malformed value (section 2.2). Higher keys can have any value in the generic form.
 const IPV6HINT: u16 = 6;
 
 /// The name and value format of each named parameter, indexed by key (RFC 9460 14.3.2, RFC 9461, RFC 9540).
@@ -90,7 +90,8 @@ fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), FieldError> 
         }
         let is_generic = name.get(..3).is_some_and(|start| start.eq_ignore_ascii_case(b"key"));
         let as_text = encode(key, equals.is_some(), &octets);
-        // A list of key names could also pass as wire format, so prefer the text reading for `mandatory`.
+        // For `mandatory`, read the value as a list of key names if possible, even if the same bytes are also valid
+        // wire format.
         let is_names = key == MANDATORY && as_text.is_ok();
         let is_octets = is_generic && !is_names && (key > IPV6HINT || is_wire(key, &octets));
         let value = if is_octets { Ok(octets) } else { as_text };
@@ -118,8 +119,8 @@ fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), FieldError> 
     Ok(())
 }
 
-/// Returns whether `octets` are a valid wire-format value for the parameter. A numbered key takes its value in that
-/// format, as in `key1=\002h2` (RFC 9460 2.1), although people also write `key3=443`.
+/// Returns whether `octets` are a valid wire-format value for the parameter. A key written by number should have a
+/// wire-format value, as in `key1=\002h2` (RFC 9460 2.1), but people also write text, as in `key3=443`.
 fn is_wire(key: u16, octets: &[u8]) -> bool {
     write_value(form(key), octets, &mut String::new()).is_ok()
 }
@@ -269,7 +270,8 @@ fn write_names(mut value: &[u8], text: &mut String) -> Result<(), FormatError> {
             items.push(b',');
         }
         for octet in item {
-            // Escaping happens twice: here for the list, and below for the quoted string.
+            // Escape commas and backslashes for the comma-separated list. `write_octets` then escapes the result again
+            // for the quoted string.
             items.extend(b",\\".contains(octet).then_some(b'\\'));
             items.push(*octet);
         }

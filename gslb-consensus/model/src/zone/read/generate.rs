@@ -21,8 +21,8 @@ impl Default for GenerateBudget {
 }
 
 impl GenerateBudget {
-    /// Charges the budget for a literal record. Too many literal records are reported later, when the whole
-    /// configuration is validated.
+    /// Charges the budget for a record that is written out rather than generated. This never fails, because the
+    /// validation of the whole configuration later reports too many such records.
     pub(super) fn count_written(&mut self) {
         self.records = self.records.saturating_sub(1);
     }
@@ -103,8 +103,8 @@ impl Reader<'_> {
     }
 }
 
-/// Joins the words back into text, and returns the owner separately. As in BIND, quoted RDATA is unquoted and can
-/// contain several words.
+/// Joins the words of a `$GENERATE` template back into text, and returns the owner separately. As in BIND, quotes
+/// around the whole RDATA are removed, so the RDATA can contain several words.
 fn joined(words: &[Word<'_>]) -> (String, String) {
     let (mut owner, mut text) = (String::new(), String::new());
     for (at, word) in words.iter().enumerate() {

@@ -73,8 +73,8 @@ pub fn take_entry<'t>(rest: &mut &'t str) -> Result<Vec<&'t str>, char> {
     Ok(spans.into_iter().filter_map(|span| text.get(span)).collect())
 }
 
-/// Returns whether a byte is a backslash or can end an unquoted word. The last three bytes in the list can start
-/// non-ASCII whitespace.
+/// Returns whether a byte is a backslash or can end an unquoted word. This includes the three bytes that can start a
+/// non-ASCII whitespace character in UTF-8.
 fn is_special(byte: u8) -> bool {
     matches!(
         byte,

@@ -118,7 +118,8 @@ pub(super) struct Reader<'a> {
     pub(super) budget: GenerateBudget,
     /// The origin for relative names, in wire format.
     pub(super) origin: Vec<u8>,
-    /// The default TTL, set by `$TTL` or by the MINIMUM field of a SOA record that had no TTL to inherit.
+    /// The default TTL. It is set by `$TTL`, or to the SOA MINIMUM field if the SOA record has no TTL and cannot
+    /// inherit one.
     pub(super) default_ttl: Option<u32>,
     /// The most recent explicit TTL of a record.
     last_ttl: Option<u32>,
@@ -314,8 +315,8 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Adds one warning for all dropped DNSSEC records. They are valid for the data that their signer served, not for
-    /// this cluster's answers.
+    /// Adds one warning for all dropped DNSSEC records. They are dropped because they are valid only for the data that
+    /// the original signer served, not for this cluster's answers.
     fn warn_about_signatures(&mut self) {
         let Some((line, count)) = self.signatures else { return };
         let message = format!(

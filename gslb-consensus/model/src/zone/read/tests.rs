@@ -333,9 +333,10 @@ fn generate_budget_is_shared() {
     };
     let mut budget = GenerateBudget { records: 10, ..GenerateBudget::default() };
     read("a 60 TXT x\n$GENERATE 1-2 b$ 60 TXT x\n$INCLUDE i", &mut budget).unwrap();
-    // A zone with an error also consumes the budget.
+    // A zone with an error also consumes the `$GENERATE` budget.
     read("$GENERATE 255-256 c$ 60 A 192.0.2.$", &mut budget).unwrap_err();
-    // The invalid address is not reported, because the directive is not expanded.
+    // This directive exceeds the remaining budget and is not expanded, so the error reports the limit rather than the
+    // invalid address.
     let refused = read("$GENERATE 1-3 d$ 60 A x", &mut budget).unwrap_err().to_string();
     assert!(refused.contains("limit of 1000000 records"), "{refused}");
     assert_eq!(read("$GENERATE 1-2 d$ 60 TXT x", &mut budget).unwrap().records.len(), 2);

@@ -148,7 +148,8 @@ async fn verify_reports_missing_and_foreign_files_without_writing() {
         assert_eq!(verdicts(), one(name, Verdict::Damaged));
         fs::write(data.join(name), good).unwrap();
     }
-    // Without the newest snapshot, the older snapshot does not cover the purged entries.
+    // Deleting the newest snapshot is reported as damage, because the older snapshot does not cover the purged log
+    // entries.
     let newest = data.join("snapshots").join(format!("{:020}-{:020}-1.snp", 20, 1));
     let good = fs::read(&newest).unwrap();
     fs::remove_file(&newest).unwrap();
@@ -194,7 +195,7 @@ async fn interrupted_first_start_is_retried() {
     let log = fs::read(whole.path().join("data/log.redb")).unwrap();
     let unnamed = [0, 1, 9, 64, 320, 4_096, log.len() / 2, log.len() - 1, log.len()];
     let unnamed = unnamed.map(|cut| (Some(&log[..cut]), None));
-    // Also test a renamed log without `data.toml`, with and without a leftover temporary file.
+    // Also test a log that already has its final name but no `data.toml`, with and without a leftover temporary file.
     let named = [(None, Some(&log)), (Some(&log[..64]), Some(&log))];
     for (number, (part, named)) in unnamed.into_iter().chain(named).enumerate() {
         let dir = tempfile::tempdir().unwrap();

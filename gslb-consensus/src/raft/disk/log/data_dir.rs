@@ -16,7 +16,8 @@ use gslb_identity::{Identity, make_private, random_uuid, write_atomic};
 /// The version of the directory format that this release writes. Version 1 had no checksum in `data.toml`.
 const FORMAT: u32 = 2;
 
-/// The contents of `data.toml`: the owner of the data directory, and watermarks that its log must have reached.
+/// The contents of `data.toml`: the node that owns the data directory, and two watermarks. The watermarks are the vote
+/// term and the purge index that the log must have reached.
 ///
 /// The file is separate from the log, so that an emptied or rolled-back log is detected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,7 +37,8 @@ pub(in crate::raft) struct Manifest {
 }
 
 impl Manifest {
-    /// Rejects a log that is older than the watermarks, because the node could break its earlier Raft promises.
+    /// Rejects a log whose vote or purge index is older than `data.toml` records. With such a log, the node could break
+    /// its earlier Raft promises.
     pub(in crate::raft) fn check_age(&self, log: &Contents) -> Result<(), String> {
         let term = log.vote.map_or(0, |vote| vote.leader_id.term);
         let purged_below = log.purged.map_or(0, |id| id.index + 1);
@@ -173,14 +175,15 @@ impl DataDir {
     }
 }
 
-/// Writes the watermarks in `data.toml`. A watermark is raised only after the log has durably reached it.
+/// Writes the highest vote term and purge index (the watermarks) to `data.toml`. A watermark is raised only after the
+/// log has durably reached it.
 pub(in crate::raft) struct Watermarks {
     path: PathBuf,
     manifest: Manifest,
 }
 
 impl Watermarks {
-    /// Raises the watermarks, and rewrites `data.toml` if either has changed.
+    /// Raises the vote term and the purge index in `data.toml`. Rewrites the file only if either value has changed.
     pub(in crate::raft) fn raise(
         &mut self,
         voted_term: Option<u64>,
@@ -203,7 +206,8 @@ impl Watermarks {
     }
 }
 
-/// Creates the manifest for an empty data directory. The manifest is written only after the log exists.
+/// Creates the contents of `data.toml` for an empty data directory. The file itself is written only after the log
+/// exists.
 fn new_manifest(path: &Path, identity: &Identity) -> Result<Manifest, OpenError> {
     let data_uuid = random_uuid().map_err(|error| OpenError::File {
         path: path.to_path_buf(),

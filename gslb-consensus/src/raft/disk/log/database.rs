@@ -21,13 +21,14 @@ const LOG: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("log.v1");
 /// directory.
 const META: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("meta.v1");
 
-/// Offset of the flags byte in redb's header (format 3), the flag that selects the slot of the last commit, and the
-/// flag that is set while the file is open.
+/// Offset of the flags byte in redb's header (format 3), followed by two of its flags. `PRIMARY_SLOT` selects the
+/// header slot that holds the last commit. `UNCLEAN` is set while the file is open.
 const FLAGS_OFFSET: usize = 9;
 const PRIMARY_SLOT: u8 = 1;
 const UNCLEAN: u8 = 2;
 
-/// Offset of the two commit slots, the length of a slot, and the offset of the commit ID within a slot.
+/// Positions in redb's header: the offset of its two commit slots, the length of a slot, and the offset of the commit
+/// ID within a slot.
 const SLOTS_OFFSET: usize = 64;
 const SLOT_LEN: usize = 128;
 const COMMIT_ID_OFFSET: usize = 104;
@@ -95,8 +96,8 @@ impl Database {
             }
             None if data_dir.is_used() => return Err(OpenError::Missing { path }),
             _ if !data_dir.is_used() => {
-                // A log without `data.toml` is valid only if it is empty, which results from an interrupted first
-                // start.
+                // Accept a log without `data.toml` only if the log is empty. An interrupted first start leaves such a
+                // log.
                 if contents.vote.is_some() || !contents.entries.is_empty() {
                     let reason = "there is a log, but no data.toml".to_owned();
                     return Err(OpenError::Foreign { dir: path, reason });
@@ -197,10 +198,10 @@ impl Database {
     }
 }
 
-/// Writes the log for a restored data directory, starting after the snapshot at `last`, and updates the watermarks in
-/// `data.toml`.
+/// Writes the log for a restored data directory, starting after the snapshot at `last`. Also updates the vote term and
+/// the purge index in `data.toml`.
 ///
-/// The stored vote is that of the leader that wrote the last entry, so no later vote can be lower.
+/// The log stores a vote for the leader that wrote entry `last`, so that no later vote can be lower.
 pub(crate) fn write_restored(data_dir: &DataDir, last: LogId) -> Result<(), OpenError> {
     let path = data_dir.log_path();
     let (database, _) = Database::open(data_dir)?;

@@ -24,8 +24,8 @@ pub fn is_in_use(dir: &Path) -> bool {
     File::open(dir.join(NAME)).is_ok_and(|lock| is_held(&lock))
 }
 
-/// Returns whether another process holds the lock. If not, this takes a shared lock, which keeps nodes from starting
-/// until the file is dropped.
+/// Returns whether another process holds the lock. If the lock is free, takes it in shared mode, so that no node can
+/// start until `lock` is dropped.
 pub(super) fn is_held(lock: &File) -> bool {
     matches!(lock.try_lock_shared(), Err(fs::TryLockError::WouldBlock))
 }

@@ -155,7 +155,8 @@ fn script() -> Vec<Change> {
     ]
 }
 
-/// Runs the script on a healthy disk. Returns the log contents after each commit, and the number of disk calls.
+/// Commits the changes from `script` to a healthy disk. Returns the log contents after each commit, and the number of
+/// disk calls.
 fn on_a_good_disk() -> (Vec<Contents>, usize) {
     let disk = Disk::with(None);
     let database = Database::with_backend(disk.clone()).unwrap();
@@ -168,7 +169,7 @@ fn on_a_good_disk() -> (Vec<Contents>, usize) {
     (states, calls)
 }
 
-/// Runs the script until the disk fails, and returns the number of acknowledged commits.
+/// Commits the changes from `script` until the disk fails, and returns the number of acknowledged commits.
 fn run(disk: &Disk) -> usize {
     let Ok(database) = Database::with_backend(disk.clone()) else { return 0 };
     script().iter().take_while(|change| database.commit([*change]).is_ok()).count()

@@ -20,7 +20,7 @@ use super::dir_lock;
 use crate::raft::disk::snapshots::{SnapshotFile, check_owner, file_name};
 use crate::raft::types::LogId;
 
-/// Entries of the data directory that do not belong to Raft. The modules that own them verify them.
+/// Names in the data directory that do not belong to Raft. Each is verified by the module that owns it.
 pub const NON_RAFT_ENTRIES: [&str; 4] = ["audit", "load", "places", "signatures"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,13 +29,13 @@ pub enum Verdict {
     Good,
     /// The file is corrupt, missing, or from another data directory. A node refuses to start.
     Damaged,
-    /// The file does not belong to a node. A node ignores it.
+    /// The file is not part of a node's data. A node ignores it.
     Foreign,
     /// The file was not checked.
     Unchecked,
     /// The file has been modified, but a node can still start.
     Altered,
-    /// The file was not checked, because a node can run without any corrupt parts of it.
+    /// The file needs no check, because a node ignores any corrupt parts when it reads the file.
     Skipped,
 }
 
@@ -62,8 +62,8 @@ impl DataReport {
         self.files.push(FileReport { file: file.to_owned(), verdict, says: message.into() });
     }
 
-    /// Adds the result of checking a file: either its contents with a description, or an error message. Returns the
-    /// contents.
+    /// Adds the result of checking a file to the report. `checked` holds either the file's contents with a description,
+    /// or an error message. Returns the contents if the file is intact.
     fn add_checked<T>(&mut self, file: &str, checked: Result<(T, String), String>) -> Option<T> {
         let (contents, verdict, message) = match checked {
             Ok((contents, message)) => (Some(contents), Verdict::Good, message),
@@ -167,7 +167,7 @@ fn check_log(
     report.add_checked("log.redb", checked)
 }
 
-/// Returns the contents of a log, if the log is intact and matches the manifest.
+/// Returns the contents of a log, if the log is intact and matches `data.toml`.
 pub(in crate::raft) fn verify_log_bytes(
     bytes: &[u8],
     manifest: Option<&Manifest>,

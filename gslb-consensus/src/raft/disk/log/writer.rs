@@ -135,8 +135,8 @@ impl OpenLog {
         self.committed.is_some()
     }
 
-    /// Commits `first` together with the jobs queued after it, or only the commit index if `first` is `None`. Returns
-    /// whether the log is still open.
+    /// Commits the job `first` together with the jobs queued after it. If `first` is `None`, writes only the pending
+    /// commit index. Returns whether the log is still open.
     pub(in crate::raft) fn process_batch(
         &mut self,
         first: Option<Job>,
@@ -205,7 +205,7 @@ impl OpenLog {
         }
     }
 
-    /// Commits a batch to the database, then raises the watermarks in `data.toml`.
+    /// Commits a batch to the database, then raises the vote term and the purge index in `data.toml`.
     fn write(&mut self, batch: &[(Change, Done)]) -> Result<(), String> {
         let committed = self.committed.take().map(Change::Committed);
         let changes = batch.iter().map(|(change, _)| change).chain(committed.as_ref());

@@ -31,8 +31,8 @@ pub struct Rollover {
     pub sealed: Vec<u8>,
     pub stage: Stage,
     pub since_ms: u64,
-    /// Time at which the records of the previous stage have expired from caches. Equal to `since_ms` while waiting for
-    /// the parent.
+    /// Time at which the records of the previous stage have expired from caches. Equal to `since_ms` while the rollover
+    /// waits for the parent zone to change its DS record.
     pub until_ms: u64,
 }
 
@@ -45,8 +45,8 @@ pub enum Stage {
     Previous,
     /// The old key, still published because cached records may depend on it.
     Retired,
-    /// A new key of another algorithm. It signs but is not published until answers without its signatures have expired
-    /// from caches.
+    /// A new key of another algorithm, which already signs records. It is published only after all answers without its
+    /// signatures have expired from caches.
     Signing,
     /// A key of another algorithm that is no longer published. It signs until its DNSKEY record has expired from
     /// caches.

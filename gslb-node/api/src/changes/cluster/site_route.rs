@@ -31,8 +31,8 @@ pub enum RouteWord {
     Drain,
     /// Withdraws the routes immediately.
     Withdraw,
-    /// Drains the site as a drill, which ends after the required duration `for`, or immediately if another site stops
-    /// announcing.
+    /// Drains the site as a drill. The drill ends after the duration in `for`, which is required. It ends early if
+    /// another site stops announcing.
     Drill,
     /// Announces the routes as long as the site's nodes answer queries.
     Announce,

@@ -60,7 +60,8 @@ pub fn ds_seen_absent(disabling: Disabling, seen: Option<&ParentLine>) -> bool {
 /// Returns how long resolvers may cache the zone's former DS record, in ms.
 pub fn ds_ttl_ms(state: &State, zone: &DnsName, seen: Option<&ParentLine>) -> u64 {
     let observed_ttl_s = seen.map_or(0, |parent| parent.ttl_s);
-    // If a DS record was never allowed and never observed, assume that the parent never had one.
+    // If the zone was never ready for a DS record and none was observed, assume that the parent never had one and
+    // return 0.
     let ds_allowed = state.dnssec.get(zone).is_some_and(|signed| signed.ds_allowed);
     let ttl_s = if observed_ttl_s == 0 && ds_allowed { DS_TTL_S } else { observed_ttl_s };
     u64::from(ttl_s) * 1_000

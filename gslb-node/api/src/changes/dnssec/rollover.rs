@@ -27,7 +27,7 @@ pub struct RolloverRequest {
     /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
-    /// Admins only: accept the change even if it exceeds the budget for large changes.
+    /// Admins only: accept the change even if it exceeds the memory and CPU budget for large changes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
 }

@@ -21,7 +21,7 @@ pub struct SignZoneRequest {
     /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
-    /// Admins only: accept the change even if it exceeds the budget for large changes.
+    /// Admins only: accept the change even if it exceeds the memory and CPU budget for large changes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
 }
@@ -43,7 +43,8 @@ impl std::fmt::Debug for ImportedKey {
 }
 
 impl SignZoneRequest {
-    /// Builds the command. A zone that is being disabled keeps its key while the parent may have a DS record for it.
+    /// Builds the command. If signing is still being disabled for the zone, the zone keeps its key as long as the
+    /// parent may have a DS record for it.
     pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
         let (zone, reason) = (zone_name(&self.zone)?, self.reason);
         let wanted = parse_optional("algorithm", self.algorithm.as_ref())?;
@@ -66,14 +67,15 @@ impl RequestContext<'_> {
     /// Returns the command that must be committed before `command`, if any. Signing a zone again may require removing
     /// its old key first.
     ///
-    /// Replacing the key takes two commands, because all released versions apply these two commands identically.
+    /// The key is replaced with separate unsign and sign commands, because all released versions apply these commands
+    /// identically.
     pub fn prerequisite(&self, command: &Command) -> Option<Command> {
         let Command::SignZone(SignZone { zone, reason, .. }) = command else { return None };
         let unsign = UnsignZone { zone: zone.clone(), reason: reason.clone() };
         self.can_discard_key(zone).then_some(Command::UnsignZone(unsign))
     }
 
-    /// Returns whether a zone is being disabled and its parent was seen without a DS record.
+    /// Returns whether signing is being disabled for a zone and its parent was seen without a DS record.
     fn can_discard_key(&self, zone: &DnsName) -> bool {
         let disabling = self.state.dnssec.get(zone).and_then(|signed| signed.disabling);
         disabling.is_some_and(|disabling| {

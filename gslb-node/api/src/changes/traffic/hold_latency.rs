@@ -14,8 +14,8 @@ pub struct HoldLatencyRequest {
     /// The reason for the change, recorded in the audit trail. Required for a rollback.
     #[serde(default)]
     pub reason: String,
-    /// Admins only: accept the next table even if it exceeds the budget for large changes. Cannot be combined with
-    /// `rolled_back`.
+    /// Admins only: accept the next table even if it exceeds the memory and CPU budget for large changes. Cannot be
+    /// combined with `rolled_back`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
 }

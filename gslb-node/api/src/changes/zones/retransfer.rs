@@ -12,7 +12,7 @@ pub struct RetransferRequest {
     pub zone: String,
     #[serde(default)]
     pub reason: String,
-    /// Admins only: accept the change even if it exceeds the budget for large changes.
+    /// Admins only: accept the change even if it exceeds the memory and CPU budget for large changes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
 }

@@ -6,7 +6,7 @@ use crate::wire::ede::Ede;
 pub enum AllDownAnswer {
     /// Endpoints are returned even though they are down.
     All,
-    /// The endpoints that were served when a region was last up are returned.
+    /// The answers contain the endpoints from the last time that any region was up.
     LastGood,
     Fallback,
     Nodata,

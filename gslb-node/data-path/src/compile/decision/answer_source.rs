@@ -36,7 +36,8 @@ pub struct Decider<'s> {
     pub policy: Option<&'s Policy>,
     /// The failover tiers of the policy, if several tiers share the traffic.
     pub stages: Option<Stages>,
-    /// The regions that can serve A and AAAA queries. `None` for a family that needs no restriction of the regions.
+    /// The regions that can serve A queries, and the regions that can serve AAAA queries. An entry is `None` if the
+    /// choice of regions is not restricted for that address family.
     pub serving: [Option<Serving>; 2],
 }
 
@@ -100,7 +101,8 @@ impl AnswerSource {
                 Some(view) => {
                     all_down(Outcome::Regions(Decider::new(view, policy)), AllDownAnswer::LastGood)
                 }
-                // There is no last good view, because operators took the pool out of service and probes did not.
+                // Serve all endpoints, because no last good state of the pool was recorded. This happens if operators
+                // took the pool out of service, as opposed to failed probes.
                 None => all_down(from_pool, AllDownAnswer::All),
             },
             AllDown::Fallback(Fallback::Addresses(addresses)) => {
@@ -119,8 +121,8 @@ impl AnswerSource {
 }
 
 impl AnswerSource {
-    /// Like `outcome`, but for clients with these region ranks. A fence may exclude them from regions that other
-    /// clients get.
+    /// Like `outcome`, but for clients with these region ranks. The outcome can differ, because a `fence` filter may
+    /// exclude these clients from regions that other clients get.
     pub fn outcome_for(&self, ranks: &Ranks) -> (Outcome<'_>, Option<AllDownAnswer>) {
         let (outcome, all_down_answer) = self.outcome();
         if let Outcome::Regions(decider) = &outcome
@@ -140,13 +142,13 @@ impl<'s> Decider<'s> {
         Self { view, policy, stages, serving }
     }
 
-    /// Returns the substitute answer for clients that a fence excludes from every region that is up.
+    /// Returns the substitute answer for clients whose `fence` filter allows no region that is up.
     pub(crate) fn fenced_off(&self, parts: &[Part]) -> Option<(Outcome<'s>, AllDownAnswer)> {
         let chosen = parts.iter().filter(|part| !part.choice.candidates.is_empty());
         self.fenced_off_at(chosen.map(|part| part.choice.basis).min())
     }
 
-    /// Like `fenced_off`, but takes the basis on which the client's best regions were chosen. `best` is `None` if the
+    /// Like `fenced_off`, but takes the health of the best regions that the client may use. `best` is `None` if the
     /// client may use no region.
     pub(in crate::compile) fn fenced_off_at(
         &self,
@@ -175,8 +177,8 @@ impl<'s> Decider<'s> {
         self.serving.iter().all(Option::is_none)
     }
 
-    /// Returns the region choices, each with its share, for a client class with these ranks and queries of one address
-    /// family.
+    /// Returns the region choices for one client class and address family, each choice with its share of the answers.
+    /// `ranks` holds the region ranks of the class.
     pub fn parts(&self, ranks: &Ranks, kind: Kind) -> Vec<Part> {
         let [v4, v6] = &self.serving;
         let steering = Steering {

@@ -1,4 +1,5 @@
-//! Merges decision rows: the rows of region choices that share traffic, and the rows of the two address families.
+//! Merges rows of weighted answers into one row of a decision table. This is needed when several region choices share
+//! the traffic, and when A and AAAA queries have different rows.
 
 use super::table::{Answers, WeightedAnswer};
 use std::collections::HashMap;
@@ -57,7 +58,8 @@ pub(super) fn couple_families(
     row
 }
 
-/// Pairs the remaining shares of A and AAAA answers with equal keys, and appends the pairs to `row`.
+/// Pairs A answers with AAAA answers that have the same `key`, as far as both have unpaired shares left. Appends the
+/// pairs to `row`.
 fn pair<K: Eq + Hash>(
     a: &mut [Unpaired],
     aaaa: &mut [Unpaired],

@@ -61,7 +61,8 @@ pub(in crate::compile) fn table(
             return answers.for_all(&same, classes);
         }
     };
-    // Clients query these records in addition to addresses, so only the address queries count towards a region.
+    // Do not count answers of other record types towards a region. Clients query these types in addition to addresses,
+    // so they would be counted twice.
     let index = |id| if records.is_some() { WeightedAnswer::NO_REGION } else { region_index(id) };
     let region_index: Vec<u16> =
         decider.view.regions.iter().map(|region| index(&region.id)).collect();
@@ -90,8 +91,8 @@ pub(in crate::compile) static ONE_CLASS: LazyLock<Arc<[Ranks]>> =
 
 /// Returns whether pools that differ only in their addresses can share a table under a policy.
 pub(in crate::compile) fn shares_tables(policy: &Policy) -> bool {
-    // Sticky answers depend on the endpoint IDs. The other two kinds of policy have answers that span several regions
-    // or none.
+    // Sticky policies cannot share a table, because their answers depend on the endpoint IDs. Policies with an `all` or
+    // `fence` filter cannot either, because their answers may span several regions or belong to no region.
     !(policy.is_sticky() || policy.has_fence() || policy.answers_all())
 }
 
@@ -184,7 +185,8 @@ pub(in crate::compile) struct Rows<'v> {
     known: Vec<CachedAnswers>,
 }
 
-/// A region's position and the basis on which it was chosen, with the resulting answers.
+/// A cache entry for the answers of one region. The key is the region's position in the pool and the health basis on
+/// which it was chosen.
 pub(in crate::compile) type CachedAnswers = ((usize, Basis), RegionAnswers);
 
 impl<'v> Rows<'v> {
@@ -320,7 +322,8 @@ impl<'v> Rows<'v> {
         served.iter().map(to_candidate).collect()
     }
 
-    /// Returns the answers that combine the endpoints of all regions of a choice, either all at once or in subsets.
+    /// Returns the answers that combine the endpoints of all regions of a choice. There is one answer with all
+    /// endpoints, or several answers with a subset each.
     fn combined_answers(&mut self, choice: &Choice) -> Result<RegionAnswers, TableError> {
         let regions: Vec<usize> =
             choice.candidates.iter().map(|candidate| candidate.region).collect();
@@ -333,7 +336,7 @@ impl<'v> Rows<'v> {
         Ok(answers)
     }
 
-    /// Returns the answers of a region, with its endpoints either all at once or in subsets.
+    /// Returns the answers of a region: one answer with all its endpoints, or several answers with a subset each.
     pub(in crate::compile) fn answers(
         &mut self,
         (region, basis): (usize, Basis),
@@ -406,7 +409,7 @@ impl AnswerBuilder {
         Ok(vec![(Answers::Alias(self.bodies.add(rtype, self.ttl, &rdatas)?), SHARE_SCALE)])
     }
 
-    /// Encodes address answers, with the addresses either all at once or in subsets.
+    /// Encodes address answers: one answer with all addresses, or several answers with a subset each.
     fn addresses(&mut self, [v4, v6]: &ByFamily) -> Result<RegionAnswers, TableError> {
         let v4 = self.family(v4, rtype::A)?;
         let v6 = self.family(v6, rtype::AAAA)?;

@@ -11,8 +11,8 @@ use std::sync::Arc;
 /// The inputs that determine the rows of a decision table. The contents of the answers are not included.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(in crate::compile) struct TableShape {
-    /// Memory address of the policy. The policy and the classes outlive the compilation, so their addresses identify
-    /// them.
+    /// Memory address of the policy. The policy and the client classes outlive the compilation, so their memory
+    /// addresses can identify them.
     policy: Option<usize>,
     classes: usize,
     regions: Vec<u16>,
@@ -22,7 +22,8 @@ pub(in crate::compile) struct TableShape {
 }
 
 impl TableShape {
-    /// Creates the table shape for a decider. `regions` holds the counter index of each region.
+    /// Collects the inputs that determine the decision table of `decider`. `regions` holds the counter index of each
+    /// region.
     pub(in crate::compile) fn new(
         decider: &Decider<'_>,
         regions: &[u16],
@@ -40,13 +41,14 @@ impl TableShape {
     }
 }
 
-/// Decision tables by shape, each with the answers that it refers to.
+/// The decision tables built so far, keyed by their inputs. Each is stored with the answers that it refers to.
 #[derive(Debug, Default)]
 pub(in crate::compile) struct KnownTables(HashMap<TableShape, (Arc<Table>, Vec<CachedAnswers>)>);
 
 impl KnownTables {
-    /// Returns the known table of this shape, if the current pool's answers get the same IDs. On success, `rows` has
-    /// encoded those answers.
+    /// Returns an existing decision table with the same inputs, if the current pool can reuse it. Reuse requires that
+    /// the pool's answers get the IDs that the table refers to. If a table is returned, those answers have been encoded
+    /// in `rows`.
     pub(in crate::compile) fn find(
         &self,
         shape: &TableShape,

@@ -2,7 +2,8 @@
 //! The base RTTs are real measurements between 49 locations.
 //!
 //! The simulation covers two days in ten-minute steps. Each client network has its own access line delay, and paths get
-//! congested for hours. The RTTs on the second day are compared with those of the same rule given perfect knowledge.
+//! congested for hours. The RTTs that clients get on the second day are compared with the RTTs that they would get if
+//! steering knew every true RTT.
 
 use crate::compile::pool::pool_view::Kind;
 use crate::compile::{AnswerSource, Outcome};
@@ -107,7 +108,8 @@ fn world(rule: Rule) -> World {
     let ms = |row: &Vec<&str>, id: &String| {
         let column = head.iter().position(|heading| heading == id).unwrap();
         let there = rows.iter().find(|candidate| candidate[0] == *id).unwrap();
-        // Estimate the RTT if it is within one region or missing from the published data.
+        // If the published data has no RTT for two locations, estimate it from their distance. Assume 2 ms within one
+        // location.
         let usual = || {
             if row[0] == *id {
                 2.0
@@ -294,7 +296,7 @@ fn measured_rtts_find_fastest_region_within_a_day() {
         (Rule::Distance, f64::MAX),
         (Rule::Table, f64::MAX),
         (Rule::Measured, 5.0),
-        // The region behind the proxy can be chosen only by distance, so the goal is looser.
+        // Allow 10 ms instead of 5 ms in this case, because the region behind the proxy can be chosen only by distance.
         (Rule::MeasuredButOne, 10.0),
     ] {
         let mut all = Outcomes::default();

@@ -21,7 +21,8 @@ pub(in crate::compile) struct RegionRecordSet<'s> {
 }
 
 impl RegionRecordSet<'_> {
-    /// Returns the RDATA for clients that are steered to `region` on the given basis.
+    /// Returns the RDATA for clients that are steered to `region`. The health `basis` determines which endpoints appear
+    /// in address hints.
     pub(in crate::compile) fn rdatas(
         &self,
         view: &PoolView,

@@ -27,7 +27,7 @@ pub enum Answers {
     },
     /// A single answer, usually a CNAME, that is returned for every query type.
     Alias(AnswerId),
-    /// No records: see [`Names::nodata`](crate::compile::Names::nodata).
+    /// A NODATA answer. See [`Names::nodata`](crate::compile::Names::nodata).
     Nodata {
         /// The TTL of the name's normal records, in seconds, which limits the TTL of the negative answer.
         ttl_s: u32,
@@ -82,7 +82,8 @@ pub struct Table {
     sticky: Box<[StickyRow]>,
     /// The Extended DNS Error that is attached to all answers from this table.
     ede: Option<&'static Ede>,
-    /// The per-query ranking, which replaces the rows if the region set has no class table of its own.
+    /// The data for ranking regions at query time. It replaces the precomputed rows if the region set has no class
+    /// table.
     ranked: Option<Box<Ranked>>,
 }
 
@@ -134,7 +135,8 @@ impl Table {
         answers.get(position).map(|answer| answer.drawn)
     }
 
-    /// Returns the most likely answer of the region that most clients of `class` get. Ties go to the first.
+    /// Finds the region with the largest share for the client class `class`, and returns that region's most likely
+    /// answer. In a tie, the first answer wins.
     pub fn likeliest(&self, class: u16) -> Option<Drawn> {
         let row = self.row(class)?;
         let answers = self.answers.get(row.first as usize..)?.get(..row.count as usize)?;
@@ -343,7 +345,7 @@ mod tests {
         let table = table(&[&row]);
         for start in 0..200_u64 {
             let mut hits = [0_u32; 4];
-            // 50 draws are about the number of queries from one resolver in an hour.
+            // Make 50 draws, which is about the number of queries that one resolver sends in an hour.
             for n in 0..50_u64 {
                 let draw = start
                     .wrapping_mul(91_823_457_123_456_789)

@@ -137,8 +137,8 @@ impl<'a> Denials<'a> {
         self.list.partition_point(is_before).checked_sub(1)
     }
 
-    /// Returns the denial RDATA of a steered name without its steered types, for use while the name has no records to
-    /// serve.
+    /// Returns the NSEC or NSEC3 RDATA of a steered name, with the steered types removed from the type bitmap. It is
+    /// used while the name has no records to serve.
     pub(in crate::compile) fn without_addresses<'n>(
         &self,
         tree: &Tree<'n>,
@@ -171,8 +171,8 @@ impl<'a> Denials<'a> {
         self.list.get(at)
     }
 
-    /// Encodes the denial records of the names for which `is_due` holds. Each is stored as the answer to a query for
-    /// its own type.
+    /// Encodes the denial record of each name for which `is_due` returns `true`. Each record is stored as the answer to
+    /// an NSEC or NSEC3 query.
     pub(in crate::compile) fn encode(
         &self,
         apex: &[u8],
@@ -199,8 +199,8 @@ impl<'a> Denials<'a> {
     }
 }
 
-/// Returns the entries that `cover` the requested names, with their indexes. Returns all entries if `requested` is
-/// `None`.
+/// Returns the entries of `all` that cover the requested names, with their indexes. `cover` maps a name to the index of
+/// its entry. Returns all entries if `requested` is `None`.
 fn needed<'l, T>(
     all: &'l [T],
     requested: Option<&BTreeSet<&[u8]>>,

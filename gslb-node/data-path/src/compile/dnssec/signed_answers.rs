@@ -13,7 +13,8 @@ use std::sync::Arc;
 /// The RRSIG records that follow each answer of a steered name.
 #[derive(Debug)]
 pub struct SignedAnswers {
-    /// The signatures, sorted by answer ID. Empty while the name serves stand-ins.
+    /// The signatures, sorted by answer ID. Empty while the name serves stand-ins, which are signed substitutes for its
+    /// unsigned answers.
     signatures: Box<[AnswerSignatures]>,
     interim: Option<Box<Interim>>,
     /// Whether the name is a wildcard, in which case a response must prove that the query name does not exist.
@@ -34,7 +35,7 @@ pub(in crate::compile) struct Interim {
     pub(in crate::compile) stand_ins: Arc<StandIns>,
     /// The signatures of [`StandIns::previous`].
     pub(in crate::compile) previous: Arc<SignedAnswers>,
-    /// One signed answer for each of the [`StandIns::unsigned`] groups.
+    /// One signed answer for each group of answers that no previous answer can replace. See [`StandIns::unsigned`].
     pub(super) signed_first: Box<[SignedAnswer]>,
 }
 
@@ -78,7 +79,8 @@ impl SignedAnswers {
         }
     }
 
-    /// Returns the signatures that an interim set already has for exactly this answer.
+    /// Returns the signatures of this exact answer if the interim answers already include them, so that it need not be
+    /// signed again.
     pub(super) fn reusable(&self, answer: AnswerId) -> Option<AnswerSignatures> {
         let Interim { stand_ins, previous, signed_first } = self.interim.as_deref()?;
         let found = match stand_ins.get(answer)? {

@@ -7,11 +7,12 @@
 //!                  +--> outdated -----------+  one answer per region and type signed
 //! ```
 //!
-//! An *outdated* name still serves its previous answers. An *interim* name serves its current answers to queries
-//! without the DO bit, and [stand-ins](super::stand_ins) from the same regions to queries with it.
+//! An *outdated* name still serves its previous answers. An *interim* name serves its current answers only to queries
+//! without the DO bit. Queries with the DO bit get [stand-ins](super::stand_ins), which are already signed answers from
+//! the same regions.
 //!
-//! Each further endpoint failure invalidates more stand-ins. To keep all names from running out at once, each interim
-//! name signs one spare answer before any name is completed.
+//! Each further endpoint failure invalidates more stand-ins, so all names could run out of them at once. To prevent
+//! that, each interim name signs one spare answer before any name is signed completely.
 
 use super::signed_answers::{AnswerSignatures, Interim, SignedAnswer, SignedAnswers};
 use super::signing::{Signer, ZoneKeys};
@@ -28,7 +29,7 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-/// Number of reused signatures that cost about as much as creating one signature.
+/// Reusing this many signatures takes about as much work as creating one new signature.
 const REUSED_PER_SIGNATURE: usize = 256;
 
 /// Limits how much one call signs.
@@ -36,11 +37,11 @@ const REUSED_PER_SIGNATURE: usize = 256;
 pub enum SigningLimit {
     /// Sign every answer of every name.
     All,
-    /// Sign just enough that no name is outdated.
+    /// Sign only until no name serves outdated answers.
     Outdated,
-    /// Create about this many signatures, for outdated names only.
+    /// Create about this many signatures, only for names that serve outdated answers.
     SomeOutdated(usize),
-    /// Create about this many signatures, for outdated names first.
+    /// Create about this many signatures, starting with the names that serve outdated answers.
     Signatures(usize),
 }
 
@@ -49,7 +50,7 @@ pub enum SigningLimit {
 pub struct SigningBacklog {
     /// Names that still serve their previous answers.
     pub outdated: usize,
-    /// Names that serve stand-ins.
+    /// Names that serve stand-ins, which are signed substitutes for answers that are not signed yet.
     pub interim: usize,
 }
 
@@ -61,7 +62,8 @@ pub(in crate::compile) struct SignedNames {
     /// The outdated names, as indexes into `entries`, in signing order.
     outdated: VecDeque<usize>,
     interim: VecDeque<usize>,
-    /// The names that may lack a spare answer.
+    /// The names that may still need a spare signed answer, in case further endpoint failures invalidate their
+    /// stand-ins.
     without_spare: Vec<usize>,
 }
 
@@ -90,7 +92,7 @@ struct Work {
     signed_first: Vec<Option<SignedAnswer>>,
     /// The interim answers to serve. `None` while the name is outdated.
     interim: Option<Arc<SignedAnswers>>,
-    /// The signatures of the first answers in [`StandIns::choices`].
+    /// The signatures that are finished so far, in the order of [`StandIns::choices`].
     done: Vec<AnswerSignatures>,
 }
 
@@ -120,7 +122,8 @@ impl SignedNames {
             let (Some(signer), Some(slot)) = (signer(keys, apex), steered.get_mut(id)) else {
                 continue;
             };
-            // Try the same position first. The order rarely changes, so the lookup map is rarely built.
+            // Look for the name at the same position in the previous list first. The order rarely changes, so the
+            // fallback hash map rarely has to be built.
             let old = self.entries.get(entries.len()).filter(|old| old.owner == owner);
             let old = old.or_else(|| known.get(&owner).copied());
             let entry = match old.filter(|old| old.apex == *apex && has_same_key(apex)) {
@@ -222,7 +225,8 @@ impl SignedNames {
         result
     }
 
-    /// Signs spare answers. A spare that cannot be signed is not retried until the answers change again.
+    /// Signs spare answers, which are served if further endpoint failures invalidate a name's stand-ins. If signing a
+    /// spare fails, it is not retried until the answers change again.
     fn sign_spares(&mut self, budget: &mut usize) -> Result<(), ZoneError> {
         let mut result = Ok(());
         while let Some(index) = self.without_spare.pop_if(|_| *budget > 0) {
@@ -237,7 +241,8 @@ impl SignedNames {
         result
     }
 
-    /// Moves a name towards its next stage, and returns whether it is complete.
+    /// Creates signatures that move a name from outdated to interim, or from interim to complete. Returns whether all
+    /// its answers are signed.
     fn advance(
         &mut self,
         index: usize,
@@ -296,7 +301,8 @@ impl Entry {
             }
             earlier => {
                 let plan = plan();
-                // When endpoints fail one after the other, most names can keep the answer that they signed first.
+                // Reuse the answers that were signed for an earlier change, where they still fit. When endpoints fail
+                // one after the other, this works for most names.
                 let mut signed_first = vec![None; plan.stand_ins.groups.len()];
                 for answer in earlier.into_iter().flat_map(|work| &work.signed_first).flatten() {
                     let group = plan.group_for(&answer.bodies, answer.signatures.answer);
@@ -322,7 +328,8 @@ impl Entry {
         with(served, Some(Box::new(work)))
     }
 
-    /// Builds the interim answers of a name. Returns `None` if a group still lacks a signed answer.
+    /// Builds the signed answers that a name serves until signing is complete. Returns `None` if a group of
+    /// interchangeable answers has nothing signed to serve yet.
     fn interim(
         &self,
         stand_ins: &Arc<StandIns>,
@@ -365,11 +372,11 @@ impl Entry {
     }
 }
 
-// Both methods continue after an error, because an observer records each missing signature and then fetches them
-// together.
+// `sign_first` and `sign_rest` continue after a signing error. An observer node records each missing signature, and can
+// then fetch all of them together.
 impl Work {
-    /// Signs one answer from each of the first `groups` groups. Different names pick different answers, which spreads
-    /// their traffic.
+    /// Signs one answer from each of the first `groups` groups of interchangeable answers. Different names pick
+    /// different answers, which spreads their traffic over the endpoints.
     fn sign_first(
         &mut self,
         signer: Signer<'_>,
@@ -430,7 +437,8 @@ fn signer<'k>(keys: &'k ZoneKeys, apex: &'k DnsName) -> Option<Signer<'k>> {
     Some(Signer { apex: apex.wire(), key: keys.get(apex)?.as_ref()? })
 }
 
-/// Returns every steered entry with its index and, for addresses, the declared name that defines its pool and policy.
+/// Returns the addresses and the per-region record sets of all steered names, each with its index in the serving set.
+/// An address entry also has the declared name that defines its pool and policy.
 fn owners<'s>(
     state: &'s State,
     ids: &'s SteeredIds,

@@ -86,7 +86,7 @@ pub struct SecondKey {
     pub is_published: bool,
 }
 
-/// A key of a zone other than the key that the parent's DS record refers to.
+/// An additional key of a zone, which the parent's DS record does not refer to.
 #[derive(Clone, Debug)]
 pub struct OtherKey {
     /// The RDATA of the key's DNSKEY record.

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// Maps each current answer to the answer that can be served for it with a signature.
+/// Maps each current answer to its stand-in: a signed answer that is served until the current answer is signed.
 #[derive(Debug)]
 pub(in crate::compile) struct StandIns {
     pub(in crate::compile) previous: Arc<AnswerBodies>,
@@ -21,8 +21,8 @@ pub(in crate::compile) struct StandIns {
     pub(super) choices: Box<[(AnswerId, StandIn)]>,
     /// Groups of interchangeable current answers. Each name signs one answer per group before its remaining answers.
     pub(in crate::compile) groups: Vec<Vec<AnswerId>>,
-    /// The number of leading groups that no previous answer can replace. The signed answer of any other group is a
-    /// *spare*, for the time when further failures have left no usable previous answer.
+    /// Number of groups, at the start of `groups`, that no previous answer can replace. For each later group, the one
+    /// signed answer is a *spare*. A spare is served once further failures leave no usable previous answer.
     pub(super) unsigned: usize,
 }
 
@@ -36,7 +36,8 @@ pub(in crate::compile) enum StandIn {
     Unsigned(usize),
 }
 
-/// The stand-ins for one change, with the data needed to find further stand-ins for an individual name.
+/// The stand-ins for one change of answers, which many names share. It also holds the data needed to check whether a
+/// name's earlier signed answers can still stand in.
 pub(in crate::compile) struct Plan {
     pub(in crate::compile) stand_ins: Arc<StandIns>,
     roles: Roles,
@@ -55,7 +56,8 @@ struct Role {
     is_weighted: bool,
 }
 
-/// The roles of the endpoints that have each RDATA. Several endpoints may share an address.
+/// Maps each RDATA to the roles (region, state and whether weighted) of its endpoints. Several endpoints may share an
+/// address.
 type Roles = HashMap<Vec<u8>, Vec<Role>>;
 
 /// Answers are interchangeable if they have the same record type and endpoint roles.
@@ -69,7 +71,8 @@ impl Plan {
         current: &Arc<AnswerBodies>,
         source: Option<&AnswerSource>,
     ) -> Self {
-        // A sticky client must keep its endpoint.
+        // Ignore the source of a sticky policy, so that only answers with the same records replace each other. A sticky
+        // client must keep its endpoint.
         let source =
             source.filter(|source| !source.policy.as_deref().is_some_and(Policy::is_sticky));
         let roles = source.map(roles).unwrap_or_default();
@@ -87,7 +90,7 @@ impl Plan {
         let mut replaceable: BTreeMap<Kind, Vec<AnswerId>> = BTreeMap::new();
         for (id, (rtype, ttl), mut rdatas) in current.rrsets() {
             let kind = kind(&roles, rtype, &rdatas);
-            // Rotating through the candidates spreads the traffic over all of them.
+            // Rotate through the previous answers that can stand in, so that the traffic is spread over all of them.
             let candidates = kind.as_ref().and_then(|kind| by_kind.get(kind));
             let similar = candidates.and_then(|ids| ids.get(choices.len() % ids.len()));
             rdatas.sort_unstable();
@@ -126,7 +129,8 @@ impl Plan {
         Self { stand_ins, roles, groups, fits: HashMap::new() }
     }
 
-    /// Returns the group in [`StandIns::groups`] for which `answer`, from any earlier `bodies`, can stand in.
+    /// Returns the index of the group in [`StandIns::groups`] whose answers `answer` can replace. `answer` is an ID in
+    /// `bodies`, which may come from any earlier state.
     pub(super) fn group_for(
         &mut self,
         bodies: &Arc<AnswerBodies>,

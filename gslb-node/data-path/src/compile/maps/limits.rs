@@ -1,25 +1,25 @@
-//! Limits on the class tables that are built for individual region sets. The limits are constants and measure no time,
-//! so they have the same effect on every node.
+//! Limits on the class tables that are built for individual region sets. The limits are constants and do not depend on
+//! measured time, so they have the same effect on every node.
 
 use super::needed::RegionSetUse;
 use crate::steer::Ranks;
 use geo::PlaceTable;
 use gslb_model::Filter;
 
-/// Maximum total number of decision rows for region sets with their own table. A health change may recompute all of
-/// them.
+/// Maximum total number of decision table rows for all region sets that have a class table. A single health change may
+/// recompute all these rows.
 pub(super) const ROWS_MAX: u16 = 32_768;
 
-/// Number of built tables that may turn out too large before the compiler stops building more.
+/// The compiler stops building class tables once this many have turned out too large.
 const MISSES_MAX: usize = 2;
 
-/// The cost of ranking one region by distance or RTT, and of applying any other filter, in units of one address range
-/// visited.
+/// The work of ranking one region by distance or RTT (`DISTANCE_WORK`), and of applying any other filter
+/// (`RULES_WORK`). One unit of work is a visit to one address range of the GeoIP database.
 const DISTANCE_WORK: usize = 4;
 const RULES_WORK: usize = 16;
 
-/// With more locations than this, as in a city database, each address range causes a cache miss and ends a run in the
-/// table.
+/// Number of GeoIP locations above which each address range counts as more work. In a larger database, such as a city
+/// database, each range causes a cache miss and is not merged with its neighbour in the class table.
 const CACHED_LOCATIONS: usize = 65_536;
 const UNCACHED_RANGE_WORK: usize = 6;
 
@@ -28,7 +28,8 @@ pub(in crate::compile) struct TableLimits {
     pub(in crate::compile) tables: usize,
     pub(in crate::compile) bytes: usize,
     pub(in crate::compile) rows: usize,
-    /// Limit on the CPU time for building the tables, in units of one address range visited.
+    /// Limit on the CPU work for building the class tables. One unit of work is a visit to one address range of the
+    /// GeoIP database.
     pub(in crate::compile) work: usize,
 }
 
@@ -55,7 +56,7 @@ impl Size {
     }
 }
 
-/// The unused part of the table limits.
+/// The budget that remains for further class tables.
 pub(super) struct Budget {
     left: TableLimits,
     misses: usize,

@@ -5,9 +5,9 @@
 //!                                                                    `-> [ranker]: address -> location, ranked per query
 //! ```
 //!
-//! A region set's own table is faster and gives wider ECS scopes, but its size grows with the GeoIP database. The other
-//! sets share the GeoIP table itself. The choice depends only on the state and the GeoIP data, so it is the same on all
-//! nodes.
+//! A dedicated class table ("own table") is faster and gives wider ECS scopes, but its size grows with the GeoIP
+//! database. Region sets without such a table look up each client in the shared GeoIP table. Which sets get a table
+//! depends only on the state and the GeoIP data, so all nodes make the same choice.
 
 mod limits;
 mod needed;
@@ -62,8 +62,8 @@ impl MissingMap {
 }
 
 impl OwnTable {
-    /// Builds the class table of a region set. Returns `None` if its classes exceed the row limit for all tables
-    /// together.
+    /// Builds the class table of a region set. Returns `None` if this set alone has more client classes than the limit
+    /// on the decision rows of all sets.
     pub(super) fn build(classifier: &Classifier, geoip: &PlaceTable) -> Option<Self> {
         let (table, classes) = classifier.build(geoip, limits::ROWS_MAX)?;
         Some(Self { classes: classes.into(), table: Arc::new(table) })
@@ -73,8 +73,8 @@ impl OwnTable {
 /// How the clients of a name are classified.
 #[derive(Clone, Debug)]
 pub(super) enum Classes {
-    /// Clients are classified by the region set's own table. `map` is its index in the serving set, or `None` for a
-    /// single class.
+    /// Clients are classified by a precomputed class table. `map` is the index of that table in the serving set, or
+    /// `None` if all clients are in one class.
     Listed {
         map: Option<u16>,
         classes: Arc<[Ranks]>,
@@ -106,7 +106,7 @@ impl Classes {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Maps {
     active: Arc<Assigned>,
-    /// The tables that a trial has built for a state that may be committed next.
+    /// The class tables from a trial compilation of a state that may be committed next.
     tried: Arc<Assigned>,
     /// The region sets of a new state while their tables are being built.
     pending: Option<Arc<NeededMaps>>,
@@ -125,8 +125,8 @@ struct Assigned {
 }
 
 impl Maps {
-    /// Advances towards the tables for `state`. Returns the maps to build and [add](Self::add) before the next call, or
-    /// an empty list when done.
+    /// Performs the next step of selecting the class tables for `state`. Returns the maps that the caller must build
+    /// and [add](Self::add) before the next call, or an empty list when done.
     pub(super) fn reconcile(
         &mut self,
         state: &State,
@@ -156,7 +156,7 @@ impl Maps {
         self.added.extend(maps.into_iter().map(|map| (map.key, map)));
     }
 
-    /// Adopts the tables that a trial has built for a configuration that may be committed next.
+    /// Adopts the class tables from a trial compilation of a configuration that may be committed next.
     pub(super) fn adopt_trial(&mut self, tried: Self) {
         self.tried = tried.active;
     }
@@ -170,8 +170,8 @@ impl Maps {
         &self.active.tables
     }
 
-    /// Assigns own tables to the region sets in priority order, within the limits. Returns `Err` with the maps that
-    /// must be built first to learn their size.
+    /// Assigns class tables to the region sets in priority order, within the limits. If the size of some tables is not
+    /// known yet, returns `Err` with the tables to build first.
     fn select(
         &self,
         needed: &NeededMaps,
@@ -186,8 +186,8 @@ impl Maps {
             let sources = [&self.added, &self.active.maps, &self.tried.maps];
             let known = || sources.iter().filter_map(|maps| maps.get(&set.key));
             let known = known().find(|map| map.own.is_some()).or_else(|| known().next());
-            // After the first missing map, the budget is an estimate. It is used only to batch builds that are very
-            // likely to be needed.
+            // Guess the size of a table that is not built yet. From then on the budget is only an estimate, and serves
+            // only to collect further tables that are very likely to be needed into the same batch.
             let size = known.map_or_else(|| Size::guess(set, geoip), |map| map.size);
             let fits = budget.take(size, set);
             if !fits && !missing.is_empty() {

@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub(super) struct RegionSetUse {
     pub(super) key: MapKey,
     pub(super) classifier: Classifier,
-    /// The number of client networks that filters name or that have measured RTTs.
+    /// Number of client networks that are listed in a filter or have measured RTTs.
     pub(super) networks: usize,
     /// The number of decision tables that use the set's classes while all endpoints are up.
     pub(super) decision_tables: usize,
@@ -30,7 +30,8 @@ pub(super) struct NeededMaps {
     numbers: HashMap<PoolId, HashMap<PolicyId, usize>>,
 }
 
-/// The shape of a pool. Pools with the same policy and layout share a decision table.
+/// The region and address family of each endpoint in a pool, and the region weights that the pool declares. Pools share
+/// a decision table if these properties and their policy are equal.
 #[derive(PartialEq, Eq, Hash)]
 enum Layout<'s> {
     Shared { endpoints: Vec<(&'s RegionId, Option<bool>)>, weights: Vec<u16> },
@@ -82,8 +83,8 @@ impl NeededMaps {
             set.names += names.len();
             groups.push((&pool.id, &policy.id, key));
         }
-        // Sets with the `all` filter come first, because only an own table lists every combination of regions that
-        // `all` can return. The sort is stable.
+        // Give priority to region sets with the `all` filter, because only a precomputed class table lists every
+        // combination of regions that `all` can return. The sort is stable.
         sets.sort_by_key(|set| Reverse((set.classifier.answers_all(), set.names)));
         numbers.extend(sets.iter().map(|set| set.key).zip(0..));
         let mut by_pool: HashMap<PoolId, HashMap<PolicyId, usize>> = HashMap::new();

@@ -12,7 +12,8 @@ use std::sync::Arc;
 /// Maximum number of locations, and of networks, that are sampled as example clients.
 const SAMPLES_MAX: usize = 256;
 
-/// Classifies clients for a region set that has no table of its own. Its size does not depend on the GeoIP database.
+/// Classifies clients at query time, for a region set that has no class table. The size of a ranker does not depend on
+/// the GeoIP database.
 #[derive(Debug)]
 pub(in crate::compile) struct Ranker {
     pub(in crate::compile) classifier: Classifier,
@@ -55,8 +56,8 @@ fn client(Located { place, network }: Located<'_>) -> Client<'_> {
 #[derive(Debug, Default)]
 pub(in crate::compile) struct Rankers {
     rankers: HashMap<MapKey, Arc<Ranker>>,
-    /// Network tables, keyed by the digest of the filters that name the networks or of the measured RTTs. The key is
-    /// `None` without measured RTTs.
+    /// Lookup tables of client networks. A table holds either the networks that filters list or the networks with
+    /// measured RTTs, and its key is the digest of those filters or RTTs. The key `None` stands for no measured RTTs.
     networks: HashMap<Option<Digest>, Arc<NetworkTable>>,
     shared: HashMap<(Digest, Option<Digest>), Shared>,
 }

@@ -7,8 +7,8 @@ use gslb_state::OverrideKind;
 
 const NEAR: &str = r#"{ kind = "proximity" }"#;
 
-/// Returns a state with a name and a pool for each of the first `count` pairs out of 12 regions. `filters` gives the
-/// policy of each pair.
+/// Returns a state with 12 regions and `count` pools. Each pool has a different pair of regions and one steered name.
+/// `filters` returns the policy filters for each pool.
 fn pairs(count: usize, filters: impl Fn(usize) -> String, more_names: &str) -> State {
     let region =
         |n| format!("{{ id = \"r{n}\", location = {{ lat = 10.0, lon = {}.0 }} }},", n * 12);
@@ -79,7 +79,8 @@ fn each_limit_admits_exactly_what_fits() {
     for (limits, tables) in [
         (TableLimits { rows, ..defaults }, 6),
         (TableLimits { rows: rows - 1, ..defaults }, 5),
-        // The ranks of the classes also count towards the byte limit.
+        // Six tables need some extra bytes, because the region ranks of the client classes also count towards the byte
+        // limit.
         (TableLimits { bytes: bytes + 10_000, ..defaults }, 6),
         (TableLimits { bytes, ..defaults }, 5),
         (TableLimits { work: 0, ..defaults }, 1),

@@ -14,14 +14,14 @@ use std::sync::Arc;
 /// Builds a name table one name at a time. It is used by [`Names::build`].
 #[derive(Debug, Default)]
 pub struct NamesBuilder {
-    /// The arena for encoded bodies. The bodies of a name are stored directly before its record.
+    /// The arena for encoded bodies. The bodies of a name are stored directly before its lookup record.
     pub bodies: BodyArenaBuilder,
     first_zone: u32,
     zones: Vec<Negative>,
     nodata: Vec<u32>,
     first_redirect: u32,
     redirects: Vec<Redirect>,
-    /// The hash and the record offset of every name.
+    /// The hash of every name, and the arena offset of its lookup record.
     entries: Vec<(u64, u32)>,
     /// The NSEC or NSEC3 records of each zone, by zone number.
     denials: Arc<Vec<DenialOrder>>,
@@ -41,13 +41,15 @@ impl NamesBuilder {
         Self { entries: Vec::with_capacity(names), seed, ..Self::default() }
     }
 
-    /// Creates a builder for an overlay on `names`. Complete it with [`finish_over`](Self::finish_over).
+    /// Creates a builder for an overlay that replaces some names of the table `names`. Complete it with
+    /// [`finish_over`](Self::finish_over).
     pub(in crate::compile) fn over(names: &Names) -> Self {
         let overlay = names.overlay.as_deref();
         let bodies = match overlay.and_then(|overlay| overlay.pieces.last()) {
             Some(last) if last.is_full() => BodyArenaBuilder::at(last.end(), &[]),
             Some(last) => BodyArenaBuilder::at(last.start as usize, last.arena.bytes()),
-            // Skip one byte, because the end offset of the base arena still passes its bounds check.
+            // Start the overlay one byte after the end of the base arena. The end offset itself gives a valid empty
+            // slice, so lookups would treat it as part of the base.
             None => BodyArenaBuilder::at(names.base.arena.bytes().len() + 1, &[]),
         };
         let redirects =
@@ -112,8 +114,8 @@ impl NamesBuilder {
         Ok(())
     }
 
-    /// Records that the answers of the most recently added name depend on the records or the absence of the name
-    /// `other`.
+    /// Records that the answers of the most recently added name depend on the name `other`, either on its records or on
+    /// its absence.
     pub(in crate::compile) fn add_dependency(&mut self, other: &[u8]) {
         let record = self.entries.last().map(|(_, record)| *record);
         self.dependents.extend(record.map(|record| (name::hash(other, self.seed) as u32, record)));
@@ -219,7 +221,8 @@ impl NamesBuilder {
     }
 }
 
-/// Stores the offset of a wildcard's record in the record of its parent, which is at offset `above`.
+/// Links a wildcard to its parent name, by storing the offset of the wildcard's lookup record in the parent's lookup
+/// record at offset `above`.
 fn link_wildcard(arena: &mut BodyArena, above: u32, wildcard: u32) {
     let field = arena.bytes_mut().get_mut(above as usize + WILDCARD_OFFSET..);
     if let Some(field) = field.and_then(|rest| rest.first_chunk_mut::<4>()) {

@@ -4,14 +4,15 @@ use super::denial_order::DenialOrder;
 use super::lookup::{Names, Negative};
 use crate::wire::name;
 
-/// Lower bound of the overlay limit, in names.
+/// Lower bound of the size limit for the overlay of recompiled names, in names.
 const SMALLEST_OVERLAY: usize = 1_024;
 
 impl Names {
-    /// Upper bound of the overlay limit, in names.
+    /// Upper bound of the size limit for the overlay of recompiled names, in names.
     ///
-    /// The value exceeds a quarter of the maximum number of names with dynamic records. With a lower bound, adding that
-    /// many names would trigger full compilations at fixed intervals, which takes quadratic time.
+    /// The bound exceeds a quarter of the maximum number of names with dynamic records, so the limit keeps growing
+    /// while such names are added. A smaller bound would trigger full compilations at fixed intervals, and adding all
+    /// those names would take quadratic time.
     pub const LARGEST_OVERLAY: usize = 65_536;
 
     /// Returns the number of names and serials that were recompiled since the last full compilation.
@@ -19,8 +20,8 @@ impl Names {
         self.overlay.as_ref().map_or(0, |overlay| overlay.size())
     }
 
-    /// Returns the overlay size at which a full compilation becomes worthwhile, given that each change copies the
-    /// overlay's slots.
+    /// Returns the number of recompiled names in the overlay at which a full compilation becomes worthwhile. A large
+    /// overlay is slow to update, because each change copies its hash table.
     pub fn overlay_limit(&self) -> usize {
         (self.base.names / 4).clamp(SMALLEST_OVERLAY, Self::LARGEST_OVERLAY)
     }

@@ -31,7 +31,8 @@ pub(super) struct Base {
     pub(super) arena: BodyArena,
     pub(super) zones: Box<[Negative]>,
     pub(super) redirects: Box<[Redirect]>,
-    /// Sorted dependencies: the truncated hash of a name, and the record offset of a name whose answers depend on it.
+    /// A sorted list of dependencies between names. Each pair has the truncated hash of a name, and the record offset
+    /// of another name whose answers depend on the first name.
     pub(super) dependents: Box<[(u32, u32)]>,
     pub(super) names: usize,
 }
@@ -254,8 +255,8 @@ impl Names {
         Record::at(self.bytes_from(at)?)
     }
 
-    /// Returns the bytes from offset `at` on. Overlay offsets lie beyond the base arena, so the bounds check
-    /// distinguishes the two.
+    /// Returns the bytes that start at offset `at`. Offsets within the base arena refer to the last full compilation,
+    /// and higher offsets refer to the overlay of recompiled names.
     #[inline]
     fn bytes_from(&self, at: u32) -> Option<&[u8]> {
         match self.base.arena.bytes().get(at as usize..) {

@@ -8,21 +8,23 @@ use gslb_model::DnsName;
 use gslb_state::SharedMap;
 use std::sync::Arc;
 
-/// Size in bytes at which an overlay piece is full. A new overlay copies and extends the last piece unless it is full.
+/// Size in bytes at which a piece of the overlay's storage is full. Each change copies and extends the last piece, or
+/// starts a new piece if the last one is full.
 const PIECE_BYTES: usize = 32 << 10;
 
-/// Bytes of encoded answers that count as one name in the size of the overlay.
+/// The overlay's size is measured in names. This many bytes of encoded answers count as one more name.
 const BYTES_PER_NAME: usize = 4 << 10;
 
-/// The recompiled names. Successive overlays share everything except the slots and the last piece.
+/// The names that were recompiled since the last full compilation. Successive versions of the overlay share all data
+/// except the hash table and the last piece of storage.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Overlay {
-    /// The hash table, indexed by the stored part of each hash. It is at most half full.
+    /// The hash table of the recompiled names, indexed by their truncated hashes. It is at most half full.
     slots: Vec<HashSlot>,
     names: usize,
     /// The bodies and records. Their offsets continue after the end of the base arena.
     pub(super) pieces: Vec<Piece>,
-    /// The zones that were recompiled as a whole. Their numbers continue after those of the base.
+    /// The zones that were recompiled as a whole. Their zone numbers follow the numbers from the last full compilation.
     pub(super) zones: SharedMap<u32, Negative>,
     pub(super) redirects: SharedMap<u32, Redirect>,
     pub(super) dependents: SharedMap<(u32, DnsName), ()>,
@@ -57,7 +59,7 @@ impl Piece {
 }
 
 impl Overlay {
-    /// Returns the size of the overlay, measured in names.
+    /// Returns the size of the overlay of recompiled names. The unit is one name.
     pub(super) fn size(&self) -> usize {
         let bytes: usize = self.pieces.iter().map(|piece| piece.arena.bytes().len()).sum();
         self.compiled + bytes / BYTES_PER_NAME
@@ -103,8 +105,8 @@ impl Overlay {
         }
     }
 
-    /// Makes the record at offset `record`, which must be in one of the overlay's pieces, the current record of its
-    /// name.
+    /// Points a name's hash table entry to the lookup record at offset `record`. That record must be stored in the
+    /// overlay.
     pub(super) fn put(&mut self, hash: u64, record: u32) -> Option<()> {
         if 2 * (self.names + 1) > self.slots.len() {
             self.grow();

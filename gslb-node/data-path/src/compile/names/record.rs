@@ -1,16 +1,17 @@
-//! The memory layout of a name's record, which maps each query type to an answer.
+//! The memory layout of a lookup record: the entry of one name in the name table, which maps each query type to an
+//! answer.
 
 use super::slot::Slot;
 use crate::wire::name::NameBuffer;
 
 const HEADER_LENGTH: usize = 16;
-/// Offset within a record of the field that points to its wildcard child.
+/// Byte offset of the field in a lookup record that points to the name's wildcard child.
 pub(super) const WILDCARD_OFFSET: usize = 8;
 /// Length of one entry in a record's type list: the type and its answer slot.
 const TYPE_ENTRY_LENGTH: usize = 6;
 pub(super) const NONE: u32 = u32::MAX;
 
-/// The kind of a name's record, which determines how its descendants are answered.
+/// The kind of a name's lookup record, which determines how queries for the name's descendants are answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// A name with data, or an empty non-terminal.

@@ -44,7 +44,8 @@ pub(in crate::compile) fn changed_pools(old: &State, new: &State) -> Option<BTre
     }
     let config = &new.config;
     pools.extend(endpoints.into_iter().filter_map(|id| Some(config.endpoint(id)?.0.id.clone())));
-    // Setting the first runtime weight, or clearing the last, changes the scale of the weights that pools declare.
+    // Declared pool weights are scaled differently while any runtime weight exists. Setting the first runtime weight or
+    // clearing the last one therefore affects every pool that declares weights.
     let is_rescaled = has_weights(old) != has_weights(new);
     if is_rescaled || !regions.is_empty() {
         let touched = config.pools.values().filter(|pool| {

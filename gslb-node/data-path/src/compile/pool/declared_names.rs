@@ -47,8 +47,8 @@ type TableKey = (PoolId, Option<PolicyId>, u32, bool);
 
 type Tables = HashMap<TableKey, BuiltTable>;
 
-/// The decision tables of per-region records, keyed by name and record type, with the declaration that each was built
-/// from.
+/// The decision tables of per-region records, keyed by name and record type. Each table is stored with the declaration
+/// of the name that it was built from.
 type RecordTables = HashMap<(DnsName, u16), (Arc<SteeredName>, BuiltTable)>;
 
 impl DeclaredNames {
@@ -90,7 +90,8 @@ impl DeclaredNames {
                 }
             }
             let Build { tables, records, .. } = build;
-            // Remove the entries for both possible TTLs, because the new table of a name may use the other TTL.
+            // Remove each name's cached tables for both the normal and the minimum TTL, because the name may have
+            // switched from one TTL to the other.
             let entries = positions.iter().filter_map(|position| index.entries.get(*position));
             for key in entries.flat_map(|entry| table_keys(&entry.name, &index)) {
                 self.tables.remove(&key);
@@ -202,7 +203,7 @@ impl<'a> Build<'a> {
         };
         let (table, bodies) = decided.clone();
         let built = BuiltTable { answer_source, classes, output: decided };
-        // Use a separate key, so that only address queries count as demand for the name.
+        // Give these records a separate statistics key, so that only address queries count as demand for the name.
         let key = Steered::key_of(name.name.wire()) ^ u64::from(records.rtype);
         self.records.insert(table_key, (Arc::clone(name), built));
         Ok(Steered { map, table, bodies, key, signed: None })
@@ -234,8 +235,8 @@ impl<'a> Build<'a> {
         Ok((classes.map(), classes, answer_source))
     }
 
-    /// Returns the decision table of an answer source. Reuses a table from this compilation or a still valid one from
-    /// the previous compilation, and otherwise builds it.
+    /// Returns the decision table of an answer source. Reuses a table from the current or the previous compilation if
+    /// it is still valid, and otherwise builds a new table.
     fn get_or_build_table(
         &mut self,
         name: &SteeredName,

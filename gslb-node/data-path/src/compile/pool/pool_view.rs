@@ -67,7 +67,7 @@ impl PoolView {
                 awaits_failback: summary.awaits_failback,
             })
         };
-        // No region is filtered out here, because each region has an endpoint in this pool.
+        // `filter_map` drops no region here, because each region has an endpoint in this pool.
         let status = regions.iter().zip(&members).filter_map(status).collect();
         let (pool, is_unsettled) = (Arc::clone(pool), state.unsettled(pool).is_some());
         Self {
@@ -102,10 +102,11 @@ impl PoolView {
     }
 
     /// Returns the regions that serve queries of one address family, with their status for that family. Returns `None`
-    /// if the family needs no restriction.
+    /// if the choice of regions need not be restricted for the family.
     ///
-    /// A region serves a family if it is up and has an endpoint of that family that is up. If no region qualifies,
-    /// other regions with an endpoint of that family are used, because the types of a name must not depend on health.
+    /// A region serves a family if the region is up and has a healthy endpoint of that family. If no region qualifies,
+    /// other regions with an endpoint of that family are used, because the record types of a name must not depend on
+    /// health.
     pub fn serving(&self, kind: Kind) -> Option<Serving> {
         let best_state = |region| {
             let of_kind = self.endpoints_in(region).filter(|(e, _)| kind.matches(&e.target));
@@ -125,7 +126,8 @@ impl PoolView {
         {
             return None;
         }
-        // The second choice is regions that are up only because of endpoints of the other family.
+        // Prefer regions with a healthy endpoint of this address family. Failing that, use regions that are up but
+        // whose endpoints of this family are all down.
         let is_up = with_best.clone().map(|(region, best)| region.up && best.is_some()).collect();
         for regions in [serving, is_up] {
             if regions.contains(&true) {
@@ -148,8 +150,9 @@ impl PoolView {
         self.regions.iter().map(AsRef::as_ref).collect()
     }
 
-    /// Returns the endpoints of one kind that a region serves when it is chosen on `basis`. If none qualifies, sick and
-    /// then forced-down endpoints are used.
+    /// Returns the endpoints of one kind (IPv4, IPv6 or alias) that a region serves when it is chosen on the health
+    /// `basis`. If no endpoint qualifies, falls back to endpoints that fail their probes, and then to endpoints that
+    /// were forced down.
     ///
     /// Endpoints with weight 0 are returned only if there are no others.
     pub fn served_endpoints(&self, region: usize, basis: Basis, kind: Kind) -> Vec<&Endpoint> {
@@ -268,7 +271,7 @@ mod tests {
         ]
     "#;
 
-    /// Returns whether `fra` is up, and its weight, while the endpoints in `down` are down.
+    /// Marks the endpoints in `down` as down. Returns whether region `fra` is then up, and its weight.
     fn fra_status(pool: &str, down: &[&str]) -> (bool, u16) {
         let mut state = state(&format!("{CONFIG}{pool}"));
         set_health(&mut state, down, false);

@@ -6,7 +6,7 @@ use geo::Place;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-/// For a region set without its own table, one in this many countries is used as a sample client class.
+/// For a region set that has no class table, every n-th country is used as a sample client. This constant is n.
 const COUNTRY_STEP: usize = 16;
 
 impl Published {

@@ -19,7 +19,8 @@ pub struct AllDownNames<'s> {
     pub all_down_answer: AllDownAnswer,
 }
 
-/// A failover tier that still has endpoints up, but too few, and so passes some or all of its traffic to the next tier.
+/// A failover tier that has some endpoints up, but fewer than it needs. It passes some or all of its traffic to the
+/// next tier.
 #[derive(Clone, Debug)]
 pub struct ShortTier<'s> {
     pub policy: &'s PolicyId,
@@ -32,8 +33,8 @@ pub struct ShortTier<'s> {
     pub kept: u16,
 }
 
-/// Returns the names whose pool has no region up. Excludes a pool whose only region is healthy and still served
-/// although an operator took it out of service.
+/// Returns the names whose pool has no region up. A pool is not reported if an operator took out its only region, but
+/// that region is healthy and still served.
 pub fn all_down_names(state: &State) -> Vec<AllDownNames<'_>> {
     let mut are_up: BTreeMap<&PoolId, bool> = BTreeMap::new();
     let groups = names_by_group(&state.config).into_iter();

@@ -7,9 +7,12 @@
 //! ```
 //!
 //! The probes of a single cut-off node are unreliable, because its own network may be broken. They can therefore only
-//! remove endpoints, and a pool loses either all locally failed endpoints or none. A region is **sound** if it is still
-//! up without those endpoints, has a nonzero weight, is not awaiting failback, has an endpoint that the node finds up,
-//! and loses no more endpoints than the pool's `brake` allows.
+//! remove endpoints, never add them. A pool loses all its locally failed endpoints if at least one region is **sound**,
+//! and otherwise loses none.
+//!
+//! A sound region is still up without those endpoints, has a nonzero weight, and is not awaiting failback. The node
+//! must also find one of its endpoints up, and the region must lose no more endpoints than the pool's `brake` setting
+//! allows.
 
 use gslb_model::{EndpointId, Pool, RegionId};
 use gslb_state::{EndpointState, Health, State, StateSource};
@@ -33,8 +36,8 @@ struct LocalCounts {
 /// The locally removed endpoints, each with the time of its removal in ms since the Unix epoch.
 pub type Subtracted = BTreeMap<EndpointId, u64>;
 
-/// Returns the endpoints that the node's own probes remove from the answers of `state`, each with the time of that
-/// state.
+/// Returns the endpoints that the node's own probes remove from the answers of `state`. The removal time of each
+/// endpoint is the time of `state`.
 pub fn subtracted(state: &State, own: &OwnVerdicts) -> Subtracted {
     if own.values().all(|up| *up) {
         return Subtracted::new();
@@ -121,7 +124,8 @@ mod tests {
         Arc::make_mut(&mut state.overrides).insert(target, entry);
     }
 
-    /// Returns the endpoints that are removed for the local verdicts in `own`, written as `f1- i1+`.
+    /// Returns the IDs of the endpoints that the local verdicts in `own` remove. For example, `f1- i1+` means that the
+    /// node finds endpoint `f1` down and endpoint `i1` up.
     fn removed(state: &State, own: &str) -> String {
         let own = own.split_whitespace().map(|verdict| {
             let (id, up) = verdict.split_at(2);
@@ -141,15 +145,19 @@ mod tests {
             (MONITORED, "f1+ f2+ i1+ i2+ s1+", ""),
             (MONITORED, "f1- f2+ i1+ i2+ s1+", "f1"),
             (MONITORED, "f1- f2- i1+ i2+ s1+", "f1 f2"),
-            // Half of iad fails, so iad is still up. More failures would exceed the brake.
+            // Half of the endpoints in region `iad` fail, so the region is still up and the failed endpoints are
+            // removed. More failures would exceed the threshold of the mass-failure brake.
             (MONITORED, "f1- f2- i1- i2+ s1+", "f1 f2 i1"),
-            // iad needs both endpoints, so only the region with weight 0 would remain.
+            // Region `iad` needs both its endpoints, so only region `sin` with weight 0 would remain. No endpoint is
+            // removed.
             (half, "f1- f2- i1- i2+ s1+", ""),
             (half, "f1- f2- i1+ i2+ s1-", "f1 f2 s1"),
-            // All endpoints are down, or all except the one in the region with weight 0.
+            // No endpoint is removed if all endpoints are down, or if only the endpoint in the region with weight 0 is
+            // up.
             (MONITORED, "f1- f2- i1- i2- s1-", ""),
             (MONITORED, "f1- f2- i1- i2- s1+", ""),
-            // No endpoint was found up, so the node may have lost all connectivity.
+            // No endpoint is removed until the node finds at least one endpoint up, because the node may have lost all
+            // connectivity.
             (MONITORED, "f1-", ""),
             (MONITORED, "f1- f2-", ""),
             (MONITORED, "f1- f2- i1+", "f1 f2"),

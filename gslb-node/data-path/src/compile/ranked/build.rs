@@ -61,7 +61,7 @@ pub(in crate::compile) fn build(
     })
 }
 
-/// Returns each region that some client may get, with the basis on which it is then chosen.
+/// Returns each region that can be chosen for some client, with the health basis on which it would be chosen.
 fn selectable(decider: &Decider<'_>) -> BTreeSet<(usize, Basis)> {
     let has_fence = decider.policy.is_some_and(Policy::has_fence);
     let basis = |status: &RegionStatus| match status {
@@ -76,7 +76,8 @@ fn selectable(decider: &Decider<'_>) -> BTreeSet<(usize, Basis)> {
             serving.as_ref().is_none_or(|serving| serving.regions.get(*region) == Some(&true))
         };
         let regions = status.iter().map(basis).enumerate().filter(serves);
-        // Without a fence, every client gets regions with the best basis, so the other regions need no answers.
+        // Without a `fence` filter, every client gets the healthiest regions, so less healthy regions need no encoded
+        // answers.
         let best = regions.clone().map(|(_, basis)| basis).min();
         selectable.extend(regions.filter(|(_, basis)| has_fence || Some(*basis) == best));
     }

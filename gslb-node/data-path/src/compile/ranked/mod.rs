@@ -1,11 +1,12 @@
-//! Answers for region sets without their own table: each query ranks the regions for its client.
+//! Answers queries for region sets that have no precomputed class table. Each query ranks the regions for its client.
 //!
 //! ```text
 //! compile: pool + policy + health --[build]--> the encoded answers of each region
 //! query:   address --[Ranker]--> ranks --[Steering]--> portions --draw--> region --draw--> one of its answers
 //! ```
 //!
-//! The same ranking and steering code fills the rows of own tables, so both paths give the same shares.
+//! Precomputed decision tables are built with the same ranking and steering code, so both methods give the same region
+//! shares.
 
 mod build;
 
@@ -38,8 +39,8 @@ pub struct Ranked {
     answers: Vec<RegionEntry>,
     /// For a policy with the `all` filter, the answers that combine several regions, largest combination first.
     combined: Vec<Combined>,
-    /// The substitute answers for fenced clients, by the basis of their best region. The basis is `None` if they have
-    /// no region.
+    /// The substitute answers for fenced clients, keyed by the health of the best region that they may use. The key is
+    /// `None` for clients that may use no region.
     fenced: Vec<(Option<Basis>, RegionAnswers)>,
 }
 
@@ -47,7 +48,7 @@ pub struct Ranked {
 struct RegionEntry {
     /// The index of the region's counter.
     index: u16,
-    /// The region's answers for each basis on which it can be chosen.
+    /// The region's answers for each health basis on which the region can be chosen.
     by_basis: Vec<BasisAnswers>,
 }
 
@@ -82,18 +83,20 @@ pub struct RankedQuery {
 pub struct RankedAnswer {
     pub drawn: Drawn,
     pub scope: u8,
-    /// Whether the answer depends on `sticky_client`, so that the scope must be no wider than the client's site.
+    /// Whether the answer depends on `sticky_client`. If so, the ECS scope must be no wider than the client's /24
+    /// (IPv4) or /48 (IPv6).
     pub is_sticky: bool,
 }
 
-/// A summary of the portions of a [`Decision`].
+/// The totals over all portions of a [`Decision`]. A portion is a choice of regions with its share of the answers.
 #[derive(Default)]
 struct Totals {
     parts: u64,
     portions: usize,
     first: Option<Selection>,
     regions: RegionSet,
-    /// The basis of the chosen regions, which is the same in all portions. `None` if no region is chosen.
+    /// The health basis of the chosen regions, which is the same in all portions of the decision. `None` if no region
+    /// is chosen.
     basis: Option<Basis>,
 }
 
@@ -138,7 +141,8 @@ impl Ranked {
         Some(answer(self.draw(&self.decide(&ranks, kind), query.draw)?, false))
     }
 
-    /// Returns the most likely answer of the region that a source address gets most often. Ties go to the first.
+    /// Finds the region with the largest share for a source address, and returns that region's most likely answer. In a
+    /// tie, the first answer wins.
     pub(super) fn likeliest(&self, source: IpAddr, qtype: u16) -> Option<Drawn> {
         let mut ranks = RankBuffer::default();
         self.ranker.rank(None, source, &mut ranks);
@@ -200,7 +204,8 @@ impl Ranked {
         self.fenced.iter().find(|(basis, _)| *basis == best).map(|(_, answers)| answers)
     }
 
-    /// Draws a portion, a region of the portion, and an answer of the region.
+    /// Draws an answer by weight in three steps: one of the decision's region choices, then a region of that choice,
+    /// and then an answer of that region.
     fn draw(&self, decision: &Decision<'_>, draw: u64) -> Option<Drawn> {
         let totals = Totals::new(decision);
         let (mut selection, mut draw) = (totals.first?, draw);
@@ -244,8 +249,8 @@ impl Ranked {
         self.answers.get(region)?.by_basis.iter().find(|given| given.basis == basis)
     }
 
-    /// Returns whether a client can get more than one answer. If not, `sticky` has no effect, just as with an own
-    /// table.
+    /// Returns whether a client can get more than one answer. If it cannot, the `sticky` filter has no effect, as in a
+    /// precomputed decision table.
     fn has_several(&self, ranks: &RankBuffer, kind: Kind) -> bool {
         let Totals { regions, first, .. } = Totals::new(&self.decide(ranks, kind));
         let answers =
@@ -283,8 +288,8 @@ fn pick(answers: &RegionAnswers, draw: u64) -> Option<Answers> {
     answers.iter().find_map(|(answers, weight)| line.pass((*weight).into()).map(|_| *answers))
 }
 
-/// A random point on a line of weighted items, stored as its 64.64 fixed-point distance from the start of the next
-/// item.
+/// A random point for a weighted draw, in which the items lie end to end on a line and each is as long as its weight.
+/// The value is the distance from the start of the next item to the point, in 64.64 fixed-point format.
 struct Line(Option<u128>);
 
 impl Line {

@@ -121,7 +121,7 @@ fn configuration(rng: &mut Rng) -> (String, Vec<String>) {
     (text, ids)
 }
 
-/// Returns a state with failed endpoints, drains, dials, drills and measured RTTs.
+/// Returns a random state with failed endpoints, drains, traffic dials, drills and measured RTTs.
 fn random_state(rng: &mut Rng) -> State {
     let (text, endpoints) = configuration(rng);
     let mut state = state(&text);
@@ -166,11 +166,13 @@ fn content(steered: &Steered, drawn: Drawn, qtype: u16) -> (u16, String) {
         (Answers::Addresses { a, .. }, _) => (drawn.region, a),
         (other, _) => return (drawn.region, format!("{other:?}")),
     };
-    // Signatures are made from the bodies, so every answer must be among them.
+    // Unwrap the lookup to check that every answer is among the encoded bodies. Only those bodies get DNSSEC
+    // signatures.
     (region, format!("{:?}", answer.map(|id| steered.bodies.get(id).unwrap().records())))
 }
 
-/// Asserts that both paths give one client the same answers, and returns whether the answers were sticky.
+/// Asserts that a precomputed class table and per-query ranking give one client the same answers. Returns whether the
+/// answers were sticky.
 fn compare_answers(own: &Published, ranked: &Published, subnet: Prefix, qtype: u16) -> bool {
     let source: IpAddr = "10.3.9.9".parse().unwrap();
     let (class, scope) = own.maps[0].class_of_client(subnet.address(), subnet.length(), source);
@@ -199,7 +201,8 @@ fn compare_answers(own: &Published, ranked: &Published, subnet: Prefix, qtype: u
         *surplus.entry(got).or_default() += 1;
         *surplus.entry(content(own, own.table.draw(class, draw).unwrap(), qtype)).or_default() -= 1;
     }
-    // Allow a small difference. The two paths order their answers differently, so draws are rounded differently.
+    // Allow a small difference. The precomputed table and per-query ranking order their answers differently, so draws
+    // are rounded differently.
     assert!(surplus.values().all(|draws| draws.abs() <= 4), "{subnet} {qtype}: {surplus:?}");
     for (region, records) in surplus.keys().filter(|(_, records)| records.starts_with("Some")) {
         let mut bodies =
@@ -209,7 +212,7 @@ fn compare_answers(own: &Published, ranked: &Published, subnet: Prefix, qtype: u
     sticky.is_some()
 }
 
-/// Asserts that both paths give the same region shares and explanations.
+/// Asserts that a precomputed class table and per-query ranking give the same region shares and explanations.
 fn compare_shares(
     state: &State,
     geoip: &Arc<PlaceTable>,

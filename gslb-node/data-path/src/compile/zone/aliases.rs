@@ -1,5 +1,5 @@
-//! Compiles the answers for CNAME records. A chain is followed as far as it stays in the zone, and gets an answer for
-//! each type at its last name.
+//! Compiles the answers for CNAME records. A CNAME chain is followed as far as it stays in the zone. One answer is
+//! compiled for each record type that the last name of the chain has.
 
 use super::build::ZoneError;
 use super::cname_chain::{self, Chain, End, Link};
@@ -45,8 +45,9 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
                 rest.prove(&[b"\x01*", self.tree.closest_encloser(&chain.last)].concat());
                 rcode::NXDOMAIN
             }
-            // Let the resolver query the target. The wildcard proofs would have to follow records that are chosen only
-            // at query time.
+            // In a signed zone, omit the steered records if the chain involves a wildcard, and let the resolver query
+            // the target. The wildcard proofs would have to come after the steered records, which are chosen only at
+            // query time.
             End::Steered(node)
                 if self.signing.is_some()
                     && (owner.starts_with(b"\x01*") || chain.has_wildcard(node)) =>

@@ -1,4 +1,5 @@
-//! The compiled names of a state: either a full compilation, or an earlier one plus an overlay with the changes since.
+//! The compiled names of a state. They are either a full compilation, or an earlier full compilation plus an overlay of
+//! the names that changed since.
 
 use super::build::{SteeredSource, ZoneError};
 use super::changes;
@@ -48,8 +49,8 @@ impl BuiltNames {
         Ok(Self { inputs, ids, names })
     }
 
-    /// Compiles the differences to `inputs` incrementally. Returns `None` if too much changed, or if more than records
-    /// changed.
+    /// Returns the names for the new `inputs`, compiling only the differences. Returns `None` if too much changed, or
+    /// if anything other than records changed.
     pub(in crate::compile) fn updated(&self, inputs: &Inputs) -> Option<Self> {
         if !self.inputs.are_like(inputs) {
             return None;
@@ -60,7 +61,8 @@ impl BuiltNames {
     }
 }
 
-/// Returns the static records of the copies of wildcards. Each wildcard is looked up once.
+/// Returns the static records for the names that are served as copies of a steered wildcard. The records of each
+/// wildcard are looked up only once.
 fn copied_records<'b>(zone: ServedZone<'b>, extras: &'b ZoneAdditions<'b>) -> Vec<RecordRef<'b>> {
     let (mut by_wildcard, mut copied) = (BTreeMap::new(), Vec::new());
     for (name, wildcard) in &extras.wildcard_copies {

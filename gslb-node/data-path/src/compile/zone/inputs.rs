@@ -15,13 +15,14 @@ use gslb_state::{Differing, SharedMap, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
-/// Dynamic records that were set before a zone became a secondary zone are not served.
+/// An empty set of dynamic records, used for secondary zones. Dynamic records from before a zone became a secondary
+/// zone are not served.
 static NO_DYNAMIC_RECORDS: LazyLock<DynamicRecords> = LazyLock::new(DynamicRecords::default);
 
 #[derive(Clone, Debug)]
 pub(in crate::compile) struct Inputs {
-    /// The configuration, with an entry for each served zone. It lacks the records of secondary zones, so use
-    /// [`Self::records`].
+    /// The configuration, with an entry for each served zone. It lacks the records of secondary zones, so read records
+    /// through [`Self::records`].
     pub(in crate::compile) config: Arc<Config>,
     /// The secondary zones as they are served. They are stored separately, so that a transfer does not copy `config`.
     secondary: SharedMap<DnsName, Arc<Zone>>,
@@ -55,7 +56,8 @@ impl Inputs {
             Some((Arc::clone(&earlier.config), earlier.updated_secondary_zones(state)?))
         });
         let (config, secondary) = updated.unwrap_or_else(|| served_zones(state));
-        // This runs for every health change, and finding the names visits every endpoint.
+        // Skip the search for names with resolved aliases if the same configuration had none before. The search visits
+        // every endpoint, and this function runs for every health change.
         let resolves_no_name = earlier.is_some_and(|earlier| {
             earlier.resolved.is_empty() && Arc::ptr_eq(&earlier.declared, &state.config)
         });
@@ -105,8 +107,8 @@ impl Inputs {
         changed
     }
 
-    /// Returns whether two inputs differ only in records and serials. The pools and policies of names are not compared,
-    /// only their record types.
+    /// Returns whether two inputs differ only in records and serials. A steered name may change its pool or policy, as
+    /// long as it serves the same record types.
     pub(in crate::compile) fn are_like(&self, other: &Self) -> bool {
         let (old, new) = (&self.config, &other.config);
         let is_like_config = Arc::ptr_eq(old, new) || {
@@ -181,8 +183,8 @@ impl<'i> ZoneInputs<'i> {
         Self { served, signing, soa, keys }
     }
 
-    /// Returns the zone's source for the compiler, limited to these records and steered names. They must include those
-    /// of the apex.
+    /// Returns the compiler's input for this zone, limited to `records` and `steered`. These must include the records
+    /// and the steered name at the apex.
     pub(in crate::compile) fn source<'a>(
         &'a self,
         records: impl Iterator<Item = RecordRef<'a>>,

@@ -33,8 +33,8 @@ struct Entry {
     records: Box<[(u16, SteeredId)]>,
 }
 
-/// A copy of a steered wildcard's addresses or per-region records, for a name between the wildcard and a dynamic
-/// record.
+/// A copy of a steered wildcard's addresses or per-region records. A dynamic record below the wildcard creates
+/// intermediate names that the wildcard no longer matches, so each of them is served as a copy.
 pub(in crate::compile) struct WildcardCopy<'i> {
     pub(in crate::compile) name: &'i DnsName,
     /// The type of the per-region records, or `None` for addresses.

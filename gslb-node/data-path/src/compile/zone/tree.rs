@@ -46,8 +46,8 @@ pub(in crate::compile) enum Lookup<'t, 'a> {
     /// The name exists or matches a wildcard.
     Node(&'t Node<'a>),
     Missing,
-    /// This zone alone cannot answer for the name, which is outside the zone, below a cut or DNAME record, or in a
-    /// child zone.
+    /// This zone alone cannot answer for the name. The name is outside the zone, below a zone cut or DNAME record, or
+    /// in a child zone.
     Elsewhere,
 }
 
@@ -120,8 +120,8 @@ impl<'a> Tree<'a> {
             add(child, NOT_STEERED);
         }
         if nodes.len() > with_records {
-            // The list has at most two long sorted runs, so this sort is a merge. For equal owners, the steered node
-            // sorts first and survives deduplication.
+            // The list consists of at most two long sorted sequences, so this sort only has to merge them. If two nodes
+            // have the same owner, the steered node sorts first and survives deduplication.
             nodes.sort_by(|a, b| {
                 name::canonical_cmp(a.owner, b.owner).then(a.steered.cmp(&b.steered))
             });

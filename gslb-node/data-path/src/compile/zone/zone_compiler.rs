@@ -82,7 +82,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         self.part.is_none_or(|part| part.due.contains(name))
     }
 
-    /// Returns the names to compile, excluding names that are occluded by a cut.
+    /// Returns the names to compile, excluding names that are occluded by a zone cut.
     fn due(&self) -> impl Iterator<Item = &'t Node<'a>> {
         self.tree.nodes.iter().filter(|node| !node.occluded && self.is_due(node.owner))
     }
@@ -118,8 +118,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         if self.signing.is_none() {
             return Ok(Slot::Body(self.nodata));
         }
-        // Include the proof now. The name may be the apex of a child zone, and a query would search that zone for the
-        // proof.
+        // Add the denial proof at compile time. If the name is the apex of a child zone, a lookup at query time would
+        // wrongly search the child zone for the proof.
         let mut answer = self.answer(owner);
         self.add_negative_soa(&mut answer)?;
         answer.prove(owner);
@@ -132,7 +132,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         )?))
     }
 
-    /// Compiles the due names into a scratch builder, only to record which names they look up.
+    /// Compiles the selected names into a scratch builder and discards the result. The only purpose is to record which
+    /// other names they look up.
     pub(super) fn try_names(&self, scratch: &mut NamesBuilder) -> Result<(), ZoneError> {
         self.due().try_for_each(|node| self.answers(node, scratch).map(drop))
     }
@@ -253,7 +254,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         let signatures = signatures.into_iter().map(Vec::into_boxed_slice).collect();
         let dname = Dname { owner_length, ttl, target: target.into(), signatures };
         let default = builder.add_redirect(Redirect::Below(dname));
-        // Mark the entry as a cut, so that it also answers for names below the literal `*` label.
+        // Mark the entry as a zone cut, so that it also answers for names below the literal `*` label.
         let (kind, zone, types) = (Kind::Cut, self.number, Vec::new());
         Ok(builder.add(&NameDraft { owner: &below, kind, zone, types, default })?)
     }
@@ -313,7 +314,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         answer.store(builder, header::AA, rcode::NOERROR, node.owner, proof)
     }
 
-    /// Adds the SOA and the denial record which state that a steered name currently has no steered records.
+    /// Adds the SOA record and, in a signed zone, a denial record to `answer`. The denial record proves that the
+    /// steered name currently has no steered records.
     pub(super) fn deny_steered(
         &self,
         answer: &mut ZoneAnswer<'_>,
@@ -397,7 +399,7 @@ pub(super) fn add_failing(
     failure: Slot,
     builder: &mut NamesBuilder,
 ) -> Result<(), ZoneError> {
-    // The zone entry needs negative answers, but this placeholder is never served.
+    // Every zone entry needs negative answers, so store a placeholder. It is never served.
     let body =
         ZoneAnswer::new(apex, None).store(builder, 0, rcode::SERVFAIL, apex, Proof::NotNeeded)?;
     let zone = builder.add_zone(Negative { nodata: body, nxdomain: body }, DenialOrder::default());

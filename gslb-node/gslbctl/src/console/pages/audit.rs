@@ -9,7 +9,7 @@ use gslb_api::{AuditLine, AuditParams, AuditReply};
 use serde::Deserialize;
 use std::sync::Arc;
 
-/// Number of audit records that are searched. The next constant limits how many the page shows.
+/// Maximum number of audit records that are searched. The page shows at most `SHOWN_MAX` of them.
 const SEARCHED_MAX: usize = 10_000;
 const SHOWN_MAX: usize = 200;
 

@@ -105,7 +105,8 @@ fn with_defaults(mut form: ChangeForm, status: &StatusReply) -> Result<ChangeFor
     Ok(form)
 }
 
-/// Returns a note for each region that would near or exceed its capacity at its next peak because of the change.
+/// Returns a warning for each region that gains traffic from the change and would be near or above its capacity at its
+/// next peak.
 fn peak_warnings<'p>(
     loads: &'p Loads,
     plan: &'p PlanReply,

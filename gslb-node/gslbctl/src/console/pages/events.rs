@@ -25,10 +25,11 @@ pub(in crate::console) struct EventLine {
     pub(in crate::console) undo: Option<String>,
 }
 
-/// The recent history that the pages show.
+/// The recent changes and health transitions that the pages show.
 pub(in crate::console) struct RecentEvents {
     pub(in crate::console) events: Vec<EventLine>,
-    /// The last change by a user, as the texts "time, user" and the description of the change.
+    /// The last change by a user. The first string has the time and the user's name, and the second describes the
+    /// change.
     pub(super) last_change: Option<(String, String)>,
 }
 

@@ -45,7 +45,7 @@ pub(in crate::console) async fn nodes(State(console): State<Arc<Console>>) -> Pa
     let read = ReadParams::default();
     let (status, anycast) =
         tokio::join!(status(&console), console.client.get::<AnycastReply>("/v1/anycast", &read));
-    // Older nodes lack the anycast route.
+    // Show no anycast sites if the request fails, because older nodes lack `/v1/anycast`.
     let (status, sites) = (status?, anycast.map(|reply| reply.sites).unwrap_or_default());
     let reachable = status.nodes.iter().filter(|node| node.heard).count();
     render(&NodesPage {
@@ -56,8 +56,8 @@ pub(in crate::console) async fn nodes(State(console): State<Arc<Console>>) -> Pa
     })
 }
 
-/// Returns the icon and label for a site's route state. The state is "unknown" if no node of the site reports, because
-/// the committed state may not be in effect.
+/// Returns the icon and label for a site's route state. Returns "unknown" if none of the site's nodes has sent a
+/// report, because the committed route state may then not be in effect.
 fn route(site: &SiteLine) -> (Mark, &str) {
     let mark = match site.route {
         _ if site.nodes.iter().all(|node| node.report.is_none()) => return (Mark::Down, "unknown"),

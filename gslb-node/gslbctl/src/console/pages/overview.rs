@@ -88,7 +88,7 @@ pub(in crate::console) async fn overview(
         console.loads(),
     );
     let (status, past) = (status?, past?);
-    // Older nodes lack the traffic route; the map is then omitted.
+    // Omit the map if the request for traffic data fails, because older nodes lack that API route.
     let traffic = traffic.ok();
     let queries = status.regions.iter().map(|region| region.answers_per_second).sum();
     let notice = params.done.map(|revision| {

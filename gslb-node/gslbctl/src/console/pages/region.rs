@@ -27,7 +27,7 @@ struct RegionPage<'s> {
     frame: Frame<'s>,
     region: &'s RegionStatus,
     facts: String,
-    /// The load chart of the last day, or `None` until there is enough data. The next field is the peak hour.
+    /// The load chart of the last day, or `None` until there is enough data.
     strip: Option<Strip>,
     peak: Option<Peak>,
     response_times: Option<Strip>,

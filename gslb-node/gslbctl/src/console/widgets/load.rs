@@ -9,9 +9,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 
-/// Requests one week of load in ten-minute steps, so that the first day is the same weekday of last week.
+/// The request parameters for one week of load in ten-minute steps. The first day of the result is then the same
+/// weekday as today.
 const WEEK_PARAMS: LoadParams = LoadParams { hours: 168, step_minutes: 10, region: None };
-/// Number of steps in a day. The next constant is the number of forecast steps in a chart.
+/// Number of ten-minute steps in a day. A chart shows one day, followed by `FORECAST_STEPS` steps of forecast.
 const STEPS_PER_DAY: usize = 144;
 const FORECAST_STEPS: usize = 48;
 /// Number of steps that are averaged to estimate the past load at the current time of day.
@@ -140,8 +141,9 @@ impl Loads {
         past_strip(day, highest, format!("Connections over the last day: at most {highest:.0}"))
     }
 
-    /// Forecasts a region's peak utilization within the next day. Scales yesterday and the same day of last week to the
-    /// current rate `now`, and uses the higher peak. Returns `None` without a declared capacity or enough data.
+    /// Forecasts a region's peak utilization within the next day. The load curves of yesterday and of the same weekday
+    /// last week are scaled to the current rate `now`, and the higher peak is used. Returns `None` if the region
+    /// declares no capacity or has too little data.
     pub(in crate::console) fn peak(&self, region: &str, now: f64, now_ms: u64) -> Option<Peak> {
         let history = self.history(region)?;
         let max = history.answers_max.filter(|max| *max > 0.0)?;
@@ -179,8 +181,8 @@ fn last_day(steps: &[Option<f64>]) -> &[Option<f64>] {
     steps.get(steps.len().saturating_sub(STEPS_PER_DAY)..).unwrap_or_default()
 }
 
-/// Scales a past day so that it starts at the current rate `now`. Returns an empty list if the day has too little data,
-/// or if the region was almost idle at this time of day, which makes the day useless for a forecast.
+/// Scales the load curve of a past day so that it starts at the current rate `now`. Returns an empty list if the day is
+/// useless for a forecast: it has too little data, or the region was almost idle at this time of day.
 fn scaled(day: &[Option<f64>], now: f64) -> Vec<Option<f64>> {
     let near: Vec<f64> = day.iter().take(BASELINE_STEPS).copied().flatten().collect();
     let then = near.iter().sum::<f64>() / near.len().max(1) as f64;
@@ -229,7 +231,7 @@ mod tests {
     /// A timestamp at 12:00 UTC, in ms.
     const NOON: u64 = 1_797_768_000_000;
 
-    /// Builds a week of load. Each day peaks at its value in `days`, one hour after the current time of day.
+    /// Builds a week of load. `days` holds the peak of each day, which occurs one hour after the current time of day.
     fn loads(answers_max: Option<f64>, days: [f64; 7]) -> Loads {
         let day = |highest: f64| {
             (0..STEPS_PER_DAY).map(move |step| Some(if step == 6 { highest } else { 10.0 }))

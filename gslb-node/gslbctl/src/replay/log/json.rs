@@ -18,7 +18,8 @@ enum Part {
     Operation,
     Sample,
     Dropped,
-    /// A nested object or array with more parts. If the value is a string, it is a Route 53 log line.
+    /// A nested object or array that holds more fields of the query. A string value is parsed as a text log line, such
+    /// as a Route 53 line.
     Nested,
     /// The EDNS options.
     Options,
@@ -120,7 +121,8 @@ impl<'de> Visitor<'de> for Value<'_> {
             Part::Nested => entry.read_text(text),
             _ => {}
         }
-        // A query's header has an RCODE too, which is meaningless and must not count as an answer.
+        // Never count the log entry of a query as answered. A query's header has an RCODE too, but that RCODE is
+        // meaningless.
         entry.is_query |= match self.part {
             Part::Operation => text.ends_with("_QUERY"),
             Part::Type => matches!(text, "query" | "request"),

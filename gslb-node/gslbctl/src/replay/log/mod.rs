@@ -77,8 +77,8 @@ struct Sink<'a> {
 }
 
 impl Sink<'_> {
-    /// Passes on a logged query. Responses are used in place of queries only until the first real query appears in the
-    /// log.
+    /// Passes a logged query to the callback. A logged response counts as a query until the first real query appears in
+    /// the log. Later responses are ignored.
     fn take(&mut self, logged: LoggedQuery, is_response: bool) {
         self.has_queries |= !is_response;
         if !(is_response && self.has_queries) {

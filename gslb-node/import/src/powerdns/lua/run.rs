@@ -11,8 +11,8 @@ use std::rc::Rc;
 
 /// Maximum number of `include()` calls in one script run.
 const INCLUDES_MAX: usize = 16;
-/// Maximum size of a string in bytes, and of a table in values, including nested tables. Without this limit, a few
-/// lines could double either size repeatedly.
+/// Maximum length of a string in bytes, and maximum number of values in a table and its nested tables. Without this
+/// limit, a short script could double a string or a table repeatedly.
 const SIZE_MAX: usize = 1 << 16;
 /// Maximum nesting depth of Lua tables.
 const TABLE_DEPTH_MAX: usize = 32;

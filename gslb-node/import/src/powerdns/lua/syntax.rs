@@ -156,8 +156,8 @@ impl<'t> Parser<'t> {
         let mut block = Vec::new();
         while !(self.tokens.is_empty() || self.is_at(&BLOCK_TERMINATORS)) {
             if !self.eat(";") {
-                // As in Lua, no statement may follow `return`. This check also detects when a space inserted between
-                // two record strings splits a word.
+                // As in Lua, no statement may follow `return`. The strings of a record are joined with spaces, so this
+                // check also detects a word that was split across two strings.
                 if matches!(block.last(), Some(Statement::Return(_))) {
                     return Err(self.unexpected());
                 }

@@ -12,7 +12,8 @@ const SAMPLE: Duration = Duration::from_secs(1);
 /// The unit of the times in `/proc/self/stat` (`USER_HZ`).
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// A shortfall of CPU time up to this ratio counts as noise.
+/// The amount by which the ratio of expected to available cores may exceed a whole number without raising the slowdown
+/// factor.
 const TOLERANCE: f64 = 0.3;
 
 /// Prints and returns the slowdown factor: the configured value, or else a value derived from a CPU measurement.
@@ -55,8 +56,8 @@ fn cpu_seconds() -> Option<f64> {
     Some(ticks? / TICKS_PER_SECOND)
 }
 
-/// Returns the ratio of expected to available cores, rounded up. All cores are expected, because the number of test
-/// threads grows with them.
+/// Returns the slowdown factor, which is the ratio of expected to available cores, rounded up. The tests expect all
+/// cores of the machine, because the number of test threads grows with the number of cores.
 fn factor_for(cores: usize, available: f64) -> u32 {
     let ratio = cores.max(CORES_MIN) as f64 / available;
     ((ratio - TOLERANCE).ceil() as u32).clamp(1, gslb_slowdown::MAX)

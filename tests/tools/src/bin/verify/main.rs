@@ -84,8 +84,8 @@ fn main() -> ExitCode {
     if slowdown == 1 {
         runner.run_together(&FOREGROUND, &BACKGROUND);
     } else {
-        // Run the background steps afterwards. On a busy machine they would get almost no CPU time at the lowest
-        // priority.
+        // On a busy machine, run the background steps after the foreground steps. In parallel and at the lowest
+        // priority, they would get almost no CPU time.
         runner.run_together(&FOREGROUND, &[]);
         runner.run_together(&BACKGROUND, &[]);
     }

@@ -65,8 +65,8 @@ impl Runner {
                         |step| this.run_captured(step, number == 0, is_low_priority, &started);
                     steps.iter().map(one).collect::<Vec<StepResult>>()
                 }));
-                // Wait until this list has finished building, or cargo's lock would make it wait for the next list's
-                // build.
+                // Start the next list of steps only after this list has finished building. Otherwise the next list
+                // could take cargo's lock first and delay this one.
                 let _ = has_started.recv();
             }
             running.into_iter().flat_map(|list| list.join().unwrap_or_default()).collect()

@@ -40,7 +40,8 @@ struct Changes<'i> {
     whole_zones: Vec<&'i DnsName>,
 }
 
-/// Factor by which the overlay may exceed its limit while a full compilation runs in the background.
+/// Factor by which the overlay of recompiled names may exceed its size limit while a full compilation runs in the
+/// background.
 const OVERLAY_OVERSHOOT_FACTOR: usize = 2;
 
 /// Compiles the names incrementally, for inputs that [differ only in records](Inputs::differ_only_in_records) from the
@@ -88,8 +89,8 @@ pub(in crate::compile) fn compile(
             for reader in names.dependents(name.wire()) {
                 add_due(&mut due, inputs, DnsName::from_wire(reader).ok()?);
             }
-            // The apex of a child zone has a denial record in this zone and its name entry in the child zone, so
-            // recompile it in both.
+            // Recompile the name both in this zone and in the zone that answers for it. These differ for the apex of a
+            // child zone, whose denial record is in this zone.
             due.entry(apex).or_default().insert(name.clone());
             add_due(&mut due, inputs, name);
             if due.values().map(BTreeSet::len).sum::<usize>() > limit {
@@ -101,8 +102,8 @@ pub(in crate::compile) fn compile(
     builder.finish_over(&names).ok().map(Arc::new)
 }
 
-/// Returns the differences between two inputs, or `None` if more than `limit` owners differ or dynamic records are
-/// affected throughout a zone.
+/// Returns the differences between two inputs. Returns `None` if more than `limit` owner names differ. Also returns
+/// `None` if a zone with dynamic records must be replaced as a whole, or switches between primary and secondary.
 fn changes<'i>(old: &'i Inputs, new: &'i Inputs, limit: usize) -> Option<Changes<'i>> {
     let (mut changed, mut whole_zones, mut room) = (ByZone::new(), Vec::new(), limit);
     let mut add = |apex: &'i DnsName, name: DnsName| {
@@ -139,8 +140,8 @@ fn changes<'i>(old: &'i Inputs, new: &'i Inputs, limit: usize) -> Option<Changes
             .missing_in(&new_zone.records)
             .chain(new_zone.records.missing_in(&old_zone.records));
         let mut records = records.filter(|record| record.rtype != rtype::SOA).peekable();
-        // Declared records determine which dynamic records are served, even at other names, so recheck all dynamic
-        // records.
+        // If any declared record changed, recheck all dynamic records of the zone. A declared record can hide dynamic
+        // records, even at other names.
         let dynamic_names = records.peek().map(|_| dynamic.at_and_below(apex, apex));
         let dynamic_names = dynamic_names.into_iter().flatten().map(|(name, _)| name.clone());
         records

@@ -1,5 +1,5 @@
-//! Finds the names of a zone that a change affects: their records, their existence, their delegation, or the next name
-//! in their NSEC or NSEC3 record.
+//! Finds the names of a zone that a change affects. A name is affected if its records, its existence, its delegation,
+//! or the next name in its NSEC or NSEC3 record changes.
 
 use crate::compile::names::DenialOrder;
 use crate::wire::code::rtype;
@@ -60,7 +60,8 @@ pub(super) fn touched(
     let mut candidates = BTreeSet::new();
     for name in &changed {
         candidates.extend(ancestors_with_wildcards(name, apex));
-        // Copies of a steered wildcard share its records, so check the names below its parent too.
+        // If a steered wildcard changed, also check all names below its parent. Some of them may be served as copies of
+        // the wildcard, which share its records.
         if name.is_wildcard() && new.config.names.contains_key(name) {
             candidates.extend(below(&name.parent()?)?);
         }

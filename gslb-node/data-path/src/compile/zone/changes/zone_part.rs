@@ -18,15 +18,15 @@ pub(super) struct ZonePart<'i> {
     /// The order of the zone's NSEC or NSEC3 records before the change.
     denials: DenialOrder,
     due: BTreeSet<DnsName>,
-    /// The names in `due`, the names that their compilation looks up, and the ancestors of both.
+    /// The names to recompile (`due`), the names that their compilation looks up, and the ancestors of all these names.
     requested: BTreeSet<DnsName>,
-    /// The names in `requested`, the descendants that make them exist, their NSEC or NSEC3 neighbours, and all
-    /// ancestors.
+    /// All loaded names. Besides the names in `requested`, these are their NSEC or NSEC3 neighbours, one descendant of
+    /// each empty non-terminal, and all ancestors.
     loaded: BTreeSet<DnsName>,
 }
 
 impl<'i> ZonePart<'i> {
-    /// Creates a zone part that contains only the apex.
+    /// Creates a subset of the zone that contains only the apex.
     pub(super) fn new(zone: ZoneInputs<'i>, ids: &'i SteeredIds, earlier: &Names) -> Option<Self> {
         let apex = &zone.served.zone.name;
         let (number, negative) = earlier.zone_at(apex.wire())?;
@@ -53,8 +53,8 @@ impl<'i> ZonePart<'i> {
         }
     }
 
-    /// Runs a trial compilation and returns the names that it looked up. The trial does not sign, because an observer
-    /// would wait for signatures of incomplete data.
+    /// Runs a trial compilation and returns the names that it looked up. The trial signs nothing, because an observer
+    /// node would otherwise wait for signatures of incomplete data.
     fn looked_up(&self) -> Result<Vec<Box<[u8]>>, ZoneError> {
         let (source, mut scratch) = (self.source(), NamesBuilder::default());
         let Job { children, part, .. } = self.job(&source);
