@@ -50,7 +50,7 @@ pub use permissions::{create_new, create_private_dir, make_private};
 pub use secrets::cluster_key::ClusterKey;
 pub use secrets::zone_key::{KeyParts, ZoneKey};
 pub use tls::certificate_files::CertificateFiles;
-pub use tls::handshake_errors::{TlsTrouble, explain_tls_error, with_causes};
+pub use tls::handshake_errors::{TlsTrouble, classify_tls_error, with_causes};
 pub use tls::peer::Peer;
 
 pub use ca::authority::random_uuid;

@@ -9,8 +9,8 @@ use crate::{ConnectError, CtlError, Result};
 use gslb_api::{
     ChangeRequest, ErrorBody, ErrorCode, PERSON_HEADER, REMOVED_HEADER, ReadParams, StatusReply,
 };
+use gslb_identity::classify_tls_error;
 use gslb_identity::crypto::random;
-use gslb_identity::explain_tls_error;
 use gslb_sync::IgnorePoison;
 use jiff::fmt::rfc2822::DateTimeParser;
 use reqwest::{Method, RequestBuilder, Response, Url};
@@ -419,7 +419,7 @@ async fn json<T: DeserializeOwned>(response: Response) -> Result<T> {
 
 /// Classifies a transport error as a TLS error, a timeout or another failure.
 fn connect_error(error: &reqwest::Error) -> ConnectError {
-    match explain_tls_error(error) {
+    match classify_tls_error(error) {
         Some(trouble) => ConnectError::Tls(trouble),
         None if error.is_timeout() => ConnectError::TimedOut,
         None => ConnectError::Other(root_cause(error)),

@@ -3,7 +3,7 @@
 use super::error::JoinError;
 use gslb_api::{ErrorBody, JoinReply, JoinRequest, released_text};
 use gslb_consensus::dial::with_causes;
-use gslb_identity::{TlsTrouble, TokenFile, explain_tls_error};
+use gslb_identity::{TlsTrouble, TokenFile, classify_tls_error};
 use reqwest::{Client, StatusCode};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::CertificateDer;
@@ -73,7 +73,7 @@ async fn try_node(client: &Client, address: &str, request: &JoinRequest) -> Join
     let answer = match client.post(format!("https://{address}/join")).json(request).send().await {
         Ok(answer) => answer,
         Err(error) => {
-            let reason = match explain_tls_error(&error) {
+            let reason = match classify_tls_error(&error) {
                 Some(TlsTrouble::OtherCluster) => {
                     "it belongs to another cluster than the token: check the address".to_owned()
                 }

@@ -52,7 +52,7 @@ const EXPLANATIONS: [(&str, TlsTrouble); 9] = [
     ("alert: ", TlsTrouble::OwnRejected),
 ];
 
-pub fn explain_tls_error(error: &dyn Error) -> Option<TlsTrouble> {
+pub fn classify_tls_error(error: &dyn Error) -> Option<TlsTrouble> {
     // Match on text, because some layers keep only the message of the underlying error.
     let causes = causes(error);
     EXPLANATIONS.iter().find(|(text, _)| causes.contains(text)).map(|(_, meaning)| *meaning)
@@ -60,7 +60,7 @@ pub fn explain_tls_error(error: &dyn Error) -> Option<TlsTrouble> {
 
 /// Formats an error with its causes, or returns an explanation if it is a known TLS handshake failure.
 pub fn with_causes(error: &dyn Error) -> String {
-    explain_tls_error(error).map_or_else(|| causes(error), |trouble| trouble.to_string())
+    classify_tls_error(error).map_or_else(|| causes(error), |trouble| trouble.to_string())
 }
 
 /// Joins the messages of an error and all its sources. An HTTP client's top-level message has no detail.
@@ -105,12 +105,12 @@ mod tests {
             (TlsError::InvalidMessage(InvalidMessage::InvalidContentType), "does not speak TLS"),
         ] {
             assert!(
-                explain_tls_error(&error)
+                classify_tls_error(&error)
                     .is_some_and(|explanation| explanation.to_string().contains(expected)),
                 "{error}"
             );
         }
         let refused = std::io::Error::from_raw_os_error(111);
-        assert_eq!(explain_tls_error(&refused), None);
+        assert_eq!(classify_tls_error(&refused), None);
     }
 }

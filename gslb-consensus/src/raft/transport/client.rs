@@ -15,7 +15,7 @@ use super::address_book::AddressBook;
 use crate::dial::{self, ConnectionTimeouts, CurrentClients, with_causes};
 use crate::raft::simulation::{DeliveryError, Transport, deliver_request};
 use crate::raft::timers::Timers;
-use gslb_identity::{Identity, IdentityError, NodeTls, explain_tls_error};
+use gslb_identity::{Identity, IdentityError, NodeTls, classify_tls_error};
 
 /// The request header that carries the data directory UUID that the receiver must have.
 pub(crate) const DATA_HEADER: &str = "x-gslb-data";
@@ -222,7 +222,7 @@ fn classify_error(error: &reqwest::Error) -> CallError {
     let reason = with_causes(error);
     // Check for TLS errors first. A certificate can be rejected after the connection is established, so the failure is
     // not always a connect error.
-    if explain_tls_error(error).is_some() {
+    if classify_tls_error(error).is_some() {
         CallError::Distrusted(reason)
     } else if error.is_connect() {
         let system = cause::<std::io::Error>(error).map(std::io::Error::kind);

@@ -122,7 +122,7 @@ impl Compiler {
     pub fn adopt_names(&mut self, copy: Self) {
         if let (Some(own), Some(other)) = (&mut self.names, copy.names)
             && other.names.overlay_size() < own.names.overlay_size()
-            && other.inputs.are_like(&own.inputs)
+            && other.inputs.differ_only_in_records(&own.inputs)
         {
             *own = other;
         }

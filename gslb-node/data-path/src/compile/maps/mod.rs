@@ -91,7 +91,7 @@ impl Classes {
     }
 
     /// Returns whether a decision table built for these classes is also valid for `other`.
-    pub(super) fn differ_only_in_records(&self, other: &Self) -> bool {
+    pub(super) fn is_equivalent(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Listed { classes, .. }, Self::Listed { classes: other, .. }) => {
                 Arc::ptr_eq(classes, other) || classes == other

@@ -188,7 +188,7 @@ impl<'a> Build<'a> {
         let table_key = (name.name.clone(), records.rtype);
         let fits = |(declared, cached): &&(Arc<SteeredName>, BuiltTable)| {
             cached.answer_source == answer_source
-                && cached.classes.differ_only_in_records(&classes)
+                && cached.classes.is_equivalent(&classes)
                 && *declared == *name
         };
         let decided = match self.old_records.get(&table_key).filter(fits) {
@@ -250,7 +250,7 @@ impl<'a> Build<'a> {
             return Ok(known.output.clone());
         }
         let fits = |cached: &&BuiltTable| {
-            cached.answer_source == answer_source && cached.classes.differ_only_in_records(classes)
+            cached.answer_source == answer_source && cached.classes.is_equivalent(classes)
         };
         let decided = match self.old_tables.get(&key).filter(fits) {
             Some(old) => old.output.clone(),

@@ -52,7 +52,7 @@ impl BuiltNames {
     /// Returns the names for the new `inputs`, compiling only the differences. Returns `None` if too much changed, or
     /// if anything other than records changed.
     pub(in crate::compile) fn updated(&self, inputs: &Inputs) -> Option<Self> {
-        if !self.inputs.are_like(inputs) {
+        if !self.inputs.differ_only_in_records(inputs) {
             return None;
         }
         let mut ids = self.ids.clone();

@@ -109,7 +109,7 @@ impl Inputs {
 
     /// Returns whether two inputs differ only in records and serials. A steered name may change its pool or policy, as
     /// long as it serves the same record types.
-    pub(in crate::compile) fn are_like(&self, other: &Self) -> bool {
+    pub(in crate::compile) fn differ_only_in_records(&self, other: &Self) -> bool {
         let (old, new) = (&self.config, &other.config);
         let is_like_config = Arc::ptr_eq(old, new) || {
             let (old_kinds, new_kinds) = (kinds(old), kinds(new));
