@@ -179,8 +179,8 @@ impl Context {
         let (peer, start) = (self.cluster.peer(id), Instant::now());
         let response = timeout(time_limit, peer.get(path)).await;
         let outcome = match &response {
-            // Only plain heartbeats yield an RTT sample, because the peer may delay its response to other requests.
             Ok(Ok((403, _))) => Err((Miss::Removed, None)),
+            // Only plain heartbeats yield an RTT sample, because the peer may delay its response to other requests.
             Ok(Ok(_)) => Ok((path == HEARTBEAT_PATH).then(|| start.elapsed())),
             Ok(Err(error)) => Err(classify_error(error)),
             Err(_) => Err((Miss::Silence, None)),

@@ -67,7 +67,7 @@ fn observer_signature_store_grows_for_large_zone() {
     let setup = Setup { nodes: 1, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
     let observer = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
-    // These names need 25,000 signatures, more than the 20,000 that the signature store holds while no zone is signed.
+    // These names need 25,000 signatures, more than the signature store holds while no zone is signed.
     cluster.apply(&with_large_pool(200, 125));
     cluster.operator.run("dnssec enable shop.example --reason", &["CHG-1"]);
     for node in [&cluster.nodes[0], &observer] {
