@@ -33,7 +33,8 @@ fn time_lookups(label: &str, address: impl Fn(u64) -> IpAddr, lookup: impl Fn(Ip
     println!("{label:<44} {:>10.1} ns", begin.elapsed().as_secs_f64() * 1e9 / f64::from(LOOKUPS));
 }
 
-/// Builds a class table from the GeoIP table, and prints memory use and lookup times.
+/// Builds a table that maps addresses to location classes (groups of locations), and prints its memory use and lookup
+/// times.
 fn measure(places: &PlaceTable) {
     let (v4, v6) = places.ranges();
     println!("{}: {v4} + {v6} ranges, {} places", places.edition().label, places.places().len());

@@ -13,13 +13,15 @@ use std::cmp::Reverse;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// Maximum number of locations that are classified for one client subnet. Bounds the work per query.
+/// Maximum number of locations that are classified to find the majority class of one client subnet. The limit bounds
+/// the work per query.
 const CLASSIFIED_MAX: usize = 16;
 
 /// Finds the location and the network of a client. Lookups never allocate.
 ///
-/// A locator follows the same rules as [`ClassTable`](crate::ClassTable), but its ECS scopes end wherever the location
-/// or the network changes, even if the class stays the same.
+/// A locator follows the same lookup rules as [`ClassTable`](crate::ClassTable), but may return narrower ECS scopes.
+/// Its scopes end at every change of location or network, whereas a class table merges adjacent ranges that the caller
+/// treats alike.
 #[derive(Clone, Debug)]
 pub struct Locator {
     places: Arc<PlaceTable>,
@@ -37,8 +39,8 @@ pub struct Located<'l> {
     pub network: Option<Prefix>,
 }
 
-/// The location and the networks that the tables hold for one address. If entries tie for the majority of a subnet, the
-/// lowest entry wins, as the lowest class does in a class table.
+/// The location and the client networks of one address. The sort order breaks ties: if several entries cover equal
+/// shares of a client subnet, the lowest entry wins. A class table likewise prefers the lowest class.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Entry {
     /// Whether the address is private and has neither a location nor a network.
@@ -82,9 +84,9 @@ impl Locator {
     /// Looks up the client subnet (ECS, RFC 7871) of a query from `source`. Also returns the scope prefix length for
     /// the answer.
     ///
-    /// If the subnet spans several locations, `classify` assigns a class to each, and the result belongs to the class
-    /// with the most addresses. If the subnet is private and has neither a location nor a network, the source address
-    /// is looked up instead.
+    /// If the subnet spans several locations, `classify` groups them into classes. The returned location then comes
+    /// from the class that covers the most addresses. If the subnet is private and has neither a location nor a
+    /// network, the source address is looked up instead.
     #[must_use]
     pub fn client(
         &self,
@@ -133,8 +135,8 @@ impl Locator {
 }
 
 impl<K: Key> Family<'_, K> {
-    /// Returns the entry for an address key, and the length of a prefix around the key. All keys in that prefix have
-    /// the same entry.
+    /// Returns the location and networks of an address key as an entry. Also returns the length of a prefix around the
+    /// key in which all keys have that entry.
     fn lookup(&self, key: K) -> (Entry, u8) {
         let (place, length) = value_and_length(self.places, key);
         let [(first, first_length), (second, second_length)] =
@@ -155,7 +157,8 @@ impl<K: Key> Family<'_, K> {
         (if scope <= length { entry } else { self.majority(first, length, class) }, scope)
     }
 
-    /// Finds the class with the most addresses in a subnet of at most 256 keys, and returns one entry of that class.
+    /// Finds the location class that covers the most addresses of a subnet, and returns one entry (location and
+    /// networks) of that class. The subnet has at most 256 keys.
     fn majority(&self, first: K, length: u8, class: impl Fn(Entry) -> Option<u64>) -> Entry {
         let mut entries = [(Entry::default(), 0_u64); 1 << SUBNET_HOST_BITS];
         let (last, mut next) = (last_of_block(first, length), Some(first));

@@ -118,7 +118,8 @@ fn replace<T: PartialEq>(field: &mut Option<T>, value: Option<T>) -> bool {
     true
 }
 
-/// Numbered chains of patches. A chain holds the patches of all nested prefixes that cover one range. Chain 0 is empty.
+/// Numbered chains of location patches. Several nested operator-defined prefixes can cover one address range, and a
+/// chain holds the patches of all these prefixes. Chain 0 is empty.
 struct Chains<'a> {
     /// For each chain, the number of its parent chain and the patch that it adds.
     links: Vec<Option<(u32, &'a PlacePatch)>>,
@@ -215,8 +216,8 @@ pub(crate) fn v6_key(address: Ipv6Addr) -> u64 {
 /// Flattens nested prefixes into disjoint ranges, each with a number. `prefixes` must be sorted by start and then by
 /// length.
 ///
-/// The `number` callback receives the number of the enclosing prefix and a prefix's value, and returns the number for
-/// that prefix. Addresses outside all prefixes get 0.
+/// The `number` callback assigns the number of each prefix. It receives the number of the enclosing prefix and the
+/// value of the prefix to number. Addresses outside all prefixes get 0.
 pub(crate) fn flatten_prefixes<K: Key, T: Copy>(
     prefixes: &[(K, u8, T)],
     mut number: impl FnMut(u32, T) -> u32,
@@ -236,8 +237,8 @@ pub(crate) fn flatten_prefixes<K: Key, T: Copy>(
     runs
 }
 
-/// Pops prefixes from the `open` stack while `has_ended` is true for their last key. The keys after a popped prefix get
-/// the number of its enclosing prefix.
+/// Pops the prefixes that have ended from the `open` stack, as determined by calling `has_ended` with a prefix's last
+/// key. The keys after a popped prefix get the number of its enclosing prefix.
 fn close<K: Key>(open: &mut Vec<(K, u32)>, runs: &mut Runs<K, u32>, has_ended: impl Fn(K) -> bool) {
     while let Some((last, _)) = open.pop_if(|(last, _)| has_ended(*last)) {
         let outer = open.last().map_or(0, |(_, number)| *number);

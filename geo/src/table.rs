@@ -14,8 +14,8 @@ use std::net::IpAddr;
 /// bits of an IPv6 address (RFC 7871 11.1).
 pub(crate) const SUBNET_HOST_BITS: u8 = 8;
 
-/// Maximum number of leading key bits that select a root (a bucket of the index). The index has about one root per
-/// address range, up to a million.
+/// Maximum number of leading key bits that select a bucket ("root") of the lookup index. The index has about one bucket
+/// per address range, and at most about a million buckets.
 const MAX_ROOT_BITS: u8 = 20;
 
 /// Sentinel class for private addresses to which the operator has assigned no location.
@@ -81,8 +81,8 @@ impl ClassTable {
     /// Builds the table from ranges whose values are indexes into `classes`. Index 0 is the unknown location.
     fn from_runs(v4: &Runs<u32, u32>, v6: &Runs<u64, u32>, classes: Vec<u16>) -> Self {
         let class = |place: u32| classes.get(place as usize).copied().unwrap_or(0);
-        // With a single class the client's address is irrelevant. Private ranges then need no special case, which keeps
-        // ECS scopes as wide as possible.
+        // Give private ranges their sentinel class only if there are several classes. With a single class the client's
+        // address is irrelevant, and omitting the sentinel keeps ECS scopes as wide as possible.
         let has_several_classes = classes.iter().any(|class| Some(class) != classes.first());
         let class_of = |place, is_private| {
             if has_several_classes && is_private && place == 0 {
@@ -139,8 +139,8 @@ impl ClassTable {
     /// classes, and gets the majority class of its /24 or /56.
     ///
     /// For an IPv6 address that embeds an IPv4 address, the scope is the IPv4 scope plus the bit offset of the embedded
-    /// address. Near such a range, the scope is lengthened to exclude the range (to at most 97). As a result, all
-    /// scopes of a table are disjoint, and no scope covers an address of another class.
+    /// address. For other IPv6 addresses, the scope is lengthened (to at most 97) until it excludes all IPv4-embedding
+    /// ranges. As a result, all scopes of a table are disjoint, and no scope covers an address of another class.
     #[must_use]
     #[inline]
     pub fn class_of_subnet(&self, address: IpAddr, source_length: u8) -> (u16, u8) {
@@ -236,13 +236,13 @@ impl ClassTable {
     }
 }
 
-/// The majority class of each client subnet that spans several classes. Such subnets are rare, so the majority class is
-/// stored only for the addresses that belong to a different class.
+/// The majority class of each client subnet that spans several location classes. Such subnets are rare. The majority
+/// class is therefore stored only for addresses whose own class differs from it.
 #[derive(Clone, Debug)]
 struct SplitSubnets<K> {
     /// The majority class of the subnet around each key. `None` if the key itself belongs to the majority class.
     majority: Runs<K, Option<u16>>,
-    /// The number of ranges after each subnet is reduced to its majority class.
+    /// The number of address ranges that remain if every client subnet is assigned entirely to its majority class.
     ranges: usize,
 }
 
@@ -313,7 +313,7 @@ trait Rooted: Key {
     /// Number of leading key bits that are skipped before the bits that select an index bucket. It is 0 for IPv4, and 3
     /// for IPv6, where only 2000::/3 is routed (RFC 4291 2.4).
     const SKIPPED: u8;
-    /// The value that the skipped leading bits must have for the index to cover a key.
+    /// The index covers only keys whose skipped leading bits have this value, such as 0b001 for 2000::/3.
     const TOP: u64;
 }
 

@@ -80,7 +80,8 @@ fn classes_by_network_match_equivalent_overlay() {
         let subnet = |table: &ClassTable| table.class_of_subnet(address, length);
         assert_eq!(subnet(&by_network), subnet(&by_place), "{address}");
     }
-    // Where a location and a network overlap, both contribute to the class.
+    // If an address has both a GeoIP location and a client network, its class must depend on both. In this test, the
+    // class is ten times the location's AS number plus the network's number.
     let places = PlaceTable::empty().with_overlay(&overlay(&[("10.9.0.0/20", 7)])).unwrap();
     let class = |address: &str| build_table(&places).class_of_source(ip(address));
     assert_eq!(["10.9.0.1", "10.9.8.1", "10.9.16.1", "10.8.0.1"].map(class), [72, 73, 2, 1]);
@@ -168,8 +169,8 @@ fn embedded_ipv4_scope_includes_bit_offset() {
     assert_eq!(table.class_of_subnet(ip("2002:c000:0200::"), 56), (5, 40));
     assert_eq!(table.class_of_subnet(ip("2001:0:1:2::3fff:fdff"), 128), (5, 120));
     assert_eq!(table.class_of_source(ip("2001:0:1:2::3fff:fdff")), 5);
-    // The source prefix length 56 ends before the embedded IPv4 address, so the lookup uses 0.0.0.0 instead. The scope
-    // shows how narrow that match is.
+    // The client subnet of length 56 ends before the embedded IPv4 address. That address is therefore masked to
+    // 0.0.0.0, which has class 0. The returned scope indicates how narrow this match is.
     assert_eq!(table.class_of_subnet(ip("::ffff:192.0.2.0"), 56).0, 0);
 }
 
@@ -390,8 +391,9 @@ proptest! {
             };
             prop_assert!(length <= widest);
             if let Some(shorter) = length.checked_sub(1).and_then(|l| Prefix::containing(*address, l)) {
-                // Check that the scope cannot be one bit wider. The sibling prefix must have another class, span
-                // several classes, or differ in being private or embedding IPv4.
+                // Check that the scope cannot be one bit wider. The other half of the wider prefix must differ from
+                // this half. It must have another class, span several classes, or differ in whether it is private or
+                // embeds IPv4 addresses.
                 let sibling = [shorter.address(), last_of(shorter)];
                 let sibling = sibling.into_iter().find(|end| !around.contains(*end)).unwrap();
                 let other = lookup(sibling);
@@ -417,7 +419,8 @@ fn the_compiled_table_equals_the_place_table_on_generated_files() {
         while let Some(address) = addresses.get(next_index).copied() {
             let (place, prefix) = places.place_of(address);
             let space = EMBEDDING_RANGES.iter().map(|space| space.parse::<Prefix>().unwrap());
-            // Visit each IPv4-embedding range only once, because some contain 2^64 copies of the IPv4 tree.
+            // Skip to the end of each IPv6 range that embeds IPv4 addresses. Some of these ranges repeat the whole IPv4
+            // address space 2^64 times.
             let last = last_of(space.into_iter().find(|s| s.contains(address)).unwrap_or(prefix));
             for end in [address, last_of(prefix)] {
                 assert_eq!(table.class_of_source(end), number(place), "{name} {end}");

@@ -1,7 +1,8 @@
 //! The compiler that turns the replicated state into a node's serving set.
 //!
-//! The fast lane, which publishes changes of health, drains and weights, uses the compiler directly. Background builds
-//! use a copy. So do trial builds, which check a proposed state before it is committed.
+//! Changes of health, drains and weights are published through the fast lane, which uses the compiler directly.
+//! Background builds and trial builds each use a copy of the compiler. A trial build checks a proposed state before it
+//! is committed.
 
 use geo::PlaceTable;
 use gslb_consensus::background::{Priority, on_thread};
@@ -55,8 +56,9 @@ impl SharedCompiler {
     /// Checks that a proposed state can be compiled. Keeps the result, so that the build of that state can reuse it.
     pub(crate) fn try_next(&self, state: &State, table: &Arc<PlaceTable>) -> Result<(), String> {
         let mut copy = self.copy();
-        // Reuse the last trial build, so that the leader does not build a pending latency table twice. Skip this while
-        // the resource use is being measured, because the measurement must cover the whole cost.
+        // Reuse the results of the last trial build, so that the leader does not build a pending latency table twice.
+        // Do not reuse them while this build's resource use is being measured, because the measurement must cover the
+        // whole cost.
         if !gslb_budget::is_measuring() {
             let tried = self.last_trial.lock().ignore_poison().clone();
             tried.into_iter().for_each(|tried| copy.adopt_trial(tried));
@@ -100,8 +102,8 @@ impl SharedCompiler {
         copy.sign_ahead(state, is_cancelled);
     }
 
-    /// Compiles `state` with the zone keys in `keys` and discards the result. The purpose is that the signers of those
-    /// keys receive a request for every signature that the state needs.
+    /// Compiles `state` with the zone keys in `keys`, and discards the result. As a side effect, every signature that
+    /// the state needs is requested from the signers of those keys.
     pub(crate) fn try_keys(
         &self,
         keys: Arc<ZoneKeys>,
@@ -236,8 +238,8 @@ mod tests {
         assert!(!Arc::ptr_eq(&first, &active.maps[0]), "the new table needs a new map");
         assert!(!Arc::ptr_eq(&first, &second), "a trial must measure the whole cost");
 
-        // A pending latency table is decoded from the Raft log, so it is an equal copy of the table in the trial build.
-        // The result of the trial build must still be reused.
+        // Replace the latency table with an equal copy, as happens when a pending table is decoded from the Raft log.
+        // The result of the earlier trial build must still be reused.
         Arc::make_mut(&mut state.latency).measured = Arc::new(latency_table());
         compiling.try_next(&state, &places).unwrap();
         assert!(Arc::ptr_eq(&tried_map(&state), &second), "the pending table was built again");

@@ -122,7 +122,8 @@ impl Client {
         for _ in 0..pacer.due(self.now()).min(BATCH as u64) {
             *turn = (*turn + 1) % self.lanes.len();
             self.send(*turn, 1, run);
-            // Count the query even if the kernel rejects it: the rejection is reported, and a retry would be late.
+            // Count the query as sent even if the kernel rejects it. The benchmark reports the rejection, and a retry
+            // would miss the query's scheduled time.
             pacer.sent(1);
         }
     }

@@ -111,8 +111,8 @@ pub(crate) fn run(options: &Options) -> (String, Value, bool) {
     )
 }
 
-/// Returns the ratio of CPU time per query between adjacent slices of the two nodes, and whether every answer was
-/// correct.
+/// Queries the small and the large node in alternating time slices. Returns the ratio of their CPU time per query in
+/// adjacent slices, and whether every answer was correct.
 fn compare(options: &Options, few: Server, many: Server) -> (Quartiles, bool) {
     let side =
         |server, names| Side::new(options, Scenario::Static, server, names, Expected::Records);

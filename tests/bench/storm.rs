@@ -16,8 +16,8 @@ use gslb_tests::{loopback, tree};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
-/// Duration of one server's time slice. It does not divide a second, so that periodic events do not always hit the same
-/// server.
+/// Duration of one server's time slice. A second is not a multiple of this duration, so that periodic events do not
+/// always hit the same server.
 const SLICE: Duration = Duration::from_millis(230);
 /// The undisturbed baseline before the storm lasts for the storm's duration divided by this number.
 const CALM_DIVISOR: u32 = 4;

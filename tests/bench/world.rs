@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use std::net::SocketAddr;
 
 pub(crate) const ZONE: &str = "load.example.";
-/// Number of steered names of each kind: `near-N`, `fair-N`, `first-N`, and `flip-N` if there are probed endpoints.
+/// Number of steered names of each kind. The kinds are `near-N` (geo policy), `fair-N` (weighted policy) and `first-N`
+/// (failover policy). If there are probed endpoints, the names `flip-N` use them.
 pub(crate) const STEERED: usize = 100;
 /// Number of records in the large zone that is applied during the storm benchmark.
 pub(crate) const LARGE_ZONE_RECORDS: usize = 100_000;
@@ -84,7 +85,8 @@ pub(crate) fn traffic(names: u64, probes: &[SocketAddr]) -> String {
     file.finish()
 }
 
-/// The second byte of each client source address, with the country and continent assigned to it.
+/// The locations of the benchmark's clients. Each entry has the number `N` of a source network `127.N.0.0/16`, and the
+/// country and continent of that network.
 const PLACES: [(u8, (&str, &str)); 8] = [
     (1, ("DE", "EU")),
     (2, ("GB", "EU")),

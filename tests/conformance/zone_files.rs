@@ -39,7 +39,8 @@ fn read(text: &str) -> BTreeSet<Row> {
     rows.map(|r| (r.owner.to_vec(), r.rtype, r.ttl, r.rdata.to_ascii_lowercase())).collect()
 }
 
-/// Runs a program and returns its stdout, as `Ok` on success and as `Err` on failure.
+/// Runs a program and returns its stdout. The stdout is wrapped in `Ok` if the program succeeded, and in `Err` if it
+/// failed.
 fn run(program: &str, arguments: &[&str]) -> Result<String, String> {
     let output = Command::new(programs::find(program).unwrap()).args(arguments).output().unwrap();
     let printed = String::from_utf8_lossy(&output.stdout).into_owned();

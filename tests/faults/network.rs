@@ -47,7 +47,7 @@ pub(crate) fn cut_one_way(scene: &mut Scene<'_>) {
 /// Suddenly adds a high latency between one node and the other two.
 pub(crate) fn slow_link(scene: &mut Scene<'_>) {
     let (leader, (far, near)) = scene.roles();
-    // The one-way delay. The RTT is twice as long, and exceeds the RTT that the timer preset is designed for.
+    // Choose the one-way delay so that the resulting RTT is longer than the Raft timer preset is designed for.
     let delay = Duration::from_millis(match scene.timers {
         "region" => 40,
         "global" => 200,

@@ -69,8 +69,8 @@ pub(crate) fn rolling_restart(scene: &mut Scene<'_>) {
 /// Restarts a node with an empty data directory. The node runs, but the cluster no longer accepts it as the same
 /// member.
 pub(crate) fn data_gone(scene: &mut Scene<'_>) {
-    // Avoid the founding node. It refuses to start without its data, because founding the cluster again would be worse
-    // than staying down.
+    // Do not pick the founding node, because it refuses to start without its data. It would otherwise found the cluster
+    // again, which is worse than staying down.
     let (node, other) = match scene.followers() {
         (0, second) => (second, 0),
         others => others,

@@ -18,12 +18,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 pub(crate) const NODES: usize = 3;
-/// Size of each node's data disk, in MiB. The node's thresholds for free space are at 16, 10 and 5 MiB.
+/// Size of each node's data disk, in MiB. The nodes compact their log below 16 MiB of free space, give up leadership
+/// below 10 MiB, and stop Raft below 5 MiB.
 const DISK_MIB: u32 = 40;
 /// Number of clients that change and read weights. Each node is the first choice of two clients.
 const CLIENTS: usize = 2 * NODES;
-/// Interval between two operations of one client. Every write needs a new weight value, and at this rate the values
-/// last for ten minutes.
+/// Interval between two operations of one client. Every write uses a weight value that was never used before. At this
+/// rate, the available values last for ten minutes.
 const STEP_INTERVAL: Duration = Duration::from_millis(400);
 /// Factor by which recovery may exceed its guaranteed time before the test fails. It allows for a busy machine.
 const TOLERANCE_FACTOR: u32 = 3;
@@ -72,7 +73,8 @@ pub(crate) fn play(options: &Options, faults: &[&'static Fault]) -> Report {
     };
     let cluster = Cluster::form(&setup);
     cluster.apply(&traffic::file(&[]));
-    // Wait for the newest format generation, because only then do nodes recognise repeated requests by their content.
+    // Wait until the cluster uses the newest format generation. Only then do nodes use a request's content to recognise
+    // it as a retry.
     cluster.operator.until("the cluster to write the newest formats", "status", |status| {
         status["generation"] == Generation::NEWEST.number()
     });

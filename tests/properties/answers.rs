@@ -41,8 +41,8 @@ fn states(tape: &mut Tape) -> [State; 2] {
     [first, state]
 }
 
-/// Returns each region's share of the answers to a client, in units of 1/10,000. Also returns the client's class (the
-/// group of locations that are steered alike) and its ECS scope.
+/// Returns each region's share of the answers to a client, in units of 1/10,000. Also returns the client's ECS scope,
+/// and its client class: the group of locations that are all steered the same way.
 fn served_shares(
     published: &Published,
     number: usize,

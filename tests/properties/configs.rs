@@ -278,7 +278,8 @@ fn policy(tape: &mut Tape, number: usize, regions: &[RegionId]) -> Policy {
     policy
 }
 
-/// Generates a value for each region, for one country and for one client prefix.
+/// Generates a table of values by client and region. It covers two client groups, one country and one prefix, each with
+/// a value for every region.
 pub(crate) fn by_clients<V: Copy>(
     tape: &mut Tape,
     regions: &[RegionId],
@@ -295,8 +296,8 @@ pub(crate) fn by_clients<V: Copy>(
     ByClients::new(regions.to_vec(), rows)
 }
 
-/// Randomises how the tiers of a failover filter share traffic. Does nothing unless the policy has exactly one failover
-/// filter, which must come before all filters that distribute traffic.
+/// Randomises how the tiers of a failover filter share traffic. This applies only if the policy has exactly one
+/// failover filter, and that filter comes before every filter that distributes traffic.
 fn randomize_tiers(tape: &mut Tape, filters: &mut [Filter]) {
     let is_failover = |filter: &&Filter| matches!(filter, Filter::Failover(_));
     if filters.iter().filter(is_failover).count() != 1 {
@@ -324,8 +325,8 @@ fn randomize_tiers(tape: &mut Tape, filters: &mut [Filter]) {
     }
 }
 
-/// Generates an all-down action. A fallback pool or fallback addresses suit only names whose pool has the same record
-/// types.
+/// Generates the action that a policy takes when all endpoints are down. If the action is a fallback, it is valid only
+/// for names whose pool has the same record types as the fallback.
 fn all_down(tape: &mut Tape) -> AllDown {
     let v4 = || IpAddr::V4(Ipv4Addr::new(192, 0, 2, 77));
     let v6 = || IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 0x77));

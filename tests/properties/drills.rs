@@ -105,7 +105,8 @@ proptest! {
             envelope.proposal.override_safety = tape.one_in(9).then(|| "why".to_owned());
             if tape.one_in(3) {
                 envelope.actor = name(&mut tape);
-                // Always keep a caller, because the old log format without callers has no drill commands.
+                // Never leave the envelope without a caller. It would then be encoded in the old log format, which has
+                // no drill commands.
                 envelope.caller = caller(&mut tape).or(envelope.caller);
             }
             let read = Envelope::decode(&envelope.encode());

@@ -1,5 +1,5 @@
-//! Checks the observer feed. A sequence of deltas and one full transfer must both give the state that the voter answers
-//! from.
+//! Checks the observer feed. Whether an observer receives a sequence of deltas or one full transfer, it must end up
+//! with the state that the voter answers from.
 
 use crate::agreement::{caller, command, name};
 use crate::configs;
@@ -16,7 +16,8 @@ fn observer(tape: &mut Tape) -> Command {
     Command::AddObserver(ObserverRecord { name, ..ObserverRecord::default() })
 }
 
-/// Encodes frames, decodes them again in pieces of 1,000 bytes, and returns the last state that they produce.
+/// Simulates sending frames to an observer: encodes them, and decodes the bytes in pieces of 1,000. Returns the last
+/// state that the observer assembles.
 fn send(assembly: &mut Assembly, frames: &[Frame]) -> Option<Arc<State>> {
     let mut cutter = FrameDecoder::default();
     let mut last = None;
@@ -88,7 +89,8 @@ proptest! {
             let state = send(&mut assembly, &change.frames(begin, mark)).unwrap();
             sent = voter.clone();
             same_answers(&voter, &state)?;
-            // The observer's state must equal the voter's serving state, and give the same checksum.
+            // The observer's state must equal the part of the voter's state that affects answers, and must have the
+            // same checksum.
             let serving = Serving::from_state(&voter);
             prop_assert_eq!(&*state, serving.state());
             prop_assert_eq!(Serving::from_state(&state).mark(), mark);

@@ -26,8 +26,8 @@ fn serial_is_file_serial_or_incremented() {
         let mut fixture = Fixture::new(0);
         fixture.put_config(&with_serial(old, "192.0.2.1"));
         let first = serial(&fixture);
-        // Set the serial to `old` directly in the state. Applying a file cannot do that if `old` is earlier, in serial
-        // arithmetic, than the initial file's serial of 10.
+        // Set the serial to `old` directly in the state. Applying a file would not work for every value, because
+        // serials never go back and the initial file has serial 10.
         fixture.state.serials =
             std::sync::Arc::new([("example.org.".parse().unwrap(), old)].into_iter().collect());
         assert!(first == old || first == 11);

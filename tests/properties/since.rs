@@ -1,4 +1,5 @@
-//! Checks that a configuration is logged only when all members support every field and kind that it uses.
+//! Checks that a configuration is written to the Raft log only if all members support every field and every `kind`
+//! value that it uses.
 
 use crate::configs::config;
 use crate::tape::tape;
@@ -8,8 +9,8 @@ use gslb_state::{Command, Generation, Proposal};
 use proptest::prelude::*;
 use std::sync::Arc;
 
-/// The traffic file tables, fields and kinds that members of format generation 13 support. Do not add new ones here;
-/// declare their format generation in `gslb_model::check::since`.
+/// The traffic file tables, fields and `kind` values that members of format generation 13 support. Do not add new ones
+/// here; declare their format generation in `gslb_model::check::since`.
 const KNOWN: [&str; 10] = [
     "zones name file records",
     "regions id weight location bias capacity clients_per_answer",
@@ -25,7 +26,7 @@ const KNOWN: [&str; 10] = [
     "kind http https tcp tls dns grpc grpcs icmp push calculated geo proximity failover weighted asn",
 ];
 
-/// Returns the first field or kind in `value` that format generation 13 does not support.
+/// Returns the first field or `kind` value in `value` that format generation 13 does not support.
 fn first_unknown(table: &str, value: &toml::Value) -> Option<String> {
     let known = KNOWN.iter().find_map(|line| line.strip_prefix(table)?.strip_prefix(' '))?;
     let is_known = |word: &str| known.split(' ').any(|known| known == word);

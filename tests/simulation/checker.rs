@@ -124,7 +124,8 @@ impl Checker {
                 self.lab.journal.log(format_args!("node {node} is leader in term {term}"));
                 tally.note("new leader");
             }
-            // Skip joint configurations, because the outcome of a membership change is not known yet.
+            // Record a voter change only once it is complete. While Raft is in a joint configuration with two voter
+            // sets, the outcome is not known yet.
             if let [voters] = leader.voters.as_slice()
                 && *voters != previous.voters
             {

@@ -146,8 +146,8 @@ impl Client {
             let pending = propose((&self.lab, node.id), cluster, proposal.clone(), origin.clone());
             let mut attempt: Attempt = while_it_runs(&node, start, pending).await;
             if renumbers && !unknown {
-                // Drop the first reply deliberately, so that the client retries. The fault that this run plants needs a
-                // retry, which random loss might never cause.
+                // Drop the first reply deliberately, so that the client retries. The planted (deliberate) fault of this
+                // run occurs only in a retry, and random packet loss might never cause one.
                 attempt = None;
             }
             match attempt {
@@ -181,7 +181,8 @@ fn is_definite_failure(attempt: &Attempt) -> bool {
     matches!(attempt, Some(Err(error)) if !matches!(error, ProposeError::Unknown { .. }))
 }
 
-/// Proposes a command on a node, and waits before and after the call if the node is frozen.
+/// Proposes a command on a node. If the node is frozen, waits for it to resume, both before the call and before
+/// returning the reply.
 async fn propose(
     (lab, node): (&Lab, u64),
     cluster: Cluster,

@@ -10,7 +10,8 @@ use std::time::Duration;
 
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Time for which an outdated health verdict may persist, because of a hold-down or the vote of a silent node.
+/// Time for which an outdated health verdict may persist. An endpoint may still be held down after it has recovered, or
+/// the old vote of a silent node may still count.
 const STALE_VERDICT_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Time within which an endpoint that fails for all nodes must be marked down.
@@ -86,8 +87,8 @@ pub(crate) async fn check_endpoint_health(lab: &Lab) {
     }
 }
 
-/// Describes the first mismatch between the endpoints' real health and the committed health or a probing node's vote.
-/// Returns `None` if there is no mismatch.
+/// Compares each endpoint's real health with its committed health and with the votes of its probing nodes. Describes
+/// the first mismatch, or returns `None` if there is none.
 fn health_mismatch(lab: &Lab) -> Option<String> {
     let Some((_, leader)) = lab.leader() else { return Some("there is no leader".to_owned()) };
     let (state, act) = (leader.state(), lab.phase());

@@ -19,8 +19,8 @@ struct DiskState {
     /// Writes since the last sync, in order, as offset and bytes. An entry without bytes sets the file length.
     unsynced: Vec<(u64, Vec<u8>)>,
     random: Random,
-    /// The number of crashes so far. A handle that was opened before the last crash has a lower number, and gets I/O
-    /// errors.
+    /// The number of crashes so far. Each file handle records this number when it is opened, and gets I/O errors once
+    /// the number has changed.
     start: u64,
     delay_ms: (u64, u64),
     slower_ms: u64,

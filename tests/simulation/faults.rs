@@ -48,8 +48,8 @@ async fn run_round(lab: &Arc<Lab>, events: &[Event]) {
             lab.journal.log(format_args!("fault ends: {fault:?}"));
         });
     }
-    // If the round has a single fault, it ends with that fault. Otherwise wait for the whole fault phase, so that
-    // clients and probes keep running.
+    // A round with a single fault ends as soon as that fault is reverted. Any other round lasts at least for the whole
+    // fault phase, so that clients and probes keep running.
     if events.len() != 1 {
         sleep_ms(lab.plan.phase_ms).await;
     }

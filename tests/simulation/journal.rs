@@ -40,8 +40,8 @@ impl Journal {
         self.lines.lock().unwrap().push(line);
     }
 
-    /// Records that an invariant is violated. The run's result is the first violation, or the expected one if a fault
-    /// is planted.
+    /// Records that an invariant is violated. The first violation becomes the result of the simulation run. In a run
+    /// with a planted (deliberate) fault, only a violation of the expected invariant does.
     pub(crate) fn report_violation(&self, invariant: &'static str, reason: &str) {
         if !self.reported.lock().unwrap().insert(invariant) {
             return;

@@ -134,8 +134,8 @@ impl Lab {
         self.clusters().find(|(_, cluster)| cluster.status().role == Role::Leader)
     }
 
-    /// Applies a command that the run depends on, retrying until a node accepts it. Returns the ID that the command
-    /// assigned to a new node, if any.
+    /// Applies a command that must succeed for the simulation to continue, and retries until a node accepts it. If the
+    /// command adds a node, returns that node's ID.
     pub(crate) async fn apply_with_retries(&self, command: Command) -> Result<Option<u64>, String> {
         let origin = Origin::new("lab");
         let mut last = "no node is running".to_owned();

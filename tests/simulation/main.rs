@@ -12,8 +12,9 @@
 //! proposals with their encoded messages and routes, and probes with their verdicts and reports. Only the network, the
 //! log's storage, the clocks and the endpoints are simulated. Time is paused and advances when all tasks are idle.
 //!
-//! `plant` violates each invariant on purpose, to prove that its check can fail. A seed always gives the same plan but
-//! only a similar trace, because openraft's election timeouts, tokio's polling order and generated IDs are random.
+//! The module `plant` violates each invariant on purpose, to prove that its check can fail. A seed always gives the
+//! same plan, but the sequence of events can vary slightly between runs. This is because openraft's election timeouts,
+//! tokio's polling order and generated IDs are random.
 
 #![allow(
     clippy::unwrap_used,
@@ -139,7 +140,8 @@ fn passes(case: Case, options: &Options, tally: &Tally) -> bool {
         case.plant.map_or_else(|| Plan::generate(case.seed), |p| Plan::planted(case.seed, p));
     let (outcome, seen) = run::run(&plan, options);
     let took = start.elapsed().as_secs_f64();
-    // Events in a run with a planted fault prove nothing about a correct cluster, so do not count them.
+    // Do not count the events of a run with a planted (deliberate) fault, because they prove nothing about a correct
+    // cluster.
     if case.plant.is_none() {
         tally.merge(&seen);
     }

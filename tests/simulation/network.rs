@@ -19,8 +19,9 @@ use tokio::time::Instant;
 /// Interval at which a blocked stream checks whether its link is open again.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Time after which a call without a response fails, unless the caller times out earlier. A real connection is closed
-/// by then, even with the longest keep-alive timeout, which is the one for snapshots.
+/// Time after which a call without a response fails, unless the caller times out earlier. By this time, a real
+/// connection would have been closed by its keep-alive timeout. Connections for snapshots have the longest such
+/// timeout.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(21);
 
 /// Maximum number of chunks of a stream that are in flight at once.
@@ -47,12 +48,12 @@ pub(crate) struct Network {
 struct State {
     seed: u64,
     conditions: NetworkConditions,
-    /// The start number of each running node, which increases at each restart. Calls with an older start number cannot
-    /// be sent.
+    /// For each running node, a start number that increases at each restart. A connection from before the restart has
+    /// an older number, and can no longer send.
     starts: BTreeMap<u64, u64>,
     listeners: BTreeMap<u64, (u64, Routes)>,
-    /// The links that are cut, each with the number of faults that currently cut it. The flag is true if calls are
-    /// refused rather than dropped.
+    /// The directed links that are cut. Each has the number of faults that currently cut it, and a flag that is true if
+    /// calls are refused rather than dropped.
     cuts: BTreeMap<(u64, u64), (usize, bool)>,
     extra_delay_ms: u64,
     extra_loss: u64,
@@ -313,7 +314,8 @@ type Opened = (StatusCode, ResponseStream);
 
 type Piece = <ResponseStream as Stream>::Item;
 
-/// Corrupts an append request by changing the first occurrence of `plan`, the reason text of a command, to `plat`.
+/// Corrupts a log entry in a Raft append request. The simulation's commands have the reason text `plan`, and this
+/// changes its first occurrence to `plat`.
 fn altered(body: &[u8]) -> Vec<u8> {
     let mut bytes = body.to_vec();
     if let Some(at) = bytes.windows(4).position(|four| four == b"plan") {

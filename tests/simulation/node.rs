@@ -19,8 +19,8 @@ use tokio::sync::watch;
 /// The time on all clocks at the start of a run, in ms since the Unix epoch.
 pub(crate) const EPOCH_MS: u64 = 1_800_000_000_000;
 
-/// The start number, which increases at each restart, and the cluster handle of a running node. `None` while the node
-/// is down.
+/// A running node's start number and cluster handle, or `None` while the node is down. The start number increases at
+/// each restart.
 pub(crate) type Running = Option<(u64, Cluster)>;
 
 /// A copy of all of a node's stored data at one moment.

@@ -93,7 +93,8 @@ impl Options {
         planted.chain(seeds).filter(wanted).collect()
     }
 
-    /// Returns whether all default seeds are run, in which case every required event must occur.
+    /// Returns whether all default seeds are run. Only then does the simulation fail if one of the required events
+    /// never occurred.
     pub(crate) fn requires_all_events(&self) -> bool {
         let all = self.from == 0 && self.seeds.is_none_or(|seeds| seeds >= SEEDS);
         all && self.seed.is_none() && self.planted.is_none() && self.filter.is_empty()

@@ -10,8 +10,8 @@ use std::fmt;
 /// Length of the period in which faults may begin, in simulated ms.
 const PHASE_MS: u64 = 20_000;
 
-/// Length of the fault phase between two crashes of a node whose disk ignores syncs, in ms. Other faults may begin
-/// during that phase.
+/// Length of the period in which faults may begin, in ms, for plans with a disk that ignores syncs. In such plans,
+/// these periods alternate with crashes of the node that has this disk.
 const BETWEEN_MS: u64 = 6_000;
 
 /// Duration of the client workload in a run with a planted fault, in ms.
@@ -146,9 +146,9 @@ impl Plan {
         };
         match liar {
             None => plan.rounds.push(plan.round(&mut draw)),
-            // Crash the node whose disk ignores syncs in a separate round, because Raft guarantees nothing if a node
-            // loses synced data during another fault. Ignored syncs are harmless until the crash, so the other rounds
-            // may contain any fault.
+            // One node has a disk that ignores syncs, so it loses synced data when it crashes. Crash it in a round of
+            // its own, because Raft guarantees nothing if such a loss coincides with another fault. Ignored syncs are
+            // harmless until the crash, so the other rounds may contain any fault.
             Some(liar) => {
                 for _ in 0..3 {
                     plan.rounds.push(plan.round(&mut draw));

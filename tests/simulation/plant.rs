@@ -143,7 +143,7 @@ impl Plant {
     }
 }
 
-/// Rolls the disks of the voters in `which` back by several seconds, and partitions them from all other nodes.
+/// Rolls back the disks of the voters in `which` by several seconds, and partitions those voters from all other nodes.
 async fn roll_back_disks(lab: &Arc<Lab>, which: &[u64]) {
     sleep_ms(1_000).await;
     let mut copies = Vec::new();

@@ -42,8 +42,9 @@ async fn probe(lab: &Arc<Lab>, node: &Node, cluster: &Cluster) {
     };
     let scheduler = Scheduler::simulated(node.id, outlets, checker(lab, node.id));
     let sink = report_sink(cluster, &Metrics::default());
-    // As in the product, the reporter starts from the node's wall clock, which may be wrong. The node's checks of its
-    // own network always succeed, because a simulated node without a network cannot report anything anyway.
+    // As in the product, the health reporter is initialised with the node's wall clock, which may be wrong. The check
+    // of the node's own network connectivity is stubbed to always succeed, because a simulated node without a network
+    // cannot report anything anyway.
     let references: ReferenceCheck = Arc::new(|| Box::pin(async { Some(true) }));
     let hears: PeerCheck = Arc::new(|_| Box::pin(async { false }));
     let states = cluster.watch();

@@ -38,7 +38,7 @@ pub struct Setup {
 }
 
 impl Default for Setup {
-    /// Returns a setup of three nodes with the lab GeoIP database.
+    /// Returns a setup of three nodes with the test GeoIP database `lab-city.mmdb`.
     fn default() -> Self {
         let geoip_files = vec![tree::data("place/lab/lab-city.mmdb")];
         Self {
@@ -66,7 +66,8 @@ impl Setup {
         node
     }
 
-    /// Writes `node.toml` for a node whose identity exists, and mounts its data disk if the disk must survive restarts.
+    /// Writes `node.toml` for a node whose identity exists. If the setup has both separate hosts and small data disks,
+    /// also mounts the node's disk, so that it survives restarts.
     fn prepare(&self, node: &Node) {
         node.write_config(&self.geoip_files);
         if let (Some(mib), Some(_)) = (self.disk_mib, &self.hosts) {
@@ -149,7 +150,7 @@ impl Cluster {
     }
 
     /// Adds and starts an observer with the upstream nodes `from` (`host:port`). The observer is not added to `nodes`.
-    /// If the nodes have separate network namespaces, the observer runs in the one that follows the last node's.
+    /// If the nodes have separate network namespaces, the observer runs in the first namespace that no member uses.
     pub fn add_observer(
         &mut self,
         name: &str,

@@ -10,8 +10,8 @@
 //! value.
 //!
 //! An operation with an unknown outcome may take effect at any time after its start, or never. Trying all its positions
-//! would take too long, so it is placed only directly before an operation whose result requires it. That is enough,
-//! because an operation that no client observed is equivalent to one that never happened.
+//! would take too long, so it is placed only directly before an operation whose result requires it. No other position
+//! needs to be tried: if no client observed its effect, it can be treated as never having happened.
 
 use std::collections::HashSet;
 
@@ -45,8 +45,8 @@ pub struct Operation {
 }
 
 impl RegisterOp {
-    /// Returns the register's value after this operation, or `None` if the operation's result is impossible with the
-    /// previous value.
+    /// Applies this operation to a register that holds `value`, and returns the new value. Returns `None` if the
+    /// operation's recorded result is impossible for that `value`.
     fn step(self, value: RegisterValue) -> Option<RegisterValue> {
         match self {
             Self::Read(seen) => (seen == value).then_some(value),
@@ -163,8 +163,8 @@ pub fn check(operations: &[Operation]) -> Result<(), String> {
         let operation = event.operation;
         if event.begins {
             let (action, lost) = (operations[operation].action, operations[operation].is_lost());
-            // After an operation with an unknown outcome, place only an operation whose result would be impossible
-            // without it.
+            // If the last placed operation has an unknown outcome, the next operation must depend on it. Skip this
+            // operation if its result would also have been possible before that last operation.
             let preceding_lost = order.last().filter(|(last, _)| operations[*last].is_lost());
             let is_needed = preceding_lost.is_none_or(|(_, before)| action.step(*before).is_none());
             let next = action.step(value).filter(|_| is_needed).filter(|next| {

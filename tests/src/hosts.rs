@@ -145,7 +145,8 @@ impl Hosts {
         self.nft(from, &format!("add rule ip lab out {selector} reject with tcp reset"));
     }
 
-    /// Blocks or unblocks all TCP packets from a host to the port of `to`, for any destination address.
+    /// Blocks or unblocks all TCP packets that a host sends to one port. Only the port of `to` is used, so the block
+    /// applies to every destination address.
     pub fn set_blocked(&self, index: usize, to: SocketAddr, blocked: bool) {
         let verb = if blocked { "add" } else { "delete" };
         self.nft(index, &format!("{verb} element ip blind ports {{ {} }}", to.port()));

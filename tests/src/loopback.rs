@@ -26,7 +26,7 @@ pub fn fresh_port() -> u16 {
     std::iter::repeat_with(next).take(100).find(is_free).expect("a port is free")
 }
 
-/// Returns address `number` of a process, counting from 0.
+/// Returns the loopback address with index `number` (from 0) in the range reserved for a process ID.
 fn nth(process: u32, number: u32) -> IpAddr {
     assert!(number < 750, "a process may use at most 750 loopback addresses");
     let [_, _, high, low] = process.to_be_bytes();

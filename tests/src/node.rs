@@ -177,8 +177,9 @@ impl Node {
             command.args(["--join", address, "--token-file"]).arg(token);
         }
         command.envs(self.environment.iter().cloned());
-        // Use a separate process group, so that a frozen node stays frozen. The kernel would wake stopped processes in
-        // the shell's group when the shell exits. The node still exits when its stdin closes.
+        // Use a separate process group, so that a frozen node stays frozen. When the shell that started the tests
+        // exits, the kernel wakes the stopped processes in its group. The node cannot outlive the test, because it
+        // exits when its stdin closes.
         command.process_group(0);
         self.process = Some(Process::start(&self.name, &mut command, &self.log_path()));
     }

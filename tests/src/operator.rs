@@ -6,7 +6,8 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// The default of `--timeout`, except for the `geo` commands, which wait for minutes.
+/// The default of `gslbctl --timeout`, in seconds. It does not apply to the `geo` commands, whose default is several
+/// minutes.
 const DEFAULT_TIMEOUT_S: u32 = 10;
 
 /// A `gslbctl` binary together with a context file.

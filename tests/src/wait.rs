@@ -1,4 +1,5 @@
-//! Polls a condition until a deadline. Every function multiplies its timeout by the slowdown factor.
+//! Polls a condition until a deadline. The polling functions multiply their timeout by the slowdown factor, which is
+//! above 1 on slow machines.
 
 use gslb_slowdown::scaled;
 use std::fmt::Debug;
@@ -11,8 +12,8 @@ const INTERVAL_MIN: Duration = Duration::from_millis(25);
 
 const INTERVAL_MAX: Duration = Duration::from_millis(300);
 
-/// Returns the pause before the next poll, given the total time waited and the duration of the last poll. A poll may
-/// start a process, so frequent polls would take CPU time from the awaited work.
+/// Returns the pause before the next poll. It grows with the total time waited and with the duration of the last poll.
+/// A poll may start a process, so frequent polls would take CPU time from the awaited work.
 fn interval(waited: Duration, took: Duration) -> Duration {
     (waited / 10).max(took * 3).clamp(INTERVAL_MIN, INTERVAL_MAX)
 }

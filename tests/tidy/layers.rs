@@ -16,7 +16,7 @@ const DATA_PATH: &[Row] = &[
 ];
 
 const NODE: &[Row] = &[
-    // These modules are shared by the features.
+    // The following modules are shared infrastructure, which the feature modules build on.
     ("compiling", &[]),
     ("config", &[]),
     ("probe", &[]),
@@ -142,8 +142,8 @@ const CONSENSUS: &[Row] = &[
     ("raft", &["background", "dial", "follow"]),
 ];
 
-/// The crates that have several layers, each with its table. Dependencies between crates are declared in their
-/// Cargo.toml.
+/// The crates whose modules are layered, each with its table of allowed module dependencies. Dependencies between
+/// crates are not listed here, because each Cargo.toml declares them.
 const CRATES: &[(&str, &[Row])] =
     &[("gslb-node/data-path", DATA_PATH), ("gslb-node", NODE), ("gslb-consensus", CONSENSUS)];
 
@@ -274,8 +274,8 @@ fn the_table_has_no_cycle() {
     }
 }
 
-/// Returns the locations at which the given crates use one of `words`. `is_allowed` can exempt a use, based on the file
-/// and the preceding line.
+/// Returns the source locations at which the given crates use one of `words`. A use is skipped if `is_allowed` returns
+/// true for its file and the preceding line.
 fn find_forbidden(
     crates: &[&str],
     words: &[&str],

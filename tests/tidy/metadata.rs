@@ -128,8 +128,8 @@ fn gslbctl_has_no_daemon_dependencies() {
         command.args(["--edges", "normal,build", "--prefix", "none", "--target", target]);
         let tree = output(&mut command);
         assert!(tree.contains("\nclap v"), "{tree}");
-        // `gslbctl` may depend on the data path crate, which `replay` uses. That crate does no I/O, because its sockets
-        // are in gslb-serve.
+        // The data path crate is not in this list of banned dependencies, because `gslbctl replay` uses it. That crate
+        // does no I/O; the sockets are in gslb-serve.
         for node in ["gslb-consensus v", "gslb-serve v", "openraft", "redb", "hickory-server"] {
             assert!(!tree.lines().any(|line| line.starts_with(node)), "{target}: {node}");
         }

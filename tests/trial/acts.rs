@@ -82,7 +82,8 @@ fn change(stage: &Stage, board: &Board, act: Action, until_ms: u64) {
         board.tally.note(label(act));
     }
     board.wait_ms(until_ms);
-    // The change may end as soon as the first attempt to revert it is sent, so stop checking answers against it.
+    // Stop checking that answers omit the excluded addresses. They may return as soon as the first request to revert
+    // the change is sent.
     if let Some(exclusion) = &exclusion {
         exclusion.is_ending.store(true, Ordering::SeqCst);
     }
@@ -106,7 +107,7 @@ fn attempt(stage: &Stage, board: &Board, line: &str) -> Option<Value> {
     None
 }
 
-/// Runs a `gslbctl --json` command against a varying node, and returns its output.
+/// Runs a `gslbctl --json` command, and returns its output. The node that is contacted first varies from call to call.
 fn run_gslbctl(stage: &Stage, board: &Board, line: &str) -> CommandOutput {
     let at = usize::try_from(board.elapsed_ms()).unwrap_or(0) % stage.operators.len();
     stage.operators[at].attempt(line, &["--json"])
@@ -176,8 +177,8 @@ fn follow(stage: &Stage, board: &Board, (region, number, for_ms): (usize, u64, u
     }
 }
 
-/// Records that answers must not contain the drilled region. This applies from the revision of the drill step that
-/// removed the region's last traffic.
+/// Records that answers must not contain the drilled region. This applies from the revision at which the drill reduced
+/// the region's traffic to zero.
 fn exclude_region(board: &Board, region: usize, drill: &Value) -> Option<Arc<Exclusion>> {
     let step = drill["steps"].as_array()?.iter().find(|step| step["kept_per_mille"] == 0)?;
     let exclusion = Arc::new(Exclusion {

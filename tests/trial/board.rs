@@ -45,8 +45,8 @@ pub(crate) struct Exclusion {
     pub(crate) description: String,
     pub(crate) addresses: Vec<String>,
     pub(crate) since: Revision,
-    /// Whether the addresses are excluded from answers by a drill. A drill ends by itself, so the test learns only
-    /// afterwards whether it was still active at a given time.
+    /// Whether a drill is what excludes the addresses from answers. A drill ends by itself, so the test can determine
+    /// only afterwards whether the drill was still active at a given time.
     pub(crate) is_drill: bool,
     pub(crate) is_ending: AtomicBool,
 }
@@ -167,8 +167,8 @@ impl Board {
         lock(&self.exclusions).push(Arc::clone(exclusion));
     }
 
-    /// Records a suspected violation at time `at_ms`. It counts as a violation only if the drill was still running
-    /// then.
+    /// Records a suspected violation: an answer at time `at_ms` that contained a drilled region. It counts as a
+    /// violation only if the drill turns out to have still excluded the region then.
     pub(crate) fn suspect(&self, at_ms: u64, message: String) {
         lock(&self.suspects).push((at_ms, message));
     }

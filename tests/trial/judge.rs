@@ -71,8 +71,8 @@ fn take_sample(
             let returned: AddressSet = answer.data().into_iter().collect();
             let mut allowed = states.answers(name);
             if drill {
-                // While a drill gradually shifts traffic, also allow the answers that result from excluding any one
-                // region.
+                // A drill shifts traffic away from its region gradually. During a drill, therefore also allow every
+                // answer that would be valid with one region excluded.
                 (0..REGIONS.len()).for_each(|r| allowed.extend(states.without(r).answers(name)));
             }
             if !allowed.contains(&returned) {

@@ -81,7 +81,8 @@ fn check_exclusion(
     (at_ms, context, served): (u64, &str, Revision),
 ) {
     let returned = answer.data().into_iter().find(|address| exclusion.addresses.contains(address));
-    // Check this after the response has arrived, because an exclusion that ended during the query does not apply.
+    // Check whether the exclusion is ending only now that the response has arrived. An exclusion that ended during the
+    // query does not apply to it.
     if exclusion.is_ending.load(Ordering::SeqCst) {
         return;
     }

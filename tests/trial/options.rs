@@ -1,4 +1,4 @@
-//! Command-line options of the trial.
+//! Command-line options of `trial`, the randomised fault injection test.
 
 use clap::Parser;
 use gslb_tests::standalone::HarnessOptions;

@@ -57,8 +57,8 @@ impl States {
             };
             (0..ENDPOINTS).filter(is_eligible).map(address_of).collect()
         };
-        // Use the endpoints that are up. If no region has any, also allow endpoints that are down. If there are still
-        // none, also allow endpoints that are drained or forced down.
+        // Find the regions that have eligible endpoints. At first, only endpoints that are up are eligible. If no
+        // region has one, add the endpoints that are down. As a last resort, add those that are drained or forced down.
         for worst in [State::Up, State::Down, State::Excluded] {
             let regions = (0..REGIONS.len()).map(|region| addresses_in(region, worst));
             let mut candidates: Vec<AddressSet> =

@@ -127,8 +127,8 @@ impl<'a> Dealer<'a> {
         let mut at_ms = CALM_MS;
         for round in 1.. {
             let mut deck = DECK.to_vec();
-            // Add the failure of all endpoints only to every third pass through the deck, because it takes a long time.
-            // Short runs end before the first such pass.
+            // The fault in which all endpoints fail takes a long time, so add it to the deck of faults only in every
+            // third pass. Short runs end before it is first added.
             if round % 3 == 2 {
                 deck.push(Card::Everywhere);
             }
@@ -163,8 +163,8 @@ impl<'a> Dealer<'a> {
                     region_of(endpoint) == region
                 })
             }
-            // Fail all endpoints together, so that this fault alone fills the one-minute window of the mass-failure
-            // brake.
+            // Fail all endpoints at the same time. The mass-failure brake counts failures within a one-minute window,
+            // and this fault must be enough to engage it without other faults.
             Card::Everywhere => self.deal_to_all(at_ms, FaultKind::Broken, true, |_| true),
         }
     }

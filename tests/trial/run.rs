@@ -1,4 +1,5 @@
-//! Runs one trial: starts the cluster, executes the plan, waits for recovery, and reports the result.
+//! Runs the fault injection test once: starts the cluster, executes the plan, waits for recovery, and reports the
+//! result.
 
 use crate::board::Board;
 use crate::options::Options;
@@ -75,7 +76,7 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> Result<String, String> {
     }
 }
 
-/// Runs `work`, and ends the trial with a violation if it panics.
+/// Runs `work`. If it panics, reports a violation and ends the test.
 fn abort_on_panic<T>(board: &Board, work: impl FnOnce() -> T) -> T {
     struct Guard<'a>(&'a Board);
     impl Drop for Guard<'_> {
@@ -94,8 +95,8 @@ fn required_events(plan: &Plan) -> Vec<&'static str> {
     if plan.faults.iter().any(|fault| fault.everywhere) {
         wanted.push("sample while the brake was active");
     }
-    // Require an answer during a drill only if the plan has many drills, because an aborted drill may end before any
-    // query is sent.
+    // If the plan has many drills, at least one answer must have been checked during a drill. Do not require this with
+    // few drills, because an aborted drill may end before any query is sent.
     let drills = plan.acts.iter().filter(|act| matches!(act.event, Action::Drill(_))).count();
     if drills > 4 {
         wanted.push("answer during a drill");

@@ -14,7 +14,8 @@ use std::time::{Duration, Instant};
 /// Interval at which a flapping endpoint changes its health. It is just long enough for a verdict to change.
 const FLAP_INTERVAL: Duration = Duration::from_millis(1_200);
 
-/// Response delay of an endpoint that exceeds the probe timeout of 1 s. `SLOWER_DELAY` stays within that timeout.
+/// Response delay of an endpoint that is too slow for the probe timeout of 1 s. `SLOWER_DELAY` below is for an endpoint
+/// that is slow but still meets that timeout.
 const TOO_SLOW_DELAY: Duration = Duration::from_millis(2_500);
 const SLOWER_DELAY: Duration = Duration::from_millis(250);
 

@@ -1,4 +1,4 @@
-//! The trial's environment: three nodes on separate hosts, and the endpoints that they probe.
+//! The environment of the fault injection test: three nodes on separate hosts, and the endpoints that they probe.
 
 use crate::api::Api;
 use crate::certificates::{Certificates, NAME};
@@ -31,7 +31,7 @@ pub(crate) const POOLS: [&str; 2] = ["web", "shop"];
 pub(crate) const COOLDOWN_MS: u64 = 2_000;
 pub(crate) const HOLD_MS: u64 = 10_000;
 
-/// A steered name that the trial queries, with its pool and policy.
+/// A steered name that the test queries, with its pool and policy.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Name {
     pub(crate) name: &'static str,
@@ -46,7 +46,7 @@ pub(crate) const NAMES: [Name; 4] = [
     Name { name: "pay.shop.example.", pool: 1, policy: "first-fra" },
 ];
 
-/// The hosts, mock endpoints and clients that all threads of the trial share.
+/// The hosts, mock endpoints and clients that all threads of the test share.
 pub(crate) struct Stage {
     pub(crate) hosts: Arc<Hosts>,
     pub(crate) servers: Vec<Server>,

@@ -24,8 +24,8 @@ const TRANSITIONS_PER_FAULT: usize = 2;
 /// Additional transitions allowed for a flapping endpoint. Nodes see each flap at slightly different times, which can
 /// cause one more cycle.
 const FLAPPING_EXTRA_TRANSITIONS: usize = 2;
-/// Maximum number of transitions that a failure of all endpoints explains. The mass-failure brake may revert the first
-/// failures, and apply them again when it is released.
+/// Maximum number of health transitions of one endpoint that are allowed when all endpoints fail together. The
+/// mass-failure brake may revert the first failures, and apply them again when it is released.
 const MASS_FAILURE_TRANSITIONS: usize = 6;
 
 /// The text in a transition's reason that marks it as caused by the mass-failure brake.
@@ -110,8 +110,8 @@ impl Transitions {
                 .filter(|cause| cause.endpoint == endpoint)
                 .map(explained_transitions)
                 .sum();
-            // The first verdict also counts as a transition. Each transition that the mass-failure brake caused allows
-            // two: itself, and one more afterwards.
+            // Allow one transition for the endpoint's first verdict. For each transition that the mass-failure brake
+            // caused, allow that transition and one more after it.
             let allowed =
                 1 + explained + 2 * by_brake + TRANSITIONS_PER_FAULT * lock(&board.stalls_ms).len();
             if transitions.len() > allowed {
@@ -124,8 +124,8 @@ impl Transitions {
     }
 }
 
-/// Checks that a fault caused a transition to down. Skips faults that were short, seen by only one node, flapping, or
-/// within the probe timeout.
+/// Checks that a fault caused its endpoint to be marked down. Skips a fault if it was short or only one node saw it.
+/// Also skips flapping, and slow responses that still met the probe timeout.
 fn check_detected(board: &Board, cause: &Cause, turns: &[&Transition]) {
     let Span { from_ms, to_ms: Some(to_ms) } = cause.span else { return };
     let is_plain = cause.by_all && !matches!(cause.kind, FaultKind::Slower | FaultKind::Flapping);

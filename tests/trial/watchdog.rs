@@ -1,4 +1,4 @@
-//! Prints the trial's progress, and detects pauses of the test process itself.
+//! Prints the progress of the fault injection test, and detects pauses of the test process itself.
 
 use crate::board::{Board, lock};
 use crate::server::Server;

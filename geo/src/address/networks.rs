@@ -9,8 +9,8 @@ use std::net::IpAddr;
 #[derive(Clone, Debug)]
 pub struct NetworkTable {
     prefixes: Vec<Prefix>,
-    /// The longest prefix for each address, as a position in `prefixes` counted from 1. The number 0 marks addresses
-    /// outside all prefixes.
+    /// Maps each address to the longest prefix that contains it. The value is the prefix's position in `prefixes`,
+    /// counted from 1, or 0 if no prefix contains the address.
     pub(crate) v4: Runs<u32, u32>,
     pub(crate) v6: Runs<u64, u32>,
 }

@@ -1,6 +1,6 @@
 //! Sorted address ranges ("runs"), the data structure in which all tables are stored, merged and searched.
 
-/// An address, or its leading bits, as an integer by which ranges are sorted.
+/// An integer key by which address ranges are sorted. It holds an IPv4 address or the leading bits of an IPv6 address.
 pub(crate) trait Key: Copy + Ord + std::fmt::Debug {
     /// Width of the key in bits: 32 for an IPv4 address, 64 for the top half of an IPv6 address.
     const BITS: u8;
@@ -88,7 +88,7 @@ impl<K: Key, V: Copy + PartialEq> Runs<K, V> {
         }
     }
 
-    /// Assigns `value` to the block of `2^(BITS - length)` keys that starts at `first`. Keys after the block get
+    /// Assigns `value` to all keys in the prefix of `length` bits that starts at `first`. Keys after that prefix get
     /// `value_after` until a later call overwrites them.
     pub(crate) fn push_block(&mut self, first: K, length: u8, value: V, value_after: V) {
         self.push(first, value);

@@ -37,8 +37,8 @@ fn unpack() -> Result<Places, LoadFault> {
     Ok(Places::assemble(&interner, &v4, &v6))
 }
 
-/// Decompresses and parses one built-in file of address ranges. The file counts in units of `2^unit_bits` table keys,
-/// that is, in /24 or /48 networks.
+/// Decompresses and parses one built-in file of address ranges. The numbers in the file count /24 (IPv4) or /48 (IPv6)
+/// networks. Each such network covers `2^unit_bits` table keys.
 fn parse_ranges<K: Key>(
     packed: &[u8],
     unit_bits: u8,

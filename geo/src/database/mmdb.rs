@@ -11,7 +11,7 @@ use serde::de::IgnoredAny;
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 
-/// Maximum number of field names that an error message shows. The next constant limits the length of each name.
+/// Maximum number of field names that an error message shows. `MAX_FIELD_NAME_CHARS` limits the length of each name.
 const MAX_FIELDS_SHOWN: usize = 20;
 const MAX_FIELD_NAME_CHARS: usize = 40;
 

@@ -109,8 +109,8 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// Returns the code, such as a country code, from a nested map or a flat field. If this value is not a code but,
-    /// for example, a country name, returns the previously found code `known`.
+    /// Returns the code, such as a country code, from a nested map or a flat field. If the field holds something else,
+    /// such as a country name, returns `known`, which is the code found earlier.
     fn code_or_text(&self, known: Option<&'a str>) -> Option<&'a str> {
         self.code.or(self.text.filter(|text| text.len() == 2)).or(known)
     }

@@ -94,7 +94,7 @@ impl BackupFile {
         self.geoip.iter().map(|(file, _)| file)
     }
 
-    /// Returns the GeoIP files that belong to the active rollout but are missing from the backup.
+    /// Returns the files of the active GeoIP rollout that are missing from the backup.
     pub fn missing_geoip_files(&self) -> impl Iterator<Item = &GeoIpFileInfo> {
         let active = self.backup.state.places.active.files.iter();
         active.filter(|wanted| !self.geoip_files().any(|file| file == *wanted))

@@ -35,7 +35,7 @@ pub struct About {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Backup {
     pub about: About,
-    /// The replicated state. It lacks its secrets while they are stored encrypted in `sealed`.
+    /// The replicated state. If `sealed` is set, the secrets have been moved there and are missing from this state.
     pub state: State,
     /// The state's secrets, encrypted with the cluster key. `None` if there are no sealed secrets.
     sealed: Option<Vec<u8>>,

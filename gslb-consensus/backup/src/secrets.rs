@@ -21,8 +21,8 @@ pub(super) fn take(state: &mut State) -> Option<State> {
         Arc::make_mut(&mut secrets.config).monitors = with_secrets.collect();
         hide(Arc::make_mut(&mut state.config));
     }
-    // Move the newest audit entry with a secret together with all older entries. The remaining entries then still form
-    // a hash chain without gaps.
+    // Move the newest audit entry that may contain a secret, and all older entries, into `secrets`. The entries that
+    // stay in the state then still form a hash chain without gaps.
     let last_with_secret = state.audit.entries.iter().rposition(|entry| may_contain_secret(entry));
     if let Some(newest) = last_with_secret {
         let audit = Arc::make_mut(&mut state.audit);
@@ -47,7 +47,8 @@ pub(super) fn put_back(state: &mut State, secrets: State) {
     }
 }
 
-/// Removes the HTTP headers whose values are hidden, and returns the monitors that had such a header.
+/// Removes the HTTP headers whose secret value was replaced by `(hidden)`, and returns the monitors that had such a
+/// header.
 pub(super) fn remove_hidden_headers(state: &mut State) -> Vec<MonitorId> {
     let affected_monitors = remove_hidden(Arc::make_mut(&mut state.config));
     if !affected_monitors.is_empty() {

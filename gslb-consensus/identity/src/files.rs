@@ -104,8 +104,8 @@ pub(super) fn replace_pair(
 
 /// Completes a pending [`replace_pair`], including one that a crash interrupted.
 pub(super) fn finish_pair(dir: &Path, cert: &str, key: &str) -> Result<(), IdentityError> {
-    // The certificate is staged last and renamed last. If a staged certificate exists, its key has therefore been
-    // written completely.
+    // Do nothing unless a staged certificate exists. The certificate is staged after its key and renamed after its key,
+    // so a staged certificate proves that the key was written completely.
     if !dir.join(format!("{cert}{NEXT_SUFFIX}")).exists() {
         return Ok(());
     }

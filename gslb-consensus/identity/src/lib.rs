@@ -18,8 +18,9 @@
 //! `.../observer/<id>`. An admin has all permissions unless the replicated state restricts them. A user has only the
 //! permissions that the replicated state grants.
 //!
-//! A node's certificate also names `n<id>.<cluster>.gslb.internal`. Nodes dial each other by that name, so a connection
-//! to the wrong node fails in the TLS handshake, before any Raft data is sent.
+//! A node's certificate also names `n<id>.<cluster>.gslb.internal`. Nodes use that name as the TLS server name when
+//! they connect to each other. A connection to the wrong node therefore fails in the TLS handshake, before any Raft
+//! data is sent.
 
 pub mod crypto;
 

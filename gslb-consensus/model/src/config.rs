@@ -81,7 +81,8 @@ impl Config {
 
     /// Returns the most specific zone that contains `name`.
     pub fn zone_of(&self, name: &DnsName) -> Option<&Arc<Zone>> {
-        // In canonical order, all names in a zone directly follow its apex.
+        // Start with the last zone apex that sorts at or before `name`. In canonical order, all names in a zone
+        // directly follow its apex, so the wanted zone is that zone or one of its ancestors.
         let (last, zone) = self.zones.range(..=name).next_back()?;
         if name.is_in(last) {
             return Some(zone);

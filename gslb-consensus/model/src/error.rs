@@ -73,7 +73,7 @@ impl std::error::Error for Faults {}
 
 /// Maximum number of diagnostics that are displayed individually.
 pub(super) const SHOWN_MAX: usize = 50;
-/// Maximum number of message kinds that get their own count in the summary of the diagnostics that are not displayed.
+/// Maximum number of message kinds in the summary of omitted diagnostics. The summary shows one count per kind.
 const KINDS_MAX: usize = 10;
 
 /// Formats diagnostics for display, one per line. Beyond the first `SHOWN_MAX`, only a count for each kind is shown.

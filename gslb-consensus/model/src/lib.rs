@@ -1,5 +1,8 @@
 //! The configuration model: the objects that an operator declares and the cluster replicates.
 //!
+//! A zone holds static records and steered names. A steered name refers to a pool of endpoints, which are spread over
+//! regions, and to a policy, whose filters choose a region. The pool's monitor probes the endpoints.
+//!
 //! ```text
 //! zone ----- static records              monitor ---- how an endpoint is probed
 //!  |                                        |

@@ -42,7 +42,7 @@ pub const TIERS_MAX: usize = 16;
 /// Maximum share of answers that a healthy failover tier passes to the next tier, in thousandths.
 pub const TRICKLE_MAX: u16 = 500;
 pub const FILTERS_MAX: usize = 16;
-/// Maximum number of operator-defined prefixes.
+/// Maximum number of prefixes for which the operator overrides the GeoIP location.
 pub const PLACES_MAX: usize = 100_000;
 /// Maximum number of addresses in one answer.
 pub const ANSWERS_MAX: u8 = 8;
@@ -154,11 +154,11 @@ pub const DEAD_MS_MIN: u64 = 1_000;
 pub const DEAD_MS_MAX: u64 = 24 * 3_600_000;
 /// Maximum size of a staged configuration chunk, in bytes. A smaller configuration is sent in a single command.
 pub const CHUNK_BYTES_MAX: usize = 256 << 10;
-/// Maximum number of chunks that are staged at a time.
+/// Maximum number of configuration chunks that are staged at a time.
 pub const STAGED_CHUNKS_MAX: usize = 4_096;
 /// Maximum total size of the staged chunks, in bytes.
 pub const STAGED_BYTES_MAX: usize = 256 << 20;
-/// Time after which an unused staged chunk expires, in ms of cluster time.
+/// Time after which an unused staged configuration chunk expires, in ms of cluster time.
 pub const STAGED_MS: u64 = 600_000;
 /// Maximum size of a configuration assembled from chunks, in bytes.
 pub const CONFIG_BYTES_MAX: usize = 512 << 20;
@@ -177,7 +177,8 @@ pub const UPDATE_INVERSE_BYTES_MAX: usize = 256 << 10;
 pub const CAPACITY_MAX: u32 = 1_000_000_000;
 /// Maximum value of a region's limit on open connections.
 pub const CONNECTIONS_MAX: u32 = 1_000_000_000;
-/// Maximum value of the setting for how many clients one DNS answer brings to a region.
+/// Maximum value of a region's setting for the number of clients per DNS answer. One answer serves many clients,
+/// because resolvers cache it.
 pub const CLIENTS_PER_ANSWER_MAX: u32 = 1_000_000;
 /// Maximum absolute value of a region's bias, in percent.
 pub const BIAS_MAX: i8 = 99;

@@ -1,7 +1,7 @@
 //! The factor by which tests extend their deadlines on a slow machine.
 //!
-//! Test nodes inherit the environment variable `GSLB_TEST_SLOWDOWN` and apply the factor to the `patient` Raft timers.
-//! Nothing else in the product depends on the factor.
+//! Nodes that a test starts inherit the environment variable `GSLB_TEST_SLOWDOWN`. They apply the factor to their Raft
+//! timers if they use the `patient` test profile. Nothing else in the product depends on the factor.
 
 use std::sync::OnceLock;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Connections to other nodes: HTTP/2 over mutual TLS.
+//! Connections to other nodes: HTTP/2 over mutual TLS. The `raft` and `follow` modules both create their clients with
+//! `builder`, which presents this node's certificate and uses the caller's name resolver.
 //!
 //! ```text
 //! raft (log, votes, snapshots)  --+

@@ -31,12 +31,12 @@ pub(crate) struct FeederStatus {
     pub(crate) path: Vec<FeedHop>,
 }
 
-/// A callback that returns the node's quorum age (the time since it last knew of a quorum) and the nodes that relayed
-/// its state. It returns `None` if the node has no state to feed, or is too many hops from a member.
+/// A callback that returns two values: the time since this node last knew of a quorum, and the nodes that relayed its
+/// state. It returns `None` if the node has no state to send to followers, or is too many hops from a member.
 pub(crate) type FeederStatusSource = Arc<dyn Fn() -> Option<FeederStatus> + Send + Sync>;
 
-/// The results of a node's own probes. Only endpoints for which the node bases its DNS answers on those results are
-/// included.
+/// The results of a node's own probes, by endpoint. An endpoint is included only if the node's DNS answers use the
+/// node's own result for it.
 pub(crate) type Probes = BTreeMap<EndpointId, bool>;
 
 #[derive(Clone, Debug)]
@@ -76,6 +76,9 @@ pub(crate) struct FeedBroadcast {
 }
 
 /// The state and messages that were last sent to followers.
+///
+/// The state's checksum ("sum") is computed in full when the first follower joins, and is then updated with each
+/// change. It is discarded if the state changes while there are no followers.
 ///
 /// ```text
 ///  no sum ---- follower joins: compute in full ---> sum -- change: update the sum -+
@@ -220,7 +223,8 @@ impl FeedBroadcast {
     async fn broadcast_change(&self, state: Arc<State>) {
         let (old, sum) = {
             let mut sent = self.sent();
-            // No follower can join while this lock is held.
+            // Holding this lock keeps a follower from joining between the count of followers and the discarding of the
+            // checksum.
             match sent.sum.filter(|_| self.followers() > 0) {
                 Some(sum) => (Arc::clone(&sent.state), sum),
                 None => {
@@ -258,8 +262,8 @@ impl FeedBroadcast {
 
     /// Subscribes a new follower. `have` identifies the state that the follower already has, if any.
     pub(super) async fn join(&self, have: Option<Mark>) -> Joined {
-        // Subscribe already while waiting for the checksum. This counts as a follower, so the checksum is not discarded
-        // once it is computed.
+        // Take a placeholder subscription while waiting for the state checksum. The placeholder counts as a follower,
+        // so a state change does not discard the checksum once it is computed.
         let placeholder = self.sender.subscribe();
         let (messages, sent, mark) = loop {
             {

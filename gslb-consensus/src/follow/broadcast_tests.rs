@@ -86,7 +86,8 @@ async fn change_during_checksum_is_not_missed() {
         let change = async { states.send_replace(state(index)) };
         let (mut joined, _) = tokio::join!(broadcast.join(None), change);
         wait_for_index(&broadcast, index).await;
-        // The new checksum must be either in the initial full state or in the message that follows.
+        // A follower that joins during a change must receive the checksum of the changed state, either with its initial
+        // full state or in the next message.
         let all = FeedBroadcast::sum_for_test(&state(index));
         let has_new_sum =
             |bytes: &[u8]| bytes.windows(all.len()).any(|window| window == all.as_slice());

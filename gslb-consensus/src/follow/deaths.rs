@@ -1,5 +1,9 @@
 //! Counts how often an observer's process dies while it receives, stores or loads a full state.
 //!
+//! After such a crash, the observer reads the feed without large objects, such as large zones, to learn the log index
+//! of the configuration. It then fetches the complete state once more. If it crashes again, it skips the large objects
+//! until the configuration changes.
+//!
 //! ```text
 //! crash --> follow without the large objects --> learn the configuration's index --> fetch the complete state
 //!                        ^                                    ^                        |            | stored
@@ -42,7 +46,7 @@ struct Record {
     deaths: u8,
     /// The number of attempts to receive, store or load a full state that are in progress.
     running: u8,
-    /// Index of the configuration that was last fetched after a crash.
+    /// Log index of the configuration whose complete state was last fetched after a crash.
     config_index: Option<u64>,
 }
 

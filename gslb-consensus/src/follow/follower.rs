@@ -1,5 +1,8 @@
 //! Follows the feed of one upstream node at a time, failing over to the next, for as long as the observer runs.
 //!
+//! The observer tries its configured upstream nodes first and then the members. It pauses if it could follow none of
+//! them. After a checksum mismatch or a gap in the feed, it requests the full state once from the same node.
+//!
 //! ```text
 //!  order: configured nodes, then members --> dial --> Hello, Full or nothing --> beats, deltas --+
 //!    ^   ^                                    | none   | unsuitable, cut off, behind             |
@@ -92,8 +95,8 @@ pub(crate) struct Follower {
     pub(crate) to_store: watch::Sender<Option<Arc<Serving>>>,
     pub(crate) progress: Arc<watch::Sender<FeedProgress>>,
     pub(crate) places: watch::Sender<GeoIpEdition>,
-    /// The revision at which the upstream node's probe results last changed, and those results. They include only the
-    /// results on which the upstream node bases its answers.
+    /// The upstream node's probe results, with the revision at which they last changed. An endpoint is included only if
+    /// the upstream node's DNS answers use its own result for that endpoint.
     pub(crate) probes: watch::Sender<(Revision, Probes)>,
     /// The last logged failure reason for each upstream node.
     pub(crate) logged_failures: BTreeMap<String, String>,
@@ -294,7 +297,8 @@ impl Follower {
 struct Stream {
     response: Response,
     decoder: FrameDecoder,
-    /// The counter of crashes during large transfers. `None` while this stream skips large objects.
+    /// The counter of crashes that happen while a large change is received. `None` if this stream skips large objects,
+    /// such as large zones.
     deaths: Option<Deaths>,
     /// Number of bytes received since the last complete state or heartbeat.
     received_bytes: usize,

@@ -1,5 +1,5 @@
-//! Downloads GeoIP files by hash from other nodes. Keeps the last two editions and any other files that are still
-//! needed.
+//! Downloads GeoIP files by hash from other nodes. An edition is a set of GeoIP files that are used together. The store
+//! keeps the last two editions, and any other files that are still needed.
 //!
 //! ```text
 //! places/<sha256>/<name>     a complete, verified file
@@ -121,7 +121,8 @@ impl PlaceStore {
         Err(io::Error::other(format!("the checksum of {} does not match", file.name)))
     }
 
-    /// Records the rollouts of a restored state as the newest editions, so that the next fetch keeps their files.
+    /// Records the GeoIP rollouts of a restored state as the newest editions (file sets), so that the next fetch does
+    /// not delete their files.
     ///
     /// # Errors
     /// Fails if the list of editions cannot be written.

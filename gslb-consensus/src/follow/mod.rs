@@ -12,9 +12,9 @@
 //! A follower that cannot keep up receives one catch-up delta instead of a longer queue. Followers are identified by
 //! their certificate and must be recorded in the state. A removed observer is disconnected within a second.
 //!
-//! A relay is an observer that feeds other observers. The feed passes through at most two nodes, and never forms a
-//! loop. If an observer has crashed twice while handling the same state, it skips large objects such as zones; see
-//! `deaths`.
+//! A relay is an observer that feeds other observers. The feed passes through at most two nodes before it reaches an
+//! observer, and never forms a loop. If an observer has crashed twice while handling the same state, it skips large
+//! objects such as zones; see `deaths`.
 
 mod broadcast;
 #[cfg(test)]

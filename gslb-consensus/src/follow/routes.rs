@@ -90,7 +90,7 @@ impl FromRequest<FeedServer> for ObserverRequest {
 }
 
 /// Returns the ID of the requesting observer. Fails if the observer is not recorded in the state, or if this node
-/// cannot feed it.
+/// cannot send the feed to that observer.
 fn admit(server: &FeedServer, peer: Option<&Peer>) -> Result<u64, Refusal> {
     let Some(Peer::Observer(id)) = peer else {
         return Err((StatusCode::FORBIDDEN, "only observers can follow the feed".to_owned()));

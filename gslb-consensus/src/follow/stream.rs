@@ -22,8 +22,8 @@ struct FollowerStream {
     follower_state: FollowerState,
 }
 
-/// Returns the feed stream for one follower. The stream ends when the observer is removed from the state, when this
-/// node can no longer feed, or when the state needs a newer feed protocol version.
+/// Returns the feed stream for one follower. The stream ends if the follower is removed from the state, or if this node
+/// can no longer send the feed. It also ends if the state needs a newer feed protocol version than the follower uses.
 pub(super) fn stream(
     broadcast: Arc<FeedBroadcast>,
     observer: u64,
@@ -55,7 +55,8 @@ impl FollowerStream {
                 return Some(bytes);
             }
             let received = self.messages.recv().await;
-            // Heartbeats arrive every second, so these conditions are checked at least once per second.
+            // Check after each message whether the stream must end. A heartbeat arrives every second, so the check runs
+            // at least that often.
             let state = self.hub.state();
             let is_recorded = state.observers.contains_key(&self.observer);
             if !is_recorded

@@ -183,8 +183,8 @@ impl Cluster {
             return Err(ProposeError::Stopped { reason: "the node is stopping".to_owned() });
         }
         let (core, proposal) = (Arc::clone(&self.core), proposal.into());
-        // Limit the number of concurrent commands only for operators. Node reports must get through even during a flood
-        // of API calls, and each kind of report comes from a single task anyway.
+        // Limit the number of concurrent commands only if an operator sent them. Reports from nodes must get through
+        // even during a flood of API calls. They need no limit, because each kind of report comes from a single task.
         let permit = match origin.caller.is_operator() {
             false => None,
             true => match Arc::clone(&core.operator_permits).try_acquire_owned() {

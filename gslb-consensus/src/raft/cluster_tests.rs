@@ -385,8 +385,8 @@ async fn initial_members_announce_changed_ports() {
 async fn leader_transfers_leadership_on_shutdown() {
     let lab = TestCluster::new();
     let [mut one, two, three] = lab.start_three().await;
-    // Retry, because on a busy machine the leader may not see the other voters as healthy, and they then hold a normal
-    // election.
+    // Repeat the shutdown until the leadership transfer succeeds. On a busy machine, the leader may consider the other
+    // voters unhealthy and skip the transfer, which causes a normal election.
     for attempt in 1.. {
         let index = write(&one).await;
         wait_for_index(&two, index).await;

@@ -61,7 +61,8 @@ pub(crate) struct Core {
     pub(crate) time: Timekeeper,
     /// Lock held while raising the cluster's format generation.
     pub(crate) generation_lock: tokio::sync::Mutex<()>,
-    /// Whether the other nodes expect this node to have a different data directory.
+    /// Whether the other nodes have recorded a different data directory UUID for this node, for example because its
+    /// data was wiped.
     pub(crate) wrong_data_folder: AtomicBool,
     /// The ID of the last removed node that contacted this node, and the time of that contact.
     pub(crate) last_stray: Mutex<Option<(u64, Instant)>>,
@@ -82,7 +83,8 @@ pub(crate) struct Core {
     pub(crate) last_tried: Mutex<Option<PutStaged>>,
     /// Time of the last confirmed quorum, in ms since `started`, plus one. 0 means that there has been no quorum yet.
     pub(crate) last_quorum_ms: AtomicU64,
-    /// Number of log entries between snapshots, which is also the number of entries kept for lagging nodes.
+    /// Number of log entries between two snapshots. The same number of entries stays in the log after a snapshot, for
+    /// lagging nodes.
     pub(crate) log_entries: u64,
     pub(crate) fault_injector: Option<Arc<dyn FaultInjector>>,
 }
@@ -156,8 +158,8 @@ impl Core {
         *stray = Some((id, Instant::now()));
     }
 
-    /// Returns the ID of a former member that recently contacted this node. Such a node was either removed or left
-    /// behind by a restore.
+    /// Returns the ID of a former member that recently contacted this node. Such a node was either removed, or belonged
+    /// to the cluster only before a restore from a backup.
     fn stray(&self) -> Option<u64> {
         let stray = *self.last_stray.lock().ignore_poison();
         stray.filter(|(_, at)| at.elapsed() < STRAY_REPORT_DURATION).map(|(id, _)| id)
@@ -219,8 +221,8 @@ impl Core {
     }
 
     fn status_of(metrics: &Metrics) -> RaftStatus {
-        // During joint consensus, both the old and the new voter set must agree. A new voter is reported as a voter
-        // only once the change is complete.
+        // Report a node as a voter only if it is in every voter set. During a membership change (joint consensus) there
+        // are two sets, so a new voter is reported only once the change is complete.
         let configs = metrics.membership_config.membership().get_joint_config();
         let votes = |id: &u64| configs.iter().all(|voters| voters.contains(id));
         let member = |(id, dial): (&u64, &super::types::Dial)| Member {

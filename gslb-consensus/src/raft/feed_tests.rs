@@ -155,8 +155,8 @@ async fn feed_reaches_two_hops_but_not_three() {
     assert!(matches!(refused, Err(ProposeError::Observer { .. })), "{refused:?}");
     near.linearizable().await.unwrap_err();
 
-    // An observer that follows two chained observers is refused. It never receives a state, so it cannot learn the
-    // member's address either.
+    // The third observer in a chain of observers is refused, because it is too far from a member. It never receives a
+    // state, so it cannot learn the member's address either.
     let third = lab.start_observer("third", third, &far);
     until_refused(&third, "follow a member").await;
 
@@ -187,7 +187,8 @@ async fn removed_observer_is_disconnected() {
     lab.put("us").await;
     assert_eq!(until_refused(&gone, "was removed").await.upstream, None);
     assert_eq!(gone.state().config, before.config, "the observer keeps its last state");
-    // The ID of a removed observer is never reused. A node with a member identity does not follow the feed.
+    // A new observer gets a higher ID than the removed observer. A node that starts with a member's identity does not
+    // follow the feed.
     let next = lab.observer("next").await;
     assert!(next.node_id > id);
     let member = identity(lab.dir.path(), &lab.authority, 77);

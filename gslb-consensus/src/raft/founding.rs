@@ -21,7 +21,8 @@ pub(in crate::raft) const PATH: &str = "/cluster/v1/hello";
 
 impl Core {
     /// Returns whether the cluster was already founded with another copy of this node. That is the case if another
-    /// initial member has recorded a different data directory for this node, or its removal.
+    /// initial member has recorded a different data directory for this node, or has recorded that this node was
+    /// removed.
     pub(in crate::raft) async fn has_begun_elsewhere(&self) -> bool {
         let others =
             self.identity.founders.iter().filter(|member| member.id != self.identity.node_id);

@@ -28,7 +28,8 @@ use gslb_model::EndpointId;
 use gslb_state::feed::{Assembly, FeedHop, GeoIpEdition, GeoIpFileInfo};
 use gslb_state::{Revision, State};
 
-/// A node feeds observers only if the feed has passed through at most this many nodes, counting the node itself.
+/// Maximum number of nodes that the feed may pass through before it reaches an observer. The count includes the member
+/// at which the feed starts.
 const FED_HOPS_MAX: usize = 2;
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -120,7 +121,8 @@ impl Core {
             None => (self.quorum_age(), Vec::new()),
             Some(part) => {
                 let current = part.progress.borrow();
-                // The distance to a member is unknown until the first heartbeat arrives.
+                // Return `None` until the first heartbeat arrives, because the feed's path from a member is unknown
+                // until then.
                 current.status.path.first()?;
                 (current.quorum_age(), current.status.path.clone())
             }

@@ -48,11 +48,11 @@ pub struct RaftStatus {
     pub quorum_age_ms: Option<u64>,
     /// The reason why the state machine or Raft as a whole has stopped.
     pub halted: Option<String>,
-    /// Whether the data directory differs from the directory with which this node ID joined the cluster, because it was
-    /// emptied or swapped. Such a node receives no log entries and does not vote.
+    /// Whether this node's data directory was emptied or swapped after the node joined the cluster. Such a node
+    /// receives no log entries and does not vote.
     pub has_wrong_data_folder: bool,
-    /// A node that recently contacted this node although it is no longer a member, because it was removed or predates a
-    /// restore.
+    /// A former member that recently contacted this node. It was either removed, or belonged to the cluster only before
+    /// a restore from a backup.
     pub stray: Option<u64>,
     /// The nodes that recently lost log entries that they had acknowledged to this node.
     pub lost_entries: BTreeSet<u64>,

@@ -1,5 +1,5 @@
-//! Keeps Raft running. A disk failure or a panic stops one Raft instance, which is then restarted, and never stops the
-//! node.
+//! Keeps Raft running. A disk failure or a panic stops only the Raft instance, and the node keeps running. Raft is
+//! restarted once the disk has free space, after a backoff of 1 to 60 s.
 //!
 //! ```text
 //!  start --> running -- storage error, panic, full disk --> stopped -- free space, 1..60 s --> restart
@@ -228,8 +228,8 @@ async fn monitor(core: &Core, running: &Running) -> Option<String> {
                 }
             }
             _ = applied.changed() => {
-                // Raise the snapshot threshold by the size of the staged chunks. The chunks are part of the state only
-                // briefly, so a snapshot that contains them would soon be obsolete.
+                // Do not count staged configuration chunks towards the size threshold that triggers a snapshot. The
+                // chunks are part of the state only briefly, so a snapshot that contains them would soon be obsolete.
                 let staged = core.view.state().staged.bytes() as u64;
                 if core.view.unsaved_bytes() > SNAPSHOT_BYTES + staged {
                     core.view.reset_unsaved();

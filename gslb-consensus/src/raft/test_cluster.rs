@@ -134,7 +134,8 @@ impl TestCluster {
         }
         for cluster in [&one, &two, &three] {
             until(cluster, "all three vote", |s, _| voters(s) == [1, 2, 3]).await;
-            // Wait for joint consensus to end. Until then, a quorum still needs both of the two previous voters.
+            // Wait until the membership change (joint consensus) is complete. Until then, a quorum still needs nodes
+            // from the old voter set, which has only two voters.
             let is_over = |raft: &Metrics| {
                 let configs = raft.committed_membership_config.membership().get_joint_config();
                 matches!(&configs[..], [all] if all.len() == 3)

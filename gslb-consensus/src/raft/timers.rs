@@ -122,8 +122,8 @@ impl Timers {
             max_payload_entries: 300,
             // Shorten the proposal queue, because the default of 65,536 proposals would hold minutes of work.
             api_channel_size: Some(1_024),
-            // Keep the backoff short, so that a returning node receives missed entries before it stops waiting for
-            // them.
+            // Keep the leader's retry backoff short. A node that comes back waits only a limited time for the entries
+            // that it missed, and must receive them within that time.
             backoff: "200ms 400ms ...1s".to_owned(),
             // If a follower's disk loses acknowledged entries, the leader resends them and reports the loss
             // (`LostEntries`). Without this option, the follower would receive nothing until the next election. An

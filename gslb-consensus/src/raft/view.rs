@@ -18,13 +18,13 @@ pub(crate) struct View {
     halted: watch::Sender<Option<String>>,
     /// Command bytes applied since the last snapshot. Counting them lets a few large commands trigger a snapshot too.
     unsaved_bytes: AtomicU64,
-    /// The next configuration, which this node has prepared before its command is applied.
+    /// The next configuration, which this node has decoded and checked in advance of applying its command.
     prepared: Mutex<Option<PreparedConfig>>,
 }
 
 impl View {
-    /// Publishes a state, unless a later state is already published. A restarted Raft produces such outdated states
-    /// while it replays its log.
+    /// Publishes a state, unless a later state is already published. After a restart, Raft replays its log and passes
+    /// through older states, which must not be published again.
     pub(crate) fn publish(&self, state: &State, applied: Applied) {
         if applied < *self.applied.borrow() {
             return;
@@ -75,7 +75,7 @@ impl View {
         self.halted.subscribe()
     }
 
-    /// Replaces the prepared configuration, and returns the previous one.
+    /// Replaces the precomputed next configuration, and returns the one that was stored before.
     pub(crate) fn set_prepared(&self, prepared: Option<PreparedConfig>) -> Option<PreparedConfig> {
         std::mem::replace(&mut self.prepared.lock().ignore_poison(), prepared)
     }

@@ -26,8 +26,8 @@ pub(super) struct Start {
 /// Finds the record that will start the audit trail once the expired records are deleted. Returns `None` if there is
 /// nothing to delete.
 pub(super) fn find_start(dir: &Path, cutoff: &Cutoff) -> io::Result<Option<Start>> {
-    // After a restore, the hash chain forks and continues from an earlier record. Never start the trail after such a
-    // fork, so require a lower number than that of every later record.
+    // A record may start the trail only if its number is lower than that of every later record. After a restore, the
+    // hash chain continues from an earlier record, and that earlier record must not be deleted.
     let mut lowest_later = u64::MAX;
     let mut is_start = |entry: &AuditEntry| {
         let precedes_later = entry.number < lowest_later;

@@ -69,7 +69,8 @@ async fn backdated_record_cannot_justify_deletion() {
     own.delete_expired(aged(500)).await.unwrap();
     let verdict = verify(dir.path(), &audit, &aged(500)).unwrap();
     assert_eq!((verdict.first, verdict.broken.unwrap().number), (500, 551));
-    // If the forged record gets a matching hash, its link to the next record breaks instead.
+    // If the forged record's hash is recomputed too, verification fails at the next record instead, which still links
+    // to the original hash.
     forged.hash = forged.computed_hash();
     all[550] = Arc::new(forged);
     let (dir, _) = trail(&all[550..], 8 << 20);

@@ -6,8 +6,9 @@
 //!                  the gap is closed when the lowest fetched record links to n
 //! ```
 //!
-//! A gap is filled from newest to oldest. Each record's hash is known before the record arrives, through a chain that
-//! ends in the committed state, so no node can insert a forged record.
+//! A gap is filled from newest to oldest. Each record contains the hash of its predecessor, and the newest hash is in
+//! the committed state. The hash of a missing record is therefore known before the record arrives, so no node can
+//! insert a forged record.
 
 use super::{line, read};
 use gslb_state::audit_retention::Cutoff;
@@ -80,7 +81,8 @@ pub(super) fn find(dir: &Path, cutoff: Cutoff) -> io::Result<Vec<Gap>> {
             // After a restore, the chain continues from an earlier record. That is not a gap.
             let (number, before, history) = last.unwrap_or((0, AuditHash::default(), 0));
             let missing = entry.number.saturating_sub(number + 1);
-            // If a retention limit is set, any number of earlier records may have expired.
+            // Accept a gap of any size if a retention limit is set, because any number of earlier records may have
+            // expired.
             let is_plausible = missing < MAX_GAP_RECORDS || cutoff.is_set();
             let is_gap = missing > 0 && is_plausible && entry.history >= history;
             if (is_gap || !found.is_empty()) && cutoff.allows_start_at(&entry) {

@@ -68,8 +68,8 @@ async fn gaps_are_filled_from_complete_trail() {
         ranges.iter().flat_map(|(from, to)| all[*from..*to].to_vec()).collect()
     };
     for ranges in [
-        // Each case lists the ranges of records that the node holds. In order, the node was absent once, was absent
-        // twice, joined late, joined late and was absent, or has only the newest records.
+        // Each case lists the ranges of records that the node holds. The five cases are: one absence, two absences, a
+        // late join, a late join with an absence, and only the newest records.
         &[(0, 50), (1_100, 1_600)][..],
         &[(0, 50), (300, 320), (1_100, 1_600)],
         &[(800, 1_600)],
@@ -208,7 +208,8 @@ fn interrupted_split_is_completed_on_open() {
     let text = fs::read_to_string(&path).unwrap();
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     let tail = line::head() + &lines[11..].concat();
-    // Simulate a crash before the copy is complete, before the original is truncated, and before the copy is renamed.
+    // Simulate a crash at three points while a file is split: while its second half is being copied, before the
+    // original is truncated, and before the copy is renamed.
     let steps: [(&str, &str, &str); 3] = [
         ("part", &tail[..tail.len() / 2], &text),
         ("tail", &tail, &text),

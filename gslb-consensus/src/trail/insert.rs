@@ -1,4 +1,5 @@
-//! Inserts audit records into a gap, by writing them to a new file between the existing files.
+//! Inserts audit records into a gap, by writing them to a new file between the existing files. If no file number is
+//! free there, the later files are renumbered first. If the gap is inside a file, that file is split first.
 //!
 //! ```text
 //!  00000007 | gap | 00000008       no free number: files from 8 on are renumbered, newest first
@@ -29,7 +30,7 @@ const OLD_PART: &str = "part";
 const TAIL: &str = "tail";
 
 impl Writer {
-    /// Writes records into the newest part of a gap, and returns the number of the new file.
+    /// Writes the newest missing records of a gap to a new file, and returns that file's number.
     pub(super) fn insert(&mut self, gap: &Gap, entries: &[AuditEntry]) -> io::Result<u64> {
         // The records after the gap must start a file. If they start in the middle of a file, split that file. Line 1
         // is the header.
@@ -97,7 +98,8 @@ pub(super) fn finish(dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Removes the copied tail from the preceding file, and gives the copy its final name.
+/// Completes the split of a file. Truncates the original file where the copied records begin, and gives the copy its
+/// final name.
 fn finish_split(dir: &Path, tail: &Path) -> io::Result<()> {
     let number = tail.file_stem().and_then(|stem| stem.to_str()?.parse::<u64>().ok());
     let (Some(number), Some(first)) = (number, read::first(tail)?) else {

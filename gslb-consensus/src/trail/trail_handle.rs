@@ -165,11 +165,10 @@ impl Trail {
         spawn_blocking(delete).await.map_err(io::Error::other)?
     }
 
-    /// Moves the audit files of a stopped node to `target` if their first record is newer than the oldest record in
-    /// `restored`.
+    /// Moves the audit files of a stopped node to `target` if they cannot be linked to the restored hash chain. That is
+    /// the case if the first record in the files is newer than the oldest record in `restored`.
     ///
-    /// Such files cannot be linked to the restored hash chain. The node then starts a new trail from the restored
-    /// state.
+    /// The node then starts a new trail from the restored state.
     pub fn move_if_newer(dir: &Path, restored: &Audit, target: &Path) -> io::Result<()> {
         if !dir.exists() {
             return Ok(());

@@ -73,8 +73,8 @@ impl Writer {
         if let Some((number, current_length)) =
             self.file.as_mut().filter(|(number, _)| *number == from)
         {
-            // Always append to the newest file. If no later file exists, continue in the new file that holds the
-            // split-off tail.
+            // The file being appended to was split. If its second half is now the newest file, continue appending
+            // there.
             (*number, *current_length) =
                 if tail > self.newest_file { (tail, length) } else { (from, cut) };
         }

@@ -9,8 +9,8 @@ impl State {
     /// Applies the command at `index` of the log. The same state and input produce the same state and reply on every
     /// node.
     ///
-    /// A refused command changes only the cluster time and the sender's session. If a drill or a safety rule refused
-    /// it, the refusal is also added to the reports of running drills.
+    /// A refused command changes only the cluster time and the reply that is cached for the sender's retries. If a
+    /// drill or a safety rule refused the command, the refusal is also added to the reports of running drills.
     pub fn apply(&mut self, index: u64, envelope: &Envelope) -> Reply {
         self.apply_prepared(index, envelope, None)
     }
@@ -56,8 +56,8 @@ impl State {
     /// commands.
     pub fn resolved(&self, proposal: &Proposal) -> Result<Option<Proposal>, Reply> {
         Ok(match &proposal.command {
-            // Leave a proposal with a precondition or a safety override unresolved. A staged configuration or a
-            // rollback with either is refused later, when it is applied.
+            // Do not convert a proposal that has a precondition or a safety override. Staged configurations and
+            // rollbacks support neither, so such a proposal is refused when it is applied.
             _ if proposal.expect.is_some() || proposal.override_safety.is_some() => None,
             Command::PutStaged(put) => Some(Command::PutConfig(self.resolve_staged(put)?).into()),
             Command::Revert(revert) => Some(self.resolve_revert(revert)?),
@@ -91,7 +91,8 @@ impl State {
         }
     }
 
-    /// Releases the command's chunks and caches its reply, so that a retry gets the same reply.
+    /// Frees the staged chunks that the command used. Also caches the command's reply, so that a retry gets the same
+    /// reply. Does neither for `StageChunk`.
     fn finish_command(&mut self, index: u64, envelope: &Envelope, reply: Reply) -> Reply {
         match &envelope.proposal.command {
             Command::StageChunk(_) => return reply,
@@ -195,8 +196,9 @@ impl State {
             ..AuditEntry::default()
         };
         let Some(caller) = &envelope.caller else {
-            // Keep log entries of the old format, which have no caller, outside the hash chain. Every node must hold
-            // the same audit record, whether it applied the entry or loaded the record from a snapshot.
+            // A log entry of the old format has no caller, so add its audit record without linking it into the hash
+            // chain. A node that applies the entry must end up with the same record as a node that loads the record
+            // from a snapshot.
             Arc::make_mut(&mut self.audit).add_unchained(entry);
             return;
         };

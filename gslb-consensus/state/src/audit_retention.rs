@@ -43,7 +43,8 @@ impl fmt::Display for Limits {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditRetention {
     pub limits: Limits,
-    /// The cutoff at the last change of the limits. Records that expired under earlier limits stay expired.
+    /// The expiry cutoff at the time when the retention limits last changed. It ensures that records that expired under
+    /// earlier limits stay expired.
     reached: Cutoff,
 }
 

@@ -139,7 +139,7 @@ impl Bench {
         self.state.endpoint_state(pool, endpoint)
     }
 
-    /// Returns the share of its traffic that `region` keeps in pool `web`, per mille.
+    /// Returns the share of its normal traffic that `region` still receives in pool `web`, per mille.
     pub(crate) fn kept_share(&self, region: &str) -> u16 {
         self.state.kept_share(&"web".parse().unwrap(), &region.parse().unwrap())
     }

@@ -49,8 +49,8 @@ impl State {
         self.advance_drills();
         self.advance_slow_starts();
         self.release_brakes();
-        // Check the abort conditions of drills here. The command that advanced the time may be refused or may be a
-        // retry, and would then skip that check.
+        // Check the abort conditions of drills here, right after cluster time has advanced. The usual check after a
+        // command is skipped if that command is refused or is a retry.
         self.evaluate_drills();
     }
 }

@@ -83,8 +83,8 @@ pub struct State {
     /// For each zone, the time at which changed or removed records have expired from caches, in ms of cluster time.
     #[serde(skip)]
     pub replaced_until_ms: Arc<SharedMap<DnsName, u64>>,
-    /// Endpoints whose probes omit the monitor's secret headers. A user who may not change that monitor configured
-    /// these endpoints. See `access`.
+    /// Endpoints whose probes omit the monitor's secret headers, because they were configured by a user without the
+    /// right to change that monitor. See `access`.
     #[serde(skip)]
     pub secrets_withheld: Arc<BTreeSet<EndpointId>>,
     #[serde(skip)]

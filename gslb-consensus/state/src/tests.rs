@@ -262,8 +262,7 @@ fn preconditions_are_checked_per_object() {
         Reply::Done { revision, .. } => Ok(revision),
         Reply::Refused { code, .. } => Err(code),
     };
-    // A precondition that the weight is unset holds for the first change. The second change with that precondition is a
-    // conflict.
+    // Two changes both require that the weight is unset. The first succeeds, and the second is refused as a conflict.
     let first = at(bench.send(if_seen(None, weigh(Some(10))))).unwrap();
     assert_eq!(at(bench.send(if_seen(None, weigh(Some(11))))), Err(RefusalCode::Conflict));
     assert_eq!(bench.weight(), 10);
@@ -273,8 +272,8 @@ fn preconditions_are_checked_per_object() {
     let second = at(bench.send(if_seen(Some(first), weigh(Some(12))))).unwrap();
     assert_eq!(at(bench.send(if_seen(Some(first), weigh(Some(13))))), Err(RefusalCode::Conflict));
     assert_eq!(bench.weight(), 12);
-    // A change made without a precondition still invalidates the revision that a later change expects. A cleared weight
-    // counts as never set.
+    // A change without a precondition also updates the weight's revision, so a later change that expects the old
+    // revision is a conflict. A cleared weight counts as never set.
     bench.done(weigh(Some(14)));
     assert_eq!(at(bench.send(if_seen(Some(second), weigh(Some(15))))), Err(RefusalCode::Conflict));
     bench.done(weigh(None));

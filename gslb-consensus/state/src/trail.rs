@@ -16,7 +16,7 @@ pub struct TrailVerification {
     pub expired: u64,
     /// Number of the newest record in the files.
     pub last: u64,
-    /// Number of records that the state also holds.
+    /// Number of audit records that are also stored in the replicated state.
     pub in_state: u64,
     /// Hash of the newest record in the state, which is equal on all nodes at the same revision.
     pub head: String,

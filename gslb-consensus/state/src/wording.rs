@@ -1,7 +1,7 @@
 //! Macros for the texts that are part of the replicated state: refusals and audit records.
 //!
-//! Older versions word some of these texts differently, and all members must reach the same state. A reworded text
-//! therefore keeps its old form in clusters that have such members.
+//! Older versions word some of these texts differently, and all members must reach the same state. A cluster therefore
+//! uses the old wording before format generation 13.
 
 /// Selects a text by format generation: `worded!(generation, "current text", "text up to generation 2")`. Both texts
 /// may contain variable names in braces.

@@ -3,8 +3,8 @@
 //! Within /v1, fields are only ever added. Times are in ms since 1970, in cluster time. `served` and `revision` are
 //! strings such as `1.42`.
 
-/// The header that a node adds to every response once it has been removed from the cluster, to mark the data as
-/// outdated.
+/// The header that marks a response's data as outdated. A node that has been removed from the cluster adds it to every
+/// response.
 pub const REMOVED_HEADER: &str = "gslb-removed";
 
 /// The start of the first line of an exported traffic file. The revision of the exported configuration follows.

@@ -14,7 +14,7 @@ pub const ALL_WELL: &str = "All well: ";
 /// The prefix of the error message for an unknown API path.
 pub const NO_SUCH_PATH: &str = "there is no such path";
 
-/// The prefix of the state text of an endpoint that is in answers although it fails its health checks.
+/// The prefix of an endpoint's state text if the endpoint fails its health checks but is still included in answers.
 pub const FAILING: &str = "failing";
 
 /// Returns whether a warning reports that a certificate or secondary zone has expired.
@@ -27,7 +27,8 @@ pub fn without_all_well(summary: &str) -> &str {
     summary.strip_prefix(ALL_WELL).unwrap_or(summary)
 }
 
-/// Returns whether the node lacks the requested route. A missing object has the same error code.
+/// Returns whether an error means that the node does not have the requested API path. This checks the message, because
+/// a missing object has the same error code.
 pub fn is_unknown_path(error: &ErrorBody) -> bool {
     error.code == ErrorCode::NotFound && error.message.starts_with(NO_SUCH_PATH)
 }

@@ -1,5 +1,8 @@
 //! Runs work within memory and CPU time limits, and aborts the work when it exceeds a limit.
 //!
+//! The work runs on its own thread and calls `geo::checkpoint` regularly. If a limit is exceeded at a checkpoint, the
+//! thread unwinds, which frees the work's memory.
+//!
 //! ```text
 //! sys     the global allocator counts the bytes of each thread
 //! meter   run(limits, work): own thread -> geo::checkpoint -> over a limit? -> unwind, which frees everything

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// Percentage of each memory limit that is reserved for the rest of the process while measured work runs.
+/// Percentage of each memory limit that measured work must leave free for the rest of the process.
 const RESERVED_PERCENT: u64 = 10;
 /// Minimum memory reserved for the rest of the process. Thread stacks and hash tables can grow by megabytes between two
 /// headroom checks.
@@ -137,7 +137,7 @@ struct Cgroup {
 }
 
 impl Cgroup {
-    /// Returns the memory of all processes in the cgroup that the kernel cannot reclaim, in bytes.
+    /// Returns the number of bytes that the processes of the cgroup use and that the kernel cannot reclaim.
     fn used(&self, read: Read<'_>) -> u64 {
         let stat = read(&self.directory.join("memory.stat"));
         let sum = |[anonymous, shared]: [&str; 2]| {
@@ -147,10 +147,9 @@ impl Cgroup {
     }
 }
 
-/// Returns the cgroup with the smallest memory limit among the cgroup of this process and its ancestors.
+/// Searches the cgroup of this process and all its ancestors, and returns the cgroup with the smallest memory limit.
 ///
-/// In a container, the mount point is often the container's own cgroup. The search reaches the mount point as the last
-/// ancestor.
+/// The search ends at the cgroup mount point. In a container, the mount point is often the container's own cgroup.
 fn tightest_cgroup(read: Read<'_>) -> Option<Cgroup> {
     let mut cgroups = Vec::new();
     for line in read("/proc/self/cgroup".as_ref()).lines() {

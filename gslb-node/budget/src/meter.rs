@@ -196,8 +196,9 @@ impl Meter {
         None
     }
 
-    /// Adds the cost of the current section of work to that section's objects, and starts a new section. `reserved` is
-    /// the number of bytes that the current section requested but was not allowed to allocate.
+    /// Ends the current section of work, charges its cost to the objects that it worked on, and starts a new section
+    /// for `objects`. `reserved` is the number of bytes that the ending section requested but was not allowed to
+    /// allocate.
     fn begin_section(&mut self, objects: &[Object<'_>], reserved: i64) {
         let (net_bytes, now, section) = (self.net_bytes(), Instant::now(), &mut self.section);
         let bytes = net_bytes - section.net_bytes + reserved;

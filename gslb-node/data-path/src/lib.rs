@@ -6,8 +6,8 @@
 //! demand: samples queries and predicts the load per region after a change
 //! ```
 //!
-//! The whole crate is pure: it uses no clock, socket, file, thread or random source. Each module may use only the
-//! modules to its left in `wire < steer < compile < demand < answer`.
+//! The whole crate is pure: it uses no clock, socket, file, thread or random source. The modules are layered in the
+//! order `wire`, `steer`, `compile`, `demand`, `answer`. Each module may use only the modules before it.
 
 pub mod answer;
 pub mod compile;

@@ -169,7 +169,8 @@ pub fn run(args: Vec<OsString>, restore: Option<Restore>) -> ExitCode {
 fn report_parse_error(args: &[OsString], error: &clap::Error) -> ExitCode {
     let has = |word: &str| error.use_stderr() && args.iter().any(|arg| arg == word);
     let usage = CtlError::Usage(error.to_string().trim_end().to_owned());
-    // Monitoring tools read exit code 2 as "critical", so `status --check` reports usage errors as "unknown".
+    // Report a usage error of `status --check` as "unknown", because monitoring tools would read the usual exit code 2
+    // as "critical".
     if has("status") && has("--check") {
         let result = CheckResult::unknown(&usage).print(Output::new(has("--json"), false));
         return result.map_or_else(|error| error.exit_code().into(), |()| ExitCode::SUCCESS);

@@ -318,8 +318,8 @@ impl Client {
     }
 }
 
-/// Generates a random ID for one change. Released nodes expect increasing sequence numbers under each ID, and treat any
-/// other request as a retry. Concurrent changes therefore need separate IDs.
+/// Generates a random ID for one change. Concurrent changes must not share an ID: nodes of earlier releases treat a
+/// request as a retry unless its sequence number is higher than the last one for that ID.
 fn change_id() -> Result<u128> {
     let mut id = [0; 16];
     random(&mut id).map_err(|error| CtlError::File(error.to_string()))?;
@@ -334,8 +334,8 @@ struct Failures {
 }
 
 impl Failures {
-    /// Records an error response, unless an earlier response reported an unknown outcome. That response is kept,
-    /// because the change may have been applied despite later refusals.
+    /// Records an error response. An earlier response that reported an unknown outcome is never overwritten, because
+    /// the change may have been applied even if other nodes refuse it later.
     fn record_refusal(&mut self, status: u16, body: ErrorBody) {
         if self.refused.as_ref().is_none_or(|(before, _)| *before != STATUS_UNKNOWN_OUTCOME) {
             self.refused = Some((status, body));

@@ -162,7 +162,7 @@ impl Context {
     }
 
     /// Removes the API address of a node that leaves the cluster, and saves the file. `others` are the API addresses of
-    /// the remaining nodes. They are added if the file lists none of them.
+    /// the remaining nodes. If the file lists no remaining node, all addresses in `others` are added.
     pub(super) fn drop_server(&mut self, api: &str, others: &[String]) -> Result<()> {
         let server = format!("https://{api}");
         if !self.fields.servers.contains(&server) {
@@ -353,8 +353,8 @@ mod tests {
         context.drop_server(&four, &[]).unwrap();
         context.drop_server("10.0.0.1:8053", &[two.clone(), three.clone()]).unwrap();
         assert_eq!(context.servers(), [format!("https://{two}")]);
-        // Remove the last listed member while the context still lists a stale server. The address of the remaining
-        // member must be added.
+        // After node `two` is removed, the context lists only `three`, which is no longer a member. The address of the
+        // remaining member `four` must therefore be added.
         context.add_server(&three).unwrap();
         context.drop_server(&two, std::slice::from_ref(&four)).unwrap();
         let read = Context::load(context.path()).unwrap();

@@ -29,7 +29,7 @@ pub enum CtlError {
     InvalidConfig(Vec<Fault>),
     /// No node could be reached. Holds each server with its connection error.
     Unreachable(Vec<(String, ConnectError)>),
-    /// A change is committed, but no node answered until the wait for it timed out.
+    /// A change is committed, but no node responded before the timeout to confirm that the change is served.
     Unconfirmed { revision: Revision, cause: Box<Self> },
     /// A node refused the request or failed to carry it out.
     Refused { status: u16, body: ErrorBody },

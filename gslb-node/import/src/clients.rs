@@ -9,7 +9,8 @@ static CONTINENTS: LazyLock<HashMap<Country, Continent>> = LazyLock::new(|| {
     geo::country::all().iter().filter_map(|info| info.country.zip(info.continent)).collect()
 });
 
-/// A group of clients that a rule matches. A network takes precedence over an AS, and an AS over a location.
+/// A group of clients that a rule matches. If several rules match a client, a network rule takes precedence over an AS
+/// number rule, which takes precedence over a location rule.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Clients {
     Location(Selector),

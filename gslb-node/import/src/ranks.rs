@@ -1,15 +1,15 @@
 //! Converts per-client rankings of individual endpoints into filters, which rank regions.
 //!
 //! Endpoints of one site become one region if every client gives them the same rank. The filters are kept minimal: a
-//! rule omits the end of its order if the rules for wider client groups already produce it.
+//! rule omits its least preferred regions if the rules for wider client groups already put them in the right order.
 
 use crate::clients::Clients;
 use crate::draft::{Endpoint, Filter, GeoRule, Rule, Steered};
 use geo::{Prefix, Selector};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// Maximum number of ordered region choices for a subnet. Each choice needs its own filter, and a policy has at most 16
-/// filters for both address families together.
+/// Maximum length of the region order (first choice, second choice and so on) for a subnet. Each choice needs its own
+/// filter, and a policy has at most 16 filters for both address families together.
 const SUBNET_CHOICES_MAX: usize = 6;
 
 const SPLIT_SITE_NOTE: &str = "endpoints of one site are preferred differently, so they are in regions of their own \
@@ -47,8 +47,8 @@ impl Ranks {
         let column = |at: usize| -> Vec<u64> {
             self.0.values().map(|ranks| ranks.get(at).copied().unwrap_or(0)).collect()
         };
-        // Group the endpoints by their ranks and site. The groups are sorted by the default rank first, so a site's
-        // best group becomes the region that keeps the site's name.
+        // Group the endpoints by their ranks and their site. Each group becomes a region. The groups are sorted by
+        // their rank for default clients, so the most preferred group of a site comes first and keeps the site's name.
         let mut groups: BTreeMap<(Vec<u64>, String), Vec<Endpoint>> = BTreeMap::new();
         for (at, endpoint) in endpoints.into_iter().enumerate() {
             groups.entry((column(at), endpoint.region.clone())).or_default().push(endpoint);
@@ -78,8 +78,8 @@ impl Ranks {
 
     fn subnet_filters(&self, regions: &[String], guesses: &mut Vec<&'static str>) -> Vec<Filter> {
         let default_ranks = self.for_clients(&Clients::ALL);
-        // Regions that a subnet rule does not order are ordered by the client's location. The subnet can be in any
-        // location, so consider the ranks of all locations.
+        // A subnet rule may omit the regions that the location rules already put in the right order. The subnet can be
+        // in any location, so check this against the ranks for every location.
         let location_rules =
             self.0.iter().filter(|(clients, _)| matches!(clients, Clients::Location(_)));
         let location_ranks: BTreeSet<&Vec<u64>> = location_rules.map(|(_, ranks)| ranks).collect();
@@ -103,8 +103,8 @@ impl Ranks {
         let filter = |choice: usize| {
             let mut rules: BTreeMap<Vec<usize>, Vec<Prefix>> = BTreeMap::new();
             for (prefix, tiers, is_nested) in &choices {
-                // If a nested prefix has no more choices, give it a rule that lists all regions. That rule prevents the
-                // rule of a wider prefix from applying.
+                // If this prefix lies within another rule's prefix and its region order has ended, give it a rule that
+                // lists all regions. That rule prevents the rule of the wider prefix from applying.
                 let all = || is_nested.then(|| (0..regions.len()).collect());
                 if let Some(tier) = tiers.get(choice).cloned().or_else(all) {
                     rules.entry(tier).or_default().push(*prefix);
@@ -134,8 +134,8 @@ impl Ranks {
                 rules.push(rule(only, false));
                 continue;
             }
-            // Emit several rules for the location if regions are tied. One `order` cannot express a tie, but regions at
-            // the same position in two rules for one location are tied.
+            // If regions are tied, emit several rules for the location, because one `order` list cannot express a tie.
+            // Two regions count as tied if they have the same position in two rules for the same location.
             for column in 0..tiers.iter().map(Vec::len).max().unwrap_or(0) {
                 let order = tiers.iter().filter_map(|tier| tier.get(column).or(tier.last()));
                 rules.push(rule(&order.copied().collect::<Vec<_>>(), true));
@@ -176,8 +176,8 @@ fn tiers(ranks: &[u64], candidates: impl Iterator<Item = usize>) -> Vec<Vec<usiz
     tiers.into_values().collect()
 }
 
-/// Groups the regions into tiers of equal rank, best first. Omits the trailing tiers that `wider`, the ranks of a wider
-/// client group, already orders in the same way.
+/// Groups the regions into tiers of equal rank, best first. `wider` holds the region ranks for a wider client group.
+/// The last tiers are omitted if `wider` already orders their regions in the same way.
 fn leading_tiers(ranks: &[u64], wider: &[u64]) -> Vec<Vec<usize>> {
     let mut leading = tiers(ranks, 0..ranks.len());
     let is_same_from = |first: &usize| {

@@ -1,5 +1,5 @@
-//! Parses YAML and JSON into a tree with line numbers. Scalars are kept as written, because `no`, `010` and `12e3` are
-//! host names and fingerprints in DNS data, not a boolean and numbers.
+//! Parses YAML and JSON into a tree with line numbers. Scalars are kept as text. In DNS data, values such as `no`,
+//! `010` and `12e3` are host names or fingerprints, and must not become booleans or numbers.
 
 use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, ScanError};
 use std::collections::{HashMap, HashSet};

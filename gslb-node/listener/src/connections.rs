@@ -1,4 +1,5 @@
-//! Tracks the open connections of a listener, and limits them per source and in total.
+//! Tracks the open connections of a listener, and limits them per source and in total. At the total limit, the source
+//! with the most connections loses one connection, preferably an idle one.
 //!
 //! ```text
 //!  accepted  --> source at its limit? close its longest-idle connection, or refuse if none is idle

@@ -1,5 +1,5 @@
 //! Accepts HTTP connections for the node API and the team console, with limits that prevent one client from locking out
-//! others.
+//! others. A client has 5 s for the handshake, and then 10 s to send its first request.
 //!
 //! ```text
 //! accept --> connections: within limits? --> open (TLS, identity)  --> requests --> routes
@@ -122,7 +122,8 @@ async fn connection<S>(
     builder.http2().keep_alive_interval(Some(Duration::from_secs(30)));
     let connection = builder.serve_connection(TokioIo::new(stream), service);
     tokio::pin!(connection);
-    // hyper has no timeout for detecting the HTTP version, so close silent connections here.
+    // Close the connection if no request arrives in time. hyper itself has no timeout while it waits for the first
+    // bytes to detect the HTTP version.
     let silent = async {
         sleep(HEADER_TIMEOUT).await;
         if has_request.load(Ordering::Relaxed) {

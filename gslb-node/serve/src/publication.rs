@@ -21,8 +21,8 @@ pub struct Publication {
     /// Secrets for generating DNS cookies. If `None`, cookies in queries are ignored.
     cookies: Mutex<Option<CookieSecrets>>,
     cookie_version: AtomicU32,
-    /// Replaced serving sets that a reader may still hold. They are freed here, so that no reader has to free a large
-    /// structure.
+    /// Replaced serving sets that a reader may still hold. This list holds the last reference to each set, so that a
+    /// thread that answers queries never spends time freeing one.
     old: Mutex<Vec<Arc<Published>>>,
 }
 
@@ -131,8 +131,8 @@ impl Publication {
 
     /// Frees the replaced serving sets that no reader holds any more. Returns the number of sets that are still held.
     ///
-    /// [`publish`](Self::publish) also frees them. Call this method periodically, so that a node without changes frees
-    /// them too.
+    /// [`publish`](Self::publish) also frees unused sets. Call this method periodically, so that they are freed even if
+    /// no new set is published.
     pub fn sweep(&self) -> usize {
         let mut old = self.old.lock().ignore_poison();
         old.retain(|set| Arc::strong_count(set) > 1);

@@ -27,8 +27,8 @@ const COUNTED_BYTES: usize = 512;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RateAction {
     Send,
-    /// Send the answer although it is above the limit, because the limit is not enforced. Only a sample of the answers
-    /// is checked in this mode, so the answer counts as [`SAMPLE`] answers.
+    /// Send the answer although it is above the limit, because the limit is not enforced. In this mode, only one in
+    /// [`SAMPLE`] answers is checked, and each checked answer stands for that many answers.
     CountOnly,
     /// Send a truncated answer, so that the client retries over TCP.
     Truncate,
@@ -41,8 +41,8 @@ pub(super) struct RateLimiter {
     /// Number of identical answers per second that this worker sends in full.
     max_answers: u32,
     is_enforced: bool,
-    /// The current second and the total number of answers in it. While the total is below the limit, no network can
-    /// exceed the limit.
+    /// The current second, and the number of answers to all networks in that second. While this number is below the
+    /// limit, no single network can exceed the limit.
     total: (u64, u32),
     /// Number of identical answers in the current second for the network that was checked last.
     last_count: u32,
@@ -59,8 +59,8 @@ struct Slot {
 }
 
 impl RateLimiter {
-    /// Creates the limiter for one of `workers` workers. The limit is divided among the workers, because they share the
-    /// queries of a network.
+    /// Creates the limiter for one worker. The limit is divided by the number of `workers`, because the queries of a
+    /// network are spread over all workers.
     pub(super) fn new(
         limit: RateLimit,
         workers: usize,
@@ -134,8 +134,9 @@ impl RateLimiter {
     /// Records that the last checked answer was rate-limited, so that its network is reported to operators. Only a
     /// sample of the calls is recorded.
     pub(super) fn record_limited(&self, source: IpAddr) {
-        // Record once per `REPORT_EVERY` counts above the limit. A large answer advances the count by more than 1 and
-        // could skip an exact multiple, so accept a range of remainders.
+        // Record the network each time its count above the limit passes a multiple of `REPORT_EVERY`. A large answer
+        // advances the count by more than 1 and could skip the exact multiple, so accept any remainder below the
+        // answer's cost.
         if self.last_count.saturating_sub(self.max_answers + 1) % REPORT_EVERY < self.last_cost {
             self.limited_networks.record(source, self.last_count, self.max_answers, Instant::now());
         }
@@ -164,8 +165,9 @@ mod tests {
         let mut limiter =
             RateLimiter::new(RateLimit { answers: 100, is_enforced: true }, 1, &Arc::default());
         assert_eq!(count_actions(&mut limiter, "192.0.2.1", (100, 100), 1), [100, 0, 0, 0]);
-        // The same /24 network gets another 100 full answers before it is limited. Counting per network starts only
-        // once the total of all answers exceeds the limit.
+        // Another address in the same /24 network still gets 100 full answers before it is limited. The first 100
+        // answers were not counted for the network, because that counting starts only once the total of all answers
+        // exceeds the limit.
         assert_eq!(count_actions(&mut limiter, "192.0.2.9", (200, 100), 1), [100, 0, 50, 50]);
         assert_eq!(count_actions(&mut limiter, "192.0.3.1", (50, 100), 1), [50, 0, 0, 0]);
         assert_eq!(count_actions(&mut limiter, "192.0.2.1", (100, 100), 2), [100, 0, 0, 0]);

@@ -20,8 +20,8 @@ use tokio::sync::{Semaphore, mpsc};
 /// queries.
 const QUEUE_CAPACITY: usize = 256;
 
-/// Maximum number of concurrent updates over UDP. Further updates are dropped, and clients retry them. At 200 updates
-/// per second, this covers a one-second stall of the disk or the leader.
+/// Maximum number of concurrent dynamic updates over UDP. Further updates are dropped, and clients retry them. The
+/// limit is high enough to absorb a one-second stall of the disk or the leader at 200 updates per second.
 const CONCURRENT_UPDATES_MAX: usize = 256;
 
 pub(super) struct SlowJob {

@@ -162,8 +162,9 @@ impl UdpWorker {
         count
     }
 
-    /// Counts the queries that arrived on an anycast address. On a wildcard socket, the first datagram represents the
-    /// whole batch, because checking each datagram would slow down every query.
+    /// Counts the queries that arrived on an anycast address. On a wildcard socket, all datagrams of a batch are
+    /// assumed to have the same local address as the first one, because checking each datagram would slow down every
+    /// query.
     fn count_anycast(&self, lane: &Lane, count: usize) {
         let local = lane.address.or_else(|| lane.batch.control(0).local());
         if local.is_some_and(|local| self.anycast.contains(&local)) {

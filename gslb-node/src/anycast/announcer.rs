@@ -123,7 +123,8 @@ impl Announcer {
     }
 
     fn publish_health(&self, healths: &ByFamily<Health>, absent: BTreeSet<IpAddr>) {
-        // A query to an address that this machine lacks would be answered by another site.
+        // Report an anycast address that this machine lacks as a problem. The self-check skips such an address, because
+        // another site would answer the query.
         let missing = absent.first().map(|ip| {
             let length = if ip.is_ipv4() { 32 } else { 128 };
             format!("{ip}, which is not on this machine: ip address add {ip}/{length} dev lo")
@@ -155,8 +156,8 @@ impl Announcer {
         self.0.levels.borrow().clone()
     }
 
-    /// Returns the promises that this node has given to other nodes and received from them. Each is a promise to keep
-    /// announcing routes.
+    /// Returns the promises to keep announcing routes: those that this node has given, and those that it has received
+    /// from other nodes.
     pub(super) fn promises(&self) -> &watch::Sender<Promises> {
         &self.0.promises
     }
@@ -172,7 +173,8 @@ impl Announcer {
             return None;
         }
         self.0.promises.send_modify(|promises| promises.give(family, clock::now()));
-        // Check again: this node may have started to fail and withdraw before the promise was recorded.
+        // Check the health and the routes again. This node may have started to fail and to withdraw its routes before
+        // the promise was recorded.
         self.is_fully_announced(family).then_some(PROMISE_DURATION)
     }
 

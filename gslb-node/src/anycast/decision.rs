@@ -11,8 +11,8 @@ pub(super) fn is_condition_committed(node: u64, own: &Condition, committed: &Any
     match (recorded, own) {
         (Some(Condition::Well), Condition::Well) => true,
         (Some(Condition::Failing(_)), Condition::Failing(_)) => true,
-        // A node that has not passed its self-checks yet announces nothing, so it need not wait for the cluster to
-        // commit its condition.
+        // Treat the condition `Gone` as committed. Such a node has not passed its self-checks and announces nothing, so
+        // it need not wait for the cluster.
         (_, Condition::Gone) => true,
         _ => false,
     }
@@ -63,9 +63,9 @@ impl RouteInputs<'_> {
         }
     }
 
-    /// Returns whether this site should keep announcing `family`, based on local information only. This is true if the
-    /// family is healthy. It is also true if the family still answers some queries and no promise from another site
-    /// allows a withdrawal.
+    /// Returns whether this site should keep announcing `family`, based on local information only. A healthy family
+    /// stays announced. A failing family stays announced while it still answers some queries, unless another site's
+    /// promise to stay announced allows this node to withdraw.
     pub(super) fn is_needed(&self, family: Family) -> bool {
         let health = self.own.families.get(family);
         match health.condition {
@@ -129,8 +129,8 @@ mod tests {
             (2, &partly, false, Route::Kept),
             (2, &partly, true, Route::Withdrawn),
             (2, &silent, false, Route::Withdrawn),
-            // Node 1 keeps its routes even if it fails. Without the cluster, the first announced node in site order is
-            // the last resort.
+            // Node 1 keeps its routes even if it fails. When the cluster does not respond, the first announced node in
+            // site order stays announced as a last resort, and here that is node 1.
             (1, &partly, true, Route::Kept),
             (1, &silent, true, Route::Kept),
         ] {

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 /// Interval at which the query rate is sampled.
 pub(super) const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
-/// The queries count as moved once their rate has dropped by this factor since the drain began.
+/// The queries count as moved to other sites once the query rate has dropped by this factor since the drain began.
 const RATE_DROP_FACTOR: f64 = 100.0;
 /// Number of consecutive samples with a low query rate that end a drain. One sample is not enough, because a distant
 /// router may not have switched yet.

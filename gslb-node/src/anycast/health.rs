@@ -16,7 +16,9 @@ const FLAP_WINDOW: Duration = Duration::from_secs(15 * 60);
 const HOLD_DOWN: Duration = Duration::from_secs(60);
 const HOLD_DOWN_MAX: Duration = Duration::from_secs(15 * 60);
 
-/// The health of one address family, derived from the self-check results.
+/// The health of one address family, derived from the self-check results. The family becomes `Well` after `rise`
+/// consecutive successes, and `Failing` after `fall` consecutive failures. A flapping family must also wait for a
+/// hold-down time before it becomes `Well` again.
 ///
 /// ```text
 /// Gone (not checked yet) --rise--> Well --fall--> Failing --rise, plus hold-down after flapping--> Well
@@ -215,7 +217,7 @@ mod tests {
         let (mut health, mut now) = (Health::new(config()), Instant::now());
         assert!(!health.answers(), "not checked yet");
         until_changed(&mut health, &mut now, true);
-        // One lost UDP packet while TCP is broken does not mark the node as unresponsive.
+        // While TCP is broken, one lost UDP packet must not make the node count as answering no queries at all.
         for (found, answers) in [
             (fails("no TCP", true), true),
             (fails("no TCP", true), true),

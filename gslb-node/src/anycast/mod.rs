@@ -1,4 +1,6 @@
-//! Anycast: the node announces the service addresses to its routers as long as it answers queries at them.
+//! Anycast: the node announces the service addresses to its routers as long as it answers queries at them. Each node
+//! reports the results of its self-checks, and the cluster commits which sites stay announced. If the cluster does not
+//! respond, the node decides locally.
 //!
 //! ```text
 //! self-checks --> health (rise, fall) --> report --> committed state: which sites stay announced

@@ -1,5 +1,5 @@
-//! Promises between sites to stay announced. A node requests such a promise before it withdraws routes without the
-//! cluster.
+//! Promises between sites to keep their routes announced. If a partly failing node must decide without the cluster, it
+//! withdraws its routes only while another node has promised to stay announced.
 //!
 //! ```text
 //! this node partly fails --one request per second--> a healthy, announcing node promises to stay for 5 s
@@ -7,8 +7,8 @@
 //!       withdraws its routes while the promises are valid <--------'
 //! ```
 //!
-//! Only a healthy node gives a promise, and a node that is bound by its own promise does not withdraw on the promise of
-//! another node. Two nodes that start to fail at the same time therefore never both withdraw, each relying on the
+//! Only a healthy node gives a promise. While that promise is valid, the node ignores the promises that it has
+//! received. This prevents two nodes that start to fail at the same time from both withdrawing, each relying on the
 //! other.
 
 use super::announcer::Announcer;
@@ -51,8 +51,8 @@ impl Promises {
         };
     }
 
-    /// Returns whether this node may withdraw the routes of `family`. That requires a valid promise from another node,
-    /// and no outstanding promise by this node.
+    /// Returns whether this node may withdraw the routes of `family`. It may if another node's promise to stay
+    /// announced is still valid, and any promise that this node gave has expired.
     pub(super) fn may_leave(&self, family: Family, now: Instant) -> bool {
         let is_free = self.given.get(family).is_none_or(|until| until <= now);
         let mut others = self.received.iter().filter(|((promised, _), _)| *promised == family);

@@ -27,9 +27,9 @@ pub(super) fn absent(addresses: &[SocketAddr]) -> BTreeSet<IpAddr> {
 
 /// Returns whether the kernel delivers packets for `ip` to this machine.
 ///
-/// Binding a socket is only the fallback for when the routing table cannot be queried, because `ip_nonlocal_bind`
-/// allows binding to any address. Listing the interface addresses is not enough: `ip route add local` makes whole
-/// networks local.
+/// Queries the routing table, and falls back to binding a socket if that fails. Binding is less reliable, because
+/// `ip_nonlocal_bind` allows binding to any address. Listing the interface addresses would miss the networks that `ip
+/// route add local` makes local.
 fn is_local(ip: IpAddr) -> bool {
     has_local_route(ip).unwrap_or_else(|_| UdpSocket::bind((ip, 0)).is_ok())
 }

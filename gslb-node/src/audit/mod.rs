@@ -1,4 +1,5 @@
-//! The audit trail of this node.
+//! The audit trail of this node. Committed audit records are appended to files, from which the API routes read them.
+//! Gaps in the files are filled with records from other nodes.
 //!
 //! ```text
 //! committed state -> trail files -> routes: list and verify records, send them to other nodes

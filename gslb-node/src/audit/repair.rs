@@ -1,4 +1,5 @@
-//! Fetches missing audit records from the other nodes and deletes expired ones, in the background.
+//! Fetches missing audit records from the other nodes and deletes expired records, in the background. If one node
+//! cannot supply valid records, the next node is tried. If no node can, the repair is retried later.
 //!
 //! ```text
 //!  startup or Raft snapshot --> gaps? --> request the newest missing page from a node --> verify, write
@@ -28,8 +29,8 @@ pub(crate) struct AuditRepair(Mutex<Option<UnrepairedGap>>);
 pub(crate) struct UnrepairedGap {
     /// Message that names the missing records and the reason why they have not been fetched.
     pub(crate) message: String,
-    /// Whether operators are warned about the gap. This is false if the missing records are the oldest ones and no
-    /// other node has them either.
+    /// Whether operators are warned about the gap. There is no warning if the gap is at the start of the trail and all
+    /// other members replied that they lack the records too.
     pub(crate) needs_warning: bool,
 }
 

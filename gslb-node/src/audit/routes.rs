@@ -86,7 +86,8 @@ pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>>
     let mut missing = audit.repair.unrepaired_gap().map(|gap| gap.message);
     let absent = verdict.first.saturating_sub(1);
     if missing.is_none() && absent > verdict.expired {
-        // Report a gap, because the trail files lost unexpired records from their start while the node was running.
+        // Report a gap. Unexpired records have disappeared from the start of the trail files while the node was
+        // running.
         trail.report_gap();
         missing =
             Some(format!("records up to {absent} are missing, and not all of them have expired"));
@@ -120,8 +121,8 @@ pub(crate) async fn records(
     audit.trail.page(params.first..=params.last, hash).await.map_err(storage_error)
 }
 
-/// Returns the first drill report that does not match its audit record. A report cannot be checked if its record is too
-/// old to be in the replicated state or in this node's files.
+/// Returns the first drill report that does not match its audit record. Skips a report if its record is so old that
+/// neither the replicated state nor this node's files still hold it.
 async fn find_forged_report(audit: &AuditTrail, state: &State) -> Result<Option<Broken>> {
     let in_state = |number: u64| state.audit.entries.iter().find(|entry| entry.number == number);
     let files = match state.drills.ended.iter().all(|drill| in_state(drill.record).is_some()) {

@@ -73,8 +73,8 @@ impl Write for ChunkSender {
 /// Builds a backup archive from a state and the rolled-out GeoIP files that the state refers to. Files that this node
 /// lacks are omitted. Blocks while it verifies the files.
 ///
-/// The GeoIP files are included only from format generation 15 on, because earlier versions cannot restore backup
-/// format 3, which holds them.
+/// The GeoIP files are included only from format generation 15 on. They require backup format 3, which earlier versions
+/// cannot restore.
 pub(crate) fn build_archive(
     identity: &Identity,
     state: &State,
@@ -88,8 +88,8 @@ pub(crate) fn build_archive(
     Ok(Archive { geoip: geoip.collect(), backup: build_backup(identity, state)? })
 }
 
-/// Returns a backup of a state, with its secrets encrypted by the cluster key. The secrets stay unencrypted only if
-/// this node has no cluster key, because it was set up by an older version.
+/// Returns a backup of a state, with its secrets encrypted by the cluster key. A node that was set up by an older
+/// version may have no cluster key, in which case the secrets stay unencrypted.
 fn build_backup(identity: &Identity, state: &State) -> Result<Backup, BackupError> {
     let about = About {
         cluster: identity.cluster.clone(),

@@ -1,4 +1,5 @@
-//! Backups of the replicated state.
+//! Backups of the replicated state and the GeoIP files. A backup is either downloaded through the API, or saved
+//! periodically in the backup directory.
 //!
 //! ```text
 //! state, GeoIP files -> archive -+-> GET /v1/snapshot

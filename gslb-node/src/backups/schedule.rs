@@ -97,8 +97,8 @@ fn save_backup(
     result
 }
 
-/// Fails if the GeoIP files would use up the reserved disk space, which the Raft log may need if it is on the same
-/// disk.
+/// Returns an error if saving the GeoIP files would leave less than `reserve_bytes` free. The Raft log may be on the
+/// same disk and need that space.
 fn check_space(dir: &Path, reserve_bytes: u64, archive: &Archive) -> Result<(), String> {
     let bytes: u64 = archive.geoip.iter().map(|(file, _)| file.bytes).sum();
     let needed = bytes.saturating_add(reserve_bytes);

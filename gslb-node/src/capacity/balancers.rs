@@ -72,8 +72,8 @@ impl Capacity {
         probes
     }
 
-    /// Returns the load of each region's load balancers. Omits a region if one of its balancers reports no load and is
-    /// not down.
+    /// Returns the load of each region's load balancers. Omits a region if the load of one of its balancers is unknown.
+    /// Balancers that are down are ignored.
     pub(crate) async fn balancer_loads(&self, state: &State) -> RegionLoads {
         if !has_balancer_monitor(state) {
             return RegionLoads::new();
@@ -87,7 +87,8 @@ fn has_balancer_monitor(state: &State) -> bool {
     state.config.monitors.values().any(|monitor| matches!(monitor.check, Check::Balancer(_)))
 }
 
-/// Sums the load in `probes` by region. Omits a region if one of its balancers reports no load and is not down.
+/// Sums the load in `probes` by region. Omits a region if the load of one of its balancers is unknown. Balancers that
+/// are down are ignored.
 pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
     if !has_balancer_monitor(state) {
         return RegionLoads::new();
@@ -177,8 +178,8 @@ impl LoadSum {
     }
 }
 
-/// Returns the highest ratio of load to limit, with a description of that load. Returns `None` if no limited metric is
-/// reported.
+/// Returns the highest ratio of load to limit, with a description of that load. Returns `None` if `load` contains none
+/// of the metrics that have a limit.
 pub(crate) fn highest_load_ratio(
     limits: &LoadLimits,
     load: &BalancerLoad,
@@ -255,8 +256,9 @@ endpoints = [{ id = "f3", region = "fra", address = "192.0.2.1" }]
         probes.push(probe_result("f2", "up", Some((50, 10, 50))));
         let fra = |connections, errors| ("fra".to_owned(), Some(connections), Some(errors));
         assert_eq!(summary(&probes), [fra(160, 20)]);
-        // A load balancer that is down has no clients, so the region's load stays known. A balancer that reports no
-        // load but is not down may have many clients, so its region is omitted.
+        // Region `fra` keeps its load when a balancer that is down reports no load, because that balancer has no
+        // clients. The region is omitted when any other balancer reports no load, because that balancer may have many
+        // clients.
         probes.push(probe_result("i1", "down", None));
         assert_eq!(summary(&probes), [fra(160, 20)]);
         probes[4] = probe_result("f2", "falling", None);

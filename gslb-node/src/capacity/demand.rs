@@ -1,8 +1,8 @@
 //! Collects the demand (sampled query counts) of all nodes. Members fetch it from each other, and each observer reports
 //! to its upstream node.
 //!
-//! Each node's tally is passed on separately, and tallies are only summed by the node that needs the total. An
-//! observer's newest report therefore counts once, even if the observer has changed its upstream node.
+//! The query counts of each node are forwarded separately, and are summed only by the node that needs the total. This
+//! way an observer is counted once, with its newest report, even if it has switched to another upstream node.
 
 use super::Capacity;
 use futures::future::join_all;
@@ -21,22 +21,22 @@ pub(crate) const PEER_PATH: &str = "/v1/demand";
 /// Maximum number of lines in a member's demand tally. A line holds the query rate for one name from one location, and
 /// takes about 40 bytes.
 const MEMBER_LINES_MAX: usize = 4_096;
-/// Number of lines that the demand tallies of all observers share, so that hundreds of observers cost no more than a
-/// few.
+/// Total number of lines in the demand tallies of all observers. The observers share this limit, so that hundreds of
+/// observers cost no more than a few.
 const OBSERVER_LINES_TOTAL: usize = 8_192;
 /// How long the last report of an unresponsive member is still used, in ms. The member may just be busy.
 const MEMBER_REPORT_MAX_AGE_MS: u64 = 60_000;
 /// How long an observer's last report is used, in ms. Equal to the sampling window of queries.
 const OBSERVER_REPORT_MAX_AGE_MS: u64 = WINDOW_S * 1_000;
-/// Time without a report after which an observer no longer counts as missing, in ms.
+/// How long a silent observer counts as missing from the demand, in ms. After this time it is assumed to be gone.
 const OBSERVER_GONE_AFTER_MS: u64 = 3_600 * 1_000;
 
 #[derive(Default)]
 pub(crate) struct MemberDemandCache(Mutex<BTreeMap<u64, (Instant, ObserverReport)>>);
 
 impl MemberDemandCache {
-    /// Caches the report of member `id` and returns `None` if `reports` contains that report. Otherwise returns the
-    /// member's cached report, unless it is too old.
+    /// Updates or reads the cached report of member `id`. If `reports` contains the member's own report, caches that
+    /// report and returns `None`. Otherwise returns the cached report, unless it is too old.
     fn store_or_recall(&self, id: u64, reports: &[ObserverReport]) -> Option<ObserverReport> {
         let mut known = self.0.lock().ignore_poison();
         if let Some(own) = reports.iter().find(|report| report.id == id) {
@@ -142,8 +142,8 @@ impl Capacity {
         );
         let (own, theirs) = tokio::join!(self.local_demand_reports(), theirs);
         let theirs: Vec<ObserverReport> = theirs.into_iter().flatten().collect();
-        // Store the observers' reports that other members hold. After a restart, this member has none until its
-        // observers report again.
+        // Also store the observer reports that were fetched from other members. After a restart, this member would
+        // otherwise have no such reports until its observers report again.
         self.context.cluster.remember_demands(theirs.clone());
         let up_ms = u64::try_from(self.context.started.elapsed().as_millis()).unwrap_or(u64::MAX);
         ClusterDemand::new(&state, theirs.into_iter().chain(own), up_ms)

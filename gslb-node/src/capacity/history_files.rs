@@ -5,8 +5,8 @@
 //! ```
 //!
 //! The files are not replicated. Each node records the totals of all nodes, and has gaps for the minutes in which it
-//! was not running. Lines that were truncated by a crash are skipped, as are lines outside the requested period after
-//! the clock was set back.
+//! was not running. Reading skips lines that were truncated by a crash. It also skips lines outside the requested
+//! period, which may be out of order if the clock was set back.
 
 use gslb_api::BalancerLoad;
 use serde::{Deserialize, Serialize};

@@ -24,8 +24,8 @@ const QUERIES_MIN: f64 = 100.0;
 #[derive(Clone)]
 pub(crate) struct Demand {
     pub(crate) cells: Arc<Cells>,
-    /// The demand by name and client location. It does not depend on the configuration, so `cells` can be recomputed
-    /// from it for another configuration.
+    /// The demand by name and client location. It does not depend on the configuration, so it can be used to compute
+    /// `cells` (the demand by group of clients) for another configuration.
     pub(crate) tally: Arc<Tally>,
     /// Which nodes the queries of each country reached.
     pub(crate) arrivals: Arc<Arrivals>,
@@ -128,8 +128,8 @@ pub(crate) fn shares_per_mille(cells: &Cells, state: &State) -> BTreeMap<String,
 /// Returns the state that a manual change leads to. Returns `None` if the state machine will refuse the change anyway.
 fn resulting_state(now: &State, proposal: &Proposal) -> Option<State> {
     match &proposal.command {
-        // Take the region out of service directly instead of applying the command. The command would treat a scheduled
-        // drill as not yet due, because it uses the last committed cluster time.
+        // Take the drill's region out of service directly. Applying the command would not start a scheduled drill: the
+        // command uses the last committed cluster time, at which the drill is not due yet.
         Command::StartDrill(start) => {
             Some(with_region_out(now, 0, &start.region, start.pool.as_ref()))
         }
@@ -149,7 +149,7 @@ pub(crate) fn moves_clients(command: &Command) -> bool {
     )
 }
 
-/// A replicated state, together with the query demand to steer under that state.
+/// A replicated state, together with the query demand that is assumed for that state.
 pub(crate) struct Scenario<'a> {
     pub(crate) demand: &'a Cells,
     pub(crate) state: &'a State,

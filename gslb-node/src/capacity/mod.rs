@@ -1,4 +1,5 @@
-//! The load and capacity of regions.
+//! The load and capacity of regions. The load is measured in two ways: from the sampled queries of all nodes, and from
+//! probes of load balancers. It is used to preview changes, refuse overloads, shed load and record a history.
 //!
 //! ```text
 //! sampled queries of all nodes -> demand -> loads, projection -> previews, refusal of overloads, flows

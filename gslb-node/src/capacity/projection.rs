@@ -68,8 +68,8 @@ pub(crate) async fn check_abort_shares(
     Err(ApiError::refused(RefusalCode::Drill, message))
 }
 
-/// Compiles `state` and returns the traffic shares of the regions. Assumes equal traffic from every client class of a
-/// name, which is a group of clients that the policy steers alike.
+/// Compiles `state` and returns the traffic shares of the regions. Assumes that all client classes of a name send equal
+/// traffic. A client class is a group of clients that the name's policy steers alike.
 async fn compiled_shares(capacity: &Capacity, state: State) -> Result<BTreeMap<String, u16>> {
     let geoip = capacity.geoip.table();
     let compile = move || Compiler::new(0).compile(&state, &geoip);

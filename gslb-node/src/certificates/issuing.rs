@@ -37,7 +37,8 @@ pub(crate) fn issuing_key(context: &Context, state: &State) -> Result<(ClusterKe
     Ok((key, opened))
 }
 
-/// Waits until this node has applied the grant for node `id`, then signs the certificate.
+/// Waits until this node has applied the committed permission (the grant) to issue a certificate to node `id`. Then
+/// signs the certificate.
 pub(crate) async fn sign_granted(
     context: &Context,
     id: u64,

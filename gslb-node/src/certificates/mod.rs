@@ -1,4 +1,6 @@
-//! The certificates of this node: loading, renewal, and signing for other nodes.
+//! The certificates of this node: loading, renewal, and signing for other nodes. A renewed certificate is signed by a
+//! member, saved in the identity directory and reloaded from there. The state of the loaded certificates appears in
+//! warnings and metrics.
 //!
 //! ```text
 //! renewal -> issuing, on a member -> identity directory -> files -> report -> warnings, metrics

@@ -4,11 +4,11 @@ use gslb_api::released_text::HAS_EXPIRED;
 use gslb_api::{DnsCertificateReport, NodeStatus};
 use gslb_state::State;
 
-/// How long before a certificate expires the warning starts, in seconds (30 days).
+/// Time before a certificate's expiry at which the warning starts, in seconds (30 days).
 const WARN_BEFORE_S: i64 = 30 * 86_400;
 
-/// Like `WARN_BEFORE_S`, but for DNS over TLS, whose certificates are commonly renewed only 30 days or less before they
-/// expire.
+/// Time before the expiry of the certificate for DNS over TLS at which the warning starts, in seconds. It is short
+/// because such certificates are commonly renewed only in their last 30 days.
 const DNS_WARN_BEFORE_S: i64 = 2 * 86_400;
 
 pub(crate) fn certificate_warnings(

@@ -52,7 +52,7 @@ pub(super) async fn ready(file: &Path) -> Result<String, String> {
         IpAddr::V6(Ipv6Addr::UNSPECIFIED) => address.set_ip(Ipv6Addr::LOCALHOST.into()),
         _ => {}
     }
-    // Use the host name from the node's certificate, regardless of the address it listens on.
+    // Request the host name in the node's certificate, so that TLS verification succeeds for any listen address.
     let kind = if identity.observer { 'o' } else { 'n' };
     let host = format!("{kind}{}.{}.gslb.internal", identity.node_id, identity.cluster);
     let tls = identity.client_config().map_err(|error| error.to_string())?;

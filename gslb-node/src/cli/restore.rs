@@ -107,8 +107,8 @@ fn restore_files(
     file.extract_geoip_files(|geoip, content| store.insert(geoip, content))
         .and_then(|()| store.adopt(&state.places))
         .map_err(|error| failed("the GeoIP files", error))?;
-    // Report only the GeoIP files that both the backup and this node lack. A node that has run before may still have
-    // them.
+    // Report a GeoIP file that is missing from the backup only if this node lacks it too. A node that has run before
+    // may still have the file.
     let missing = file.missing_geoip_files().filter(|geoip| store.open(geoip).is_none());
     Ok(missing.map(|geoip| geoip.name.clone()).collect())
 }
@@ -184,7 +184,8 @@ fn open_monitor_secrets(
     opened.map(|backup| (backup, Vec::new())).ok_or_else(|| wrong_key_error(&cluster))
 }
 
-/// Returns the error for a backup that neither the given nor the local cluster key decrypts.
+/// Returns the error for a backup whose secrets cannot be decrypted with the cluster key from `--cluster-key` or with
+/// this node's cluster key.
 fn wrong_key_error(cluster: &str) -> CtlError {
     CtlError::Usage(format!(
         "nothing was restored: this key does not decrypt the secrets in the backup. Use --cluster-key with the \

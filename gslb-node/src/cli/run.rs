@@ -24,7 +24,7 @@ pub(super) const EXIT_CONFIGURATION: u8 = 2;
 
 /// Runs `gslb-node`, or `gslbctl` if the binary is invoked under that name.
 ///
-/// This function is not generic, because the binary crate would then compile the whole node again.
+/// Keep this function non-generic. A generic function would make the binary crate compile the whole node again.
 pub fn main(args: Vec<OsString>) -> ExitCode {
     let name = args.first().and_then(|name| Path::new(name).file_stem()).unwrap_or_default();
     if name == "gslbctl" {

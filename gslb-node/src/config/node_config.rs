@@ -116,9 +116,10 @@ pub enum WhenStale {
     /// The node answers from the last committed state.
     #[default]
     Serve,
-    /// Like `Serve`, but the node also omits endpoints that fail its own probes.
+    /// The node answers from the last committed state, but omits endpoints that fail its own probes.
     Subtract,
-    /// Like `Subtract`, but the node omits failed endpoints as soon as it cannot commit a health check result.
+    /// The node omits endpoints that fail its own probes, as with `Subtract`. It starts doing so earlier, as soon as it
+    /// cannot commit a health check result.
     Failover,
     /// The node answers with SERVFAIL.
     Servfail,

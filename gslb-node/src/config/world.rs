@@ -170,7 +170,8 @@ fn bindable(address: SocketAddr, kind: Type) -> io::Result<()> {
         socket.set_reuse_address(true)?;
     }
     socket.bind(&address.into())?;
-    // With `SO_REUSEADDR`, a conflict between two TCP sockets may only show up in `listen`.
+    // Also call `listen` on a TCP socket. With `SO_REUSEADDR`, `bind` may succeed although another socket uses the
+    // port.
     if kind == Type::STREAM { socket.listen(1) } else { Ok(()) }
 }
 

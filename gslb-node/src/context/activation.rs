@@ -23,7 +23,7 @@ pub(crate) trait Pending {
     /// Returns whether a member has built the change. `waited` is the time since the leader first saw the change.
     fn is_built(&self, report: &NodeReport, waited: Duration) -> bool;
 
-    /// Returns whether the timeout activates the change even if no member has built it.
+    /// Returns whether the change may be activated after the timeout even if no member has built it.
     fn is_usable_unbuilt(&self) -> bool;
 }
 

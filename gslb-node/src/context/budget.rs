@@ -46,8 +46,8 @@ impl ClusterBudget {
         self
     }
 
-    /// Returns limits that allow more memory than the budget. They are for work that only this node does, such as
-    /// measuring by how much a change exceeds the budget.
+    /// Returns limits with more memory than the cluster's budget allows. They are for work that runs only on this node,
+    /// such as measuring how far a change exceeds the budget.
     pub(crate) fn exploring_limits(&self) -> Limits {
         let memory_bytes = self.memory_bytes.saturating_mul(2).max(4 * memory_in_use());
         Limits { memory_bytes, cpu: self.cpu }

@@ -8,8 +8,8 @@ use gslb_api::ErrorCode;
 use gslb_consensus::raft::Origin;
 use gslb_state::{Caller, Grant};
 
-/// Extractor for a user or token that requests a change, with the origin to record for the change. The caller's role is
-/// checked later, because the required role depends on the change.
+/// Extractor for the user or token that requests a change. It includes the origin of the request, which is recorded
+/// with the change. The caller's role is checked later, because the required role depends on the change.
 #[derive(Clone)]
 pub(crate) struct Operator {
     pub(crate) principal: Principal,
@@ -38,8 +38,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Operator {
 }
 
 impl Operator {
-    /// Returns the same operator without the ID that identifies retries of the request. Used when one request needs a
-    /// second change.
+    /// Returns a copy of this operator without the change ID. Used when one request needs a second change, which would
+    /// otherwise be mistaken for a retry of the first.
     pub(crate) fn for_additional_change(&self) -> Self {
         let Origin { actor, caller, .. } = self.origin.clone();
         Self { principal: self.principal.clone(), origin: Origin { caller, ..Origin::new(actor) } }

@@ -54,8 +54,8 @@ pub(crate) fn has_recent_quorum(raft: &RaftStatus) -> bool {
 }
 
 impl Context {
-    /// Returns whether this node was removed from the cluster. The node's own log normally shows the removal. While the
-    /// node has no quorum, a reply from another node that reports the removal also counts.
+    /// Returns whether this node was removed from the cluster. The node normally finds the removal in its own Raft log.
+    /// Without a quorum, it also trusts a peer's reply that it was removed.
     pub(crate) fn was_removed(&self) -> bool {
         let (state, raft) = (self.cluster.state(), self.cluster.status());
         let is_refused = || {

@@ -1,4 +1,5 @@
-//! The parts of a running node that every feature uses: the cluster, the identity, the served revision and calls to peers.
+//! The parts of a running node that every feature uses: the cluster, the identity, the served revision and calls to
+//! peers. Request handlers read the replicated state through `consistency`, and change it through `proposals`.
 //!
 //! ```text
 //! request -> extract, caller -> handler of a feature -> consistency: reads the state -> reply, or error

@@ -53,8 +53,8 @@ impl Heartbeats {
 
     /// Records the outcome of a request to a peer. A success includes the RTT if the request was a plain heartbeat.
     ///
-    /// Returns true if the outcome is a new trust failure, which is a failed authentication or a reply that this node
-    /// was removed.
+    /// Returns true if the outcome is a new trust failure. A trust failure means that authentication failed, or that
+    /// the peer replied that this node was removed.
     fn record_outcome(
         &self,
         id: u64,

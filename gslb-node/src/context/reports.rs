@@ -108,8 +108,8 @@ impl Reports {
     }
 }
 
-/// Returns the last known status of the members and, separately, of the observers. If this node is an observer, it is
-/// appended to the members.
+/// Returns the last known status of all nodes in two lists: members and observers. If this node is an observer, its own
+/// status is appended to the list of members.
 pub(crate) async fn known_nodes(
     reports: &Reports,
     state: &State,
@@ -127,8 +127,8 @@ pub(crate) async fn known_nodes(
     (nodes, observers)
 }
 
-/// Marks the leader of the latest term that the members report. An observer does not take part in Raft, so it has no
-/// other way to find the leader.
+/// Marks the leader in `members`, taking it from the member report with the highest Raft term. An observer does not
+/// take part in Raft, so it has no other way to find the leader.
 fn mark_reported_leader(members: &mut [NodeStatus]) {
     let latest = reachable_reports(members).map(|report| (report.term, report.leader)).max();
     let leader = latest.and_then(|(_, leader)| leader);

@@ -1,4 +1,4 @@
-//! The state of the routers, and the extractors that pass each handler the features that it declares as parameters.
+//! The shared state of the axum routers, and the extractors that pass the node's features to the handlers.
 //!
 //! A handler declares a parameter such as `capacity: Arc<Capacity>`, so it depends on that feature alone.
 

@@ -7,8 +7,8 @@ use std::fs;
 use std::io::{self, stdout};
 use tokio::signal::unix::SignalKind;
 
-/// Listens for SIGINT (Ctrl-C), SIGTERM, a closed standard output, and SIGHUP (closed terminal) unless run under
-/// `nohup`.
+/// Listens for SIGINT (Ctrl-C), SIGTERM, SIGHUP (closed terminal) and a closed standard output. SIGHUP stays ignored if
+/// the demo runs under `nohup`.
 pub(super) fn shutdown_signals() -> io::Result<Signals> {
     let signals = Signals::new()?;
     if !ignores_hangup(&fs::read_to_string("/proc/self/status").unwrap_or_default()) {

@@ -32,8 +32,9 @@ pub(super) struct ControlState {
 }
 
 impl ControlState {
-    /// Waits until every node answers clients of `region` with that region's endpoints or, if `expect_local` is false,
-    /// with other endpoints only. Returns the last answer.
+    /// Waits until every node gives the expected answer to clients of `region`, and returns the last answer. If
+    /// `expect_local` is true, the answer must contain that region's endpoints. Otherwise it must contain only
+    /// endpoints of other regions.
     pub(super) async fn wait_for_answers(
         &self,
         region: &Region,

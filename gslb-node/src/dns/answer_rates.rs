@@ -94,7 +94,8 @@ mod tests {
         let end = start + Duration::from_secs(90);
         assert_eq!(rates.within(MINUTE, end, &counters(900)), counters(600));
         assert_eq!(rates.within(CURRENT_WINDOW, end, &counters(900)), counters(50));
-        // Between two samples, the increase is scaled down to the length of the window.
+        // The window starts between two samples, so the increase since the older sample is scaled down to the length of
+        // the window.
         let later = end + Duration::from_millis(900);
         assert_eq!(rates.within(CURRENT_WINDOW, later, &counters(909)), counters(50));
     }

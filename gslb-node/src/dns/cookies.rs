@@ -1,5 +1,6 @@
 //! Maintains the secrets for DNS cookies. All nodes use the same secrets, because clients of an anycast address can
-//! reach any node.
+//! reach any node. Members derive the secrets from the cluster key and the current day, and observers fetch them from
+//! their upstream node.
 //!
 //! ```text
 //!  member:   cluster key, day --> secrets --> Publication

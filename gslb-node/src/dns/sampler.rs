@@ -122,7 +122,8 @@ mod tests {
         assert_eq!(rate.one_in(0), 1);
         assert_eq!(rate.one_in(SAMPLES_PER_SECOND), 1);
         assert_eq!(rate.one_in(300_000), 2_753);
-        // The rate decays slowly, so that a pause does not cause the next burst to be sampled in full.
+        // The estimated query rate decays slowly, so that a pause does not cause every query of the next burst to be
+        // sampled.
         assert_eq!(rate.one_in(0), 2_409);
         assert_eq!((0..99).map(|_| rate.one_in(0)).min(), Some(1));
     }

@@ -116,7 +116,8 @@ impl Dns {
         self.running().as_ref().map_or_else(Vec::new, |running| running.samples().to_vec())
     }
 
-    /// Returns each thread's ring of sampled queries for names that are not steered.
+    /// Returns each thread's ring buffer of sampled queries. These buffers only hold queries for names that are not
+    /// steered.
     pub(crate) fn statics(&self) -> Vec<Arc<SampleRing>> {
         self.running().as_ref().map_or_else(Vec::new, |running| running.statics().to_vec())
     }

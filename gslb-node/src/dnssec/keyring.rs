@@ -40,8 +40,9 @@ struct Inner {
     confirmed_s: AtomicU64,
 }
 
-/// Returns an upper bound for the number of signatures that the signed zones need. Each RRset needs one signature, and
-/// so does its denial record. Each steered name needs signatures for the answers of every region.
+/// Returns an upper bound for the number of signatures that the signed zones need. Each RRset counts twice: once for
+/// itself, and once for a denial-of-existence record. Each steered name needs signatures for the answers of every
+/// region.
 pub(crate) fn signatures_needed(state: &State, keys: &ZoneKeys) -> usize {
     let signed = |zone: &DnsName| keys.contains_key(zone);
     let zones = keys.keys().filter_map(|apex| state.zone(apex));

@@ -1,5 +1,5 @@
-//! The leader task for DNSSEC. It takes the steps that have to wait for caches, such as allowing the DS record at the
-//! parent and advancing a rollover.
+//! The leader task for DNSSEC. It takes the key steps that must wait until older answers have expired from resolver
+//! caches. Examples are allowing the DS record at the parent zone and advancing a rollover.
 
 use super::Dnssec;
 use super::disable::disable_steps;
@@ -55,15 +55,16 @@ fn ds_confirmations(state: &State, parents: &BTreeMap<DnsName, ParentLine>) -> V
 
 /// Takes each key step of the signed zones once it is due.
 ///
-/// `passes_trial` returns whether a scheduled key change fits into the memory and CPU budget.
+/// `passes_trial` runs a trial build of a scheduled key change, and returns whether the change fits into the memory and
+/// CPU budget.
 pub(crate) async fn run<F: Future<Output = bool>>(
     dnssec: &Dnssec,
     reports: &Reports,
     passes_trial: impl Fn(Command) -> F,
 ) {
     let context = &dnssec.context;
-    // The state index at which this leader first saw each pending step. All nodes must serve that index before the step
-    // is taken.
+    // For each pending key step, the log index of the state in which this leader first saw the step. All nodes must
+    // serve that state before the step is taken.
     let mut first_seen_index: BTreeMap<(DnsName, u64), u64> = BTreeMap::new();
     let mut last_schedule_check: Option<Instant> = None;
     loop {

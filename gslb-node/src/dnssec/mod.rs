@@ -1,5 +1,9 @@
 //! DNSSEC: the keys of signed zones, their rollovers, and the signatures that this node serves.
 //!
+//! Private keys are stored encrypted in the replicated state, and members decrypt them to sign. Each node reports the
+//! keys that it serves. The leader uses these reports and the DS records at the parent zones to decide when a rollover
+//! may advance.
+//!
 //! ```text
 //! key_generation -> replicated state, encrypted -> keyring -> signatures -> serving -> served_keys -> node report
 //!                         ^                                                                               |

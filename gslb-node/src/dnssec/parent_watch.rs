@@ -16,7 +16,8 @@ use tokio::time::timeout;
 
 use crate::config::DnsServer;
 
-/// Interval between lookups: normally, and while a DS record is expected to change.
+/// The two intervals between DS lookups. The first is the normal interval, and the second applies while a DS record is
+/// expected to change.
 const POLL_INTERVALS: (Duration, Duration) = (Duration::from_secs(300), Duration::from_secs(10));
 /// Maximum number of concurrent lookups.
 const CONCURRENT_LOOKUPS: usize = 8;

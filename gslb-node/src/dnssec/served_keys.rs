@@ -19,8 +19,8 @@ const CACHE_TIME_MAX: Duration = Duration::from_millis(CACHED_MS_MAX);
 #[derive(Default)]
 pub(crate) struct ServedKeys {
     keys: Arc<ZoneKeys>,
-    /// The time since which the zones that are not in `changed` have been served with their current keys. `None` before
-    /// the first keys are served.
+    /// The start of the key age for all zones that are not listed in `changed`. These zones have been served with their
+    /// current keys since this time. `None` before the first keys are served.
     since: Option<Instant>,
     /// The zones whose keys changed most recently, newest first.
     changed: VecDeque<(DnsName, Instant)>,

@@ -98,8 +98,8 @@ fn late_warnings(
     now_ms: u64,
 ) -> Vec<String> {
     let Some(own) = own else { return Vec::new() };
-    // Do not warn about a step if this node itself has not served the keys for long enough. That means that the keys
-    // have changed again since the wait began.
+    // Warn about an overdue step only if this node itself has served the current keys for the whole waiting time.
+    // Otherwise the keys have changed again since the wait began.
     let late = steps(state).into_iter().filter(|step| {
         let is_old = own.served_for_s(step.zone) * 1_000 >= step.wait_ms();
         is_old && step.at_ms.saturating_add(OVERDUE_WARNING_MS) <= now_ms

@@ -21,7 +21,7 @@ const REEVALUATE_AFTER_S: u64 = 5;
 /// Poll interval of the leader task while the replicated state is unchanged.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The features that the leader reads to supervise drills.
+/// The components of the node that the leader reads to supervise drills.
 pub(crate) struct Supervisor<'a> {
     pub(crate) context: &'a Context,
     pub(crate) capacity: &'a Capacity,
@@ -119,7 +119,8 @@ async fn record_step(supervisor: &Supervisor<'_>, drill: &Drill) {
     let Some((position, step)) = unrecorded_step(drill) else { return };
     let (served_ms, shares) =
         tokio::join!(served_ms(supervisor, step), shares_after(supervisor, step));
-    // If a later step exists, the current shares belong to that step and are not recorded.
+    // Record the traffic shares only for the drill's latest step. If a later step exists, the current shares already
+    // reflect that later step.
     let later = drill.taken.get(position + 1).is_some();
     let note = NoteDrill {
         id: drill.id,

@@ -5,8 +5,11 @@
 //! serving-traffic  a state with the traffic state only, as it was before the last new configuration or later
 //! ```
 //!
-//! The structure is the configuration, records, keys, latency table and GeoIP data. The traffic state includes health,
-//! overrides and weights. Neither file is synced: an unreadable file only means that there is no state to fall back to.
+//! The file `serving` holds the structure, which is the slow-to-compile part of the state: configuration, records,
+//! keys, latency table and GeoIP data. The file `serving-traffic` holds the traffic state, such as health, overrides
+//! and weights. That file is written at least before each new configuration is built.
+//!
+//! Neither file is synced to disk, because an unreadable file only means that there is no state to fall back to.
 
 use gslb_data_path::compile::pending_change::with_structure_of;
 use gslb_state::{Generation, HealthTable, Revision, State};
@@ -56,8 +59,8 @@ fn split(bytes: &[u8]) -> Option<(Header, &[u8])> {
     postcard::take_from_bytes(rest).ok()
 }
 
-/// Returns an empty state with the newest format generation, so that all fields are encoded. The served state cannot
-/// supply the format generation, because an observer's state has none.
+/// Returns an empty state with the newest format generation, so that all fields are encoded. The format generation is
+/// not copied from the served state, because an observer's state has no format generation.
 fn empty() -> State {
     State { generation: Generation::NEWEST, ..State::default() }
 }

@@ -1,4 +1,4 @@
-//! Counts how often the node has crashed during builds.
+//! The crash journal, which counts how often the node has crashed while building a serving set.
 //!
 //! The file `builds` has a fixed size and is overwritten in place, so a write is cheap and works on a full disk. The
 //! file is not synced, because it only has to survive a crash of the process, not of the machine.
@@ -61,7 +61,8 @@ impl Journal {
         self.entries.iter().any(|entry| entry.deaths >= DEATHS_MAX)
     }
 
-    /// Lists the suspected parts of the state, for each failed build that building `versions` would repeat.
+    /// Lists the parts of the state identified by `versions` that are suspected of crashing this node. The suspects of
+    /// a failed build are listed only if that state still contains all of them.
     pub(super) fn failed(&self, versions: &Versions) -> impl Iterator<Item = &Suspect> {
         let failed = self.entries.iter().filter(|entry| entry.deaths >= DEATHS_MAX);
         failed.filter(|entry| entry.is_in(versions)).flat_map(|entry| &entry.suspects)
@@ -71,8 +72,8 @@ impl Journal {
         if let Some(entry) = self.entries.iter_mut().find(|entry| entry.suspects == suspects) {
             entry.running = entry.running.saturating_add(1);
         } else {
-            // Inherit the crash count of entries that share a suspected part with this build. After a restart, the same
-            // change may be built together with other changes.
+            // Inherit the crash count from earlier builds that included one of the same suspected parts of the state.
+            // After a restart, the change that caused a crash may be built together with other changes.
             let overlaps =
                 |entry: &&Entry| entry.suspects.iter().any(|suspect| suspects.contains(suspect));
             let deaths = self.entries.iter().filter(overlaps).map(|entry| entry.deaths).max();
@@ -93,8 +94,8 @@ impl Journal {
         self.save();
     }
 
-    /// Resets the crash count of builds that crashed only once and whose changes are now served. The next write of the
-    /// journal stores the result.
+    /// Resets the crash count of a build that crashed only once, if its changes are now served. The reset is saved with
+    /// the next write of the journal.
     pub(super) fn clear_served(&mut self, served: &Versions) {
         let cleared = self.entries.iter_mut().filter(|entry| entry.deaths < DEATHS_MAX);
         cleared.filter(|entry| entry.is_in(served)).for_each(|entry| entry.deaths = 0);

@@ -5,9 +5,10 @@
 //!                                 `--> node crashes twice --> those parts come from the last state that worked
 //! ```
 //!
-//! The parts of the state are the configuration, records, keys, latency table and GeoIP data. Parts that have not
-//! failed follow the cluster as usual, and so does the traffic state (such as health, drains and weights). The node
-//! tries again when a failed part is replaced, or after an orderly restart.
+//! The state is divided into parts: the configuration, records, keys, latency table and GeoIP data. If building a part
+//! crashes the node twice, the node serves the last working version of that part. The other parts follow the cluster as
+//! usual, and so does the traffic state (such as health, drains and weights). The node tries again when a failed part
+//! is replaced, or after an orderly restart.
 //!
 //! An observer may also crash before any build, while it receives the state. Its replication task then delivers a
 //! [partial](State::is_partial) state, and the missing parts come from the last state that worked too.
@@ -94,8 +95,9 @@ impl Fallback {
         }))
     }
 
-    /// Returns the committed state without the parts that have crashed this node. A failed active part is replaced with
-    /// its last working version, and a failed pending part is dropped.
+    /// Returns the committed state without the parts (such as the configuration or GeoIP data) whose build has crashed
+    /// this node. If such a part is active, it is replaced with its last working version. If it still waits for
+    /// activation, it is dropped.
     pub(crate) fn filter(&self, committed: &Arc<State>) -> Arc<State> {
         let (active, next) = (self.failed_in(committed), self.failed_next(committed));
         if active.is_empty() && next.is_empty() {
@@ -196,8 +198,9 @@ impl Fallback {
                 now.suspects(stored).iter().any(|suspect| suspect.part != ServingPart::Records)
             });
         }
-        // Store the traffic state before building a new configuration, which drops the health and the drains of the
-        // endpoints that it removes.
+        // Store the traffic state (such as health and drains) before building a new configuration. The new
+        // configuration drops the health and drains of removed endpoints, and a fallback to the old configuration would
+        // need them.
         if let Some(state) = last_good.state.filter(|_| is_suspect(ServingPart::Configuration)) {
             self.store_traffic(&state);
         }
@@ -240,8 +243,8 @@ impl Fallback {
         self.0.traffic_changed.notify_one();
     }
 
-    /// Records a new traffic state, such as health and weights. Ignores `state` if its structure (configuration,
-    /// records and so on) differs from that of the last working state.
+    /// Records a new traffic state, such as health and weights. Ignores `state` if its configuration, records, keys,
+    /// latency table or GeoIP data differ from those of the last working state.
     pub(crate) fn note_traffic(&self, state: &Arc<State>) {
         let mut last_good = lock(&self.0.last_good);
         if let Some(known) = &mut last_good.state
@@ -263,8 +266,8 @@ impl Fallback {
         }
     }
 
-    /// Writes the traffic state to its file after each change. An observer needs this, because it may crash before
-    /// [`Self::attempt`].
+    /// Writes the traffic state (such as health and drains) to its file after each change. An observer needs this,
+    /// because it may crash while receiving a state, before [`Self::attempt`] can write the file.
     pub(crate) async fn persist_traffic(self) {
         let mut written: Option<State> = None;
         loop {

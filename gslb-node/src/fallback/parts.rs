@@ -29,7 +29,8 @@ pub(super) struct Versions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Suspect {
     pub(super) part: ServingPart,
-    /// The part is tried again when this key changes. See [`Versions::suspect`].
+    /// Identifies the version of the part. A failed build is tried again when this key changes. See
+    /// [`Versions::suspect`].
     key: u64,
 }
 

@@ -21,8 +21,8 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(120);
 pub(crate) async fn offer(store: Arc<PlaceFileStore>, mut reports: watch::Receiver<GeoipReport>) {
     loop {
         let report = reports.borrow_and_update().clone();
-        // Keep the previous offer if the current files were rejected, because they have overwritten the files of the
-        // data in use.
+        // If this node rejected its current GeoIP files, keep offering the previous files to observers. The rejected
+        // files have overwritten the files from which the GeoIP table in use was loaded.
         if report.refused.is_none() {
             let store = Arc::clone(&store);
             let offered =

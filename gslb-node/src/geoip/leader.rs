@@ -38,8 +38,8 @@ impl Pending for Rollout {
         report.places.next == Some(self.index)
     }
 
-    /// Allows activation before any member has built the rollout only if the rollout has no files. GeoIP files are not
-    /// in the Raft log, and may be lost if no member has loaded them.
+    /// Returns whether the rollout may be activated although no member has built it. That is only allowed for a rollout
+    /// without files. GeoIP files are not in the Raft log, and may be lost if no member has loaded them.
     fn is_usable_unbuilt(&self) -> bool {
         self.files.is_empty()
     }

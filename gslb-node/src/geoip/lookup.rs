@@ -1,4 +1,4 @@
-//! Looks up the location of an address, and previews which clients other GeoIP data would move.
+//! Looks up the location of an address, and previews which clients would move if the GeoIP data were replaced.
 
 use super::Geoip;
 use super::routes::may_roll_out;
@@ -71,7 +71,8 @@ pub(crate) async fn diff(
     let store_dir = geoip.store.directory().map_err(disk_error)?;
     let reserved_bytes = geoip.context.cluster.status().space.wanted_bytes;
     if let Err(refusal) = check_space(total, reserved_bytes, free_bytes(store_dir)) {
-        // Read the body first, or a client that is still sending would get a closed connection instead of the refusal.
+        // Read the body before refusing the request. Otherwise a client that is still sending would get a closed
+        // connection instead of the refusal.
         discard(body, total).await;
         return Err(refusal);
     }

@@ -1,5 +1,8 @@
 //! The GeoIP databases of this node: its own files, and the files that are rolled out to all nodes.
 //!
+//! In a rollout, an operator uploads files, and each node downloads, loads and builds them. The leader activates the
+//! rollout based on the nodes' progress reports.
+//!
 //! ```text
 //! [place] in node.toml, or the feed of an observer -> files ----+
 //! routes: upload -> Raft -> rollout: downloads, loads, builds --+-> tables -> serving -> lookup, rule_check
@@ -44,8 +47,8 @@ pub(crate) struct Geoip {
     served: watch::Receiver<Arc<PlaceTable>>,
     pub(crate) report: watch::Receiver<GeoipReport>,
     build_started: watch::Receiver<Option<Instant>>,
-    /// The log index of the active rollout that an upload may have repaired, or 0. It is set when a file is uploaded
-    /// while this node lacks the files of the active rollout.
+    /// Marks a repair, in which an operator uploads the missing files of the active rollout. An upload sets this field
+    /// to the rollout's log index if this node lacks the rollout's files. The field is 0 if no repair is in progress.
     rollout_in_repair: AtomicU64,
 }
 

@@ -101,8 +101,8 @@ impl GeoipRollout {
     /// Loads the files of the active and the pending rollout, and pre-builds the serving set for the pending rollout.
     async fn load(&self, state: &State) -> Result<(), String> {
         let places = &state.places;
-        // Return an error for the active files only at the end. Files that no node has must not block the rollout that
-        // replaces them.
+        // If the active files cannot be loaded, still load the pending rollout before returning the error. Files that
+        // no node has must not block the rollout that replaces them.
         let active = self.load_files(state).await;
         let next = places.next.clone().map(|next| {
             let mut state = state.clone();

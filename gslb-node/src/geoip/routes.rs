@@ -76,8 +76,8 @@ pub(crate) async fn upload(
         let path = written.path().to_owned();
         let invalid =
             |error: geo::LoadError| ApiError::bad_request(format!("{name} {}", error.fault));
-        // Accept a file that is too large to check here. The trial build of its rollout refuses the file later, and
-        // reports the cost.
+        // Accept a file that is too large to validate within the resource limits here. When the file is rolled out, the
+        // trial build refuses it and reports the cost.
         let loaded = gslb_budget::run(limits, || PlaceTable::load(from_ref(&path)).map(drop));
         loaded.result.unwrap_or(Ok(())).map_err(invalid)?;
         store.import(&path, &name).map_err(ApiError::bad_request)

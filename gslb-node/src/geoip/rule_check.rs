@@ -13,15 +13,16 @@ struct CountryNames<'t> {
     cities: Names<'t>,
 }
 
-/// Names by their lower-case form.
+/// The names of subdivisions or cities, indexed by their lower-case form.
 type Names<'t> = BTreeMap<String, &'t str>;
 
 /// Maximum number of notes that suggest a name. Each suggestion scans all names of a country.
 const SUGGESTIONS_MAX: usize = 50;
 
-/// Returns a note for each rule that can match no client, because the GeoIP data lacks the rule's subdivision or city.
+/// Returns a note for each geo rule whose subdivision or city is missing from the GeoIP data. Such a rule can match no
+/// client.
 ///
-/// This is no reason to refuse a configuration, because GeoIP data differs between nodes and editions.
+/// A missing name is only a note and not an error, because GeoIP data differs between nodes and editions.
 pub(crate) fn unknown_location_notes(config: &Config, table: &PlaceTable) -> Vec<String> {
     let filters = config.policies.values().flat_map(|p| p.filters.iter().map(move |f| (p, f)));
     let rules = filters.flat_map(|(policy, filter)| match filter {
@@ -109,9 +110,9 @@ fn declared_names(config: &Config) -> BTreeSet<String> {
     names.flatten().map(str::to_ascii_lowercase).collect()
 }
 
-/// Checks whether a rule names a subdivision or city that the GeoIP data lacks. If so, returns that name and the
-/// country's known subdivisions or cities. Returns `None` if the name is known, or if there are no known names to
-/// compare it with.
+/// Checks whether the subdivision or city of a geo rule is missing from the GeoIP data. If so, returns the missing name
+/// and the country's known subdivisions or cities. Returns `None` if the name is known, or if there are no known names
+/// to compare it with.
 fn missing<'k>(
     known: &'k CountryNames<'_>,
     places: &'k Selector,

@@ -1,4 +1,5 @@
-//! Keeps DNS closed at startup until the rolled-out GeoIP files are served, unless they cannot be obtained.
+//! Delays opening the DNS listeners at startup until the node steers by the rolled-out GeoIP files. The wait ends early
+//! if the files cannot be obtained.
 
 use futures::future::join_all;
 use gslb_model::digest::hex;

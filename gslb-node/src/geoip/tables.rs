@@ -53,7 +53,8 @@ impl GeoipTables {
         self.rolled_out.push(loaded);
     }
 
-    /// Drops each rolled-out table for whose files `is_needed` returns false. Returns whether any table was dropped.
+    /// Drops the tables of rolled-out files that are no longer needed according to `is_needed`. Returns whether any
+    /// table was dropped.
     pub(crate) fn retain(&mut self, is_needed: impl Fn(&[GeoIpFileInfo]) -> bool) -> bool {
         let before = self.rolled_out.len();
         self.rolled_out.retain(|loaded| is_needed(&loaded.files));

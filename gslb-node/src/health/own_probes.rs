@@ -1,5 +1,9 @@
 //! Decides which of this node's own probe verdicts affect its answers while it cannot commit them to the cluster.
 //!
+//! A down verdict starts to apply if the node's vote is not committed in time. It stops applying once the vote is
+//! committed. If the leader has changed in the meantime, the verdict applies until the other nodes have had time to
+//! vote.
+//!
 //! ```text
 //!  down by own probes --> waits -- not committed in time -> applies
 //!                           |                                 |
@@ -94,8 +98,8 @@ impl OwnProbes {
         }
     }
 
-    /// Returns this node's verdicts for the pools in which it found a failure that it could not commit. Also returns
-    /// the time of the next evaluation.
+    /// Returns this node's verdicts for each pool that has an uncommitted failure, which is a failed endpoint for which
+    /// this node could not commit its vote. Also returns the time of the next evaluation.
     async fn uncommitted_verdicts(
         &mut self,
         findings: &mut Findings,
@@ -188,8 +192,8 @@ struct Finding {
 }
 
 impl Finding {
-    /// Returns the time until which the down verdict applies. Returns `None` while the vote is not committed, since
-    /// there is no limit then.
+    /// Returns the time until which the down verdict applies. Returns `None` while this node's vote is uncommitted,
+    /// because the verdict then applies indefinitely.
     fn ends(&self) -> Option<Instant> {
         self.committed_at
             .map(|committed_at| (self.since + DETECTION_TIME).max(committed_at + REPORT_TIME))
@@ -197,8 +201,8 @@ impl Finding {
 }
 
 impl Findings {
-    /// Updates the findings from `down`, which maps each failed endpoint to whether this node's vote is committed.
-    /// Returns the endpoints whose down verdict applies, and the time of the next evaluation.
+    /// Updates the tracked endpoint failures from `down`, which maps each failed endpoint to whether this node's vote
+    /// is committed. Returns the endpoints whose down verdict applies, and the time of the next evaluation.
     fn update(
         &mut self,
         down: &BTreeMap<EndpointId, bool>,

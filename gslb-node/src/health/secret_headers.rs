@@ -38,8 +38,8 @@ pub(crate) fn withheld_notes(current: &State, put: &PutConfig, grant: &Grant) ->
     lost.chain(sent).collect()
 }
 
-/// Returns, for each monitor, the endpoints that are probed without the monitor's secret headers. Omits an endpoint if
-/// those headers are withheld in the state `other` too.
+/// Returns, for each monitor, the endpoints that are probed without the monitor's secret headers in `state`. If `other`
+/// is given, omits the endpoints that also lack those headers in the state `other`.
 fn withheld<'s>(
     state: &'s State,
     other: Option<&State>,

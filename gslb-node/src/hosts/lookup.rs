@@ -95,7 +95,7 @@ async fn look_up(
                 host_names.record_answer(&name, None);
                 MIN_INTERVAL
             }
-            // The previously resolved addresses are kept.
+            // A failed lookup keeps the previously resolved addresses.
             Err(error) => {
                 host_names.record_failure(&name, describe_error(&error));
                 MIN_INTERVAL

@@ -63,12 +63,13 @@ mod tests {
             (None, &[("::1", "")][..], 1, Some("::1")),
             (None, &[("::1", "")], 3, None),
             (None, &[("::1", ""), ("::1 ::2", "")], 3, Some("::1")),
-            // One resolver is broken, and another returns a different address. The committed address stays.
+            // Of three nodes, one resolves the committed address, one gets no answer, and one resolves a different
+            // address. Only the committed address is used.
             (Some("::1"), &[("::1", ""), ("", ""), ("::9", "")], 3, Some("::1")),
-            // All addresses changed at once. The old addresses stay for a while.
+            // The host name moves from `::1` to `::2`. The old address stays while some node has seen it recently.
             (Some("::1"), &[("::2", "::1"), ("::2", "::1"), ("::2", "")], 3, Some("::1 ::2")),
             (Some("::1 ::2"), &[("::2", ""), ("::2", ""), ("::2", "")], 3, Some("::2")),
-            // No node gets an answer, so the committed address stays.
+            // The lookups fail on both reporting nodes, so the host name keeps its previously committed address `::1`.
             (Some("::1"), &[("", ""), ("", "")], 3, Some("::1")),
             (Some("::1"), &[("-", "::1"), ("-", "::1"), ("::1", "")], 3, Some("")),
             (Some("::1"), &[("-", "::1"), ("::1", "")], 3, Some("::1")),

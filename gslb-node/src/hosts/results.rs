@@ -31,7 +31,7 @@ struct LookupState {
 pub struct LookupResult {
     /// Whether the latest answer was NXDOMAIN.
     pub is_gone: bool,
-    /// The addresses in the latest answer that contained any.
+    /// The addresses from the latest non-empty answer.
     pub now: BTreeSet<IpAddr>,
     /// Other addresses that answers contained in the last few minutes.
     pub lately: BTreeSet<IpAddr>,

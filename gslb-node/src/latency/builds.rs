@@ -51,8 +51,8 @@ impl BuildProgress {
             let Some(table) = state.latency.next.clone() else { continue };
             let mut next = State::clone(&fallback.filter(&state));
             if next.latency.next.is_none() {
-                // A latency table has crashed this node before. Report this table as built, so that the other nodes do
-                // not wait.
+                // Skip the build, because a latency table has crashed this node before. Report the pending table as
+                // built anyway, so that the other nodes do not wait for this node.
                 self.lock().latency_built = Arc::downgrade(&table);
                 continue;
             }

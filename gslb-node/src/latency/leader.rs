@@ -29,7 +29,8 @@ const UNREPORTED_ROWS_PER_S: u64 = 10_000;
 /// A table that is replicated but not active yet.
 pub(crate) struct PendingTable {
     pub(crate) table: Arc<Measured>,
-    /// A revision that contains this table. Reports from earlier revisions may refer to another table.
+    /// A revision at which this table was already pending. A node report from an earlier revision may refer to another
+    /// table.
     pub(crate) seen_at: Revision,
     /// The build time allowed to members of older releases, which build the table but do not report their progress.
     pub(crate) unreported_build_time: Duration,

@@ -47,7 +47,8 @@ pub(crate) async fn report(
             return Err(ApiError::bad_request(format!("{ms} is not within 0 to 6000 ms")));
         }
         let tenths = (ms * 10.0).round() as u16;
-        // Store impossibly low RTTs too: if a region reports many of them, its other samples are distrusted as well.
+        // Store impossibly low RTTs too, because they reveal unreliable measurements. If a region has many such RTTs,
+        // its other samples are distrusted as well.
         let (place, _) = geoip.place_of(clients.address());
         if u32::from(tenths) >= min_rtt_tenths(place, region) {
             taken.taken += 1;

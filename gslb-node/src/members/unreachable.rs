@@ -1,4 +1,5 @@
-//! Alarms for nodes that cannot reach each other or have slow links, each with advice for the operator.
+//! Alarms for nodes that cannot reach each other or have slow links, each with advice for the operator. The diagram
+//! maps each symptom to its likely cause or remedy.
 //!
 //! ```text
 //!  unreachable from this node:   added, never joined --> start it

@@ -3,8 +3,8 @@
 use gslb_api::{MemberKind, NodeStatus};
 use gslb_state::Generation;
 
-/// Returns one alarm that names the members that block an upgrade of the format generation. If no upgrade is blocked,
-/// returns an alarm for each member that is too old to read the current format generation.
+/// Returns the alarms about the format generation. If members block an upgrade of the format generation, a single alarm
+/// names them all. Otherwise there is one alarm for each member that is too old to read the current format generation.
 pub(crate) fn upgrade_alarms(nodes: &[NodeStatus], current: Generation) -> Vec<String> {
     let members = || nodes.iter().filter(|status| status.node.member != MemberKind::Added);
     let reads = |status: &NodeStatus| {

@@ -189,8 +189,8 @@ impl RunningNode {
     fn start_anycast(&mut self) {
         let (cluster, node) = (self.cluster(), self.identity().node_id);
         let Some(config) = self.config.anycast.clone() else {
-            // Only a member has to remove its anycast routes from the replicated state. The leader reads an observer's
-            // anycast state from the observer's report.
+            // Anycast is not configured, so a member removes its earlier anycast routes from the replicated state. An
+            // observer need not do so, because the leader reads an observer's anycast state from the observer's report.
             if !self.identity().observer {
                 self.tasks.spawn(forget_routes(cluster, node));
             }
@@ -413,8 +413,8 @@ impl RunningNode {
             let routes = control::probe_routes(self.control.clone());
             self.listeners.spawn(control::serve_plain(plain, routes, self.stop.subscribe()));
         }
-        // These tasks run only on members. In particular, an observer's certificate is renewed by an operator, because
-        // the cluster only signs certificates of members.
+        // Start the tasks that run only on members. They include certificate renewal: the cluster only signs the
+        // certificates of members, so an operator has to renew an observer's certificate.
         if !self.identity().observer {
             self.tasks.spawn(audit.write_trail());
             self.tasks.spawn(Arc::clone(audit).maintain_trail());

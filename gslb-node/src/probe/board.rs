@@ -52,8 +52,8 @@ impl Rule {
         let ups = probes.values().filter(|verdict| verdict.up).count();
         let decides = |ups: usize| self.need.decides(ups, probes.len() - ups, self.total);
         let up = decides(ups)? != self.invert;
-        // Find the strongest evidence level that supports the down verdict. A level supports it if the endpoint would
-        // still be down with all weaker failures counted as successes.
+        // Determine how strong the evidence for a down verdict is. For each evidence level, strongest first, count all
+        // failures with weaker evidence as successes. Use the first level at which the endpoint is still down.
         let is_down_by = |minimum: &Evidence| {
             let others =
                 probes.values().filter(|verdict| verdict.up || verdict.evidence < *minimum);
@@ -85,7 +85,8 @@ pub struct Board {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Renewals {
     pub wanted: u64,
-    /// Number of the last reset request for which all probes have been restarted.
+    /// The sequence number of the last completed reset request. A reset is complete once all probes have been
+    /// restarted.
     pub done: u64,
 }
 

@@ -12,8 +12,8 @@ pub enum Evidence {
     /// No evidence: this node lacks a resource for the check, such as permission to send ICMP or a free file
     /// descriptor.
     NotTried,
-    /// This node has no route to the endpoint, or no compatible TLS setup. That is no evidence, unless the check has
-    /// passed from this node before.
+    /// This node has no route to the endpoint, or no compatible TLS setup. Such a failure only counts against the
+    /// endpoint if the check has passed from this node before.
     Unable,
     /// The endpoint is rate limiting the probes (HTTP 429).
     TooSoon,

@@ -29,7 +29,7 @@ pub struct Measured {
     pub errors_permille: u16,
     pub probes: u64,
     pub phase: Phase,
-    /// Number of times that the target went down without a stable period in between.
+    /// Number of times that the target has gone down since it was last stable.
     pub flaps: u32,
     pub reason: String,
     /// A warning that does not affect the verdict, such as a certificate that expires soon.

@@ -51,8 +51,8 @@ impl ReferenceHosts {
         Self(Arc::new(names.into_iter().map(reference).collect()))
     }
 
-    /// Retries until every reference has been reached once. A reference that has never been reached may be
-    /// misconfigured, so it is ignored.
+    /// Retries until every reference host has been reached once. Network checks ignore a reference host until then,
+    /// because it may be misconfigured.
     pub async fn learn(self) {
         let mut pause = RETRY_MIN;
         loop {

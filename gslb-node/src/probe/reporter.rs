@@ -40,10 +40,12 @@ pub type PeerCheck = Arc<dyn Fn(u64) -> BoxFuture<'static, bool> + Send + Sync>;
 /// The reporter is level-triggered, not edge-triggered. If a report is lost, the leader changes, or the votes expire
 /// because this node seemed silent, the difference is detected and sent again.
 ///
-/// Before it reports an endpoint as down, the reporter checks the references. If none is reachable any more, the node's
-/// own network is at fault. The node then abstains, which withdraws its votes, and restarts its probes once a reference
-/// is reachable. Reports also mark which failures are confirmed, because that decides whether the mass-failure brake
-/// freezes a pool.
+/// Before it reports an endpoint as down, the reporter checks the reference hosts, which the node should always reach.
+/// If none is reachable any more, the node's own network is at fault. The node then abstains, which withdraws its
+/// votes, and restarts its probes once a reference host is reachable.
+///
+/// Reports also mark the confirmed failures, which are failures with strong evidence such as a refused connection. The
+/// mass-failure brake uses these marks to decide whether to freeze a pool.
 pub struct Reporter {
     node: u64,
     incarnation: u64,
@@ -83,9 +85,11 @@ impl Reporter {
             let reports_down = changes.iter().flatten().any(|(_, up, _)| !up);
             let is_silent =
                 |(_, verdict): &(&EndpointId, &OwnVerdict)| verdict.evidence == Evidence::Silence;
-            // If there are new verdicts to send, check the reference hosts only if this node might abstain. The check
-            // also confirms failures by timeout, but that can wait: it only matters once the mass-failure brake has
-            // frozen a pool.
+            // If there are new verdicts to send, check the reference hosts only if one verdict is down and this node
+            // may abstain.
+            //
+            // Reaching a reference host also confirms timeouts as real failures. That confirmation is left for a later
+            // report, because it only matters once the mass-failure brake has frozen a pool.
             let checks_references = match &changes {
                 Some(_) => reports_down && self.may_abstain(),
                 None => unconfirmed.iter().any(is_silent),
@@ -150,8 +154,8 @@ impl Reporter {
         Command::ReportFailures(ReportFailures { report, confirmed })
     }
 
-    /// Withdraws this node's votes until a reference is reachable again. Then discards the verdicts formed in the
-    /// meantime.
+    /// Withdraws this node's votes while its own network appears to be broken, normally until a reference host is
+    /// reachable again. Then discards the verdicts formed in the meantime.
     async fn abstain(&mut self) {
         tracing::warn!("no reference is reachable: the probe results of this node are ignored");
         loop {
@@ -183,8 +187,8 @@ impl Reporter {
 
     /// Returns whether this node's own network is the likely reason why the reference hosts are unreachable.
     async fn is_isolated(&self) -> bool {
-        // Recompute the nodes that must be unreachable before each check, because other nodes may have started to
-        // abstain in the meantime.
+        // This node only counts as isolated if certain other nodes are unreachable too. Recompute that list before
+        // checking each node, because more nodes may have withdrawn their votes in the meantime.
         let mut checked = BTreeSet::new();
         while let Some(silent) = self.required_unreachable_nodes() {
             let Some(node) = silent.into_iter().find(|node| !checked.contains(node)) else {
@@ -198,12 +202,13 @@ impl Reporter {
         false
     }
 
-    /// Returns the nodes that must be unreachable for this node to abstain, or `None` if it must not abstain.
+    /// Decides whether this node may abstain (withdraw its votes) when it reaches no reference host. Returns `None` if
+    /// it must keep voting. Otherwise it may abstain if all returned nodes are unreachable.
     ///
     /// The list is empty if the other probing nodes, and their sites, are enough for the quorum of every monitor.
     ///
-    /// Otherwise this node normally must not abstain. The reference hosts themselves have probably failed, and some
-    /// node has to keep reporting failed endpoints.
+    /// If they are not enough, this node normally must keep voting. The reference hosts themselves have probably
+    /// failed, and some node has to keep reporting failed endpoints.
     ///
     /// The exception is when this node's site has most of the nodes, and no node at another site is voting. The list
     /// then holds the nodes at the other sites. If they are all unreachable, and not just abstaining, this node's site
@@ -230,7 +235,8 @@ impl Reporter {
         (has_most && !elsewhere.is_empty() && !elsewhere.iter().any(is_live)).then_some(elsewhere)
     }
 
-    /// Raises this node's incarnation above that of any earlier start recorded in the state.
+    /// Raises this node's incarnation number, which identifies a start of the node, above the number of any earlier
+    /// start in the state.
     ///
     /// Incarnations come from the node's clock, which may have been ahead earlier or be behind now. Reports with an
     /// older incarnation would be rejected as coming from a previous start.
@@ -257,8 +263,9 @@ impl Reporter {
 /// A verdict as it is reported: the endpoint, whether it is up, and the reason.
 type Verdict = (EndpointId, bool, String);
 
-/// Returns the failures that this node could confirm: endpoints that it finds down with strong evidence, and whose
-/// committed votes are still unconfirmed.
+/// Returns the failures that this node could still report as confirmed. These are the endpoints that it finds down with
+/// strong evidence, such as a timeout or a refused connection. Failures that are already committed as confirmed are
+/// left out.
 ///
 /// An endpoint is included only if it is in `changes`, or if the mass-failure brake has frozen its pool.
 fn unconfirmed_failures<'o>(
@@ -306,8 +313,8 @@ fn difference(
         let probed: BTreeSet<&EndpointId> = monitored.map(|(_, e)| &e.id).collect();
         changes.retain(|(id, _, _)| probed.contains(id));
     }
-    // Send this node's first report even if it is empty. If a monitor limits its `vantages`, a node is only assigned
-    // probes after its first report.
+    // If any monitor limits its number of probing nodes with `vantages`, send this node's first report even if it is
+    // empty. Such a monitor only assigns probes to nodes that have reported.
     let limits_vantages =
         || state.config.monitors.values().any(|monitor| monitor.vantages.is_some());
     let needs_report = !changes.is_empty() || (probing_node.is_none() && limits_vantages());

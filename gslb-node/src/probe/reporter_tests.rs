@@ -227,9 +227,11 @@ async fn node_abstains_until_references_return() {
 async fn last_node_abstains_only_if_site_is_isolated() {
     for (sites, hears, votes) in [
         (&[][..], false, true),
-        // The references themselves have failed. The nodes at other sites abstain, so this node must keep reporting.
+        // The other nodes are at sites `waw` and `sin`, and do not vote. The reference hosts themselves have probably
+        // failed, so this node must keep voting.
         (&["waw", "sin"], false, true),
-        // If this node's site has most of the nodes, the site counts as cut off unless the other nodes respond.
+        // This node's site has two of the three nodes. This node keeps voting if the other nodes respond, and abstains
+        // if they do not.
         (&["", "sin"], true, true),
         (&["", "sin"], false, false),
     ] {

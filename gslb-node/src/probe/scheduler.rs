@@ -278,7 +278,7 @@ mod tests {
             .reconcile(&state(config(&[("a", gone), ("b", gone), ("slow", slow_port)], "100ms")));
         wait_for_verdicts(&board, &[("a", false), ("b", false)]).await;
         assert!(seen.load(Ordering::Relaxed) >= 2);
-        // A changed interval keeps the verdict of `a`. Endpoint `b` is removed.
+        // Changing the probe interval keeps the verdict of endpoint `a`. Removing endpoint `b` drops its verdict.
         scheduler.reconcile(&state(config(&[("a", gone), ("slow", slow_port)], "200ms")));
         assert_eq!(board.all().len(), 1);
         let before = *board.watch().borrow();

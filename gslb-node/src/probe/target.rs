@@ -61,7 +61,8 @@ impl Target {
     /// Returns whether a verdict on `other` also applies to this target, because both have the same address and check.
     pub fn has_same_check(&self, other: &Self) -> bool {
         let is_same = match (&self.host, &other.host) {
-            // Compare the host names, because their addresses may change.
+            // If both targets have a host name, compare the names instead of the addresses, because the addresses of a
+            // name may change.
             (Some((one, _)), Some((other_name, _))) => {
                 one == other_name && self.address.port() == other.address.port()
             }

@@ -19,8 +19,8 @@ use super::tls::{TlsSettings, system_bundle};
 use super::verdict::Verdict;
 use gslb_clock as clock;
 
-/// If a probe exceeds its timeout by more than this, this node was stalled. The result then is no evidence about the
-/// target, and is discarded.
+/// The margin by which a probe may exceed its timeout. A longer delay means that this node was stalled, so the result
+/// is discarded.
 const STALL_THRESHOLD: Duration = Duration::from_millis(500);
 
 /// Maximum delay before the first probe of a new target, in ms.

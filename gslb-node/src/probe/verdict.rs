@@ -4,7 +4,8 @@ use gslb_api::ProbePhase;
 use gslb_model::Monitor;
 use std::time::{Duration, Instant};
 
-/// The state of a verdict.
+/// The state of a verdict. In the diagram, `ok` is a successful probe, `fail` is a failed probe, and `fail * fall`
+/// means `fall` consecutive failures.
 ///
 /// ```text
 ///            ok                          fail * fall
@@ -18,9 +19,13 @@ use std::time::{Duration, Instant};
 ///                                    +---- fail ---- Held ---------------------+
 /// ```
 ///
-/// If `fall` or `rise` is 1, the intermediate state is skipped. The counts are consecutive results. A verdict that goes
-/// down is held down for the cooldown, which doubles each time that it goes down again soon afterwards. The cooldown
-/// only delays recovery, never a failure.
+/// An endpoint goes down after `fall` consecutive failures, and comes back up after `rise` consecutive successes. If
+/// `fall` or `rise` is 1, the state `Falling` or `Rising` is skipped. An endpoint without a verdict is up after one
+/// success.
+///
+/// Going down starts a cooldown. An endpoint that recovers during the cooldown stays down, in the state `Held`, until
+/// the cooldown ends. The cooldown doubles each time that the endpoint goes down again soon after recovering. It only
+/// delays recovery, never a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     /// No verdict yet, with the number of consecutive failures. The endpoint keeps its previously committed state.

@@ -102,7 +102,7 @@ pub(super) fn written_ms(file: &Metadata) -> u64 {
 
 pub(super) struct Files {
     directory: Arc<LogDirectory>,
-    /// The header of each file. `footer` ends each file.
+    /// The bytes that start each file. The next field, `footer`, holds the bytes that end each file.
     header: Vec<u8>,
     footer: Vec<u8>,
     file: Option<File>,

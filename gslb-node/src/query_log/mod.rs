@@ -1,4 +1,5 @@
-//! The query log and dnstap. Each has its own tap and writer thread, so neither waits for the other.
+//! The query log and dnstap. Each has its own tap (a buffer of queries sampled by the DNS threads) and its own writer
+//! thread, so neither log waits for the other.
 //!
 //! ```text
 //! tap -> writer -> lines  -> files <- search <- GET /v1/queries

@@ -70,7 +70,8 @@ impl QueryLog {
     fn search_until(&self, filter: &SearchFilter, deadline: Instant) -> io::Result<LoggedQueries> {
         let mut found =
             Matches { sample: self.sample, dropped: self.log.unmarked(), ..Matches::default() };
-        // Report the start of the node as a gap. Older files may exist, but logging may have been off in between.
+        // Report the node's start time as a gap in the log. Older files may exist, but logging may have been off
+        // between those files and the start.
         let mut gaps = vec![(self.started_ms, "the node started then")];
         for file in self.directory.newest_first()? {
             let file = file?;

@@ -1,5 +1,5 @@
-//! The build lane, which builds serving sets in the background, one at a time. A build is needed when the structure
-//! changes: the configuration, records, keys, latency table or GeoIP data.
+//! Builds serving sets on a background thread, one at a time. This is called the build lane. A build is needed when a
+//! slow-to-compile part of the state changes: the configuration, records, keys, latency table or GeoIP data.
 //!
 //! Changes that arrive during a build are combined into the next build.
 
@@ -35,8 +35,8 @@ pub(super) struct BuildLane {
     started_with: Option<Inputs>,
     /// Whether a build is needed even though the inputs have not changed.
     is_due: bool,
-    /// A compiler that has all names in one table, without an overlay of recently changed names. The next build reuses
-    /// that table.
+    /// A compacted compiler, in which the recently changed names have been merged into the main name table. The next
+    /// build reuses that table.
     compacted: Option<Compiler>,
 }
 
@@ -95,8 +95,8 @@ impl BuildLane {
         self.request();
     }
 
-    /// Returns whether the next build will start from a compacted name table, which has no overlay of recently changed
-    /// names.
+    /// Returns whether the next build will start from a compacted name table, into which all recently changed names
+    /// have been merged.
     pub(super) fn has_compacted_names(&self) -> bool {
         self.compacted.is_some()
     }
@@ -146,8 +146,9 @@ impl Builder {
             .await
             .map_err(BuildError::Temporary)?;
         let fetched = self.fetch_signatures(&mut inputs, &active.keys).await;
-        // On a member, a DNS update is served without waiting for all signatures that an earlier failover still needs.
-        // A new configuration is signed completely before it is served.
+        // Sign everything before serving a new configuration, and always on an observer. For other changes, such as a
+        // DNS update, sign only until no name serves its previous answers. Such a change then need not wait for the
+        // signatures left over from an earlier failover.
         let is_same_config = Arc::ptr_eq(&inputs.state.config, &active.state.config);
         let limit =
             if is_same_config && !is_observer { SigningLimit::Outdated } else { SigningLimit::All };
@@ -210,8 +211,9 @@ impl Builder {
         let keys =
             feed.prepare(&self.compiling, state, &newest, LocalInputs { own, table }, served).await;
         let lacks_keys = !own.is_empty() && keys.values().any(Option::is_none);
-        // If signatures are missing, drop this observer's own probe results and serve the committed answers, which is
-        // better than not answering. No upstream node signs the answers that result from those probe results.
+        // If signatures are missing, drop this observer's local probe results and retry with the committed health. No
+        // upstream node signs the answers that follow from those probe results, and the committed answers are better
+        // than no answers.
         let retry = lacks_keys.then(|| {
             own.clear();
             feed.prepare(&self.compiling, state, &newest, LocalInputs { own, table }, served)

@@ -11,11 +11,11 @@ use super::inputs::Inputs;
 use crate::compiling::build_maps;
 use crate::dns::sampler::Sampler;
 
-/// Maximum number of signatures in an urgent step, which updates names that still serve their previous answers. These
-/// signatures take about 20 ms of CPU time with ECDSA P-256.
+/// Maximum number of signatures that one urgent signing step creates. A step is urgent if it changes the answers that
+/// clients get. This many signatures take about 20 ms of CPU time with ECDSA P-256.
 const URGENT_SIGNATURES: usize = 500;
-/// Maximum number of signatures in a step that is not urgent. It is small because a failover may have to wait for such
-/// a step.
+/// Maximum number of signatures that one non-urgent signing step creates. The limit is small because a failover may
+/// have to wait for such a step.
 const BACKGROUND_SIGNATURES: usize = 100;
 
 #[derive(Clone)]
@@ -26,8 +26,8 @@ pub(super) struct Compiled {
     pub(super) built_from: Inputs,
     /// The inputs that supplied the traffic state of the serving set, such as health, drains and weights.
     pub(super) traffic_from: Inputs,
-    /// The structure of `built_from` combined with the traffic state of `traffic_from`, before the node's own probe
-    /// results are applied.
+    /// The state that is served, before the node's own probe results are applied. It combines the configuration,
+    /// records, keys, latency table and GeoIP data of `built_from` with the traffic state of `traffic_from`.
     pub(super) state: Arc<State>,
     pub(super) keys: Arc<ZoneKeys>,
     /// The GeoIP table, including the prefixes that operators have declared.
@@ -41,8 +41,10 @@ pub(super) struct Compiled {
 }
 
 impl Compiled {
-    /// Builds a serving set with a new structure. `limit` must allow enough signatures that no name keeps its previous
-    /// answers.
+    /// Builds a serving set after a change to the configuration, records, keys, latency table or GeoIP data.
+    ///
+    /// A name in a signed zone keeps its previous answers until its new answers are signed. `limit` must therefore
+    /// allow enough signatures to update every name.
     pub(super) fn build(
         compiler: &mut Compiler,
         inputs: Inputs,
@@ -69,7 +71,8 @@ impl Compiled {
         })
     }
 
-    /// Returns whether the traffic state of `latest` can be applied to this structure.
+    /// Returns whether the traffic state (such as health, drains and weights) of `latest` can be applied to this
+    /// serving set without a new build.
     pub(super) fn can_follow(&self, latest: &Inputs) -> bool {
         // The history number changes when a backup is restored. The traffic state after a restore belongs to a
         // different configuration, so it cannot be applied.
@@ -108,10 +111,11 @@ impl Compiled {
         self.update(compiler, latest, demand, limit)
     }
 
-    /// Applies the traffic state of `latest` to a set that is not served yet.
+    /// Applies the traffic state (such as health, drains and weights) of `latest` to a serving set that is not active
+    /// yet.
     ///
-    /// All outdated names are signed, because an outdated answer could reintroduce an endpoint that the active set has
-    /// already removed.
+    /// Signs until every name has answers for that traffic state. A name with older answers could reintroduce an
+    /// endpoint that the active serving set has already removed.
     pub(super) fn catch_up(
         &self,
         compiler: &mut Compiler,

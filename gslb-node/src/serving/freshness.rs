@@ -66,11 +66,11 @@ pub(crate) async fn wait_for_state(context: &Context, geoip: &Geoip, fallback: &
     }
 }
 
-/// Marks answers as stale, or refuses queries, while the node has had no quorum for longer than `after`. Sets `lost`
-/// while the node's own probe results may affect its answers, which depends on `when_stale`.
+/// Marks answers as stale, or refuses queries, while the node has had no quorum for longer than `after`. Also sets
+/// `lost` while the node's own probe results may affect its answers. `when_stale` selects which of these actions apply.
 ///
-/// A node that has not reached a quorum since startup counts as cut off after `CATCH_UP_TIMEOUT` already, because its
-/// stored state may be old.
+/// A node that has not reached a quorum since startup uses `CATCH_UP_TIMEOUT` instead of `after`, because its stored
+/// state may be old.
 pub(crate) async fn mark_stale(
     cluster: Cluster,
     publication: Arc<Publication>,

@@ -23,7 +23,8 @@ pub(crate) struct Sources {
 /// A snapshot of the inputs of a serving set.
 #[derive(Clone)]
 pub(super) struct Inputs {
-    /// The committed state, except for the parts that have crashed this node.
+    /// The committed state, without the parts (such as a configuration or GeoIP data) whose build has crashed this
+    /// node.
     pub(super) state: Arc<State>,
     pub(super) own: OwnVerdicts,
     pub(super) table: Arc<PlaceTable>,

@@ -241,8 +241,8 @@ impl Running {
         }
     }
 
-    /// Runs one step of the fast lane, which applies a new traffic state or creates outstanding signatures. Does
-    /// nothing if there is no such work.
+    /// Runs one short update of the active serving set (a step of the fast lane). The step applies a new traffic state,
+    /// such as health and weights, or creates outstanding signatures. Does nothing if there is no such work.
     async fn step(&mut self, latest: &Inputs) {
         let active = &self.lanes.active;
         let is_update = active.needs_update(latest);
@@ -365,7 +365,8 @@ impl Running {
         self.rebuild_at = delay.map(|delay| Instant::now() + delay);
     }
 
-    /// Activates a serving set with a new structure.
+    /// Activates a serving set that was built for a new configuration, or for new records, keys, latency table or GeoIP
+    /// data.
     fn activate(&mut self, candidate: Candidate) {
         let Candidate { compiler, compiled, began, attempt } = candidate;
         let lanes = &mut self.lanes;
@@ -386,8 +387,8 @@ impl Running {
             fallback.note_served(&active.state, revision);
         }
         lanes.outputs.locations.send_replace(Arc::clone(&active.locations));
-        // Never lower the served revision, except after a restore. If only the keys have changed, a later revision may
-        // have been reported during the build.
+        // Never lower the served revision, except after a backup was restored. The served revision can be ahead of this
+        // build. For example, the loop keeps reporting newer revisions during a build that only renews signatures.
         lanes.outputs.served.send_modify(|served| {
             if served.history != revision.history || *served < revision {
                 *served = revision;

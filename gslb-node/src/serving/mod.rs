@@ -1,4 +1,8 @@
-//! Keeps the serving set up to date, in two lanes.
+//! Keeps the serving set up to date along two paths, called lanes.
+//!
+//! The fast lane applies the traffic state (health, drains and weights) to the active serving set. The build lane
+//! builds a new serving set in the background when the structure changes. The structure is the slow-to-compile part of
+//! the state: configuration, records, keys, latency table and GeoIP data.
 //!
 //! ```text
 //! health, drains, weights --> fast lane: active structure + latest traffic state --> publish

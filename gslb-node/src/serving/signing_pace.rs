@@ -11,7 +11,8 @@ use crate::dnssec::signatures::feed::SignatureFeed;
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// Pauses the signing after a step that could not obtain a signature, or that was not urgent.
+/// Inserts pauses between signing steps. It pauses after a non-urgent step, and after a step that could not obtain a
+/// signature.
 pub(super) struct SigningPace {
     /// The source of an observer's signatures.
     feed: Option<SignatureFeed>,

@@ -15,8 +15,8 @@ use crate::dnssec::signatures::Signatures;
 
 /// Time that readers get to switch to a new serving set before the previous set is freed.
 const SWEEP_DELAY: Duration = Duration::from_millis(500);
-/// Time without a change after which all names are recompiled into one table. Until then, changed names are in a
-/// separate overlay table, which slightly slows every query.
+/// Time without a change after which all names are recompiled into one table. Until then, recently changed names are in
+/// a second lookup table (the overlay), which slightly slows every query.
 const COMPACTION_DELAY: Duration = Duration::from_secs(60);
 
 pub(super) struct Upkeep {
@@ -71,7 +71,8 @@ impl Upkeep {
         self.has_free_memory = true;
     }
 
-    /// Schedules the recompilation of all names, if the serving set has an overlay table of changed names.
+    /// Schedules the recompilation of all names into one table, if the serving set has a separate table of recently
+    /// changed names.
     pub(super) fn schedule_compaction(&mut self, compiled: &Compiled) {
         let names = &compiled.published.names;
         let delay = if names.overlay_size() > names.overlay_limit() {

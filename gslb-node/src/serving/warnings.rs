@@ -61,8 +61,9 @@ pub(crate) fn late_warnings(state: &State, members: &[NodeStatus], now_ms: u64) 
 
 fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<String> {
     let building = report.building.unwrap_or_default();
-    // If the node has not loaded the pending GeoIP rollout, use the rollout's age as a lower bound of the build time.
-    // This covers nodes that fail to load it, and older releases, which report only the rollout that they have loaded.
+    // If the node has not loaded the pending GeoIP rollout, assume that it has been building since the rollout began.
+    // This covers nodes that fail to load the files. It also covers older releases, which do not report their build
+    // time.
     let unloaded = state.places.next.as_ref().filter(|next| report.places.next != Some(next.index));
     let geoip_ms = building.geoip_ms.max(unloaded.map(|next| now_ms.saturating_sub(next.at_ms)));
     let builds = [

@@ -1,5 +1,5 @@
-//! Runs trials for large changes, and keeps the refusals that `status` reports. A trial builds a change within a memory
-//! and CPU budget before the change is committed.
+//! Runs trial builds for large changes, and stores the refusals that `status` reports. A trial builds a change within a
+//! memory and CPU budget before the change is committed.
 //!
 //! The leader runs the trials of configurations and zone transfers before it appends them to its log. The trials of
 //! other changes, and of all previews, run in this module on the proposing node. That node has the GeoIP files, and no
@@ -25,9 +25,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Minimum time before the leader retries a refused change that it initiated itself, such as a scheduled key change.
+/// Minimum time before the leader retries one of its own refused changes, such as a scheduled key change.
 const RETRY_AFTER: Duration = Duration::from_secs(600);
-/// How long a refusal is reported. A change that is still due is retried and refused again before this time ends.
+/// How long `status` reports a refused change. This is longer than the retry delay, so a change that keeps being
+/// refused stays in the report.
 const REPORTED_FOR: Duration = Duration::from_secs(900);
 const REPORTED_MAX: usize = 5;
 
@@ -41,8 +42,8 @@ pub(crate) struct LargeChange {
     /// The state once the change is active.
     pub(crate) next: State,
     pub(crate) purpose: Purpose,
-    /// Whether the change is accepted even if it exceeds the budget, as rollbacks and overrides are. It must still be
-    /// servable.
+    /// Whether the change is accepted even if it exceeds the budget. This is true for rollbacks, and if an admin
+    /// overrides the safety checks. An exempt change is still refused if it cannot be served.
     pub(crate) is_exempt: bool,
 }
 
@@ -100,14 +101,14 @@ impl LargeChange {
     }
 }
 
-/// Returns the `apply` that replaced the configuration that `past` restores. Returns `None` if that configuration was
-/// never served.
+/// Finds the configuration that `past` restores, and returns the `apply` that replaced it. Returns `None` if that
+/// configuration was never served.
 fn replacing_apply(state: &State, past: RevertTarget) -> Option<&AppliedConfig> {
     let applied = &state.applied;
     match past {
         RevertTarget::At(revision) => applied.iter().find(|later| later.revision > revision),
-        // Only an undo of the newest `apply` counts. Undoing an older `apply` alone would produce a configuration that
-        // never existed.
+        // An undo only restores a previously served configuration if it undoes the newest `apply`. Undoing an older
+        // `apply` alone produces a configuration that never existed.
         RevertTarget::Undo(revision) => {
             let newest = [applied.iter().next_back(), applied.newest_in_effect()];
             newest.into_iter().flatten().find(|newest| newest.revision == revision)
@@ -115,8 +116,8 @@ fn replacing_apply(state: &State, past: RevertTarget) -> Option<&AppliedConfig> 
     }
 }
 
-/// Returns a warning if a rollback may need more memory than its configuration did before. That is the case if the
-/// GeoIP data has changed or a zone was signed since that configuration was served.
+/// Returns a warning if the configuration that a rollback restores may need more memory than when it was last served.
+/// That is the case if the GeoIP data has changed or a zone was signed since then.
 pub(crate) fn rollback_warning(state: &State, past: RevertTarget) -> Option<String> {
     let replaced_ms = replacing_apply(state, past)?.at_ms;
     let cause = if state.places.active.at_ms > replaced_ms {
@@ -132,7 +133,8 @@ pub(crate) fn rollback_warning(state: &State, past: RevertTarget) -> Option<Stri
     ))
 }
 
-/// The refused changes that the leader initiated itself, each with the reason and the time of the refusal.
+/// The leader's own changes, such as scheduled key changes, that a trial build refused. Each entry has the reason and
+/// the time of the refusal.
 #[derive(Default)]
 pub(crate) struct Refusals(Mutex<BTreeMap<Subject, (String, Instant)>>);
 
@@ -176,7 +178,7 @@ impl Refusals {
     }
 }
 
-/// The time at which an admin overrode the budget for the next latency table.
+/// The time at which an admin allowed the next latency table to exceed the memory and CPU budget.
 #[derive(Default)]
 pub(crate) struct LatencyOverride(Mutex<Option<Instant>>);
 
@@ -210,7 +212,7 @@ fn signed_zone(command: &Command) -> Option<&DnsName> {
     }
 }
 
-/// Runs the trials of the changes that this node proposes or previews.
+/// Runs trial builds of the changes that this node proposes or previews.
 pub(crate) struct Admission {
     context: Arc<Context>,
     geoip: Arc<Geoip>,
@@ -232,11 +234,11 @@ impl Admission {
         self.refusals.reported()
     }
 
-    /// Runs a trial of a GeoIP rollout or a key change. Other commands pass without a trial.
+    /// Runs a trial build of a GeoIP rollout or a key change. Other commands pass without a trial.
     pub(crate) async fn try_command(&self, proposal: &Proposal, purpose: Purpose) -> Result<()> {
         let (before, command) = (self.context.cluster.state(), &proposal.command);
-        // Skip the trial if the state machine refuses the command. The command gets its usual refusal when it is
-        // proposed.
+        // Skip the trial build if the state machine would refuse the command. The command gets its usual refusal when
+        // it is proposed.
         let tried = || before.dry_run(proposal).ok();
         let (subject, next) = match (command, signed_zone(command)) {
             (Command::RollOutPlaces(roll_out), _) => {
@@ -262,7 +264,7 @@ impl Admission {
         Ok(())
     }
 
-    /// Runs a trial of an apply or undo for a preview.
+    /// Runs a trial build for the preview of an `apply` or an undo.
     pub(crate) async fn preview_config(&self, before: &State, proposal: &Proposal) -> Result<()> {
         let (before, proposal) = (before.without_freezes(), proposal.clone());
         let change = move || LargeChange::from_config_change(&before, &proposal, Purpose::Preview);
@@ -271,7 +273,7 @@ impl Admission {
         self.try_change(change).await
     }
 
-    /// Runs a trial of a scheduled key change, and returns whether the change may be proposed.
+    /// Runs a trial build of a scheduled key change, and returns whether the change may be proposed.
     pub(crate) async fn try_scheduled_keys(&self, command: &Command) -> bool {
         let Some(subject) = signed_zone(command).cloned().map(Subject::Keys) else { return true };
         !self.refusals.is_recent(&subject)
@@ -280,7 +282,7 @@ impl Admission {
                 .record(subject, self.try_command(&command.into(), Purpose::Commit).await)
     }
 
-    /// Runs a trial of a new latency table, and returns whether the table may be proposed.
+    /// Runs a trial build of a new latency table, and returns whether the table may be proposed.
     pub(crate) async fn try_latency(
         &self,
         measured: &Arc<latency::Measured>,

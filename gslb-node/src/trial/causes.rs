@@ -25,7 +25,8 @@ pub(super) fn ranked<'o>(
         }
     }
     let mut causes: Vec<_> = by_kind.into_values().flat_map(merge_similar).collect();
-    // Count the names in the configuration, because a trial that was stopped has seen only some of them.
+    // Count the steered names in the configuration rather than in the measured costs, because a trial build that was
+    // stopped early has measured only some names.
     let mut counts: BTreeMap<(&DnsName, &PoolId), usize> = BTreeMap::new();
     for (name, steered) in config.names.iter() {
         if let Some(zone) = config.zone_of(name) {

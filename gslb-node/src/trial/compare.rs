@@ -1,4 +1,4 @@
-//! Compares the cost of a change that exceeds the budget with that of the active state.
+//! Decides whether a change that exceeds the budget is still acceptable because it costs no more than the active state.
 //!
 //! An incremental build shares most of its memory with the active serving set, so it does not show what the change
 //! would free. Both states are therefore built from scratch, one after the other.
@@ -21,7 +21,8 @@ use super::{Trial, spare_signatures};
 /// the additional DNSKEY record of a rollover or a longer name.
 const TOLERANCE_BYTES: u64 = 8 << 10;
 
-/// A build that took more CPU time than this is not repeated just to report a more accurate cost.
+/// CPU time above which a trial build counts as slow. If a slow build is already clearly costlier than the active
+/// state, it is not repeated just to report a more accurate cost.
 const SLOW_BUILD: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
@@ -53,8 +54,8 @@ impl Trial<'_> {
             cpu: active.cost.cpu * 2,
         };
         let is_costlier = match (&self.change.subject, overrun.stop) {
-            // Do not judge a GeoIP change by its first trial. That trial's cost includes loading the new files, whereas
-            // the active state's cost does not include loading.
+            // Never judge a GeoIP change as costlier based on its first trial build. The cost of that build includes
+            // loading the new files, whereas the cost of the active state does not include loading.
             (Subject::GeoIp(_), _) => false,
             (_, Stop::CpuLimit) => overrun.cost.cpu > as_active.cpu,
             _ => overrun.cost.peak_bytes > as_active.memory_bytes,

@@ -1,5 +1,8 @@
 //! Trials: a large change is built within a memory and CPU budget before it is proposed.
 //!
+//! A change that exceeds the budget is still accepted if it is a rollback, if an admin overrides the budget, or if it
+//! costs no more than the active state. Otherwise it is refused.
+//!
 //! ```text
 //! gate (leader): configurations, transfers --+
 //! admission: GeoIP, keys, latency, ----------+-> build on top of the active state -> within the budget? -> accepted
@@ -127,7 +130,8 @@ impl Trial<'_> {
             overrun = again;
         }
         let comparison = match self.change.subject {
-            // Skip the comparison for a zone transfer, because the zone's size was already compared before the trial.
+            // Do not compare a zone transfer with the active state. A transfer that does not enlarge its zone is
+            // already exempt from the budget.
             Subject::Transfer(_) => Comparison::default(),
             _ => self.compare(&overrun),
         };

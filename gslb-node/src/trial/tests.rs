@@ -139,8 +139,8 @@ fn the_time_budget_stops_a_build() {
 fn undoing_an_older_apply_alone_is_no_rollback() {
     let state = applied(&[&zone("large.example", 1_000), "", &zone("other.example", 0)]);
     let removal = state.applied.iter().nth(1).unwrap().revision;
-    // The undo would restore `large.example` alongside `other.example`. These zones were never served together, so the
-    // undo is no rollback and the budget refuses it.
+    // The undo would restore zone `large.example` alongside zone `other.example`. These zones were never served
+    // together, so the undo does not count as a rollback. It is therefore subject to the budget, and is refused.
     refusal(pass(NO_MEMORY, &state, revert(RevertTarget::Undo(removal))), RefusalCode::Limit);
 }
 

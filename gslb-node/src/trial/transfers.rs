@@ -1,7 +1,8 @@
 //! The budget for zone transfers.
 //!
-//! The trial of a transfer builds only that zone, but a node compiles all zones together from time to time. The memory
-//! for that is estimated from the records of all secondary zones, and must fit into the budget too.
+//! The trial build of a transfer covers only the transferred zone, but a node compiles all zones together from time to
+//! time. The memory for that full compilation must fit into the budget too. It is estimated from the records of all
+//! secondary zones.
 
 use gslb_budget::{Cost, Share, Stop, memory_in_use};
 use gslb_model::limits::{RECORDS_MAX, TRANSFER_BYTES_MAX};

@@ -82,7 +82,8 @@ impl Authenticated {
 }
 
 impl Signer {
-    /// Verifies the signature of a message in the order of RFC 8945 5.2, and returns the TSIG error code.
+    /// Verifies the signature of a message, with the checks in the order that RFC 8945 5.2 prescribes. Returns the TSIG
+    /// error code.
     fn tsig_error(&self, message: &[u8], tsig: &Tsig, now_s: u64) -> u16 {
         let own = self.sign(&tsig.request_mac_input(message));
         let Some(start) = own.get(..tsig.mac.len()) else { return error::BADSIG };

@@ -36,7 +36,8 @@ const BETWEEN_QUERIES: Duration = Duration::from_micros(700);
 const PROBE_INTERVAL: Duration = Duration::from_secs(4);
 /// The measurement ends when no failed or drained endpoint has appeared in an answer for this long.
 const QUIET: Duration = Duration::from_secs(2);
-/// An endpoint is counted only if it appeared in an answer within this time before it went down.
+/// The failover time of an endpoint is only measured if the endpoint was in an answer at most this long before it went
+/// down.
 const RECENT: Duration = Duration::from_millis(250);
 
 /// The time at which each address was last in an answer.
@@ -100,8 +101,8 @@ fn measure(runtime: &Runtime, options: &Options, work: Work) -> [Vec<f64>; 2] {
     results
 }
 
-/// Fails and drains endpoints alternately. Returns, for each endpoint, the time of the probe that decided its failure
-/// or of its drain request.
+/// Alternately makes one endpoint fail and drains another. Returns the time at which each endpoint was taken down: the
+/// time of the probe that decided its failure, or the time of its drain request.
 fn take_down(runtime: &Runtime, api: &Api, servers: &[Endpoint]) -> Vec<Instant> {
     let mut drained_at = Vec::new();
     for (number, server) in servers.iter().enumerate() {

@@ -19,7 +19,7 @@ use tokio::time::{Interval, MissedTickBehavior};
 /// Number of observers in the small measurement.
 const FEW_OBSERVERS: u64 = 5;
 
-/// Number of changes for which the time until all observers serve the change is measured.
+/// Number of changes in each measurement. Each change is timed until all observers serve it.
 const CHANGES: u64 = 30;
 
 /// Interval between changes, long enough for all work caused by the previous change to finish.

@@ -6,9 +6,9 @@
 //!                                                  |<---- from the deciding probe --------------->|
 //! ```
 //!
-//! The test endpoint records the time of each failed probe, but not the probing node. With `fall = 1`, the second
-//! failed probe is taken as the deciding probe. If one node sent both probes, the measured time is too long, never too
-//! short.
+//! The deciding probe is the failed probe that completes the majority for marking the endpoint down. The test endpoint
+//! records the time of each failed probe, but not the probing node. With `fall = 1`, the second failed probe is
+//! therefore taken as the deciding probe. If one node sent both probes, the measured time is too long, never too short.
 
 use crate::figures::{Figures, ms};
 use crate::lab;

@@ -28,8 +28,8 @@ fn fill_trail(lab: &mut Lab, count: usize) {
     lab.gslbctl("audit verify", &[]);
 }
 
-/// Retains all audit records, and removes an already removed TSIG key again. The first removal lies almost `count`
-/// records back in the audit trail.
+/// Fills the audit trail with unlimited retention, and then removes the TSIG key `old` a second time. The record of the
+/// first removal is almost `count` records back in the audit trail.
 pub(super) fn records(lab: &mut Lab, count: usize) {
     lab.gslbctl("audit retention --keep-all --reason benchmark", &[]);
     fill_trail(lab, count);

@@ -21,8 +21,8 @@ pub(super) fn dynamic_names(lab: &mut Lab, count: usize) {
     add_names(lab, &services(1, 2, 1), (0..count).map(|n| format!("d{n}")).collect(), 1_000);
 }
 
-/// Adds names of the form `_acme.dN` below a wildcard, like the names of ACME challenges. Each such name needs two
-/// copies of the wildcard.
+/// Adds names of the form `_acme.dN` below a steered wildcard, like the names of ACME challenges. For each such name,
+/// the node must copy the wildcard to `dN` and to `*.dN`.
 pub(super) fn names_below_wildcard(lab: &mut Lab, count: usize) {
     let traffic = services(1, 2, 1) + &steered(&format!("*.{ZONE}"), 0);
     add_names(lab, &traffic, (0..count).map(|n| format!("_acme.d{n}")).collect(), 20);
@@ -56,7 +56,7 @@ pub(super) fn measured_networks(lab: &mut Lab, count: usize) {
         let connections = repeat(networks.len(), |n| {
             let network = networks.start + n;
             let client = Ipv4Addr::from_bits((11 << 24) + (network << 8) as u32 + 1);
-            // The first latency table is built from the first network alone, so that network needs more connections.
+            // Report more connections for network 0, because the first latency table is built from that network alone.
             let connections = if network == 0 { 400 } else { 10 };
             format!("{client} {}\n", 300_000 + network * 7_919 % 200_000).repeat(connections)
         });
@@ -69,7 +69,8 @@ pub(super) fn measured_networks(lab: &mut Lab, count: usize) {
             if measured["networks"] == networks { Ok(()) } else { Err(measured.to_string()) }
         });
     };
-    // After a rollback, `latency resume` builds the next table immediately instead of after ten minutes.
+    // Build a first table and roll it back. After a rollback, `latency resume` builds the next table immediately
+    // instead of after ten minutes.
     report(lab, "r0", 0..1);
     wait_for_table(lab, 1);
     lab.gslbctl("latency rollback --reason benchmark", &[]);

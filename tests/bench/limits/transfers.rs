@@ -10,7 +10,8 @@ use std::net::TcpStream;
 
 const SMALL_ZONES: Content = Content::Zones { records: 12, text_bytes: 3 };
 
-/// Connection attempts to wait for per zone: the first refresh and two retries, which take 3 seconds.
+/// Number of connection attempts per zone that the workload waits for. The first refresh and two retries take 3 seconds
+/// in total.
 const ATTEMPTS: usize = 3;
 
 fn declare(primary: &Primary, zones: usize) -> String {

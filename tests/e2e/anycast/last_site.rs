@@ -29,8 +29,8 @@ fn site_announces_only_working_address_families() {
     client.wait_for("n1");
     let first = hosts.name(0);
 
-    // The first site stops answering over IPv6. It withdraws its IPv6 route once another site confirms that it keeps
-    // announcing IPv6. IPv4 is unaffected.
+    // The first site stops answering over IPv6. It withdraws its IPv6 route once another site has promised to keep its
+    // own IPv6 route announced. IPv4 is unaffected.
     let since = Instant::now();
     drop_packets(&hosts, 0, &["ip6 daddr 2001:db8:53::53"]);
     wait_for_families(&cluster, 0, ["announced", "withdrawn"]);
@@ -90,8 +90,8 @@ fn last_site_stays_announced_while_udp_works(
     };
     let is_failing = |report: &Value| report["condition"] == "failing";
     wait::until_matches("the last site to detect its failure", || report(cluster), is_failing);
-    // Wait for 200 answers, which takes two seconds. That is longer than the half second in which the site decides
-    // whether to withdraw its routes.
+    // Wait for 200 answers, which takes two seconds. This gives the site time to decide whether to withdraw its routes,
+    // which takes half a second.
     client.wait_for_answers("n3", 200 * gslb_slowdown::factor() as usize);
     assert_eq!(report(cluster)["route"], "announced");
     assert_eq!(client.lost_since(since), 0, "queries to the last site were lost");

@@ -90,8 +90,8 @@ impl Client {
         });
     }
 
-    /// Waits until a node other than `node` answers. Returns the name of that node, and the time from `since` until the
-    /// first query that it answered was sent.
+    /// Waits until a node other than `node` answers. Returns the new node's name and the failover time. That time runs
+    /// from `since` to the sending of the first query that the new node answered.
     fn wait_for_failover(&self, node: &str, since: Instant) -> (String, Duration) {
         wait::until(&format!("a node other than {node} to answer"), || {
             let seen = self.seen.lock().unwrap();
@@ -304,7 +304,8 @@ fn clients_move_to_another_site_on_any_failure() {
     flapping_site_stays_withdrawn(&cluster, &hosts);
 }
 
-/// Checks that half of the sites stay announced when a traffic file without zones leaves all nodes unable to answer.
+/// Applies a traffic file without zones, so that no node can answer. Checks that at least half of the sites still
+/// announce their routes.
 fn half_of_sites_stay_announced_without_zones(cluster: &mut Cluster) {
     cluster.operator.run("rule remove max-removal --reason test", &[]);
     let file = traffic::file(&[]);
@@ -334,7 +335,8 @@ fn site_drill_ends_automatically(cluster: &Cluster, client: &Client) {
     );
 }
 
-/// Checks that a flapping site keeps its routes withdrawn, before a router would suppress them for flapping.
+/// Checks that a flapping site stops re-announcing its routes on its own, before a router's flap damping would suppress
+/// them.
 fn flapping_site_stays_withdrawn(cluster: &Cluster, hosts: &Hosts) {
     wait_for_routes(cluster, &["n1 announced", "n2 announced", "n3 announced"]);
     for _ in 0..3 {
@@ -414,8 +416,9 @@ fn routes_via_local_daemon_end_with_node_or_host() {
     println!("failover time: node killed {killed:?}, host unreachable {cut:?}");
 }
 
-/// Stops the first node and configures it to peer with a routing daemon on the same host. Writes the daemon's sample
-/// configuration to `own.conf`, and takes the node's settings from the comments in that sample.
+/// Stops the first node and configures it to peer with a routing daemon on the same host. The daemon's sample
+/// configuration is written to the file `own.conf`. The matching settings for the node are taken from the comments in
+/// that sample.
 fn peer_with_local_daemon(cluster: &mut Cluster, name: &str) {
     assert_eq!(cluster.nodes[0].stop(), Some(0));
     let sample = sample(name);
@@ -429,8 +432,8 @@ fn peer_with_local_daemon(cluster: &mut Cluster, name: &str) {
     });
 }
 
-/// Adds the setting `line`, which marks a spare site, to the first node's configuration. Asserts that the router then
-/// sees a longer AS path to that node.
+/// Configures the first node as a spare site by adding `line` to its configuration. Asserts that the router then sees a
+/// longer AS path to that node.
 fn assert_spare_site_has_longer_path(cluster: &mut Cluster, line: &str) {
     let ctl = cluster.directory().join("bird.ctl");
     cluster.nodes[0].edit_config(|text| format!("{text}{line}\n"));

@@ -63,7 +63,7 @@ impl Visitor {
         page
     }
 
-    /// Submits a form with the console's own origin, as its pages do.
+    /// Submits a form with the console's URL in the Origin header, as a browser on the console's pages does.
     fn send(&self, path: &str, fields: &[&str]) -> (u16, String) {
         let origin = format!("Origin: {}", self.site);
         let mut more = vec!["--header", &*origin];
@@ -213,7 +213,7 @@ fn team_members_sign_in_with_their_own_roles(cluster: &Cluster) {
     let drain = ["region=fra", "action=drain", "for=1h", "reason=INC-1"];
     assert_eq!(wall.send("/change", &drain).0, 403);
 
-    // A second user gets a different role, and a cross-origin request is rejected.
+    // A second user signs in and gets the operator role. Her change is rejected if it comes from another origin.
     let (status, page) = ann.send("/sign-in", &[&format!("token={operator}")]);
     assert!(status == 200 && page.contains("ann, operator"), "{status} {page}");
     let other = ["--header", "Origin: https://evil.example", "--data", "region=fra"];

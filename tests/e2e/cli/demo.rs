@@ -32,7 +32,8 @@ fn lock_demo() -> MutexGuard<'static, ()> {
 
 /// Returns a command that runs the demo with its temporary directory inside `temp_dir`.
 fn demo(temp_dir: &Path) -> Command {
-    // Under `nohup`, the tests ignore SIGHUP, and child processes would inherit that.
+    // Restore the default handling of SIGHUP for the demo. If the tests run under `nohup`, the demo would otherwise
+    // inherit the setting to ignore that signal.
     let mut command = Command::new("env");
     command.arg("--default-signal=HUP").arg(programs::gslb_node()).arg("demo");
     command.env("TMPDIR", temp_dir);

@@ -87,7 +87,8 @@ fn doctor_reports_each_failure_with_cause() {
     hosts.filter(0, "out udp sport 53 udp length > 600 drop");
     hosts.filter(1, "in tcp dport 53 drop");
     hosts.filter(1, "in udp dport 53 reject");
-    // Drop queries with EDNS by matching the ARCOUNT field, which follows the UDP header.
+    // Drop queries that use EDNS. The firewall rule recognises them by an ARCOUNT of 1, at a fixed offset from the UDP
+    // header.
     hosts.filter(2, "in udp dport 53 @th,144,16 1 drop");
     hosts.filter(2, "in ip saddr 10.77.0.254 tcp dport 8053 drop");
     hosts.cut_one_way(1, 2);

@@ -13,7 +13,7 @@ use std::process::{Command, Stdio};
 
 /// Indexes of Frankfurt, Ashburn and Singapore in the test GeoIP database.
 const LOCATIONS: [u8; 3] = [1, 11, 27];
-/// Total number of queries: two names from ten clients at each location, plus two more queries.
+/// Total number of queries. Ten clients at each location query two names each, and there are two additional queries.
 const QUERIES: usize = 62;
 
 fn send_queries(cluster: &Cluster) {

@@ -12,10 +12,12 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 
-/// Number of changes to make. It exceeds the number of audit records that the replicated state holds.
+/// Number of changes to make. The replicated state holds only the most recent audit records, and this number exceeds
+/// that limit.
 const CHANGES: u64 = 1_150;
 
-/// Retention limit in records. It is higher than the number that the replicated state holds, and lower than `CHANGES`.
+/// Number of audit records to retain. It is lower than `CHANGES`, but higher than the number of recent records that the
+/// replicated state holds.
 const RETAINED: u64 = 1_030;
 
 /// Number of concurrent change requests.
@@ -119,7 +121,7 @@ fn returning_node_fetches_audit_trail_and_rejects_forgery() {
     deleted_records_are_reported_and_restored(&cluster);
 }
 
-/// Waits until a node's trail verifies and lacks only expired records.
+/// Waits until a node has deleted its expired audit records, and the rest of its audit trail passes `audit verify`.
 fn wait_for_shortened_trail(cluster: &Cluster, name: &str) {
     let is_shortened = |verdict: &Value| {
         let (first, expired) = (verdict["first"].as_u64(), verdict["expired"].as_u64());

@@ -61,8 +61,8 @@ fn backup_is_saved_inspected_and_restored() {
     damaged_data_directory_is_reported_and_refused(&mut cluster);
 }
 
-/// Adds and removes two nodes and installs an issuing key. A cluster restored from the backup must number its nodes
-/// from 1 again and use its own issuing key.
+/// Adds and removes two nodes, and installs a key for issuing node certificates. A cluster restored from the backup
+/// must inherit neither: it must number its nodes from 1 again and use its own issuing key.
 fn add_and_remove_nodes(cluster: &Cluster) {
     for (name, port) in [("gone-2", 1), ("gone-3", 2)] {
         let [out, raft, api] = [

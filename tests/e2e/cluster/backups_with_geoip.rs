@@ -74,8 +74,8 @@ fn restore_includes_geoip_files_or_allows_repair() {
     assert_eq!(geoip_ids(&new), [previous.clone(), previous]);
     drop(new);
 
-    // Extract a backup without GeoIP files. A backup in format 3 contains one in an earlier format, which lacks these
-    // files.
+    // Derive a backup that lacks the GeoIP files. A backup in format 3 wraps a complete backup in an earlier format
+    // without GeoIP files, so extract that inner backup.
     let length = u64::from_le_bytes(backup[8..16].try_into().unwrap()) as usize;
     let without_files = &backup[16..16 + length];
     a_rollout_repairs_the_cluster(without_files, &["m1", "m2"], &[&lab]);

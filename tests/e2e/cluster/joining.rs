@@ -110,8 +110,8 @@ fn interrupted_join_keeps_node_id(cluster: &mut Cluster) {
     });
 }
 
-/// Checks that a founding node that lost its data cannot take over the other members. Its directory is reset to its
-/// state before the first start.
+/// Checks that a founding node that lost its data cannot take over the other members. The test simulates the loss by
+/// making the node's directory look as if the node had never started.
 #[test]
 fn founder_without_data_cannot_take_over_members() {
     let mut cluster = traffic::cluster(3);
@@ -130,7 +130,8 @@ fn founder_without_data_cannot_take_over_members() {
     let output = run(&cluster.nodes[0].config());
     assert_eq!((output.code, output.err.contains("the log is missing")), (3, true), "{output:?}");
     others_answer(&cluster);
-    // With no peer reachable, the node founds a new cluster, but the other nodes stay in the old one.
+    // While its peers are down, the node without data founds a new cluster. When the peers return, they must stay in
+    // the old cluster.
     cluster.nodes[1..].iter_mut().for_each(Node::kill);
     cluster.nodes[0].start();
     let alone = only(&cluster, 0);
@@ -172,8 +173,8 @@ fn invalid_joins_are_refused(cluster: &Cluster) {
     let output = gslb_node(&["--join", "127.0.0.1:1", "--token-file", "none"]);
     assert!(output.code == 2 && output.err.contains("--dir"), "{output:?}");
     assert_eq!(node_id(cluster, "n5"), None);
-    // The failed attempts must have left the token unused. A join with it writes the node's identity and configuration
-    // into one directory.
+    // The token must still be usable after the failed attempts. Joining with it writes the node's identity and
+    // configuration into one directory.
     let output = cluster.operator.run("node invites", &[]);
     assert!(output.out.contains("n5") && output.out.contains("waits"), "{output:?}");
     let taken = std::net::TcpListener::bind(node.raft()).unwrap();
@@ -265,7 +266,8 @@ fn ports_can_be_changed_before_first_start() {
     }
     let output = CommandOutput::from_output(&init.output().unwrap());
     assert_eq!(output.code, 0, "{output:?}");
-    // Change the Raft ports of two nodes to the same number, and the API port of one node.
+    // Edit the generated configurations: give two nodes the same Raft port number, and give one node a different API
+    // port.
     let change = |name: &str, changes: &[(&str, &str)]| {
         let file = dir.join(name).join("node.toml");
         let mut text = fs::read_to_string(&file).unwrap();

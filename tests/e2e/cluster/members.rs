@@ -149,8 +149,8 @@ fn demotion_that_would_lose_quorum_is_refused() {
     cluster.nodes[others[0]].kill();
     let silent = cluster.nodes[others[0]].name.clone();
     let needed = cluster.nodes[others[1]].name.clone();
-    // Wait until the killed node's last status report is 9 s old. The leader considers a node reachable for several
-    // seconds after its last message, which may be more recent than that report.
+    // Wait until the leader considers the killed node unreachable, which happens several seconds after the node's last
+    // message. That message may be newer than the node's last status report, so wait until the report is 9 s old.
     cluster.operator.until("the silence to be noticed", "status", |status| {
         find(&status["nodes"], "name", &silent)["heard_ms_ago"].as_u64() > Some(9_000)
     });

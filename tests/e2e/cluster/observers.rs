@@ -42,8 +42,8 @@ fn wait_for(cluster: &Cluster, node: &Node, label: &str, fits: impl Fn(&Value) -
     entry(&cluster.operator.until(&label, "status", |status| fits(&entry(status))))
 }
 
-/// Waits until an observer's upstream is one of the nodes in `by`. Returns the names of the nodes through which the
-/// observer receives the state, ending with that upstream.
+/// Waits until an observer follows one of the nodes in `by`. Returns the names of the nodes that relay the state to the
+/// observer, ending with the node that it follows directly.
 fn wait_for_upstream(cluster: &Cluster, observer: &Node, by: &[&str]) -> Vec<String> {
     let path = |node: &Value| -> Vec<String> {
         let names = list(&node["report"]["feed"]["path"]).iter();
@@ -130,7 +130,8 @@ fn observers_answer_like_members_and_survive_outages() {
         });
     }
 
-    // With `when_stale = "servfail"`, a restarted observer must answer even its first query normally.
+    // With `when_stale = "servfail"`, a node returns SERVFAIL while its state is stale. Even so, a restarted observer
+    // must answer its first query normally.
     edge.restart_with_dns("when_stale = \"servfail\"");
     let first = Query::new("near.shop.example.", "A").until(edge.dns(), |_| true);
     assert_eq!((&*first.rcode, first.extended_error), ("NOERROR", None), "{first:?}");

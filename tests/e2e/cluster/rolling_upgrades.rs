@@ -21,14 +21,14 @@ struct MixedCluster {
     cluster: Cluster,
     old: Programs,
     new: Programs,
-    /// The last weight that was acknowledged.
+    /// The last weight that the test set for region `iad` and that the cluster acknowledged.
     weight: u16,
     /// The format generation of the old version.
     generation: Value,
 }
 
 impl MixedCluster {
-    /// Sets the next weight, and retries until the change is acknowledged.
+    /// Increases the weight of region `iad` by one, and retries until the change is acknowledged.
     fn write(&mut self) {
         self.weight += 1;
         let line = format!("set-weight iad {}", self.weight);
@@ -59,7 +59,7 @@ impl MixedCluster {
             next_leader,
             "a leader does not purge entries that it still has to send"
         );
-        // On a busy machine, the command may report an unknown outcome.
+        // Ignore the exit code of `apply`, because on a busy machine the command may report an unknown outcome.
         let file = file.display().to_string();
         let output = self.cluster.operator.attempt("apply --timeout 60s -f", &[&file]);
         wait::until("a snapshot with the large change", || {
@@ -133,8 +133,8 @@ impl MixedCluster {
         assert_eq!(status["generation"], self.generation, "{status}");
     }
 
-    /// Returns whether the new version has a newer format generation than the old version. If not, `status` cannot
-    /// distinguish the versions.
+    /// Returns whether the new version has a newer format generation than the old version. Only then can `status`
+    /// report which nodes run the old version.
     fn raises_generation(&self) -> bool {
         self.generation != Generation::NEWEST.number()
     }
@@ -228,7 +228,8 @@ fn upgrade_from(commit: &str) {
     let generation = cluster.operator.json("status")["generation"].clone();
     let mut mixed = MixedCluster { cluster, old, new: new.clone(), weight: 100, generation };
 
-    // A node of the new version catches up from an old leader's snapshot, and can still be downgraded.
+    // Upgrade one node. It must catch up from the snapshot of a leader that runs the old version, and it can still be
+    // downgraded afterwards.
     mixed.make_lead(leader);
     mixed.replace(first, &new, Some(second));
     assert!(mixed.logged(first, "installed a snapshot"));
@@ -236,12 +237,13 @@ fn upgrade_from(commit: &str) {
     let old = mixed.old.clone();
     mixed.replace(first, &old, None);
     mixed.replace(first, &new, None);
-    // A node of the old version catches up from a new leader's snapshot.
+    // A node that runs the old version must catch up from the snapshot of a leader that is already upgraded.
     mixed.make_lead(leader);
     mixed.replace(second, &old, Some(first));
     assert!(mixed.logged(first, "sent a snapshot"));
     wait::until("an upgraded leader to refuse the new feature with a reason", || {
-        // Another node may have become leader during the previous writes.
+        // Make the upgraded node the leader on every attempt, because leadership may have moved during the previous
+        // writes.
         mixed.make_lead(first);
         if !mixed.old_version_lacks_feature() {
             return Ok(());
@@ -260,8 +262,8 @@ fn upgrade_from(commit: &str) {
         let is_named = warnings.contains("observer edge runs an older version");
         if is_named == mixed.raises_generation() { Ok(()) } else { Err(warnings) }
     });
-    // The old observer must block changes that need a newer format generation. A member announces support for that
-    // format only after the observers that follow it have reported their support.
+    // The observer still runs the old version, so changes that need a newer format generation must be refused. A member
+    // announces support for a format generation only once all observers that follow it support that generation too.
     if mixed.old_version_lacks_feature() {
         let refused = mixed.write_something_new(first);
         assert!(refused.contains("upgrade_unfinished"), "{refused}");

@@ -86,7 +86,8 @@ fn smallest_budget_limits_applies_but_not_rollbacks() {
 #[test]
 fn budget_limits_signing_but_not_plain_rollover() {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    // A rollover can start only once the unsigned zone has expired from caches.
+    // Use a TTL of 1 s, because a key rollover can start only once the zone's unsigned records have expired from
+    // caches.
     let short_lived = zone(1, &records(300)).replace(" 60", " 1");
     cluster
         .apply(&format!("[[zones]]\nname = \"shop.example\"\nrecords = '''\n{short_lived}'''\n"));
@@ -211,8 +212,9 @@ fn refused_scheduled_rollover_is_reported_and_forced() {
     cluster.operator.run("dnssec enable shop.example --wait --reason CHG-2", &[]);
     cluster.operator.retry("dnssec ds shop.example", &[]);
     cluster.operator.run("dnssec roll shop.example --every 30d --reason CHG-3", &[]);
-    // Set a tiny CPU budget too. A key rollover costs no more than the current state, so it is refused only if the CPU
-    // budget does not allow comparing their costs.
+    // Set a tiny CPU budget too, so that the key rollover is refused. The memory budget alone would allow it, because a
+    // rollover costs no more than the current state. With too little CPU time, the node cannot make that cost
+    // comparison.
     let clock = cluster.write("clock", "+31d");
     cluster.nodes[0].clock = Some(clock.into());
     cluster.nodes[0]

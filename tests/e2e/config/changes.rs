@@ -11,8 +11,8 @@ use gslb_tests::wait;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// Waits until every node answers with `region`. The change used `--wait`, so only a node that was unreachable at the
-/// time may lag.
+/// Waits until every node answers with `region`. Callers make their change with `--wait`, so this has to wait only for
+/// a node that was unreachable during the change.
 fn assert_all(cluster: &Cluster, query: &Query, region: usize) {
     cluster.wait_for_answer(&[0, 1, 2], query, steers_to(region));
 }

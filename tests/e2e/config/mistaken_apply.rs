@@ -132,7 +132,8 @@ fn history_records_mistake_and_undo(cluster: &Cluster, first: &str, ours: &str) 
         diff.contains("- zones[shop.example.]") && diff.contains("+ zones[mail.example.]"),
         "{diff}"
     );
-    // Restoring the mistaken revision removes the same names as the file did, so it is refused too.
+    // Restoring the revision that the mistaken file created would remove the same names again, so the safety rule
+    // refuses that too.
     let refused = operator.attempt("apply --from-revision", &[mistake]);
     assert!(refused.code == 1 && refused.err.contains("safety rule max-removal"), "{refused:?}");
     operator.run("apply --override-safety --reason test --from-revision", &[mistake]);

@@ -19,8 +19,8 @@ fn measure_shares(cluster: &Cluster) -> (BTreeMap<String, f64>, f64) {
         for n in 0..12 + 12 * (nth % 3) {
             let name = if n % 3 == 0 { "shares.shop.example." } else { "near.shop.example." };
             let query = Query::new(name, "A").subnet(&format!("10.{number}.{n}.0/24"));
-            // Send queries for both names to every node. Nodes report per-second rates, so a node that has run for only
-            // a few seconds would otherwise skew the mix of names.
+            // Send queries for both names to every node, so that all nodes see the same mix of names. Nodes report
+            // queries per second, so the queries to a recently started node count more in the forecast.
             let answer = query.ask(cluster.nodes[n / 3 % cluster.nodes.len()].dns());
             let region = REGIONS.iter().find(|r| answer.data() == [r.v4()]).unwrap();
             *counts.entry(region.id.to_owned()).or_default() += 1.0;
@@ -66,7 +66,7 @@ fn drain_forecast_is_within_five_points() {
         "{output}"
     );
     assert_eq!(operator.json("overrides"), Value::Array(Vec::new()), "a plan changes nothing");
-    // Exactly the clients that are now routed to Frankfurt would move.
+    // The forecast must show that the drain moves exactly the share of queries that is now routed to Frankfurt.
     let moved: f64 =
         plan["forecast"]["moved"].as_object().unwrap().values().filter_map(Value::as_f64).sum();
     let share = 100.0 * moved / plan["forecast"]["queries"].as_f64().unwrap();
@@ -87,8 +87,8 @@ fn file_preview_shows_changes_and_forecast() {
     let file = traffic::file(&[]);
     let now = cluster.apply(&file)["revision"].clone();
     let (before, sent) = measure_shares(&cluster);
-    // In the new file, the name that was steered by proximity prefers Ashburn, which has enough capacity for all its
-    // traffic.
+    // The new file changes the policy of one name from the nearest region to Ashburn first. It also gives Ashburn
+    // enough capacity for all of that name's traffic.
     let other = file
         .replace("policy = \"nearest\"", "policy = \"first-iad\"")
         .replace("id = \"iad\"\n", "id = \"iad\"\ncapacity = 9000\n")

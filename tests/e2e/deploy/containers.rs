@@ -85,7 +85,8 @@ impl Engine {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let (root, program) = (dir.path().join("root"), programs::gslb_node());
-        // Unlike the binary in the real image, the test binary needs the C library.
+        // Copy the shared libraries into the image, because the test binary needs the C library. The binary in the real
+        // image does not.
         sh(&format!(
             "umask 022; mkdir {root:?}; cd {root:?}; mkdir -p usr/bin etc proc project var/lib/gslb secrets/gslb-0 \
              secrets/gslb-1 secrets/gslb-2; touch usr/bin/gslb-node etc/hosts; ln -s gslb-node usr/bin/gslbctl; \
@@ -214,8 +215,8 @@ fn mount_secret(source: &str, target: &str) {
     }
 }
 
-/// Returns a container of a pod, and its arguments. Each Secret maps to a directory named after it, and other volumes
-/// map to a directory private to the pod.
+/// Builds the stand-in for one container of a Kubernetes pod, and returns it with its arguments. Each Secret is mounted
+/// from a directory named after it. Other volumes are mounted from a directory private to the pod.
 fn pod_container(
     engine: &Engine,
     host: usize,

@@ -50,9 +50,9 @@ const HEALTHY: [(&str, &str); 35] = [
     (r#"gslb_anycast_session_up{instance="n1",router="10.0.0.254"}"#, "1x60"),
 ];
 
-/// The name of each alert, with a metric series and the values that must make the alert fire. The series is added to
-/// `HEALTHY`, or replaces the entry of the same name. The same metric stays healthy in another pool, region or node,
-/// and in a second cluster.
+/// One failure scenario per alert: the alert's name, a metric series, and the values that must make the alert fire. The
+/// series is added to those in `HEALTHY`, replacing any of the same name. Only this series fails: the same metric stays
+/// healthy for another pool, region or node, and in a second cluster.
 const FAILURES: [(&str, &str, &str); 24] = [
     ("GslbEveryRegionDown", r#"gslb_all_down_names{pool="web",all_down="nodata"}"#, "3x60"),
     ("GslbClientsGetFailing", r#"gslb_clients_ratio{instance="n1",get="failing"}"#, "0.3x60"),
@@ -136,7 +136,8 @@ fn each_alert_fires_only_for_its_failure() {
         let input = all.iter().map(|entry| in_cluster("one", entry));
         let input: Vec<Value> =
             input.chain(HEALTHY.iter().map(|entry| in_cluster("two", entry))).collect();
-        // An alert fires if any of its series does, so a query that counts firing series by alert name is enough.
+        // Count the firing series by alert name. Their other labels do not matter, because an alert fires if any of its
+        // series does.
         let expr = r#"count by (alertname) (ALERTS{alertstate="firing"})"#;
         let samples: Vec<Value> = failure
             .map(|_| json!({"labels": format!("{{alertname={fires:?}}}"), "value": 1}))

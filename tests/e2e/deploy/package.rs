@@ -25,8 +25,8 @@ fn pack(binary: &Path, out: &Path) {
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
 }
 
-/// Returns a copy of the package with the next Debian revision. Packaging again would take as long as the rest of the
-/// test.
+/// Returns a copy of the package with the next Debian revision number. It edits the existing package, because building
+/// a new one would take as long as the rest of the test.
 fn raise_revision(machine: &Machine, package: &str) -> String {
     let (dir, newer) = (format!("{HOME}/newer"), format!("{HOME}/newer.deb"));
     machine.run(&format!(
@@ -183,7 +183,8 @@ fn timer_rolls_out_geoip_data(machine: &Machine) {
     std::fs::copy(tree::data("place/lab/lab-city.mmdb"), file).unwrap();
     let ctl = format!("GSLBCTL_CONTEXT={HOME}/prod/ctl.toml gslbctl");
     machine.run(&format!("{ctl} token add geoip --role operator --out /etc/gslb/geoip"));
-    // The test database covers almost none of the Internet, so lift the limit on moved addresses.
+    // Lift the limit on the share of addresses whose location a rollout may change, because the test database covers
+    // almost none of the Internet.
     let wider = "[Service]\nEnvironment=MAX_MOVED=100%%\n";
     machine.run("mkdir /run/systemd/system/gslb-geoip.service.d");
     machine.run(&format!("echo '{wider}' > /run/systemd/system/gslb-geoip.service.d/wider.conf"));

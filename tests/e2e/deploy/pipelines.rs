@@ -257,8 +257,8 @@ fn deployment_clears_only_its_own_drain(cluster: &Cluster, runner: &Runner, file
     let output = deploy("gslbctl clear fra && gslbctl set-weight fra 7");
     assert!(output.code == 0 && output.out.contains("still has the weight 7"), "{output:?}");
     operator.run("set-weight fra --clear", &[]);
-    // Another user drains the region for longer during the deployment. Neither this deployment nor the next one may
-    // clear that drain.
+    // During the deployment, another user replaces the deployment's drain with a longer one. Neither this deployment
+    // nor the next one may clear that user's drain.
     assert_eq!(deploy("gslbctl drain fra --for 9h --reason incident").code, 1);
     assert_eq!(deploy("true").code, 1);
     assert_eq!(operator.json("overrides")[0]["reason"], "incident");

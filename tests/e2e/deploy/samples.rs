@@ -46,7 +46,8 @@ fn agent_reports_free_capacity() {
     );
 }
 
-/// Envoy is not packaged here, so this only checks that the sample serves its admin page on the port that monitors use.
+/// Checks only that the Envoy sample configures its admin page on the port that monitors use. The test cannot run
+/// Envoy, because no package of it is available.
 #[test]
 fn envoy_sample_exposes_admin_port() {
     let sample = tree::root().join("deploy/balancers/envoy.yaml");

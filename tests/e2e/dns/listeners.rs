@@ -78,6 +78,7 @@ fn accept_backs_off_without_file_descriptors() {
     let failed =
         metrics.lines().find_map(|line| line.strip_prefix("gslb_dns_tcp_accepts_failed_total{} "));
     let failed: u128 = failed.unwrap().parse().unwrap();
-    // The listener sleeps for 50 ms after each failed accept.
+    // The number of failed accepts must be bounded by the elapsed time, because the listener sleeps for 50 ms after
+    // each one.
     assert!((1..=start.elapsed().as_millis() / 50 + 1).contains(&failed), "{failed}");
 }

@@ -68,8 +68,8 @@ fn answers_validate_before_and_after_full_recompile() {
         "the SOA must have the current serial: {denied:?}"
     );
 
-    // Updated names are compiled into an overlay on the name table, which holds 1,024 names. Add more names than that
-    // in small batches, to force a full recompilation.
+    // Force a full recompilation by adding more than 1,024 names in small batches. Up to that number, updated names are
+    // compiled into a small separate table on top of the main name table.
     for round in 0..6 {
         send(&(0..200).map(|number| add(&format!("r{round}-{number}"))).collect::<String>());
         wait_until_served(&cluster.nodes[0], &format!("r{round}-0"));

@@ -23,7 +23,8 @@ pub(crate) fn secondary_zone_toml(zone: &str, primary: &NameServer) -> String {
     format!("[[zones]]\nname = {zone:?}\nprimaries = [\"{}\"]\n{key}", primary.address)
 }
 
-/// Returns a zone file that is refreshed only on NOTIFY and has its serial in a TXT record.
+/// Returns a zone file that has its serial in a TXT record. Its SOA refresh interval is a day, so only a NOTIFY
+/// triggers a transfer during the test.
 pub(crate) fn zone(serial: u32, lines: &str) -> String {
     format!(
         "$TTL 60\n@ SOA ns1 host {serial} 86400 86400 864000 60\n@ NS ns1\nns1 A 127.0.0.53\nserial TXT {serial}\n{lines}\n"

@@ -54,7 +54,7 @@ fn udp_worker_only_calls_recvmmsg_and_sendmmsg() {
         let query = if n % 2 == 0 { query.subnet("192.0.2.0/24") } else { query };
         let _ = query.ask(server);
     }
-    // Killing strace does not affect the node, and its log is complete once it has exited.
+    // Kill strace before reading its log, which is complete only once strace has exited. This does not affect the node.
     strace.kill();
     let calls = calls(&strace.log());
     assert!(calls.get("sendmmsg").is_some_and(|n| *n >= 300), "{calls:?}");

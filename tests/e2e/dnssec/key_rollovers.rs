@@ -65,7 +65,8 @@ impl Fixture {
         find(zones, "zone", "shop.example.")["key"].clone()
     }
 
-    /// Waits until the second KSK of the rollover is in the wanted stage. `gone` means that the rollover has finished.
+    /// Waits until `dnssec status` reports the wanted stage for the zone's second KSK, which exists only during a
+    /// rollover. The stage `gone` means that the rollover has ended.
     fn wait_for_stage(&self, wanted: &str) {
         let stage = || self.key()["rollover"]["stage"].as_str().unwrap_or("gone").to_owned();
         wait::until_matches(&format!("the other key to be {wanted}"), stage, |stage| {
@@ -106,7 +107,8 @@ fn ksk_rollover_never_yields_bogus_answers() {
     let early = operator.attempt("dnssec ds shop.example", &[]);
     assert!(early.code != 0 && early.err.contains("is about to replace"), "{early:?}");
     fixture.wait_for_stage("previous");
-    // The parent still has the DS record of the old key, which no longer signs the zone.
+    // Running `dnssec roll` again must fail at this stage. The new key already signs the zone, but the parent still has
+    // the old key's DS record.
     let early = operator.attempt(&format!("{roll} --parent"), &[&parent]);
     assert!(early.code != 0 && early.err.contains("leave only this one there"), "{early:?}");
     assert_ne!(fixture.key()["tag"], old);
@@ -152,8 +154,8 @@ fn zsk_and_algorithm_rollovers_never_yield_bogus_answers() {
     );
     operator.run("dnssec zone-key shop.example --off --reason done", &[]);
     zone_key(&Value::is_null);
-    // In an algorithm rollover, the new key signs before it is published, and the old key keeps signing after it is
-    // withdrawn.
+    // In an algorithm rollover, the new key starts signing before its DNSKEY record is published. The old key keeps
+    // signing after its DNSKEY record is removed.
     operator.run(change, &[]);
     fixture.wait_for_records("www.shop.example.", "A", (1, 2));
     fixture.wait_for_records("shop.example.", "DNSKEY", (1, 2));
@@ -187,7 +189,8 @@ fn disabling_never_yields_bogus_answers() {
     assert!(shown.contains("the zone is being disabled"), "{shown}");
     let ds = operator.attempt("dnssec ds shop.example", &[]);
     assert!(ds.code != 0 && ds.err.contains("is being disabled"), "{ds:?}");
-    // Enable DNSSEC again while it is being disabled, which must keep the key. Then disable it a second time.
+    // Enable DNSSEC again while it is still being disabled. The zone must keep its key. Then disable DNSSEC a second
+    // time.
     let tag = fixture.key()["tag"].clone();
     let enabled = operator.json("dnssec enable shop.example --reason test");
     assert!(enabled["notes"].to_string().contains("dnssec roll"), "{enabled}");

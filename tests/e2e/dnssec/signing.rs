@@ -114,7 +114,8 @@ pub(crate) fn parent_and_child(ds: &str) -> String {
     zone("example.", &delegations) + &zone("shop.example.", "") + &zone("plain.example.", "")
 }
 
-/// Forms a one-node cluster that signs both the zone and its parent, and monitors the parent.
+/// Forms a one-node cluster that signs both the zone and its parent. The node is configured to check the DS records in
+/// the parent.
 pub(crate) fn signed_parent_and_child() -> Cluster {
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let parent = cluster.nodes[0].dns();
@@ -129,7 +130,7 @@ pub(crate) fn signed_parent_and_child() -> Cluster {
 
 #[test]
 fn reenabling_replaces_key_without_ds_record() {
-    // The nodes do not monitor the parent; only `gslbctl` queries it.
+    // In this cluster, the node does not check the DS records in the parent zone. Only `gslbctl` queries the parent.
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     cluster.apply(&parent_and_child(""));
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
@@ -152,7 +153,8 @@ fn chain_of_trust_validates_from_parent() {
     let Some(()) = programs::need(&["unbound"]) else { return };
     let cluster = signed_parent_and_child();
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
-    // The DS record is available once every node has served signatures for longer than any TTL.
+    // Retry, because `dnssec ds` prints the DS record only once every node has served signatures for longer than the
+    // zone's largest TTL.
     let ds = operator.retry("dnssec ds shop.example", &[]).out;
     let anchor = operator.run("dnssec ds example --dnskey", &[]).out;
     let dir = tempfile::tempdir().unwrap();
@@ -186,7 +188,8 @@ fn chain_of_trust_validates_from_parent() {
     let cds = Query::new("shop.example.", "CDS").ask(node);
     assert_eq!(cds.answers.len(), 1, "{cds:?}");
 
-    // The zone would now be bogus without signatures, so `dnssec disable` keeps signing unless it is forced.
+    // The parent now has a DS record, so resolvers would reject unsigned answers. `dnssec disable` therefore keeps
+    // signing unless it is forced.
     let line = "dnssec disable shop.example --reason test --parent";
     operator.run(line, &[&parent]);
     let refused = operator.attempt(line, &[&parent]);
@@ -280,7 +283,8 @@ fn suspended_nodes_resign_before_answering() {
     cluster.wait_for_voters();
     cluster.apply(&traffic::with_zone(ZONE, &[]));
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
-    // Resume the leader first, while it still has its outdated readings of the other nodes' clocks.
+    // Move the leader to index 0, so that it is the first node to resume after the freeze below. Its readings of the
+    // other nodes' clocks are then still outdated.
     let leader = cluster.leader();
     cluster.nodes.swap(0, leader);
     // Each node has its own signature, because ECDSA is randomized.
@@ -314,7 +318,8 @@ fn key_is_imported_from_bind() {
     };
     let ((key, anchor), (other, zone_signing)) = (keygen(&["-f", "KSK"]), keygen(&[]));
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    // Publish the other signer's ZSK here too, because caches may combine data from both signers.
+    // The zone has a second signer (multi-signer DNSSEC). Publish that signer's ZSK in the node's zone too, because
+    // caches may combine data from both signers.
     let zone = ZONE.replace("@ 300 NS ns1\n", &format!("@ 300 NS ns1\n{zone_signing}\n"));
     cluster.apply(&(traffic::with_zone(&zone, &[]) + NAMES));
     let line = "dnssec enable shop.example --wait --reason CHG-1 --import";

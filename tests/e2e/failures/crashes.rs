@@ -1,4 +1,4 @@
-//! Tests that killing nodes at bad moments loses no acknowledged change, and no query to the other nodes.
+//! Tests killing nodes at bad moments. No acknowledged change may be lost, and the other nodes must answer every query.
 
 use crate::traffic;
 use gslb_tests::client::{Query, Response};
@@ -80,8 +80,8 @@ fn set_weight(cluster: &Cluster, weight: u16) {
     cluster.operator.retry(&format!("set-weight iad {weight}"), &[]);
 }
 
-/// Returns the committed weight of iad. The read is linearizable, because a node that has just started may lack the
-/// last change.
+/// Returns the committed weight of region `iad`. It uses a linearizable read, because a node that has just started may
+/// lack the last change.
 fn weight(cluster: &Cluster) -> u64 {
     let status = cluster.operator.retry("status --consistency linearizable --json", &[]).json();
     find(&status["regions"], "id", "iad")["weight"].as_u64().unwrap()

@@ -10,7 +10,8 @@ use std::fs::{File, remove_file};
 use std::io::Write as _;
 use std::process::Command;
 
-/// Size of each node's disk, in MiB. The low-space thresholds are then 16, 10 and 5 MiB.
+/// Size of each node's disk, in MiB. The test nodes compact their log below 16 MiB of free space, give up leadership
+/// below 10 MiB, and stop Raft below 5 MiB.
 const DISK_MIB: u32 = 32;
 
 /// Returns the reason why this test cannot mount a file system, or `None` if it can.

@@ -9,15 +9,16 @@ use std::fmt::Write as _;
 /// history, and the second must not increase memory use.
 const ROUNDS: (u32, u32) = (15, 24);
 
-/// The number of memory samples, taken at the end of each phase, whose median is compared between the phases.
+/// Number of memory samples that are used from the end of each test phase. The test compares the medians of the two
+/// phases.
 const COMPARED: usize = 7;
 
 /// Maximum growth of the leader's memory while a voter is frozen, in MiB. This is about half of the data sent in the
 /// second phase.
 const GROWTH_MIB: f64 = 18.0;
 
-/// Returns a zone of about 1.4 MiB whose records all differ for each value of `round`. It has a few large records,
-/// because those are the fastest to process.
+/// Returns a zone of about 1.4 MiB. Each value of `round` changes all of the zone's large records. The size comes from
+/// a few large records, because those are faster to process than many small ones.
 fn zone(round: u32) -> String {
     let mut text = "[[zones]]\nname = \"shop.example\"\nrecords = '''\n".to_owned();
     let _ = writeln!(text, "@ 60 SOA ns1 host {round} 7200 900 86400 60\n@ 60 NS ns1");

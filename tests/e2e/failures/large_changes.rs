@@ -10,7 +10,8 @@ use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::Duration;
 
-/// Returns the usual traffic file, plus names for a single-region pool whose endpoints do not fit into one answer.
+/// Returns the usual traffic file, plus `names` names for a pool in a single region. The pool has more endpoints than
+/// fit into one answer.
 fn with_large_pool(names: usize, endpoints: usize) -> String {
     let mut file = TrafficFile::extending(traffic::file(&[]));
     file.pool("edge");
@@ -46,8 +47,9 @@ fn drained_endpoint_leaves_signed_answers_at_once() {
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
     Query::new("shop.example.", "DNSKEY").until(observer.dns(), |keys| !keys.answers.is_empty());
     let mut healthy: BTreeSet<String> = (1..=24).map(|n| format!("192.0.2.{n}")).collect();
-    // Drain two endpoints in turn. After the first drain, answers use the already signed address sets that lack that
-    // endpoint. The second drain must not bring the first endpoint back.
+    // Drain two endpoints, one after the other. Right after each drain, signed answers must contain no drained
+    // endpoint. Until signing has caught up, the node can use only address sets that it signed earlier, and these must
+    // not bring the first endpoint back.
     for n in [1, 12] {
         cluster.operator.run(&format!("drain e{n} --for 1h --wait --reason test"), &[]);
         healthy.remove(&format!("192.0.2.{n}"));
@@ -67,7 +69,8 @@ fn observer_signature_store_grows_for_large_zone() {
     let setup = Setup { nodes: 1, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
     let observer = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
-    // These names need 25,000 signatures, more than the signature store holds while no zone is signed.
+    // These names need 25,000 signatures. The signature store must grow for them, because it is smaller than that while
+    // no zone is signed.
     cluster.apply(&with_large_pool(200, 125));
     cluster.operator.run("dnssec enable shop.example --reason", &["CHG-1"]);
     for node in [&cluster.nodes[0], &observer] {
@@ -140,7 +143,8 @@ fn small_observer_skips_large_zone_and_recovers() {
     let limit_kib = data_kib(&mut observer) + (24 << 10);
     limit_data(&mut observer, limit_kib);
 
-    // The zone takes 19 MiB as it arrives, and as much again once it is decoded.
+    // The zone needs 19 MiB of memory while it is received, and another 19 MiB once it is decoded. Together that
+    // exceeds the observer's memory limit.
     let records = format!("$GENERATE 1-70000 h$ 60 TXT {}\nwww-static", "x".repeat(250));
     let large = cluster.write("large.toml", traffic::file(&[]).replace("www-static", &records));
     let operator = &cluster.operator;

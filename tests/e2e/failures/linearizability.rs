@@ -8,7 +8,8 @@ use gslb_tests::wait;
 
 const REGISTERS: [Register; 2] = [Register::region("fra"), Register::region("iad")];
 const CLIENTS: usize = 3;
-/// Total number of operations of all clients. A client of a frozen node performs fewer of them.
+/// Total number of operations, shared among all clients. A client whose node is frozen performs fewer operations than
+/// the others.
 const STEPS: usize = 210;
 /// Number of operations, over all clients, between two disturbances.
 const STEPS_BETWEEN_DISTURBANCES: usize = 25;

@@ -19,7 +19,7 @@ fn isolated_node_never_passes_for_current() {
     cluster.apply(&traffic::file(&[]));
     isolated_node_answers_and_reports_staleness(&cluster, &hosts);
     cluster.operator.run("set-weight fra --clear --wait --timeout 30s", &[]);
-    // Weights are linearizable while leaders are cut off.
+    // Check that reads and writes of weights stay linearizable while the leader is repeatedly cut off.
     linearizability::check_with_disturbance(&mut cluster, |cluster, pass| {
         let leader = cluster.leader();
         hosts.cut(leader);
@@ -68,8 +68,8 @@ fn isolated_node_answers_and_reports_staleness(cluster: &Cluster, hosts: &Hosts)
     assert_eq!(history::check(&history), Ok(()));
 }
 
-/// Restarts a node with `when_stale = "failover"`, as in a newly generated configuration, and with a staleness limit
-/// that outlasts the test.
+/// Restarts a node with `when_stale = "failover"`, as in a newly generated configuration. Also raises `stale_after` to
+/// a day, so that the node's state never counts as stale during the test.
 fn enable_local_failover(node: &mut Node) {
     node.restart_with(|text| {
         let text = text.replace("stale_after = \"3s\"", "stale_after = \"1d\"");

@@ -90,8 +90,8 @@ impl Greeter {
 fn verdict(cluster: &Cluster, endpoint: &str) -> Option<(bool, String)> {
     let health = cluster.operator.json("health");
     let up = list(&find(&health["endpoints"], "id", endpoint)["votes"]).first()?["up"] == true;
-    // Use the last probe's result, because a verdict keeps the reason of the probe that changed it, which may have been
-    // a mere timeout.
+    // Take the reason from the last probe and not from the verdict. A verdict keeps the reason of the probe that
+    // changed it, and that probe may merely have timed out.
     let reason = &find(&health["probes"], "endpoint", endpoint)["reason"];
     Some((up, reason.as_str()?.to_owned()))
 }
@@ -306,7 +306,7 @@ fn heartbeats_to_any_node_keep_endpoint_up() {
     let silent = wait::until("all nodes to vote down", || votes(false));
     assert!(silent[0]["reason"].as_str().unwrap().contains("no heartbeat"), "{silent:?}");
     wait::until("all nodes to vote up again", || {
-        // The endpoint needs two heartbeats within two intervals.
+        // Send two heartbeats, because the endpoint comes up only after two heartbeats within two monitor intervals.
         beat(2, "push");
         beat(2, "push");
         votes(true)
@@ -343,6 +343,7 @@ fn flapping_endpoint_is_held_down_longer() {
     // The endpoint first comes up, and then goes down and up three times.
     let [_, d1, u1, d2, u2, d3, u3] = times[..] else { panic!("{history}") };
     let held = [u1 - d1, u2 - d2, u3 - d3];
-    // Allow 1 s less than each cooldown, because the times show when the transitions were reported.
+    // The endpoint must stay down for each cooldown. Allow 1 s less, because the timestamps show when the transitions
+    // were reported and not when they happened.
     assert!(held[0] >= 1_000 && held[1] >= 3_000 && held[2] >= 7_000, "{held:?}");
 }

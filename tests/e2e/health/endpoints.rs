@@ -59,8 +59,8 @@ fn answers_follow_endpoint_failure_and_recovery() {
     servers[1].answer_with(0);
     cluster.wait_for_answer(&ALL, &www, steers_to(2));
 
-    // The last region fails within two minutes of the others, so the mass-failure brake engages and all endpoints are
-    // served as before.
+    // The last region fails within two minutes of the others, so the mass-failure brake engages. Answers are again the
+    // same as before the first failure.
     servers[2].answer_with(404);
     cluster.wait_for_answer(&ALL, &www, steers_to(0));
     wait_for_brake(&cluster);
@@ -70,8 +70,8 @@ fn answers_follow_endpoint_failure_and_recovery() {
     assert!(is_settled(&cluster.operator.json("health"), "fra", 2, "failing"));
     assert_eq!(status["clients"]["healthy"], 0.0, "{status}");
 
-    // Once an operator accepts the failures, no endpoint is up. All endpoints are then served in the order of the
-    // policy, so the answer is never empty.
+    // Once an operator accepts the failures, no endpoint is up. The policy then chooses among all endpoints despite
+    // their health, so the answer is never empty.
     cluster.operator.run("accept web --reason test --wait --timeout 30s", &[]);
     wait_for_all(&cluster, "fra", "failing");
     wait_for_all(&cluster, "sin", "failing");

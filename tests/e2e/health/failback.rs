@@ -27,7 +27,7 @@ fn recovered_region_starts_slowly_with_short_ttl() {
     file.name("order.shop.example.", "web").policy("order").value("ttl_min", 5);
     cluster.apply(&file.finish());
     let query = Query::new("order.shop.example.", "A");
-    // Use many clients, because each one keeps its region for a while.
+    // Use many clients to observe how traffic is split, because a single client gets the same region for a while.
     let clients: Vec<Query> =
         (0..40).map(|n| query.clone().subnet(&format!("10.9.{n}.0/24"))).collect();
     cluster.wait_for_answer(&ALL, &query, |r| region_and_ttl(r) == (0, 30));
@@ -39,7 +39,7 @@ fn recovered_region_starts_slowly_with_short_ttl() {
 
     servers[0].answer_with(200);
     for node in &cluster.nodes {
-        // The traffic that has not returned yet still goes to the failover region.
+        // During slow start, some clients must get the recovered region while the others still get the failover region.
         wait::until("the region to have a part of its answers", || {
             let got: Vec<_> =
                 clients.iter().map(|client| region_and_ttl(&client.ask(node.dns()))).collect();

@@ -100,7 +100,8 @@ fn assert_all_down_reported(cluster: &Cluster) {
     assert!(explanation.contains("gets the endpoints of iad that were up last"), "{explanation}");
     let explanation = cluster.operator.run("explain pool.shop.example --client 192.0.2.1", &[]).out;
     assert!(explanation.contains("gets the fallback pool sorry, regions sin"), "{explanation}");
-    // The count of 4 includes three names from the default traffic file, which also use pool `web`.
+    // Four names use the all-down action `all`: one from this test, and three from the default traffic file that also
+    // use pool `web`.
     assert_metric(cluster, "gslb_all_down_names{pool=\"web\",all_down=\"all\"} 4.0");
     assert_metric(cluster, "gslb_all_down_names{pool=\"web\",all_down=\"fallback\"} 2.0");
 }
@@ -139,8 +140,8 @@ fn all_down_action_applies_on_every_node() {
         }
     }
     let soa = query_for("nodata").ask(cluster.nodes[0].dns()).authorities;
-    // The negative answer must have the steered name's TTL instead of the zone's negative TTL of 60 s. That is 30 s, or
-    // 10 s while the answer may change soon.
+    // The negative answer must have the steered name's TTL instead of the zone's negative TTL of 60 s. The name's TTL
+    // is normally 30 s, and is reduced to 10 s while the answer may change soon.
     let is_short =
         ["30", "10"].iter().any(|ttl| soa[0].starts_with(&format!("shop.example. {ttl} SOA")));
     assert!(soa.len() == 1 && is_short, "{soa:?}");
@@ -168,8 +169,8 @@ fn confirmed_total_outage_serves_fallback() {
     let fallback = "all_down = \"fallback\"\nfallback = [\"192.0.2.9\", \"2001:db8::9\"]";
     cluster.apply(&with_policies(&file, &[("sorry", fallback)]));
     ["fra", "iad", "sin"].iter().for_each(|region| wait_for_all(&cluster, region, "up"));
-    // All servers return 403, which may affect only the probes. The mass-failure brake therefore engages, and clients
-    // keep their regions.
+    // All servers return status 403, which may mean that they reject only the probes and not real clients. The
+    // mass-failure brake therefore engages, and clients keep their regions.
     servers.iter().for_each(|server| server.answer_with(403));
     wait_for_brake(&cluster);
     let given = query_for("sorry").ask(cluster.nodes[0].dns());
@@ -235,8 +236,8 @@ fn partly_healthy_tier_spills_to_next_tier() {
 
     servers[1].answer_with(500);
     wait_for_region(&cluster, "iad", 2);
-    // The first failover tier has half of the endpoints that it requires. With policy `part`, it keeps half of the
-    // traffic and routes that half to its healthy region.
+    // Only half of the required endpoints are up in the first failover tier. With policy `part`, that tier still gets
+    // half of the traffic, all of which goes to its healthy region.
     assert_shares(&cluster, "part", [0.5, 0.0, 0.5]);
     assert_shares(&cluster, "whole", [0.0, 0.0, 1.0]);
     let warnings = cluster.operator.json("status")["warnings"].to_string();
@@ -358,8 +359,8 @@ fn isolated_node_follows_when_stale_setting() {
 fn isolated_node_subtracts_failed_endpoints() {
     let servers = traffic::servers();
     let mut cluster = Cluster::form(&Setup::default());
-    // Use a long cooldown, so that the isolated node's local verdict stays down until the test ends. The local verdict
-    // can then be distinguished from the committed one.
+    // Use a long cooldown, so that the isolated node's own probes consider the endpoint down until the test ends. The
+    // test can then distinguish this local verdict from the committed one.
     let file = traffic::file(&servers);
     let file = file.replace("cooldown = \"0ms\"", "cooldown = \"5m\"");
     let address = servers[0].address();
@@ -394,7 +395,7 @@ fn isolated_node_subtracts_failed_endpoints() {
     let explanation = alone.run("explain www.shop.example --client 192.0.2.1", &[]).out;
     assert!(explanation.contains("this client is sent to iad"), "{explanation}");
 
-    // The committed verdict is up, and the node serves it again once it has a quorum.
+    // The endpoint is still up in the committed state, so the node answers with it again once the quorum is restored.
     servers[0].answer_with(200);
     cluster.nodes[1].start();
     cluster

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 const ALL: [usize; 3] = [0, 1, 2];
 
-/// Waits until the endpoints of a region are in `state`, each with `downs` votes for down.
+/// Waits until the endpoints of a region are in `state`, and exactly `downs` nodes vote that each endpoint is down.
 fn wait_for(operator: &Operator, region: &str, state: &str, downs: usize) {
     let fits = |endpoint: &&Value| {
         let votes = list(&endpoint["votes"]);

@@ -9,13 +9,13 @@ use gslb_tests::operator::{Operator, find};
 use serde_json::json;
 use std::path::Path;
 
-/// The stored cluster, running the current binaries.
+/// A cluster that runs the current binaries on the data that a released version stored.
 pub(super) struct Reopened<'a> {
     pub(super) directory: &'a Path,
     pub(super) operator: &'a Operator,
-    /// The three members, then the observer.
+    /// All nodes of the cluster: the three members first, then the observer.
     pub(super) nodes: &'a [Node],
-    /// The state in the stored snapshot of n1.
+    /// The state in the stored snapshot of node `n1`.
     pub(super) snapshot: &'a State,
 }
 
@@ -26,8 +26,8 @@ pub(super) fn check(cluster: &Reopened<'_>) {
     latency_table_is_kept(cluster.operator);
     geoip_files_are_loaded(cluster.operator);
     only_a_new_backup_has_the_geoip_files(cluster);
-    // Check the probe pauses and server shares in the stored snapshot. Once the nodes run, the pauses expire and new
-    // probes change the shares.
+    // Check the probe pauses and the shares of healthy servers behind load balancers. Read both from the stored
+    // snapshot, because on running nodes the pauses expire and new probes change the shares.
     let paused = cluster.snapshot.probe_pauses.keys().map(ToString::to_string);
     assert_eq!(paused.collect::<Vec<_>>(), ["lab"]);
     assert!(!cluster.snapshot.server_shares.is_empty());

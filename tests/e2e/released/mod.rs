@@ -35,7 +35,8 @@ struct Release {
     rules: &'static [&'static str],
     /// The targets of the permanent overrides. All other overrides have expired by now.
     overrides: &'static [&'static str],
-    /// The warning that `status` shows about the stored runtime weight of 30, once the format generation has risen.
+    /// The warning that `status` must show after the upgrade has raised the format generation. It concerns a runtime
+    /// weight of 30 that was set before the upgrade.
     old_weight: &'static str,
     /// Checks the kinds of content that earlier releases could not store.
     check_new_content: Option<fn(&Reopened<'_>)>,
@@ -128,8 +129,8 @@ fn assert_config_matches_export(operator: &Operator, dir: &Path, release: &Relea
     assert_eq!(planned.json()["changes"], Value::Array(Vec::new()), "{planned:?}");
 }
 
-/// Asserts that the stored state re-encodes to the same bytes, which old and new nodes need in order to agree. Returns
-/// the state.
+/// Decodes and returns the stored state. Asserts that encoding it again gives the same bytes, because old and new nodes
+/// must have byte-identical states.
 fn assert_state_round_trips(dir: &Path, release: &Release) -> State {
     let file = std::fs::read(dir.join("n1/data/snapshots").join(release.snapshot)).unwrap();
     // The file has "GSLBSNP1", the length-prefixed membership, the length-prefixed state and a checksum.

@@ -73,7 +73,8 @@ fn section_3_1_zone_must_be_served() {
     for zone in ["other.example", "www.shop.example", "example"] {
         assert_eq!(key.update(node, zone, &[]), "NOTAUTH", "{zone}");
     }
-    // Corrupt the zone section: no entry, type A instead of SOA, and class CH.
+    // Corrupt the zone section in three ways: remove its entry, change the type from SOA to A, or change the class to
+    // CH.
     for (length, offset, byte, code) in
         [(12, 5, 0, "FORMERR"), (30, 27, 1, "FORMERR"), (30, 29, 3, "NOTAUTH")]
     {

@@ -95,7 +95,8 @@ fn section_5_2_2_wrong_mac_is_badsig() {
 fn section_5_2_3_wrong_time_is_badtime() {
     let cluster = shared();
     let (key, node) = (Key::add(&cluster, "t5-2-3", "--zone shop.example"), cluster.nodes[0].dns());
-    // The time is checked before the length of the MAC.
+    // The last request has both a wrong time and a truncated MAC. It must get BADTIME too, because the time is checked
+    // first.
     for (time_s, length) in [(now_s() - 400, None), (now_s() + 900, None), (1, Some(16))] {
         let answers = refusals(node, |message| message.sign_with(&key, Signing { time_s, length }));
         assert_error(&answers, BADTIME);

@@ -72,7 +72,8 @@ fn check_overload_is_refused_or_shed() {
     cluster.apply(&file);
     let operator = &cluster.operator;
     let load = Load::start(&cluster.nodes.iter().map(|n| n.dns()).collect::<Vec<_>>());
-    // The demand stabilizes once the first seconds have left the measurement window.
+    // Wait until the measured demand is stable. It stabilizes once the first seconds of the load have left the
+    // measurement window.
     let mut last = 0.0;
     // Triple the timeout, because a slow machine needs half a minute just for the 2,000 queries.
     let rate = wait::until_within(3 * wait::DEFAULT_TIMEOUT, "the demand to stabilize", || {
@@ -81,7 +82,8 @@ fn check_overload_is_refused_or_shed() {
         let is_stable = seen > 2_000 && (now - before).abs() < now / 50.0;
         if is_stable { Ok(now) } else { Err(now) }
     });
-    // All queries are for the name that prefers Frankfurt, and the drill's projection uses this measured demand.
+    // The drill must be refused, because it would move all measured demand to Ashburn and so meet its abort condition.
+    // All queries are for the name that prefers Frankfurt.
     let drill = operator
         .attempt("drill start fra --for 10m --reason test", &["--abort-if", "share(iad)>90%"]);
     assert!(drill.err.contains("share(iad)>90%: it is 100.0%"), "{drill:?}");
@@ -179,7 +181,7 @@ fn observer_queries_count_against_capacities() {
     });
     load.assert_all_answered(100);
 
-    // The last report of an unreachable observer still counts, because the observer may be partitioned but still
+    // An unreachable observer's last reported demand still counts, because the observer may be partitioned but still
     // answering queries.
     far.kill();
     let preview = operator.attempt("drain fra --for 10m --reason test --plan", &[]).out;

@@ -62,8 +62,8 @@ fn drill_empties_region_and_survives_leader_change() {
     let mut cluster = traffic::cluster(3);
     assert!(gives(&cluster, 0, 0));
     let id = start(&cluster, "fra --for 30s --ramp 4s");
-    // Also wait until the traffic shares of the drill's last step are recorded. The test kills the leader, and the next
-    // leader records shares only for new steps.
+    // Wait until the drill holds its region out of service and the traffic shares of that step are recorded. The test
+    // kills the leader later, and the next leader does not record shares for earlier steps.
     let held = wait_for_drill(&cluster, id, "holding", |d| {
         let last = d["steps"].as_array().and_then(|steps| steps.last());
         d["phase"] == "holding" && last.is_some_and(|step| step["shares"]["fra"] == 0)
@@ -88,7 +88,8 @@ fn drill_empties_region_and_survives_leader_change() {
     }
     let ended = wait_for_drill(&cluster, id, "over", is_over);
     assert_eq!(outcome(&ended), "completed", "{ended}");
-    // An election may delay the end. The steps add no delay, because they follow cluster time.
+    // Allow the drill to end late by the duration of an election. The drill's steps add no further delay, because they
+    // are scheduled by cluster time.
     assert_on_time(&ended, 30_000, 15_000);
     survivors.iter().for_each(|node| wait_until_back(&cluster, *node));
     cluster.nodes[leader].start();
@@ -137,7 +138,8 @@ fn drill_report_is_complete(cluster: &Cluster, id: u64) {
     });
     assert_eq!(report["refused"].as_array().map(Vec::len), Some(4), "{report}");
     let steps = report["steps"].as_array().unwrap();
-    // Require only one step that all nodes served, because the report omits a node that was busy during a step.
+    // At least one step must be reported as served by all three nodes. Do not require this of every step, because the
+    // report omits a node that was busy during a step.
     let by_all = |step: &Value| step["served_ms"].as_object().is_some_and(|nodes| nodes.len() == 3);
     assert!(steps.iter().any(by_all), "{report}");
     // Wait for the report again, because the command may reach a node that lags behind.

@@ -161,7 +161,7 @@ fn geoip_file_reloads_and_corrupt_file_is_refused(cluster: &Cluster, file: &Path
     // tie.
     replace(file, &Database::City.write_to(cluster.directory()));
     wait::until_true("the node to use the new data", || edition() != first);
-    // The whole subnet is in London, so no other region ties.
+    // The new database locates the whole subnet in London, so Frankfurt is the only nearest region.
     let london = Query::new("near.shop.example.", "A").subnet(LONDON);
     cluster.wait_for_answer(&[0], &london, steers_to(0));
     replace(file, &tree::data("place/lab/lab-city.mmdb"));

@@ -18,8 +18,8 @@ const LAB: &str = "place/lab/lab-city.mmdb";
 /// directory `from`.
 pub(crate) fn write_geoipupdate(script: &Path, from: &Path) {
     let copy = format!("test \"$1\" = --database-directory && cp {}/*.mmdb \"$2\"", from.display());
-    // Write the script from another process, because a file that the test holds open for writing cannot be executed by
-    // its children.
+    // Let a shell write the script. Linux cannot execute a file that is open for writing, so the test process must
+    // never hold the script open while it starts child processes.
     let write = format!("printf '#!/bin/sh\\n%s\\n' \"$1\" > {}", script.display());
     assert!(Command::new("sh").args(["-c", &write, "sh", &copy]).status().unwrap().success());
     std::fs::set_permissions(script, std::fs::Permissions::from_mode(0o755)).unwrap();

@@ -9,7 +9,8 @@ use gslb_tests::{loopback, programs, tree, wait};
 use std::fs::{self, File};
 use std::process::{Command, Stdio};
 
-/// A latency policy without exploration, so that every answer is predictable.
+/// A latency policy that never sends clients to slower regions to measure them (`explore = 0`), so that every answer is
+/// predictable.
 const FAST: &str = r#"
 [[policies]]
 id = "fast"
@@ -35,8 +36,8 @@ fn clients_are_steered_by_measured_rtts() {
     report(&lb, "iad", &"10.2.7.1 80000\n".repeat(40));
     let _lb = real_load_balancers_report(&cluster);
     cluster.operator.until("a table", "latency status", |status| status["at_ms"].is_u64());
-    // The first latency table may be based on only some of the reports. Roll back and resume, so that the next table is
-    // built now instead of in ten minutes.
+    // Force a new latency table now instead of in ten minutes, by rolling back and resuming. The first table may be
+    // based on only some of the reports.
     cluster.operator.run("latency rollback --reason test", &[]);
     let held = cluster.operator.run("latency status", &[]).out;
     assert!(held.contains("rolled back by") && held.contains("test"), "{held}");

@@ -90,7 +90,8 @@ impl Generator {
     /// Returns the prerequisites and edits of a random update.
     fn update(&mut self) -> [Vec<String>; 2] {
         let edits: Vec<_> = (0..=self.random.below(4)).map(|_| self.edit()).collect();
-        // Give invalid updates no prerequisites, because a server may report either of two errors first.
+        // Add no prerequisites to an update with invalid edits. If a prerequisite failed too, Knot and the node could
+        // each report a different one of the two errors.
         let is_invalid =
             edits.iter().any(|edit| edit.starts_with("outside") || edit.contains("60 NONE"));
         let count = if is_invalid { 0 } else { self.random.below(5).saturating_sub(2) };

@@ -177,7 +177,8 @@ impl Message {
         self
     }
 
-    /// Appends a record, and increments the section count whose low byte is at offset `count`.
+    /// Appends a record, and increments the header's record count for its section. `count` is the offset of that
+    /// counter's low byte.
     fn push(&mut self, count: usize, record: &str) {
         let fields: Vec<&str> = record.splitn(5, ' ').collect();
         let [name, ttl, class, rtype, data @ ..] = &fields[..] else { panic!("{record}") };

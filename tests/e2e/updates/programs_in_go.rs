@@ -54,8 +54,8 @@ fn external_dns_creates_changes_and_deletes_records() {
         ("lb", "CNAME lb.example.net."),
         ("a-app", owner),
         ("cname-lb", owner),
-        // Before version 0.18, external-dns also puts an ownership record at the name itself. The node ignores that
-        // record next to a CNAME.
+        // Before version 0.18, external-dns also puts its TXT ownership record at the managed name itself. The node
+        // ignores that TXT record if the name has a CNAME.
         ("app", owner),
         ("lb", owner),
     ];
@@ -168,7 +168,7 @@ fn terraform_reads_back_its_updates() {
     ] {
         assert_eq!(key.update(server, ZONE, edits), "NOERROR", "{edits:?}");
         let answer = lookup(name, rtype);
-        // The provider reads NS records from the referral.
+        // A query for NS records gets a referral, so Terraform's provider reads them from the authority section.
         let records = if rtype == "NS" { answer.authorities } else { answer.answers };
         let last =
             edits.last().unwrap().replacen(" 3600 IN", ".shop.example. 3600", 1).replace('"', "");

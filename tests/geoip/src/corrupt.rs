@@ -19,14 +19,16 @@ const EXTENDED_UINT64: u8 = 2;
 const EXTENDED_UINT128: u8 = 3;
 const EXTENDED_ARRAY: u8 = 4;
 
-/// The record value that means "no data". It equals the number of tree nodes, which is one.
+/// The value of a search tree record that means "no data". The format defines it as the number of tree nodes, which is
+/// one here.
 const NO_DATA: u32 = 1;
-/// The record value of the first byte of the data section, which follows a separator of 16 bytes.
+/// The value of a search tree record that points to the first byte of the data section. That section follows a
+/// separator of 16 bytes.
 const FIRST_DATA: u32 = NO_DATA + 16;
 
 /// An IPv4 database with a single tree node.
 struct Parts {
-    /// The left and the right record of the node.
+    /// The left and the right record of the search tree's only node.
     node: [u32; 2],
     data: Vec<u8>,
     metadata: Vec<(&'static str, Vec<u8>)>,
@@ -116,7 +118,8 @@ fn corrupt_records() -> Vec<(&'static str, Vec<u8>)> {
 
 fn corrupt_metadata() -> Vec<(&'static str, Vec<u8>)> {
     let field = |key, value: &[u8]| Parts::valid().ending_with(key, value).bytes();
-    // These metadata values are valid edge cases for the decoder. The files are rejected because they have no records.
+    // Build files whose metadata is unusual but valid, so the decoder must accept it. The loader rejects these files
+    // only because they have no records.
     let empty = |key, value: &[u8]| {
         Parts { node: [NO_DATA; 2], ..Parts::valid() }.ending_with(key, value).bytes()
     };

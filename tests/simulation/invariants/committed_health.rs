@@ -1,8 +1,9 @@
 //! Checks that the committed health follows the quorum rule at every revision, and never changes without a cause.
 //!
-//! The rule is implemented here independently of the product. A majority of the live probing nodes that voted decides.
-//! A tie or no vote keeps the previous verdict, and the mass-failure brake keeps verdicts from going down. If only some
-//! nodes probe an endpoint, the previous verdict may persist until all of them have voted.
+//! The rule is implemented here independently of the product. Among the live probing nodes that have voted, the
+//! majority decides. If there is a tie or no vote, the previous verdict stays. The mass-failure brake keeps endpoints
+//! from being marked down. If only some nodes probe an endpoint, the previous verdict may persist until all of those
+//! nodes have voted.
 
 use super::Invariant;
 use crate::checker::Published;
@@ -28,8 +29,8 @@ impl Invariant for CommittedHealth {
         follows_the_rule(state).map_err(at)?;
         let before = self.last.insert(node, (start, state.clone()));
         match before {
-            // A transition can be checked only between consecutive states. Otherwise only the new state itself is
-            // checked.
+            // Check the cause of a health change only if this state directly follows the node's previous one. Otherwise
+            // the cause may lie in a state that the checker did not see.
             Some((known, before)) if known == start && before.index + 1 == state.index => {
                 changes_for_a_reason(&before, state).map_err(at)
             }

@@ -39,7 +39,7 @@ impl Invariant for EqualState {
     }
 
     fn check_published(&mut self, published: &Published) -> Result<(), String> {
-        // The `observers` invariant checks the observer's state.
+        // Skip the observer, because the `observers` invariant checks its state.
         if !published.is_observer && published.state.index.is_multiple_of(COMPARE_EVERY) {
             self.compare(published.node, published.state)?;
         }

@@ -1,4 +1,5 @@
-//! Invariants that must hold under all faults, one per file.
+//! Invariants that must hold under all faults, one per file. The table lists the files by subject. Two more health
+//! invariants are in `converge.rs`, and `acknowledged` is checked only at the end of a run.
 //!
 //! ```text
 //! Raft          election_safety  log_matching  leader_completeness  commit_monotonic

@@ -14,8 +14,8 @@ use std::collections::BTreeMap;
 #[derive(Default)]
 pub(super) struct Observers {
     agreed: BTreeMap<Revision, State>,
-    /// States that the observer published before any member was seen at that revision. Some are never compared, because
-    /// the checker sees only the last of several states published in quick succession.
+    /// States that the observer published before the checker saw a member at the same revision. They wait here to be
+    /// compared. Some never are, because the checker misses a member's state if the next one follows quickly.
     early: BTreeMap<Revision, State>,
 }
 

@@ -4,14 +4,15 @@ use super::Invariant;
 use crate::checker::{ClusterSample, Published};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How recently a voter must have been seen running to count as reachable, in ms. The leader removes a voter only if a
-/// majority of the remaining voters is reachable, and a change may be delayed while it waits for that majority.
+/// Time for which a voter still counts as reachable after it was last seen running, in ms. The leader removes a voter
+/// only if a majority of the remaining voters is reachable. This time allows for a removal that is delayed while it
+/// waits for that majority.
 const REACHABLE_MS: u64 = 15_000;
 
 /// Tracks the voters according to the latest leader, and the time at which each node was last seen running.
 ///
-/// A voter change is checked when the leader starts it. A change that removes too many voters may never complete, which
-/// is exactly what the rule must prevent.
+/// A voter change is checked when the leader starts it, not when it completes. A change that removes too many voters
+/// might never complete, and would then escape the check.
 #[derive(Default)]
 pub(super) struct SafetyRules {
     voters: BTreeSet<u64>,

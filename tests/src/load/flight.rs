@@ -1,7 +1,7 @@
 //! Tracks the outstanding queries on one socket.
 
-/// Number of slots, each of which tracks one outstanding query. There are so many that a query can be counted as lost
-/// if it is still unanswered when its slot is reused.
+/// Number of slots, each of which tracks one outstanding query. Slots are reused in turn. The number is large enough
+/// that a query still unanswered at that point can be counted as lost.
 const SLOTS: usize = 2048;
 
 /// The outstanding queries on one socket, by message ID.

@@ -44,8 +44,8 @@ impl Histogram {
         self.max
     }
 
-    /// Returns the duration that the fraction `share` (0 to 1) of all samples does not exceed, or 0 if there are no
-    /// samples.
+    /// Returns the quantile of the recorded durations for `share` (0 to 1), such as the median for 0.5. Returns 0 if
+    /// there are no samples.
     pub fn quantile(&self, share: f64) -> u64 {
         let wanted = ((self.total as f64 * share).ceil() as u64).clamp(1, self.total.max(1));
         let mut seen = 0;

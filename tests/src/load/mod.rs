@@ -1,4 +1,5 @@
-//! The parts of the load generator in `tests/bench` that do no I/O, and so can be unit-tested.
+//! The parts of the load generator in `tests/bench` that do no I/O, and so can be unit-tested. The diagram shows the
+//! four modules that each query passes through, and the list below it has the other modules.
 //!
 //! ```text
 //! random     --->  template  --->  flight  --->  verdict     the life cycle of a query

@@ -17,8 +17,8 @@ pub fn directory(commit: &str) -> PathBuf {
 /// Returns the binaries of a release.
 ///
 /// # Errors
-/// Fails if `cargo verify` has not provided the binaries, for example because the Git history is too shallow. Releases
-/// other than the newest also need [`ALL_RELEASES`].
+/// Fails if `cargo verify` has not provided the binaries, for example because the Git history is too shallow. For a
+/// release other than the newest, it also fails unless the environment variable [`ALL_RELEASES`] is set.
 pub fn release(commit: &str) -> Result<Programs, String> {
     if RELEASED.last() != Some(&commit) && std::env::var_os(ALL_RELEASES).is_none() {
         return Err("it is not the newest release (cargo verify --released tries all)".to_owned());

@@ -83,17 +83,17 @@ pub struct Table<'a, Kind = ()> {
     kind: PhantomData<Kind>,
 }
 
-/// Marks a table in `zones`.
+/// The marker type for a `[[zones]]` table.
 pub enum Zone {}
-/// Marks a table in `regions`.
+/// The marker type for a `[[regions]]` table.
 pub enum Region {}
-/// Marks a table in `monitors`.
+/// The marker type for a `[[monitors]]` table.
 pub enum Monitor {}
-/// Marks a table in `pools`.
+/// The marker type for a `[[pools]]` table.
 pub enum Pool {}
-/// Marks a table in `pools.endpoints`.
+/// The marker type for a `[[pools.endpoints]]` table.
 pub enum Endpoint {}
-/// Marks a table in `names`.
+/// The marker type for a `[[names]]` table.
 pub enum Name {}
 
 impl<Kind> Table<'_, Kind> {
@@ -151,7 +151,7 @@ impl Table<'_, Monitor> {
         self.string("interval", duration)
     }
 
-    /// Sets the time between the probes that confirm a change.
+    /// Sets the time between the probes that confirm a change of an endpoint's health.
     pub fn recheck(self, duration: impl Display) -> Self {
         self.string("recheck", duration)
     }
@@ -208,7 +208,8 @@ impl Table<'_, Name> {
     }
 }
 
-/// Formats a TOML string. Line breaks stay line breaks, so that a test can edit single records.
+/// Formats a value as a TOML string. Line breaks are not escaped, so that a test can edit a zone's records line by
+/// line.
 fn quote(value: impl Display) -> String {
     let text = value.to_string().replace('\\', "\\\\").replace('"', "\\\"");
     if text.contains('\n') { format!("\"\"\"\n{text}\"\"\"") } else { format!("\"{text}\"") }

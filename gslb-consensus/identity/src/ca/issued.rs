@@ -67,8 +67,9 @@ pub struct AdminFiles {
 impl AdminFiles {
     /// Writes `ca.pem`, `admin.key` (mode 0600) and `admin.pem` to a directory.
     ///
-    /// For a user, the files are `user.key` and `user.pem`. The `admin.*` names are then links to them, because
-    /// released versions wrote those names and scripts may use them.
+    /// For a user who is not an admin, the files are named `user.key` and `user.pem`. In that case `admin.key` and
+    /// `admin.pem` are created as links to them, because released versions wrote the `admin.*` names and scripts may
+    /// use them.
     pub fn save(&self, dir: &Path) -> Result<(), IdentityError> {
         make_dir(dir)?;
         write(dir, "ca.pem", &self.ca_pem, PUBLIC)?;

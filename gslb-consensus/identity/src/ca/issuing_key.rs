@@ -108,8 +108,8 @@ impl Identity {
         let signed = key.sign(&node, &NodeKey::create()?.request()?, now, ISSUING_KEY_LIFETIME)?;
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(signed.as_bytes()).collect();
         let chain = chain.map_err(crypto)?;
-        // Verify the chain at the key's expiry time instead of now, because the clock of the machine that created the
-        // key may be ahead. A chain that is valid at any time is also valid at its expiry time.
+        // Verify the chain at the issuing key's expiry time instead of now, because the machine that created the key
+        // may have a clock that is ahead. If the chain is ever valid, it is also valid at its expiry time.
         let ends_s = u64::try_from(key.expires_at_s()?).unwrap_or(0);
         let at = UnixTime::since_unix_epoch(Duration::from_secs(ends_s));
         self.tls().credentials.check_chain(&chain, at)?;

@@ -130,7 +130,8 @@ fn issuing_key_cannot_issue_operator_certificates() {
     let uuid = ours.cluster_uuid();
     let alone = crate::tls::peer::peer_of(uuid, &load_chain(&["ann/admin.pem"]));
     assert_eq!(alone.unwrap(), Peer::Admin("ann".to_owned()));
-    // An operator certificate with an intermediate is rejected, because a node may have signed it.
+    // An operator certificate that comes with an intermediate certificate is rejected. Nodes hold the intermediate's
+    // key, so a node could have signed such a certificate.
     let error =
         crate::tls::peer::peer_of(uuid, &load_chain(&["ann/admin.pem", "ca/ca.pem"])).unwrap_err();
     assert!(error.to_string().contains("which is only for nodes"), "{error}");

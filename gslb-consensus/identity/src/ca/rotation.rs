@@ -1,4 +1,5 @@
-//! CA rotation. The old and the new CA are both trusted during the transition.
+//! CA rotation, in two steps. The first step creates a new CA, and nodes trust both CAs while their certificates are
+//! replaced. The second step retires the old CA.
 //!
 //! ```text
 //!  ca.pem: old          ca.key: old

@@ -34,8 +34,8 @@ pub fn starter_file(Starter { name, raft, api, dns_port, listen }: Starter<'_>) 
         };
         format!("\n[{section}]\n{address_lines}\n")
     };
-    // If the node has a loopback address, serve DNS only on that address. It indicates a test setup with several nodes
-    // on one machine.
+    // Serve DNS on a single address if a specific listen address was given, or if the node has a loopback address. A
+    // loopback address indicates a test setup with several nodes on one machine. Otherwise serve DNS on all addresses.
     let dns = match listen.map_or_else(|| host_of(api).parse::<IpAddr>(), Ok) {
         Ok(host) if host.is_loopback() || listen.is_some_and(|own| !own.is_unspecified()) => {
             format!("\"{}\"", SocketAddr::new(host, dns_port))

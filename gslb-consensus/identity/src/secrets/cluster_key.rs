@@ -21,8 +21,8 @@ const OLD_FILE: &str = "cluster.key.old";
 /// Format tag of a sealed secret. The tag is followed by a 12-byte nonce, the ciphertext and a 16-byte authentication
 /// tag.
 const FORMAT: u8 = 1;
-/// Format tag of a secret sealed with two keys. The tag is followed by the two-byte length of the first sealed copy,
-/// then both copies.
+/// Format tag of a secret that is encrypted twice, once with each of two keys. The tag is followed by the two-byte
+/// length of the first encrypted copy, and then by the two copies.
 const FORMAT_TWO_KEYS: u8 = 2;
 
 /// The purpose label (associated data) with which the next cluster key is encrypted for distribution to the nodes.
@@ -223,7 +223,8 @@ mod tests {
         }
         assert!(other.open("zone key", &sealed).is_err());
         for at in 0..sealed.len() {
-            // The copy for the next key comes last, so the next key must fail to decrypt any truncated secret.
+            // The sealed secret holds one encrypted copy per key, and the copy for the next key comes last. Any
+            // truncation damages that copy, so decrypting with the next key must fail.
             assert!(next.open("zone key", &sealed[..at]).is_err(), "cut at {at}");
         }
         let sealed_next = old.seal_next(&next).unwrap();

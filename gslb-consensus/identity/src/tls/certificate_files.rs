@@ -44,7 +44,8 @@ impl CertificateFiles {
 /// Reads the files each time a server requests a client certificate, so they can be replaced while the node runs.
 impl ResolvesClientCert for CertificateFiles {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        // If loading fails, the server reports the missing certificate, and `gslb-node check` reports the cause.
+        // Send no client certificate if loading fails. The server then reports the missing certificate, and `gslb-node
+        // check` reports the cause.
         self.load().map(Arc::new).ok()
     }
 

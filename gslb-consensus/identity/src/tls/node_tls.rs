@@ -41,8 +41,8 @@ impl NodeTls {
         let credentials = Credentials::load(dir, CERTIFICATE, KEY)?;
         let validity =
             Validity::from_chain(&credentials.chain, &credentials.authorities).map_err(broken)?;
-        // Verify the chain at its expiry time, so that the result does not depend on the clock. A chain that is valid
-        // at any time is also valid at its expiry time.
+        // Verify the chain at its expiry time, so that the result does not depend on the clock. If the chain is ever
+        // valid, it is also valid at its expiry time.
         let verify_at = u64::try_from(validity.ends_s.max(0)).unwrap_or(0);
         let verify_at = UnixTime::since_unix_epoch(Duration::from_secs(verify_at));
         credentials.check_chain(&credentials.chain, verify_at).map_err(broken)?;

@@ -102,7 +102,7 @@ fn both_cas_are_trusted_during_rotation() {
     let identity = Identity::load(&fixture.node).unwrap();
     let trusted = &identity.tls().credentials;
     assert_eq!(trusted.authorities.len(), 2);
-    // The node's certificate is from the old CA. A certificate from the new CA is accepted too.
+    // Replace the node's certificate, which is from the old CA, with one from the new CA. The reload must accept it.
     fixture.copy_files(&fixture.files(&new, 1), &["node.pem", "node.key"]);
     identity.reload(SystemTime::now()).unwrap();
     assert!(identity.validity().authority_ends_s >= node_of_new_ca.validity().authority_ends_s);

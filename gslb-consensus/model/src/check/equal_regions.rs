@@ -1,11 +1,11 @@
-//! Finds geo rules that list several regions for a location when no later filter orders them.
+//! Finds geo rules that give several regions equal rank, in policies where no later filter breaks the tie.
 
 use crate::config::Config;
 use crate::error::Fault;
 use crate::filter::{Filter, Geo};
 
-/// Warns about geo rules that list several regions as equal. Other products treat such a list as an order of
-/// preference, so the operator may expect one.
+/// Warns about geo rules that give several regions equal rank, unless another filter follows. Other products treat such
+/// a list of regions as an order of preference, so the operator may expect that behaviour.
 pub(super) fn warnings(config: &Config) -> Vec<Fault> {
     let has_unordered_rule = |filter: &Filter| match filter {
         Filter::Geo(Geo { rules }) => {

@@ -4,8 +4,8 @@ use crate::config::Config;
 use crate::error::Fault;
 use crate::traffic::share::Share;
 
-/// Returns a warning for each pool whose fallback the mass-failure brake can withhold. The warning lists the failures
-/// for which that happens.
+/// Returns a warning for each pool where the mass-failure brake can keep clients from getting the fallback when all
+/// regions fail at once. The warning lists the kinds of failure for which that happens.
 pub(super) fn warnings(config: &Config) -> Vec<Fault> {
     let can_be_held = config.pools.values().filter(|pool| {
         pool.monitor.is_some()

@@ -51,8 +51,8 @@ pub(super) fn check<'c>(
                     }
                 }
                 let families = config.families_of(&name.name, pool);
-                // Do not cache pools with aliases. Their aliases are resolved to addresses for some names, and returned
-                // as a CNAME for others.
+                // Cache only valid combinations whose pool has no alias endpoints. With aliases, the record types
+                // depend on the steered name: some names get the resolved addresses, and others get a CNAME.
                 if errors.0.len() == count && !pool.families(None).alias {
                     valid_pairs.insert(pair, families);
                 }
@@ -195,7 +195,8 @@ fn check_static_conflicts(
     }
 }
 
-/// Cache of the zone cuts above the last name checked. The next name in order usually has the same parent.
+/// Cache of the zone cuts above the most recently checked name. Names are checked in sorted order, so the next name
+/// usually has the same parent.
 #[derive(Default)]
 struct CutsAbove {
     /// The cache key: the parent name and the apex of its zone.

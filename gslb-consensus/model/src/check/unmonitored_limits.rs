@@ -1,4 +1,4 @@
-//! Finds load limits of regions whose load balancers have no monitor.
+//! Warns about load limits that have no effect, because no monitor reads the statistics of the region's load balancers.
 
 use crate::config::Config;
 use crate::error::Fault;

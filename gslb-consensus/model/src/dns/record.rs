@@ -37,11 +37,12 @@ pub mod rtype {
     pub const SVCB: u16 = 64;
     /// Service binding for HTTPS, which browsers query alongside A.
     pub const HTTPS: u16 = 65;
-    /// Key negotiation. The types from TKEY to AXFR denote an operation instead of data.
+    /// Key negotiation. Like all types from TKEY (249) to AXFR (252), it denotes an operation and holds no zone data.
     pub const TKEY: u16 = 249;
     pub const TSIG: u16 = 250;
     pub const IXFR: u16 = 251;
-    /// Full zone transfer. The types from TKEY to AXFR denote an operation instead of data.
+    /// Full zone transfer. Like all types from TKEY (249) to AXFR (252), it denotes an operation and holds no zone
+    /// data.
     pub const AXFR: u16 = 252;
     /// Any type. One RRset is a sufficient answer (RFC 8482).
     pub const ANY: u16 = 255;

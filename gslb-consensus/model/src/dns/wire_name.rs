@@ -168,8 +168,8 @@ fn to_ascii_name(text: &[u8]) -> Result<String, NameError> {
         labels.push(if label.is_ascii() {
             Cow::Borrowed(label)
         } else if label.contains('\\') {
-            // An escape means a literal octet, whereas a non-ASCII letter is Punycode-encoded, so one label cannot mix
-            // them.
+            // Reject a label that has both escapes and non-ASCII letters. An escape stands for a literal octet, whereas
+            // a label with non-ASCII letters is converted to Punycode.
             return Err(NameError::MixedLabel);
         } else {
             let letters = idna::domain_to_ascii_cow(label.as_bytes(), idna::AsciiDenyList::EMPTY);

@@ -44,7 +44,8 @@ pub(super) fn merge(committed: &Config, apex: &DnsName, declared: Config) -> (Co
     (merged, errors)
 }
 
-/// Rejects ANAME and ALIAS lines in a single-zone file, because they would create endpoints, which all teams share.
+/// Rejects ANAME and ALIAS lines in a single-zone file. Such lines would create endpoints, which are shared by all
+/// teams and do not belong to one zone.
 pub(super) fn refuse_aliases(aliases: &[(DnsName, AliasLine)]) -> Vec<Fault> {
     let message = "an ANAME or ALIAS line needs a pool of endpoints: declare it in the whole traffic file, and the name here";
     aliases.iter().map(|(apex, _)| Fault::new(format!("zones[{apex}]"), message)).collect()

@@ -148,8 +148,8 @@ fn retain(config: &mut Config, is_wanted: impl Fn(&Part) -> bool) {
     config.names.retain(|name, _| is_wanted(&Part::for_key(name.wire())));
 }
 
-/// Returns a configuration with only the zones, pools and names of the `sent` parts. All other objects are kept,
-/// because they are always sent.
+/// Returns a copy of the configuration without the zones, pools and names outside the `sent` parts. Regions, monitors,
+/// policies and `[[places]]` entries stay in the copy, because they are always sent.
 pub fn only(config: &Config, sent: &BTreeSet<Part>) -> Config {
     let mut only = config.clone();
     retain(&mut only, |part| sent.contains(part));

@@ -29,8 +29,8 @@ pub type Sources<'s> = &'s dyn Fn(&str) -> Result<Vec<u8>, String>;
 #[derive(Clone, Debug)]
 pub struct Document {
     pub config: Config,
-    /// Errors that apply only to new traffic files. The proposing node rejects them unless the committed configuration
-    /// already has them ([`super::ToleratedErrors`]).
+    /// Violations of the stricter rules for new traffic files. The node that proposes the change rejects the file for
+    /// these errors, except for errors that the committed configuration already has ([`super::ToleratedErrors`]).
     pub strict_errors: Vec<Fault>,
     /// Warnings about records that were dropped from zones, and about likely mistakes.
     pub warnings: Vec<Fault>,
@@ -161,8 +161,8 @@ fn read_with_base(
     errors.or(Document { config, strict_errors, warnings })
 }
 
-/// The total size of the records in the zones read so far. File sizes are not used, because comments and signatures are
-/// dropped from the files.
+/// The number and total size of the records in the zones read so far. File sizes would overestimate the size, because
+/// comments and DNSSEC signatures are dropped when a zone file is read.
 #[derive(Default)]
 struct ZonesSize {
     records: usize,
@@ -312,8 +312,8 @@ mod tests {
 
     #[test]
     fn zones_share_the_record_limit() {
-        // Each `$GENERATE` directive charges all its 250,000 records to the shared limit, although its first record is
-        // invalid. The fifth zone must exceed the limit.
+        // Each of five zones has a `$GENERATE` directive for 250,000 invalid records. These still count towards the
+        // shared limit of a million records, so the fifth zone must exceed the limit.
         let zone = |n| {
             format!(
                 "[[zones]]\nname = \"z{n}.example\"\nrecords = \"$GENERATE 1-250000 h$ 60 A x\"\n"

@@ -92,8 +92,8 @@ fn unassigned(country: Country) -> Option<String> {
     })
 }
 
-/// Returns a message for each unassigned country code in a configuration, worded as in
-/// [`super::Document::strict_errors`].
+/// Returns an error message for each country code in a configuration that is not assigned to a country. The messages
+/// have the same wording as those in [`super::Document::strict_errors`].
 pub(crate) fn unassigned_codes(config: &Config) -> BTreeSet<String> {
     let filters = config.policies.values().flat_map(|policy| &policy.filters);
     let rules = filters.flat_map(|filter| match filter {

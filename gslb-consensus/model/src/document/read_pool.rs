@@ -37,8 +37,8 @@ pub(crate) fn pool(fields: &Fields<'_, '_>) -> Option<Pool> {
     })
 }
 
-/// Reads `min_healthy`, which is either a count or a share of the endpoints of a region or tier. Returns a count and a
-/// share. The count is `default` unless the field gives one.
+/// Reads `min_healthy` of a pool or a failover tier, which is either a count or a share of endpoints. Returns the count
+/// and the share. The count is `default` if the field is missing or holds a share.
 pub(crate) fn min_healthy(fields: &Fields<'_, '_>, default: u16) -> (u16, Share) {
     let max = limits::ENDPOINTS_PER_REGION_MAX as i64;
     match fields.count_or_share("min_healthy", max) {

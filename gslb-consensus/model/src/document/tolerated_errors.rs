@@ -6,11 +6,12 @@ use crate::config::Config;
 use crate::error::Fault;
 use std::collections::BTreeSet;
 
-/// The errors that an existing configuration has under the rules for new files. They are tolerated, so that they do not
-/// block unrelated changes.
+/// The violations of the rules for new traffic files that the existing configuration already has. A new file may repeat
+/// these errors, so that they do not block unrelated changes.
 #[derive(Debug)]
 pub struct ToleratedErrors {
-    /// Messages about unassigned country codes. They match regardless of the path.
+    /// Error messages about unassigned country codes. An error with one of these messages is tolerated at any path in
+    /// the document.
     codes: BTreeSet<String>,
     /// All other errors, as path and message.
     errors: BTreeSet<(String, String)>,

@@ -65,7 +65,8 @@ impl<'d> ErrorLocator<'d> {
         for (error, number) in errors.iter_mut().zip(0..) {
             error.file = self.file.map(str::to_owned);
             error.line = self.line_of(&error.path);
-            // A suggestion searches all declared objects, so compute it only for the errors that are displayed.
+            // Compute a "did you mean" suggestion only for the errors that are displayed, because each suggestion
+            // searches all declared objects.
             if number < SHOWN_MAX {
                 error.message.push_str(&self.suggestion(&error.message).unwrap_or_default());
             }
@@ -122,8 +123,8 @@ impl<'d> ErrorLocator<'d> {
     }
 }
 
-/// Returns the labels that an object may have in an error path: its name in lower case, and as a normalized domain
-/// name.
+/// Returns the spellings by which an error path may refer to an object: its ID or name in lower case, and the same text
+/// as a normalized domain name.
 fn spellings(fields: &DeTable<'_>) -> Vec<String> {
     let names = ["id", "name", "prefix"].iter().filter_map(|key| fields.get(*key));
     let names = names.filter_map(|value| value.get_ref().as_str()).map(str::trim);

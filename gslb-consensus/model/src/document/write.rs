@@ -34,7 +34,8 @@ fn write_with(config: &Config, line: fn(RecordRef<'_>, &mut String)) -> String {
             continue;
         }
         out.push_str("records = ");
-        // A TOML literal string preserves the lines. Records that contain `'''` need a string with escapes instead.
+        // Write the records as a multi-line TOML literal string, which preserves their lines. If they contain the
+        // delimiter `'''`, write a quoted string with escapes instead.
         let start = out.len();
         out.push_str("'''\n");
         let records_at = out.len();

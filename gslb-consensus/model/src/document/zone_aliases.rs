@@ -15,7 +15,8 @@ use crate::zone::read::AliasLine;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// The region for endpoints created from ANAME and ALIAS lines, which name no region.
+/// The ID of the region that is assigned to endpoints created from ANAME and ALIAS lines. These lines do not specify a
+/// region.
 const REGION: &str = "aliases";
 
 /// Adds a steered name to `config` for each ANAME or ALIAS line. Returns an error for each name that is already
@@ -23,8 +24,8 @@ const REGION: &str = "aliases";
 pub(super) fn declare(lines: Vec<(DnsName, AliasLine)>, config: &mut Config) -> Vec<Fault> {
     let mut errors = Vec::new();
     let mut lines = VecDeque::from(lines);
-    // If a line's target is the owner of another pending line, defer it until that other line is processed. Count the
-    // deferrals, so that lines in a cycle are not deferred forever.
+    // An ANAME or ALIAS line can point to a name that another such line declares. Defer the line until its target has
+    // been declared. Count the deferrals, so that lines in a cycle are not deferred forever.
     let mut deferred = 0;
     while let Some((apex, line)) = lines.pop_front() {
         if deferred < lines.len() && lines.iter().any(|(_, other)| other.owner == line.target) {

@@ -2,10 +2,11 @@
 
 use crate::traffic::region::PerRegion;
 
-/// Groups costs in ascending order and returns the group number of each cost.
+/// Returns the rank of each cost, where rank 0 has the lowest costs.
 ///
-/// A group consists of its lowest cost and all costs that `is_tied` treats as equal to it. Group numbers are capped at
-/// `tail`, which merges all later groups. A `tail` of `u8::MAX` ranks every region of a pool and takes no extra work.
+/// A rank consists of its lowest cost and all costs that `is_tied` treats as equal to that cost. Ranks are capped at
+/// `tail`, so all higher costs share that last rank. A `tail` of `u8::MAX` never caps the regions of a pool, and takes
+/// no extra work.
 pub(super) fn ranks(costs: &[u32], tail: u8, is_tied: impl Fn(u32, u32) -> bool) -> PerRegion<u8> {
     let mut lowest: PerRegion<u32> = PerRegion::from_slice(costs);
     lowest.sort_unstable();

@@ -35,7 +35,8 @@ pub struct Failover {
 #[serde(deny_unknown_fields)]
 pub struct FailoverTier {
     pub regions: Vec<RegionId>,
-    /// Minimum number of the tier's endpoints that must be up, counting only regions that are up. 0 means no minimum.
+    /// Minimum number of the tier's endpoints that must be up. Endpoints in a region that is down do not count. 0 means
+    /// no minimum.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub min_healthy: u16,
     /// Minimum share of the tier's endpoints that must be up, in addition to `min_healthy`.
@@ -99,8 +100,8 @@ impl Failover {
         self.resume == Return::Manual
     }
 
-    /// Returns whether this is a plain failover, in which the preferred tier gets all answers until all its regions are
-    /// down. Traffic must also return automatically.
+    /// Returns whether this is a plain failover. In a plain failover, the preferred tier gets all answers until all its
+    /// regions are down, and traffic returns automatically when a region recovers.
     pub fn is_plain(&self) -> bool {
         self.trickle == 0 && !self.is_manual() && !self.tiers.iter().any(FailoverTier::has_minimum)
     }

@@ -50,10 +50,11 @@ impl Kind for Proximity {
     }
 }
 
-/// Ranks regions by biased distance. All regions are tied if the client has no coordinates.
+/// Ranks regions by their distance from the client, adjusted by each region's bias. All regions are tied if the client
+/// has no coordinates.
 ///
-/// Regions share a rank if their distance exceeds that of the rank's nearest region by less than the accuracy radius of
-/// the client's location. The GeoIP data is too imprecise to order such regions.
+/// The GeoIP data is too imprecise to order regions at similar distances. A region therefore shares a rank with that
+/// rank's nearest region if their distances differ by less than the accuracy radius of the client's location.
 fn by_distance(regions: &[&Region], client_location: &Place) -> PerRegion<u8> {
     let Some(here) = client_location.location else {
         return PerRegion::from_elem(0, regions.len());

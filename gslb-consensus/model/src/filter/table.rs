@@ -56,7 +56,8 @@ const READERS: [(&str, u16, Reader); 10] = [
     ("latency", 14, |fields, sources| Filter::Latency(latency::read(fields, sources))),
 ];
 
-/// The fields of all filter kinds. If a filter's `kind` is invalid, these fields are not also reported as unknown.
+/// The field names of all filter kinds. If a filter's `kind` is invalid, these fields are treated as known, so that
+/// they cause no further errors.
 const FIELDS: [&str; 9] =
     ["rules", "order", "tiers", "spill", "trickle", "resume", "file", "table", "explore"];
 

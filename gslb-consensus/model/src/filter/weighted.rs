@@ -34,7 +34,8 @@ impl Kind for Weighted {
     }
 }
 
-/// A sentinel value for a region without a client-specific weight from any rule. The region's normal weight applies.
+/// A sentinel weight, which means that no rule sets the region's weight for this client. The region's normal weight
+/// then applies.
 pub const OWN_WEIGHT: u8 = u8::MAX;
 
 /// Maximum weight in a client-specific rule.
@@ -104,7 +105,8 @@ impl Kind for Weights {
         Self::regions(self).iter().collect()
     }
 
-    /// Returns weights instead of ranks: each region's client-specific weight, or [`OWN_WEIGHT`].
+    /// Returns weights instead of ranks. Each region gets the weight that a rule sets for this client, or
+    /// [`OWN_WEIGHT`] if no rule sets one.
     fn ranks(&self, regions: &[&Region], client: &Client<'_>) -> Option<PerRegion<u8>> {
         let matching = self.matching_rows(client);
         let weight = |region: &&Region| {

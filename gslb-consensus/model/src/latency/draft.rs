@@ -10,11 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Minimum number of connections for a client group's measurements to be used.
 const CONNECTIONS_MIN: u32 = 10;
-/// An existing row of the RTT table is kept if its connection count exceeds that of the new measurements by more than
-/// this factor.
+/// New measurements do not replace a recent row of the RTT table if that row is based on more than this many times as
+/// many connections.
 const OLD_ROW_FACTOR: u32 = 10;
-/// Weight with which the enclosing client group's RTT is blended into the estimate for a narrower group, as a number of
-/// connections.
+/// The RTT of a client group, such as a prefix, is averaged with the RTT of its enclosing group, such as the country.
+/// In that average, the enclosing group counts as this many connections.
 const WIDER_GROUP_WEIGHT: i64 = 5;
 /// How long a row of the RTT table is kept after its last measurement, in hours.
 pub(super) const ROW_LIFETIME_H: u32 = 24;
@@ -36,7 +36,8 @@ pub(super) struct Draft<'b> {
     /// The current time, in hours since the Unix epoch.
     hour: u32,
     rows: BTreeMap<(Clients, u8), ExtraRtt>,
-    /// The pairs of client group and region that had enough new measurements. Their previous rows are not carried over.
+    /// The pairs of client group and region that had enough new measurements. Their rows from the previous RTT table
+    /// are not copied into the new table.
     decided: BTreeSet<(Clients, u8)>,
 }
 
@@ -78,8 +79,8 @@ impl<'b> Draft<'b> {
         let old = old.map(|extra| i32::from(extra.tenths));
         let extra = old.filter(|old| old.abs_diff(new) <= slack).unwrap_or(new);
         self.decided.insert((clients, region));
-        // A row is redundant if its RTT is close to that of the enclosing client group. Halve the threshold for an
-        // existing row (hysteresis), so that it is dropped only when clearly redundant.
+        // Omit the row as redundant if its RTT is close to that of the enclosing client group. If the previous table
+        // has the row, halve the threshold (hysteresis), so that the row is dropped only when clearly redundant.
         let threshold = if old.is_some() { slack / 2 } else { slack };
         if wider.is_none_or(|wider| wider.abs_diff(extra) > threshold) {
             let tenths = extra.clamp(i16::MIN.into(), i16::MAX.into()) as i16;
@@ -88,8 +89,8 @@ impl<'b> Draft<'b> {
         }
     }
 
-    /// Returns a client group's RTT in excess of the typical RTT, according to the rows built so far. A group without a
-    /// row gets the value of its enclosing group.
+    /// Returns the amount by which a client group's RTT exceeds the typical RTT for the distance, according to the
+    /// table rows built so far. A group without a row gets the value of its enclosing group.
     fn effective_extra(&self, clients: Option<Clients>, region: u8) -> Option<i32> {
         let clients = clients?;
         let own = self.rows.get(&(clients, region)).map(|extra| i32::from(extra.tenths));
@@ -103,7 +104,8 @@ impl<'b> Draft<'b> {
         rows.find(|row| usize::from(row.region) == number).map(|row| row.value)
     }
 
-    /// Keeps recent rows that have no new measurements, because the node that reported them may have restarted.
+    /// Copies recent rows from the previous RTT table if they lack enough new measurements. The node that reported them
+    /// may have restarted and lost its measurements.
     pub(super) fn keep_old(&mut self) {
         for row in self.previous.extra.rows() {
             let id = self.previous.extra.regions().get(usize::from(row.region));

@@ -1,4 +1,6 @@
-//! Turns the RTT samples from load balancers into the replicated latency table.
+//! Turns the RTT samples from load balancers into the replicated latency table. The table stores how much slower than
+//! typical each client group reaches each region. A narrow group, such as a /24, gets a row only if it differs from its
+//! enclosing group, such as its country.
 //!
 //! ```text
 //! RTT - expected RTT for the distance - access line delay = excess delay [reading]
@@ -26,8 +28,8 @@ const REPORT_TIMEOUT_H: u32 = 1;
 /// Minimum plausible RTT, in percent of the time that light needs in a straight fibre. Typical paths take 170%. If the
 /// median for a region's distant clients is below this minimum, all samples of the region are ignored.
 const PLAUSIBLE_PERCENT_MIN: u32 = 125;
-/// A client counts as distant from a region if its RTT at the speed of light in fibre is at least this value, in tenths
-/// of a ms. It corresponds to 1,000 km.
+/// Threshold from which a client counts as distant from a region, as the RTT of light in fibre, in tenths of a ms. It
+/// corresponds to a distance of 1,000 km.
 const FAR_TENTHS: u32 = 100;
 
 /// A load balancer's RTT measurement for the connections of one client network.
@@ -215,10 +217,11 @@ mod tests {
         // All client networks have the same RTT, so the table needs only one row.
         assert_eq!(measured.extra.rows().len(), 1);
         assert!(measured.reporting.len() == 1 && measured.networks == 4);
-        // A slow access link affects all regions equally, so the table does not change.
+        // Add a client network with a slow access link. That delay affects all regions equally, so the table must not
+        // change.
         all.push(("192.0.5.0/24", "fra", 80, 100));
         assert!(!estimate(&measured, &all, HOUR).differs(&measured));
-        // One network has a slower path to a single region, so it gets its own row.
+        // Network 192.0.7.0/24 has a slower path to region `fra` only, so it must get its own row in the RTT table.
         let nets = ["192.0.1.0/24", "192.0.2.0/24", "192.0.3.0/24", "192.0.7.0/24"];
         for net in nets {
             all.extend([(net, "iad", 140, 50), (net, "sin", 190, 50)]);

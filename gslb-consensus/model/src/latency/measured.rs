@@ -10,10 +10,10 @@ use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Measured {
-    /// The RTT from each client group to each region, in excess of the typical RTT for the distance.
+    /// For each client group and region, the amount by which the measured RTT exceeds the typical RTT for the distance.
     pub extra: ByClients<ExtraRtt>,
-    /// Regions whose load balancers currently report RTTs. Only these regions get extra answers for the purpose of
-    /// measurement.
+    /// Regions whose load balancers currently report RTTs. The `latency` filter sends extra answers for measurement
+    /// only to these regions.
     pub reporting: BTreeSet<RegionId>,
     /// Regions whose reports are physically implausible and therefore ignored.
     pub doubted: BTreeSet<RegionId>,
@@ -46,8 +46,8 @@ pub struct Detour {
     pub per_mille: u16,
 }
 
-/// Penalty that is added to the estimated RTT of a region that has not measured the client. It is `PENALTY_TENTHS`, in
-/// tenths of a ms, plus the typical RTT divided by `PENALTY_DIVISOR`.
+/// Penalty that is added to the estimated RTT to a region that has no measurements for the client. The penalty is
+/// `PENALTY_TENTHS` tenths of a ms, plus the typical RTT for the distance divided by `PENALTY_DIVISOR`.
 const PENALTY_TENTHS: u32 = 100;
 const PENALTY_DIVISOR: u32 = 4;
 
@@ -68,8 +68,9 @@ pub(crate) struct Estimate {
 pub(crate) struct ClientRtts<'m> {
     measured: &'m Measured,
     extra: PerRegion<Option<&'m Row<ExtraRtt>>>,
-    /// The RTT in excess of the typical RTT that is assumed for regions that have not measured this client. It is the
-    /// lowest excess that any region measured, because the client's access link is part of every path.
+    /// The excess RTT (measured minus typical) to assume for a region that has no measurements for this client. It is
+    /// the client's lowest excess to any measured region, but at least 0, because the delay of the client's access link
+    /// is part of every path.
     elsewhere: Option<(ExtraRtt, Clients)>,
 }
 
@@ -114,8 +115,8 @@ impl ClientRtts<'_> {
         let own = number.and_then(|at| self.extra.get(at).copied().flatten());
         let own = own.map(|row| (row.value, row.clients));
         let (extra, clients) = own.or(self.elsewhere)?;
-        // Without a location, there is no typical RTT for the distance. Use only this region's measurements of the
-        // client's own prefix in that case.
+        // Without a location, there is no typical RTT for the distance. In that case, return an estimate only if this
+        // region has measured the client's own prefix.
         if typical.is_none() && !(own.is_some() && matches!(clients, Clients::Prefix(_))) {
             return None;
         }

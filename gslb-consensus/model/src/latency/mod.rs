@@ -1,4 +1,6 @@
-//! RTTs between clients and regions, from operator tables and from measurements.
+//! RTTs between clients and regions, from operator tables and from measurements. The connection RTTs at each load
+//! balancer are reduced to one median per client network. The medians of all regions are then combined into one
+//! replicated table.
 //!
 //! ```text
 //! a load balancer's connections --[Connections]--> median of each /24 and /48

@@ -1,4 +1,5 @@
-//! The RTT from one client network to one region, in excess of the typical RTT for the distance.
+//! Readings. A reading is the amount by which the RTT from one client network to one region exceeds the typical RTT for
+//! the distance.
 
 use super::by_clients::Clients;
 use geo::{Country, Prefix};
@@ -6,7 +7,8 @@ use std::collections::HashMap;
 
 /// Maximum weight of one client network in a weighted median of RTTs, as a number of connections.
 const NETWORK_WEIGHT_MAX: u32 = 200;
-/// Number of iterations that alternately estimate access link delay and path delay.
+/// Number of iterations for separating a client network's access link delay from the path delay to a region. Each
+/// iteration estimates the path delays and then the access link delays.
 const ROUNDS: usize = 3;
 
 #[derive(Clone, Copy, Debug)]
@@ -48,8 +50,9 @@ pub(super) fn wider_than(clients: Clients) -> Option<Clients> {
     }
 }
 
-/// Subtracts each network's access link delay from its readings. The access link delay is the extra RTT that a network
-/// has to all regions, compared with the rest of its country. It therefore does not help to compare regions.
+/// Subtracts each client network's access link delay from its readings. This delay is the extra RTT that the network
+/// has to all regions, compared with the rest of its country. It is the same for every region, so it does not help to
+/// compare regions.
 pub(super) fn subtract_access_delay(readings: &mut [Reading]) {
     let mut access_delays: HashMap<Prefix, i32> = HashMap::new();
     for _ in 0..ROUNDS {

@@ -33,8 +33,8 @@ impl BalancerKind {
         }
     }
 
-    /// Returns a hint for messages that names the URL path that lists the backends. Returns `None` if the default
-    /// statistics page already lists them.
+    /// Returns the URL path at which the load balancer lists its backends, as a hint for messages. Returns `None` if
+    /// the default statistics page already lists the backends.
     fn path_of_backends(self) -> Option<&'static str> {
         match self {
             Self::Haproxy => None,

@@ -46,7 +46,8 @@ pub struct Monitor {
 pub enum Allowed {
     /// 169.254.0.0/16 and fe80::/10 (RFC 3927, RFC 4291 2.5.6).
     LinkLocal,
-    /// Cloud metadata services, which expose a machine's secrets. This class takes precedence over link-local.
+    /// Cloud metadata services, which expose a machine's secrets. A metadata address belongs to this class even if it
+    /// is also link-local.
     Metadata,
 }
 
@@ -123,8 +124,9 @@ impl Monitor {
 
     /// Returns the maximum time between the down verdicts of two endpoints that fail at the same moment, in ms.
     ///
-    /// In the worst case, one endpoint is probed at once and refuses the connection, while the other is probed last and
-    /// times out. With a `push` check, the last heartbeats of the two endpoints may be one interval apart.
+    /// In the worst case, one endpoint is probed immediately and refuses the connection. The second endpoint is probed
+    /// a full interval later, and each of its probes times out. With a `push` check, the last heartbeats of the two
+    /// endpoints may be one interval apart.
     pub fn verdict_spread_ms(&self) -> u64 {
         let each = self.recheck_ms.max(self.timeout_ms);
         let falls = if self.check == Check::Push { 0 } else { u64::from(self.fall) };

@@ -50,8 +50,8 @@ impl Quorum {
             QuorumRule::Majority => total / 2 + 1,
             QuorumRule::All => total,
             QuorumRule::Any => 1,
-            // If fewer than `count` nodes report, the endpoint is down only if all of them report it down. Even a
-            // single node can then decide.
+            // If fewer than `count` nodes have a verdict, require all of them to report the endpoint as down. If only
+            // one node has a verdict, that verdict decides.
             QuorumRule::Count(count) => usize::from(count).clamp(1, total),
         };
         Some(downs < need)

@@ -9,8 +9,8 @@ use std::net::IpAddr;
 /// The answer for a steered name while no region of its pool is up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AllDown {
-    /// All endpoints, healthy or not, in policy order, except those that an operator has taken out of service. If the
-    /// operator has taken out all endpoints, they are all used.
+    /// All endpoints in policy order, regardless of their health. Endpoints that an operator has taken out of service
+    /// are omitted, unless that would leave no endpoint.
     #[default]
     All,
     /// The endpoints that were returned when a region was last up.

@@ -1,5 +1,8 @@
 //! Endpoint host names that must be resolved, either to answer with their addresses or to probe them.
 //!
+//! An alias endpoint is normally returned as a CNAME. A CNAME cannot coexist with other records, so the alias is
+//! resolved to addresses if the steered name has other records or its pool also has address endpoints.
+//!
 //! ```text
 //! alias alone below the apex                        answered with a CNAME
 //! at the apex, beside other records or addresses    answered with the addresses behind the alias

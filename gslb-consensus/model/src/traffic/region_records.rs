@@ -22,8 +22,8 @@ pub enum RecordData {
     Own(BTreeMap<RegionId, Vec<String>>),
 }
 
-/// A parsed record, with flags for whether the region's IPv4 and IPv6 addresses are added to it as address hints (RFC
-/// 9460 7.3).
+/// A parsed record. Two flags indicate whether the region's IPv4 addresses and its IPv6 addresses are added to the
+/// record as address hints (RFC 9460 7.3).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Record {
     pub rdata: Vec<u8>,

@@ -1,8 +1,8 @@
 //! The declaration of a secondary zone, which lists primary servers instead of records.
 //!
-//! The settings are stored as the zone's only record, with type 0 at the apex. This is unambiguous, because every other
-//! zone has a SOA and an NS record. The configuration history, staged chunks and the state feed can therefore carry a
-//! secondary zone like any other zone.
+//! The transfer settings are stored as the zone's only record, which has type 0 and is at the apex. The configuration
+//! history, staged chunks and the state feed can therefore carry a secondary zone like any other zone. No ordinary zone
+//! can be mistaken for a secondary zone, because it always has a SOA and an NS record.
 
 use super::{RecordsBuilder, Zone};
 use crate::dns::server_address::{DNS_PORT, ServerAddress, TLS_PORT};

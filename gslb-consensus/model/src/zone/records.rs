@@ -115,7 +115,7 @@ impl Records {
         })
     }
 
-    /// Returns the records at the given offsets. No offset is skipped, because every offset points to a complete
+    /// Returns the records at the given offsets. Every offset points to a complete record, so each offset yields one
     /// record.
     fn all_at<'a>(
         &'a self,

@@ -44,8 +44,8 @@ pub(super) fn target_warning(
         return None;
     }
     let intended = intended_name(zone, &target).filter(|name| looks_absolute(zone, name))?;
-    // Quote the names, because the summary of diagnostics ignores quoted text and then counts all such warnings
-    // together.
+    // Quote the names, so that the summary of omitted diagnostics counts all these warnings as one kind. The summary
+    // ignores quoted text when it compares messages.
     Some(format!("\"{target}\" does not exist: if you mean \"{intended}\", add the final dot"))
 }
 

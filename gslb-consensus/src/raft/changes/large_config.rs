@@ -1,4 +1,6 @@
-//! Commits a large configuration: dry run, split into chunks, stage each chunk, then apply atomically.
+//! Commits a large configuration in chunks. The node checks the configuration in a dry run (`trial` below), splits it
+//! into chunks (`cut`) and stages each chunk in the replicated state. One final command then applies all chunks
+//! atomically.
 //!
 //! ```text
 //!  newest state -> trial -> cut -> StageChunk for each chunk not yet staged, a few at a time
@@ -25,7 +27,8 @@ use gslb_model::limits::CHUNK_BYTES_MAX;
 use gslb_state::command::{PutConfig, StageChunk};
 use gslb_state::{ChunkBytes, ChunkedConfig, Command, Proposal, RefusalCode, Reply, State};
 
-/// Maximum number of chunks in flight. A follower that lags by this many chunks can catch up with one message.
+/// Maximum number of chunks that are being committed at once. The limit is low enough that a follower can catch up on
+/// all of these chunks with one message.
 const MAX_CHUNKS_IN_FLIGHT: usize = 4;
 
 /// Maximum number of attempts to commit a configuration. If another configuration was applied during an attempt, the
@@ -157,14 +160,14 @@ impl Core {
     }
 }
 
-/// Minimum encoded size of a steered name or an endpoint in a command: its own name, one referenced name, and the
-/// surrounding fields.
+/// Lower bound on the encoded size of a steered name or an endpoint, in bytes. It covers the object's name, the name of
+/// one object that it refers to, and the other fields.
 const OBJECT_BYTES_MIN: usize = 50;
 
 /// Returns whether a configuration exceeds the chunk size, so that it should not be sent as one command.
 pub(crate) fn is_large(config: &Config) -> bool {
     let zones = config.zones.values().map(|zone| zone.records.packed().len());
-    // Check a lower bound first, to avoid encoding a configuration that has many objects.
+    // Check a cheap lower bound on the size first, to avoid encoding a configuration that has many objects.
     let objects = (config.names.len() + config.endpoints().count()) * OBJECT_BYTES_MIN;
     zones.sum::<usize>() + objects > CHUNK_BYTES_MAX
         || postcard::to_slice(config, &mut vec![0; CHUNK_BYTES_MAX]).is_err()

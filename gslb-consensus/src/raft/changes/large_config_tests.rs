@@ -176,15 +176,16 @@ async fn a_follower_applies_the_prepared_configuration_and_reaches_the_same_stat
     };
     prepared.core.prepare_at(index, envelope.proposal.clone()).await;
 
-    // Build the expected state from the follower's prepared configuration. A pointer comparison later shows which nodes
-    // used that prepared configuration.
+    // Build the expected state from the configuration that one follower has precomputed. A pointer comparison later
+    // shows whether each follower used that precomputed configuration.
     let preparation = prepared.core.view.set_prepared(None).expect("the follower has prepared it");
     let mut expected = prepared.state().as_ref().clone();
     let reply = expected.apply_prepared(expected.index + 1, &envelope, Some(&preparation));
     assert!(matches!(reply, Reply::Done { .. }), "{reply:?}");
     prepared.core.view.set_prepared(Some(preparation));
 
-    // Write to Raft directly, because `propose` would make all members prepare the command again.
+    // Write the command to Raft directly, so that only one follower has precomputed the configuration. `propose` would
+    // make every member precompute it.
     let raft = leader.core.raft().unwrap();
     raft.client_write(LogData(envelope.encode().into())).await.unwrap();
     let mut index = write(&leader).await;

@@ -1,7 +1,8 @@
-//! Lets all members prepare a large configuration before its command enters the log.
+//! Lets all members prepare a large configuration before its command enters the log. To prepare a configuration is to
+//! decode and check it in the background.
 //!
-//! The state machine then applies the command quickly, and health reports and drains do not wait behind it. This is only
-//! an optimisation: a member that misses the request, or runs an older version, does all the work in `apply`.
+//! The state machine then applies the command quickly, so health reports and drains do not wait behind it. This is only
+//! an optimisation. A member that misses the request, or runs an older version, does all the work in `apply`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,8 +16,8 @@ use crate::raft::core::Core;
 use crate::raft::transport::client::Lane;
 use gslb_state::{Command, Envelope, Proposal};
 
-/// The leader waits for the other members to prepare a command only if its own preparation took longer than this. For
-/// shorter preparations, the network round trip would cost more time than it saves.
+/// The leader waits for the other members to precompute a configuration only if its own precomputation took longer than
+/// this. For less work, the network round trip would cost more time than it saves.
 const WAIT_THRESHOLD: Duration = Duration::from_millis(25);
 
 /// How long a member waits for the chunks of a staged configuration.
@@ -25,7 +26,8 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Core {
-    /// Prepares a command on the leader and on the other members, if it replaces a large configuration.
+    /// Precomputes the new configuration on the leader and on the other members, if the command applies a staged
+    /// configuration or rolls the configuration back.
     pub(super) async fn prepare_everywhere(self: &Arc<Self>, envelope: &Envelope) {
         let state = self.view.state();
         let is_config = match &envelope.proposal.command {
@@ -63,7 +65,8 @@ impl Core {
         }
     }
 
-    /// Prepares a command at the leader's request, once this node has applied the log up to `index`.
+    /// Precomputes a command's configuration at the leader's request. First waits until this node has applied the log
+    /// up to `index`, and gives up if that takes too long.
     pub(in crate::raft) async fn prepare_at(&self, index: u64, proposal: Proposal) {
         let mut applied = self.view.watch_applied();
         let reached = applied.wait_for(|applied| *applied >= Some(index));
@@ -77,7 +80,8 @@ impl Core {
         let work = move || {
             let state = view.state();
             let prepared = state.prepare(&proposal);
-            // Discard the result if the command was applied in the meantime, because nothing would free it later.
+            // Store the precomputed configuration only if no configuration was applied in the meantime. Otherwise it
+            // would stay in memory unused.
             if view.state().config_index == state.config_index {
                 view.set_prepared(prepared);
             }

@@ -1,4 +1,6 @@
-//! Proposes a command to the leader, with a deadline. The command takes effect at most once.
+//! Proposes a command to the leader, with a deadline. The command takes effect at most once. The leader checks the
+//! command (`gate` below), adds a timestamp (`stamp`) and appends the command to the log. Any other node forwards the
+//! command to the leader.
 //!
 //! ```text
 //!  propose -> leader here?  yes -> gate -> stamp -> log -> applied -> Reply
@@ -79,8 +81,8 @@ pub(crate) enum Attempt {
     Unsupported(String),
 }
 
-/// An attempt's outcome on the wire. `kind`: 0 done, 1 not leader, 2 unknown, 3 stopped,
-/// 4 unsupported; numbers are never reused.
+/// The wire format of an attempt's outcome. `kind` is 0 for done, 1 for not leader, 2 for unknown, 3 for stopped and 4
+/// for unsupported. These numbers are never reused.
 #[derive(Serialize, Deserialize)]
 struct AttemptV1 {
     kind: u8,
@@ -154,7 +156,8 @@ impl Core {
                     if lost { ProposeError::NoQuorum { leader } } else { ProposeError::NoLeader };
                 return Err(unknown.map_or(refused, unknown_error));
             }
-            // Retry when the status changes, which may mean a new leader, or else after an exponential backoff.
+            // Wait before the retry, with exponential backoff. End the wait early if the Raft status changes, because
+            // there may be a new leader.
             let wait = deadline.saturating_duration_since(Instant::now()).min(pause);
             let _ = timeout(wait, status.changed()).await;
             pause = (pause * 2).min(Duration::from_millis(400));
@@ -289,7 +292,8 @@ impl Core {
             Command::AddNode(_) | Command::AddObserver(_) => {
                 is_early() || founders().any(|id| id > state.last_node_id)
             }
-            // If another node records its own address, wait until the initial members with lower IDs are recorded.
+            // A command that records another node's address must wait until the initial members with lower IDs are
+            // recorded.
             Command::PutNode(put) if put.id != self.identity.node_id => {
                 is_early() || founders().any(|id| id > state.last_node_id && id < put.id)
             }
@@ -297,8 +301,9 @@ impl Core {
         }
     }
 
-    /// Checks that a command leaves a quorum and passes the gate, which is the leader's check before proposing. The
-    /// gate can be slow, so it runs on a background thread to avoid delaying Raft's timers.
+    /// Runs the leader's checks on a command before proposing it. The command must leave the cluster with a quorum, and
+    /// the daemon's own check (the gate) must accept it. The gate can be slow, so it runs on a background thread to
+    /// avoid delaying Raft's timers.
     async fn pass_gate(&self, envelope: Envelope) -> Result<Envelope, Box<Attempt>> {
         if let Err(refused) = self.guard_majority(&envelope.proposal.command).await {
             return Err(Box::new(Attempt::Done(refused)));

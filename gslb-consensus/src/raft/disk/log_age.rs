@@ -9,9 +9,9 @@ const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(3_600);
 
 /// Tracks the age of the newest snapshot.
 ///
-/// Limits on entry count and size trigger snapshots in a busy cluster. This timer triggers them in a quiet cluster, so
-/// that no log entry is older than two intervals. A restart then replays few entries, and old changes are not kept
-/// forever.
+/// In a busy cluster, limits on the number and size of log entries trigger snapshots. In a quiet cluster, this timer
+/// triggers them, so that no log entry is older than twice `SNAPSHOT_INTERVAL`. A restart then replays few entries, and
+/// old changes are not kept forever.
 pub(crate) struct LogAge {
     newest: Option<u64>,
     since: Instant,

@@ -32,8 +32,8 @@ pub struct Restore<'a> {
     pub identity: &'a Identity,
     pub record: NodeRecord,
     pub backup: Backup,
-    /// The new history number, which every restore raises, must exceed this value. Set it if the cluster has used a
-    /// higher history number than the backup and the data directory show.
+    /// A lower bound for the new history number, which counts restores. The new number will be greater than this bound.
+    /// Set it if the cluster has used a higher history number than the backup and the data directory show.
     pub above: u32,
     /// Whether the operator confirmed that the existing cluster is abandoned.
     pub confirmed: bool,
@@ -56,8 +56,8 @@ pub struct Restored {
 
 #[derive(Debug)]
 pub enum RestoreError {
-    /// The restore needs confirmation, because the node has run before or is not the founder of a new cluster. It would
-    /// discard everything that the cluster has committed since the backup.
+    /// The restore needs confirmation, because it would discard everything that the cluster has committed since the
+    /// backup. Only a founder that has never run may restore without confirmation.
     NeedsConfirmation,
     Open(OpenError),
     File(PathBuf, io::Error),
@@ -101,8 +101,8 @@ pub fn restore(request: Restore<'_>) -> Result<Restored, RestoreError> {
     if has_begun && !request.confirmed {
         return Err(RestoreError::NeedsConfirmation);
     }
-    // Allow node IDs to be reused only in a new cluster that is not the backup's cluster. Otherwise existing nodes may
-    // still hold certificates for those IDs.
+    // Allow node IDs to be reused only if the backup is restored into a different cluster that has not started yet. In
+    // any other case, existing nodes may still hold certificates for those IDs.
     let new_cluster = !has_begun && is_from_other_cluster(&request);
     let previous_history = history_of(dir);
     let history = request.backup.state.history.max(request.above).max(previous_history) + 1;

@@ -1,4 +1,5 @@
-//! Free disk space in the data directory, and the steps that a node takes when space runs low.
+//! Free disk space in the data directory, and the steps that a node takes when space runs low. The disk space levels
+//! are `roomy`, `low`, `short` and `full`, from most to least free space.
 //!
 //! ```text
 //!  roomy --> low: snapshot, purge, compact; then refuse configurations
@@ -26,7 +27,8 @@ pub struct SpaceLimits {
 }
 
 impl Default for SpaceLimits {
-    /// Returns the default thresholds. They leave room above `short_bytes` for a maximum-size state and its snapshots.
+    /// Returns the default thresholds. The space between `short_bytes` and `low_bytes` is enough for a state of maximum
+    /// size and its snapshots.
     fn default() -> Self {
         Self { low_bytes: 256 * MIB, short_bytes: 64 * MIB, stop_bytes: 16 * MIB }
     }

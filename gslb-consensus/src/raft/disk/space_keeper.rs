@@ -37,8 +37,8 @@ pub(crate) async fn run(core: Arc<Core>) {
             }
         }
         core.set_space(space);
-        // If all voters are short of space, this node stays leader. Retry later, because another voter may regain
-        // space.
+        // Transfer leadership if this node is short of disk space. If all other voters are short too, this node stays
+        // leader and retries later.
         if space.level >= SpaceLevel::Short
             && due(handed_over, RETRY_INTERVALS.1)
             && core.step_down(TransferReason::LowDiskSpace).await

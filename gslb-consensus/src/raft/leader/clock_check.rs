@@ -19,8 +19,8 @@ use gslb_state::nodes::SpaceLevel;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Interval at which a follower rereads the clocks while they agree. Rereading is needed because, after all machines
-/// were suspended, their clocks are corrected one after another.
+/// Interval at which a follower rereads the voters' clocks while those clocks agree. One reading is not enough: if all
+/// machines resume from a suspend, their clocks are corrected one after another.
 const FOLLOWER_CHECK_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Delay before a leader with a skewed clock repeats its error log or a failed leadership transfer.
@@ -113,7 +113,8 @@ impl Core {
             .call(Lane::Urgent, Method::GET, "/cluster/v1/clock", id, "", within)
             .await;
         let Ok((StatusCode::OK, body)) = answer else { return };
-        // Discard a response that may predate a suspend of this machine.
+        // Discard the response if the local clock jumped during the request. The machine may have been suspended, which
+        // would make the reading stale.
         if has_jumped(own_ms, sent_at.elapsed(), self.time.clock.ms()) {
             return;
         }

@@ -1,5 +1,6 @@
-//! Cluster time. A command's timestamp is the leader's wall clock, provided that the other voters' clocks agree with
-//! it.
+//! Cluster time, which is set by the timestamps of commands. A command's timestamp is the leader's wall clock, provided
+//! that the other voters' clocks agree with it. The diagram shows the three statuses of the leader's clock, and the
+//! timestamp that each status produces.
 //!
 //! ```text
 //!            clocks of a majority were read
@@ -10,8 +11,8 @@
 //!     +--- new leader, or clock was stepped ---+
 //! ```
 //!
-//! While the status is unknown, timestamps are computed as for a skewed clock. A leader whose clock is a year ahead
-//! must not expire any override before the skew is detected.
+//! While the clock status is unknown, timestamps are computed as for a skewed clock. Otherwise a leader whose clock is
+//! a year ahead could expire overrides before the skew is detected.
 
 use super::wall_clock::{WallClock, has_jumped, ms};
 use gslb_sync::IgnorePoison;
@@ -31,8 +32,8 @@ const READING_TTL: Duration = Duration::from_secs(10);
 pub(in crate::raft) enum ClockStatus {
     /// Too few of the other voters' clocks have been read.
     Unknown,
-    /// This node's clock agrees with the voters, and may provide command timestamps until it is stepped. Holds the wall
-    /// time in ms and the instant of the check.
+    /// This node's clock agrees with the voters' clocks. It may provide command timestamps until it is stepped (set to
+    /// another time). The fields are the wall time in ms and the instant of the check.
     Agrees(u64, Instant),
     /// This node's clock is skewed and must not provide command timestamps. Holds the ID of the voter with the median
     /// clock, if known.
@@ -117,8 +118,8 @@ impl Timekeeper {
             let mut voter_offsets = ahead.clone();
             voter_offsets.retain(|id, _| voters.contains(id));
             let is_majority = voter_offsets.len() * 2 > voters.len();
-            // Discard readings from before a jump of the local clock. After a suspend of the machine, those readings
-            // lag by the size of the jump.
+            // When computing the voters' time, ignore readings from before a jump of the local clock. After a suspend
+            // of the machine, those readings lag by the size of the jump.
             let is_outdated = |read: &PeerClock| has_jumped(read.own_ms, age(read), wall);
             voter_offsets.retain(|id, _| !inner.readings.get(id).is_some_and(is_outdated));
             if voter_offsets.len() * 2 > voters.len() {
@@ -203,8 +204,9 @@ impl Inner {
     }
 }
 
-/// Returns the median time of all clocks. Of two middle values, returns the earlier value, or the later value if the
-/// earlier is behind cluster time. A clock that is behind cluster time was most likely never set.
+/// Returns the median time of all clocks. An even number of clocks has two middle values, and the earlier value is
+/// preferred. If the earlier value is behind cluster time, returns the later value, because such a clock was most
+/// likely never set.
 fn median_ms(ahead: &BTreeMap<u64, i64>, wall: u64, cluster_ms: u64) -> u64 {
     let [low, high] = middle_offsets(ahead).map(|by| wall.saturating_add_signed(by));
     if low < cluster_ms { high } else { low }
@@ -222,8 +224,8 @@ fn middle_offsets(ahead: &BTreeMap<u64, i64>) -> [i64; 2] {
 fn skewed_clocks_s(ahead: &BTreeMap<u64, i64>) -> BTreeMap<u64, i64> {
     let [low, high] = middle_offsets(ahead);
     let from_median = |own: i64| {
-        // With an even number of clocks, there are two middle values. Measure the skew from the farther value, because
-        // either of them could be the wrong one.
+        // An even number of clocks has two middle values, and either could be wrong. Measure each clock's skew from the
+        // middle value that is farther from that clock.
         let (low, high) = (own.saturating_sub(low), own.saturating_sub(high));
         if low.unsigned_abs() > high.unsigned_abs() { low } else { high }
     };
@@ -231,7 +233,8 @@ fn skewed_clocks_s(ahead: &BTreeMap<u64, i64>) -> BTreeMap<u64, i64> {
     all.filter(|(_, by)| by.abs() > MAX_SKEW_MS).map(|(id, by)| (id, by / 1_000)).collect()
 }
 
-/// Returns the voter with the median clock, if more than two clocks were read and that voter is not this node.
+/// Returns the voter with the median clock. Returns `None` if that voter is this node, or if fewer than three clocks
+/// are known.
 fn median_voter(ahead: &BTreeMap<u64, i64>, own: u64) -> Option<u64> {
     let mut sorted: Vec<(i64, u64)> = ahead.iter().map(|(id, ahead)| (*ahead, *id)).collect();
     sorted.sort_unstable();

@@ -1,5 +1,9 @@
-//! The leader raises the cluster's format generation once the newer generation is supported by every member, and by
-//! every observer that has reported within the last hour.
+//! Raises the cluster's format generation, which determines the formats that nodes write. The leader raises it once
+//! every member supports the newer generation. Every observer that has reported within the last hour must support it
+//! too.
+//!
+//! The leader checks this when it is elected, when a command needs a newer generation, and every 2 s until the cluster
+//! is at the newest generation.
 //!
 //! ```text
 //!  new leader, every 2 s while behind, a command that needs more
@@ -80,8 +84,8 @@ impl Core {
         })
     }
 
-    /// Raises the format generation as far as all members support, if this node is the leader. Returns a message for
-    /// each node that blocks the upgrade.
+    /// Raises the format generation to the newest one that all members and observers support, if this node is the
+    /// leader. Returns a message for each node that blocks the upgrade.
     async fn raise_generation(&self) -> Vec<String> {
         let _guard = self.generation_lock.lock().await;
         let state = self.view.state();

@@ -1,4 +1,6 @@
-//! Plans the steps that bring Raft's membership in line with the committed state.
+//! Plans the steps that bring Raft's membership in line with the committed state. A node that is recorded in the state
+//! first becomes a learner, and then a voter once it has caught up and is stable. A replaced voter is demoted in the
+//! same change that promotes its replacement.
 //!
 //! ```text
 //!  recorded --- hello ---> learner --- caught up, stable ---> voter (seven at most)
@@ -69,7 +71,7 @@ pub(in crate::raft) fn steps(state: &State, metrics: &Metrics, liveness: &Livene
     if stored.get_joint_config().len() > 1 {
         return vec![Step::FinishChange];
     }
-    // The state has no nodes until the founder has recorded itself.
+    // Plan nothing until the founder has recorded itself, because the state lists no nodes before then.
     if state.nodes.is_empty() {
         return Vec::new();
     }

@@ -1,7 +1,7 @@
 //! Determines the format generation that observers support, from their reports of the last hour.
 //!
-//! An observer that switches to another member leaves a stale report on the previous member. The newest report of each
-//! observer therefore counts, whichever member holds it.
+//! If an observer switches to another member, the previous member still holds a stale report from it. The leader
+//! therefore compares the reports on all members, and uses the newest report of each observer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -44,8 +44,8 @@ impl Core {
         }
     }
 
-    /// Returns the newest format generation that all observers support, and a message for each obstacle to a newer
-    /// generation.
+    /// Returns the newest format generation that all observers support, and a message for each node that blocks an
+    /// upgrade.
     pub(in crate::raft) async fn common_observer_generation(
         &self,
         metrics: &Metrics,

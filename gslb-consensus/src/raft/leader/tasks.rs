@@ -198,8 +198,8 @@ impl Core {
             }
             let (node, incarnation, seq) = (*node, probing_node.incarnation, probing_node.seq);
             let expire = ExpireProbingNode { node, incarnation, seq };
-            // Propose the command only while this node is the leader. If it was deposed, that alone would explain why
-            // the other node stopped responding to it.
+            // Propose the command only while this node is the leader, and never forward it. If this node has lost
+            // leadership, the other node may be healthy and simply responding to the new leader.
             let (command, origin) = (Command::ExpireProbingNode(expire), Origin::new("leader"));
             if let Err(error) = self.propose_as_leader(command, origin, COMMAND_TIMEOUT).await {
                 return tracing::debug!(node, %error, "cannot expire the probe results of an unreachable node");

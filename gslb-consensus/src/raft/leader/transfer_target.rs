@@ -32,7 +32,8 @@ pub(in crate::raft) enum TransferReason {
 }
 
 impl Core {
-    /// Returns the best voter to transfer leadership to, or `None` if no voter is eligible or better than this node.
+    /// Returns the best voter to transfer leadership to, or `None` if no voter qualifies. If the reason is low disk
+    /// space, the voter must not be short of space itself.
     pub(in crate::raft) async fn best_transfer_target(
         &self,
         metrics: &Metrics,

@@ -7,8 +7,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-/// If a new reading of the voters' time differs from the extrapolated previous reading by more than this many ms, it
-/// counts as a clock correction.
+/// Threshold for a clock correction, in ms. A new reading of the voters' time counts as a correction if it differs from
+/// the expected time by more than this. The expected time is extrapolated from the previous reading.
 const CORRECTION_MS: u64 = 60_000;
 
 /// A node's wall clock in ms since the Unix epoch, together with the last reading of the voters' time. Clones share

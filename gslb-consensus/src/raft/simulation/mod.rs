@@ -1,4 +1,5 @@
-//! Runs the production node on a network, disk and clock that a test provides.
+//! Runs the production node on a network, disk and clock that a test provides. The test's `Transport` replaces HTTP
+//! over TLS, and its `Disk` replaces the log file.
 //!
 //! ```text
 //!   start ---> Cluster (the real one: log, state machine, snapshots, supervisor, tasks of the leader)
@@ -10,7 +11,8 @@
 //! ```
 //!
 //! This module is hidden from the documentation but always compiled, so that simulations test the product itself rather
-//! than a build with different features. It costs a node one branch per message, per command and per start.
+//! than a build with different features. The only cost in production is one conditional branch per message, per command
+//! and per start.
 //!
 //! The runtime has one thread and usually a paused clock. Blocking work runs inline, so that simulated time stands
 //! still during it.

@@ -36,8 +36,8 @@ const MESSAGE_MAX_BYTES: usize = 64 << 20;
 
 const SNAPSHOT_STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Timeout for a forwarded command on the leader. The time for a configuration's dry run, which takes seconds for a
-/// million records, is added to it. The sender has its own deadline.
+/// Timeout for a forwarded command on the leader. It excludes the dry run of a configuration, which takes seconds for a
+/// million records. The sender has its own deadline.
 const FORWARDED_TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Refusal(StatusCode, String);
@@ -301,7 +301,7 @@ async fn space(call: Call) -> Answer {
     serde_json::to_vec(&*call.core.space.borrow()).map_err(Refusal::unavailable)
 }
 
-/// Prepares a large configuration that the leader is about to propose.
+/// Decodes and checks a large configuration in advance, before the leader proposes it.
 async fn prepare(Path(index): Path<u64>, call: Call) -> Answer {
     let envelope = Envelope::decode(&call.body).map_err(Refusal::unavailable)?;
     call.core.prepare_at(index, envelope.proposal).await;

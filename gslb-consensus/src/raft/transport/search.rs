@@ -1,5 +1,5 @@
-//! Finds nodes whose address has changed. A node without a quorum searches for the other nodes, and a new node
-//! announces its own address.
+//! Finds nodes whose address has changed. A node without a quorum tries alternative addresses for each other node, and
+//! recognises that node by its certificate. A new node also announces its own address.
 //!
 //! ```text
 //!  n2 is recorded at 192.0.2.2:8054; this node has the new port 9054
@@ -125,9 +125,9 @@ impl Core {
     }
 }
 
-/// Returns alternative addresses for a node that is not at its recorded address, most likely first. The first is the
-/// recorded host with this node's current port, because ports are usually changed on all nodes alike. The rest come
-/// from `peers`.
+/// Returns alternative addresses for a node that is not at its recorded address, most likely first. The first address
+/// combines the recorded host with this node's current port, because ports are usually changed on all nodes alike. The
+/// other addresses come from `peers`.
 fn alternative_addresses(recorded: &str, own: &str, peers: &[String]) -> Vec<String> {
     let host = recorded.rsplit_once(':').map_or("", |(host, _)| host);
     let port = own.rsplit_once(':').map_or("", |(_, port)| port);

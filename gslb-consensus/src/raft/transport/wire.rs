@@ -1,4 +1,4 @@
-//! Version 1 of the wire layout for stored log entries and for the parts of Raft messages.
+//! Version 1 of the binary encoding of stored log entries and of the fields of Raft messages.
 //!
 //! openraft's types have no stable layout, so each is converted field by field. The field order defines the format. Any
 //! change needs a new version alongside this one, under a new URL path.

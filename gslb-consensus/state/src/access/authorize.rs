@@ -43,9 +43,9 @@ impl State {
     /// Checks that `grant` permits the proposed command.
     pub fn authorize(&self, actor: &str, grant: &Grant, proposal: &Proposal) -> Result<(), Reply> {
         let command = &proposal.command;
-        // Resolve an undo or a staged configuration to the actual change, and check the rights for that change. If
-        // resolving fails, the command is refused later anyway. For a caller who may change the whole configuration,
-        // skip the costly resolution of configurations.
+        // Convert an undo or a staged configuration into the actual change, and check the rights for that change. If
+        // the conversion fails, the command is refused later anyway. Converting a configuration is costly, so skip it
+        // for a caller who may change the whole configuration.
         if (!grant.covers_whole_config() || self.undoes_one_change(command))
             && let Ok(Some(resolved)) = self.resolved(proposal)
         {
@@ -98,7 +98,7 @@ impl State {
 struct OutOfScope {
     /// Description of the object. `None` if the command affects the whole cluster.
     object: Option<String>,
-    /// The role limit that would permit the change, such as `of region fra`.
+    /// The words that describe the required role limit in the refusal message, such as `of region fra`.
     needs: String,
 }
 

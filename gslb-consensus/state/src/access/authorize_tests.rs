@@ -222,7 +222,8 @@ fn token_is_valid_until_expiry_or_removal() {
     bench.now_ms = 5_999;
     bench.done_as(Proof::Token, "ci", weigh("fra", 5));
     bench.now_ms = 6_000;
-    // The token is refused at its expiry time, even though this command is the first to advance cluster time that far.
+    // The token is refused exactly at its expiry time. This holds even though cluster time reaches that time only with
+    // this command.
     let Reply::Refused { code, .. } = bench.send_as(Proof::Token, "ci", weigh("fra", 6)) else {
         panic!("the token has ended")
     };

@@ -35,8 +35,8 @@ impl State {
         Self { config: Arc::clone(&put.config), secrets_withheld, ..self.clone() }
     }
 
-    /// Updates the set of endpoints that receive no secret headers, because the user who configured them may not change
-    /// their monitor. Call this before replacing the current configuration.
+    /// Updates the set of endpoints whose probes omit the monitor's secret headers. An endpoint is in the set if the
+    /// user who configured it lacks the right to change monitors. Call this before replacing the current configuration.
     pub(crate) fn update_withheld_secrets(&mut self, put: &PutConfig, by: Sender<'_>) {
         let caller = by.caller.filter(|caller| caller.is_operator());
         let is_for_all = caller.is_none_or(|caller| {
@@ -49,8 +49,9 @@ impl State {
     }
 
     fn withheld_after(&self, put: &PutConfig, is_for_all: bool) -> BTreeSet<EndpointId> {
-        // If a user who may change monitors applies a whole configuration, all endpoints receive secret headers again.
-        // An undo by such a user releases the headers only for the endpoints that it changes.
+        // If a user with the right to change monitors applies a whole configuration, all endpoints receive secret
+        // headers again. If such a user undoes a change, only the endpoints that the undo changes receive the headers
+        // again.
         let confirms_all = is_for_all && put.past.is_none();
         if confirms_all || self.generation < Generation::FOURTEENTH {
             return BTreeSet::new();

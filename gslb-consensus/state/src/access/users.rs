@@ -189,7 +189,8 @@ impl State {
     }
 
     /// Returns a command that would set a user's rights back to their current value, for use in an undo. Returns `None`
-    /// for a user who is not in the state, because such a user may hold an admin certificate.
+    /// for a user who is not in the state. Such a user's rights are unknown, because the user may hold an admin
+    /// certificate.
     pub(super) fn user_command(&self, name: &str) -> Option<Command> {
         let grant = self.access.users.get(name)?.grant.clone();
         let (name, expect, reason) = (name.to_owned(), None, String::new());

@@ -1,4 +1,5 @@
-//! Decides which sites announce the anycast addresses.
+//! Decides which sites announce the anycast addresses. A site stops announcing if its nodes fail their checks or if an
+//! operator takes it out of service. At least `min_sites` sites stay announced.
 //!
 //! ```text
 //! a node checks its own answers ----------> ReportAnnouncer --+

@@ -139,7 +139,8 @@ impl Anycast {
         let site = self.sites.get(&own.site)?.route;
         let nodes = self.by_site().get(own.site.as_str()).copied().unwrap_or_default();
         Some(match site {
-            // Other nodes at the site still answer, so only this node withdraws.
+            // This node is unhealthy but another node at the site still answers, so only this node withdraws its
+            // routes.
             _ if nodes.any_healthy && !own.is_healthy() => Route::Withdrawn,
             Route::Announced | Route::Kept if nodes.any_in_service && own.is_drained => {
                 Route::Drained
@@ -163,8 +164,9 @@ impl Anycast {
         bare
     }
 
-    /// Returns whether a node must keep announcing even when it cannot reach a leader. Of all announced nodes, this is
-    /// the first by site name and then by node ID.
+    /// Returns whether a node is the last resort, which must keep announcing even when it cannot reach a leader. The
+    /// last resort is the first announcing node, sorted by site name and then by node ID. If no node announces, returns
+    /// `true` for every node.
     pub fn is_last_resort(&self, node: u64) -> bool {
         let is_announced = |id: &u64| self.route_of(*id).is_some_and(Route::is_announced);
         let announced = self.announcers.iter().filter(|(id, _)| is_announced(id));

@@ -23,7 +23,8 @@ impl Bench {
         self.done(Command::ReportAnnouncer(report));
     }
 
-    /// Returns the first letter of each site's route state.
+    /// Returns one letter per site for its route state: `A` announced, `K` kept announced, `D` drained, `W` withdrawn
+    /// or `G` gone.
     fn routes(&self) -> String {
         let letter = |site: &Site| match site.route {
             Route::Announced => 'A',
@@ -77,7 +78,7 @@ fn failing_sites_withdraw_until_half_remain() {
     // When the only healthy site loses its node, both failing sites must announce their routes.
     bench.announcer(2, Condition::Gone);
     assert_eq!(bench.routes(), "KGK");
-    // A node whose configuration no longer enables anycast does not count as a site.
+    // Node 2 no longer has anycast enabled, so its site is removed from the list of sites.
     bench.at_site("", 2, Condition::Gone);
     assert_eq!(bench.routes(), "KW");
     assert_eq!(bench.last_audit_entry().change, "anycast site c is withdrawn");
@@ -101,7 +102,8 @@ fn drained_site_returns_on_expiry_or_when_needed() {
     assert_eq!(bench.state.anycast.route_of(2), Some(Route::Drained));
     let withdraw = set_site("a", Some(SiteOverrideKind::Withdraw));
     bench.refused_because(withdraw, RefusalCode::SafetyRule, "anycast min-sites");
-    // To reach `min_sites`, a drained site that answers stays announced in preference to a failing site.
+    // Site `a` fails, so too few sites would remain announced. The drained site `b` still answers, so it is announced
+    // again and site `a` withdraws.
     bench.announcer(1, failing());
     assert_eq!(bench.routes(), "WKA");
     bench.announcer(1, Condition::Well);

@@ -62,7 +62,8 @@ pub(crate) enum Scope {
 }
 
 impl Scope {
-    /// Converts `Traffic` to `Within`, which covers the same region but does not conflict with drills.
+    /// Converts the scope `Traffic` to `Within`, which covers the same region but does not conflict with drills.
+    /// Returns any other scope unchanged.
     pub(crate) fn within(self) -> Self {
         match self {
             Self::Traffic(region, pool) => Self::Within(region, pool),

@@ -50,7 +50,8 @@ fn dial_has_weight_body_and_own_kind() {
         assert_eq!(command.generation().to_string(), generation);
         golden(command, number, b"\x03fra\x00\x01\x07\x01x");
     }
-    // Clearing a runtime weight always uses command kind 2, even if the weight is marked as a traffic dial.
+    // Clearing a runtime weight always uses command kind 2. This also holds for a traffic dial, which is a weight that
+    // scales a region's traffic.
     assert_eq!(set(true, None).kind(), 2);
 }
 

@@ -14,8 +14,9 @@ const OVERRIDE_SAFETY: u16 = 82;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposal {
     pub command: Command,
-    /// Precondition: the last change that the sender saw to the affected weight, override or safety rule. The command
-    /// is refused if that object has changed since. Changes to other objects do not conflict.
+    /// A precondition on the weight, override or safety rule that the command affects. It identifies the last change to
+    /// that object that the sender saw. The command is refused if the object has changed since. Changes to other
+    /// objects do not conflict.
     pub expect: Option<LastChange>,
     /// The admin's reason for making the change although a drill or a safety rule forbids it.
     pub override_safety: Option<String>,
@@ -114,9 +115,9 @@ impl Proposal {
         Ok(self)
     }
 
-    /// Returns the proposal as it is written to the log. An override of the cost budget for large changes is removed,
-    /// and only noted in the reason for the audit trail. The budget is checked before logging, and released versions
-    /// would refuse the override on these commands.
+    /// Returns the proposal as it is written to the log. If a safety override only lifts the cost budget for large
+    /// changes, removes the override and notes it in the reason for the audit trail. The budget is checked before the
+    /// command is logged, and released versions would refuse such a command with an override.
     pub fn into_logged(mut self) -> Self {
         if let Some(reason) = self.command.budgeted_reason()
             && self.override_safety.take().is_some()
@@ -231,8 +232,8 @@ impl Proposal {
 }
 
 impl Command {
-    /// Returns the `reason` field of a command that is subject to the cost budget for large changes but not to safety
-    /// rules. Returns `None` for other commands.
+    /// Returns the `reason` field of a command for which a safety override only lifts the cost budget for large
+    /// changes. Returns `None` for other commands.
     fn budgeted_reason(&mut self) -> Option<&mut String> {
         match self {
             Self::RollOutPlaces(roll_out) => Some(&mut roll_out.reason),

@@ -12,8 +12,9 @@ use crate::{
 /// Generates the `Command` enum, its codec and its dispatch. Each command has one line of the form `number =
 /// Name(Type): RULES scope undo why`.
 ///
-/// `scope` is `cluster`, or `own` if the command's type computes its scope. `undo` is `final` for a command that cannot
-/// be undone. `why` is `silent` for a command that has no reason.
+/// `scope` is `cluster` if the command affects the whole cluster, or `own` if the command's type computes its scope.
+/// `undo` is `final` for a command that cannot be undone. `why` is `silent` for a command that carries no reason for
+/// the audit trail.
 ///
 /// A command with several kind numbers is marked `custom` and selects the number from its content. An older version
 /// then sees an unknown number if it does not support that content.
@@ -127,7 +128,8 @@ commands! {
     50 = AddObserver(ObserverRecord): ADMINISTRATION cluster final silent;
     60 = SetGeneration(generation::SetGeneration) custom: ADMINISTRATION cluster final silent;
     71 = SetSite(nodes::SetSite): ADMINISTRATION cluster final silent;
-    // Safety rules do not apply to accepting a mass-failure brake, because that only lets probe results take effect.
+    // Safety rules do not apply when an operator accepts the failures that a mass-failure brake is holding back. The
+    // command only lets probe results take effect.
     72 = AcceptBrake(health::AcceptBrake): OPERATING cluster final reason;
     83 = StartDrill(drill::StartDrill): STEERING own final reason;
     84 = StopDrill(drill::StopDrill): OPERATING own final reason;

@@ -41,8 +41,8 @@ pub(crate) fn changed_objects(old: &Config, new: &Config) -> Vec<ChangedObject> 
     );
     let other =
         |kind: &str, id: &dyn std::fmt::Display| ChangedObject::Other(format!("{kind}[{id}]"));
-    // List a changed catalog zone as an object outside every zone. A catalog can add any zone, so a role limited to
-    // some zones must not change it.
+    // List a changed catalog zone as an object that belongs to no zone, so that a role limited to some zones cannot
+    // change it. A catalog can add any zone.
     let is_catalog = |apex: &&DnsName| {
         [old, new]
             .iter()

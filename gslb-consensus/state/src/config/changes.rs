@@ -47,7 +47,8 @@ impl Objects {
         alone
     }
 
-    /// Copies these objects from one configuration to another, and removes those that `from` lacks.
+    /// Copies the objects in this set from the configuration `from` to `into`. An object that `from` lacks is removed
+    /// from `into`.
     pub(crate) fn copy(&self, from: &Config, into: &mut Config) {
         macro_rules! copy {
             ($kind:ident) => {

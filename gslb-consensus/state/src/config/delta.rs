@@ -12,11 +12,11 @@
 //!         2 | start u32 | length u32         bytes copied from the object's previous version
 //! ```
 //!
-//! Numbers are little-endian. In item 2, `object` encodes the zone's packed records. In item 1, it encodes the
-//! serialized configuration without zones.
+//! Numbers are little-endian. In an item of type 2, `object` encodes the zone's packed records. In an item of type 1,
+//! it encodes the serialized configuration without zones.
 //!
-//! Items 1 to 3 form version 1 of the body of a staged configuration. From format generation 13 on, item 4 replaces
-//! item 1; the cost of item 4 is proportional to the change. Any new item or part type requires a new version.
+//! Version 1 of a staged configuration's body uses item types 1 to 3. From format generation 13 on, type 4 replaces
+//! type 1, and its cost is proportional to the size of the change. Any new item or part type requires a new version.
 
 use super::difference::Difference;
 use crate::command::codec::append;
@@ -345,7 +345,8 @@ mod tests {
         let good = delta(&base, &next);
         assert_eq!(apply_in_pieces(&base, &good).unwrap(), next);
         for end in 1..good.len() {
-            // A delta truncated between two items is valid but incomplete.
+            // A delta that is truncated between two items can be applied, but must not produce the complete new
+            // configuration.
             if let Ok(less) = apply_in_pieces(&base, &good[..end]) {
                 assert_ne!(less, next, "cut at {end}");
             }

@@ -40,8 +40,8 @@ pub(crate) fn next_serial(served: u32, declared: u32) -> u32 {
     if is_newer(declared, next) { declared } else { next }
 }
 
-/// Retains the serials of catalog member zones and of removed zones, so that a zone that is added again continues after
-/// its last serial.
+/// Retains the serials of zones that are not in the configuration, which are catalog member zones and removed zones. If
+/// a removed zone is added again, its serial continues from the retained value.
 pub(super) fn retain_absent_zones(old: &State, next: &mut SharedMap<DnsName, u32>) {
     for (zone, serial) in old.serials.iter() {
         let has_room = next.len() < 2 * ZONES_MAX || old.secondary_zones.contains_key(zone);

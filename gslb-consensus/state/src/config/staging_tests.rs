@@ -97,7 +97,8 @@ fn assert_staged_equals_direct(generation: Generation) {
         cut.stage_all(&pieces);
         assert_eq!(cut.state.staged.len(), pieces.chunks.len());
         assert_eq!(cut.admin(Command::PutStaged(pieces.put)), None);
-        // Align the log indexes of the two states.
+        // Give the state that receives the configuration in one command the same log index, so that the two states can
+        // be compared.
         once.state.index = cut.state.index - 1;
         assert_eq!(once.admin(Command::PutConfig(put(&config))), None);
         assert_eq!(cut.state, once.state, "{records}");

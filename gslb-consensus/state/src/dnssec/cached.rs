@@ -43,8 +43,8 @@ impl State {
             let until_ms = at_ms.saturating_add(ttl_ms(config).min(CACHED_MS_MAX));
             longest_ms = longest_ms.max(until_ms.saturating_sub(self.time_ms));
         });
-        // Also use the stored cache expiry of replaced records, because the list of earlier configurations may not
-        // reach back as far as the longest TTL.
+        // The list of earlier configurations may not reach back as far as the longest TTL. Therefore also use the
+        // stored time at which the zone's replaced records expire from caches.
         let replaced_ms = self.replaced_until_ms.get(zone).copied().unwrap_or(0);
         longest_ms.max(replaced_ms.saturating_sub(self.time_ms))
     }

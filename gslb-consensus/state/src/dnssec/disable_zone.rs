@@ -1,4 +1,6 @@
-//! Stops signing a zone in steps, so that validation never fails for cached records.
+//! Stops signing a zone in steps, so that validation never fails for cached records. The zone first publishes a CDS
+//! record that requests removal of the DS record from the parent. Signing ends once the DS record is gone and has
+//! expired from caches.
 //!
 //! ```text
 //!            parent has the DS record                  parent has none
@@ -19,8 +21,8 @@ use std::sync::Arc;
 pub struct Disabling {
     /// Time since which CDS records have requested removal of the DS record, in ms of cluster time.
     pub since_ms: u64,
-    /// Time at which the DS and DNSKEY records have expired from caches. `None` while the parent may still serve the DS
-    /// record.
+    /// Time at which the DS and DNSKEY records will have expired from caches. `None` while the parent may still serve
+    /// the DS record.
     pub until_ms: Option<u64>,
 }
 

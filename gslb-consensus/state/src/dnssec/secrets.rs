@@ -18,7 +18,8 @@ impl State {
     }
 
     /// Re-encrypts every private key with `seal`, which receives the public key and the encrypted private key. If
-    /// `seal` returns `None`, the key stays unchanged. Returns the zones that have such a key.
+    /// `seal` returns `None`, the key stays unchanged. Returns the zones in which at least one key could not be
+    /// re-encrypted.
     pub fn seal_zone_secrets(
         &mut self,
         mut seal: impl FnMut(&[u8], &[u8]) -> Option<Vec<u8>>,

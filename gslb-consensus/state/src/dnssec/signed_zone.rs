@@ -19,7 +19,7 @@ pub struct SignedZone {
     /// The private key, encrypted with the cluster key.
     pub sealed: Vec<u8>,
     pub since_ms: u64,
-    /// Time at which all unsigned answers have expired from caches, in ms of cluster time.
+    /// Time at which all unsigned answers will have expired from caches, in ms of cluster time.
     pub unsigned_cached_until_ms: u64,
     /// Whether the parent may publish the DS record, because every node has served signatures for long enough.
     pub ds_allowed: bool,

@@ -325,7 +325,8 @@ fn lowered_ttl_outlives_config_history() {
     assert_eq!(send(&mut state, 2_000_000, sign("shop.example")), Ok(()));
     assert_eq!(state.dnssec[&zone].unsigned_cached_until_ms, 4_600_000);
     assert_eq!(State::decode(&state.encode()).unwrap(), state);
-    // The state drops the old TTL once it has expired from caches.
+    // Once the records with the old TTL have expired from caches, the state tracks only the expiry of the records
+    // replaced since.
     assert_eq!(send(&mut state, 4_600_000, put(5)), Ok(()));
     assert_eq!(state.replaced_until_ms.get(&zone), Some(&4_660_000));
 }

@@ -15,7 +15,8 @@ pub struct Condition(Vec<Test>);
 pub enum Test {
     /// The region receives more than this percentage of answers. The leader evaluates this test.
     Share(RegionId, u8),
-    /// Less than this percentage of the region's endpoints pass their probes. `apply` evaluates this test.
+    /// Less than this percentage of the region's endpoints are healthy. Endpoints without a monitor count as healthy.
+    /// Every node evaluates this test when it applies a command.
     Healthy(RegionId, u8),
 }
 

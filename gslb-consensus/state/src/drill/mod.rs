@@ -1,4 +1,5 @@
-//! Drills, which take a region out of the answers for a planned time and restore it automatically.
+//! Drills, which take a region out of the DNS answers for a planned time and restore it automatically. A drill ramps
+//! the region's traffic down to zero, holds it there, and ramps it back up. An abort restores the traffic at once.
 //!
 //! ```text
 //!  start --ramp--> hold --ramp--> ended: completed      keep: share of its normal traffic that the

@@ -13,7 +13,7 @@ pub struct NoteDrill {
     pub id: u64,
     /// Index of the step, starting at 0.
     pub step: u32,
-    /// Delay until each node served the step, in ms, by node ID.
+    /// For each node ID, the delay in ms until that node's DNS answers reflected the step.
     pub served_ms: BTreeMap<u64, u32>,
     /// Each region's share of the answers in the drilled pools, per mille.
     pub shares: BTreeMap<RegionId, u16>,

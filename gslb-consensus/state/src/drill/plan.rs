@@ -3,14 +3,14 @@
 use gslb_model::limits::DRILL_STEPS_MAX;
 use serde::{Deserialize, Serialize};
 
-/// The share of traffic that a region keeps without a drill, per mille.
+/// The share of its normal traffic that a region receives when no drill is running, per mille.
 pub const FULL_SHARE: u16 = 1_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedStep {
     /// Due time of the step in cluster time (ms since 1970).
     pub at_ms: u64,
-    /// Share of its traffic that the region keeps after this step, per mille.
+    /// Share of its normal traffic that the region receives after this step, per mille.
     pub keep: u16,
 }
 
@@ -22,8 +22,8 @@ pub fn plan(start_ms: u64, for_ms: u64, ramp_ms: u64) -> Vec<PlannedStep> {
     steps
 }
 
-/// Returns the steps that ramp a region from `keep` back to full traffic. If `ramp_ms` is zero, there is one immediate
-/// step.
+/// Returns the steps that ramp a region from the traffic share `keep` back to full traffic. If `ramp_ms` is zero, there
+/// is one immediate step.
 pub fn ramp_back(now_ms: u64, keep: u16, ramp_ms: u64) -> Vec<PlannedStep> {
     let removed = u64::from(FULL_SHARE.saturating_sub(keep));
     ramp(now_ms, ramp_ms.saturating_mul(removed) / u64::from(FULL_SHARE), keep, FULL_SHARE)

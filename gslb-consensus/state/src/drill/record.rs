@@ -29,7 +29,7 @@ pub struct Drill {
     /// Start in cluster time (ms since 1970).
     pub started_ms: u64,
     pub started: Revision,
-    /// Share of its traffic that the region currently keeps, per mille.
+    /// Share of its normal traffic that the region currently receives, per mille.
     pub keep: u16,
     /// Whether traffic is ramping back up.
     pub is_returning: bool,
@@ -51,11 +51,12 @@ pub struct Drill {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakenStep {
-    /// Share of its traffic that the region keeps after this step, per mille.
+    /// Share of its normal traffic that the region receives after this step, per mille.
     pub keep: u16,
     /// Time of the step in cluster time (ms since 1970).
     pub at_ms: u64,
-    /// Revision at which the step was committed. Nodes that serve this or a later revision reflect the step.
+    /// Revision at which the step was committed. A node's DNS answers reflect the step once the node serves this or a
+    /// later revision.
     pub revision: Revision,
     /// The observed result of the step. `None` until the leader reports it.
     pub note: Option<Note>,
@@ -63,7 +64,7 @@ pub struct TakenStep {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Note {
-    /// Delay until each node served the step, in ms, by node ID.
+    /// For each node ID, the delay in ms until that node's DNS answers reflected the step.
     pub served_ms: BTreeMap<u64, u32>,
     /// Each region's share of the answers, per mille.
     pub shares: BTreeMap<RegionId, u16>,

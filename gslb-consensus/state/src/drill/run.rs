@@ -86,7 +86,8 @@ impl State {
         })
     }
 
-    /// Returns the percentage of a region's endpoints that pass their probes.
+    /// Returns the percentage of a region's endpoints that are healthy. Endpoints without a monitor count as healthy,
+    /// and a region without endpoints gives 100.
     fn healthy_percent(&self, region: &RegionId) -> u64 {
         let here = || self.config.endpoints().filter(|(_, e)| e.region == *region);
         let up = here().filter(|(pool, e)| pool.monitor.is_none() || self.health.is_up(&e.id));

@@ -1,4 +1,5 @@
-//! Weekly drill schedules.
+//! Weekly drill schedules. The leader starts each drill when it is due. If it is too late or the start is refused, the
+//! drill is skipped, and the skip is recorded in the audit trail.
 //!
 //! ```text
 //!  due --leader: StartDrill--> started        late or refused --> skipped and audited
@@ -74,8 +75,8 @@ impl Schedule {
 }
 
 impl Plan {
-    /// Returns whether a drill that starts now fits entirely in a window. Without windows, checks the maximum start
-    /// delay instead.
+    /// Returns whether a scheduled drill may start now. If the schedule has time windows, the whole drill must fit into
+    /// one of them. Otherwise the start must be within the maximum delay after the due time.
     pub(super) fn fits(&self, due_ms: u64, now_ms: u64) -> bool {
         if self.windows.is_empty() {
             return now_ms.saturating_sub(due_ms) <= START_DELAY_MS_MAX;

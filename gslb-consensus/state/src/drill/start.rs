@@ -94,7 +94,8 @@ impl State {
         }
     }
 
-    /// Returns the owner of a new drill: the creator of its schedule if it has one, otherwise `actor`.
+    /// Returns the owner of a new drill. A scheduled drill belongs to the owner of its schedule, and any other drill
+    /// belongs to `actor`.
     fn drill_owner(&self, start: &StartDrill, actor: &str) -> String {
         let schedule = start.due.as_ref().and_then(|(name, _)| self.drills.schedules.get(name));
         schedule.map_or(actor, |schedule| schedule.owner.as_str()).to_owned()
@@ -168,8 +169,8 @@ impl State {
         )
     }
 
-    /// Refuses a drill while another region of its pools is down or taken out by an operator, because it could cause a
-    /// real outage. An admin may override this check.
+    /// Refuses a drill if another region in the drilled pools is down or was taken out of service by an operator. The
+    /// drill could then cause a real outage. An admin may override this check.
     pub(crate) fn check_other_regions(&self, proposal: &Proposal) -> Result<(), Reply> {
         let Command::StartDrill(start) = &proposal.command else { return Ok(()) };
         if proposal.overrides_safety() {
@@ -198,8 +199,8 @@ impl State {
         let has_no_alternative = |pool: &&Arc<Pool>| match self.remaining(pool, Some(region), None)
         {
             Remaining::Region => false,
-            // An operator has set the weights of all other regions to zero. Count those regions as unavailable only if
-            // the drilled region has a non-zero weight.
+            // An operator has set the weights of all other regions to zero. That leaves the pool without an
+            // alternative, unless the drilled region's weight is zero too.
             Remaining::WithoutWeight => self.share(pool, region) > 0,
             Remaining::Down | Remaining::Nothing => true,
         };

@@ -42,7 +42,7 @@ pub(super) fn cluster() -> Bench {
 }
 
 impl Bench {
-    /// Advances cluster time to `now_ms` and returns the share of traffic that region `fra` keeps.
+    /// Advances cluster time to `now_ms` and returns the share of its normal traffic that region `fra` still receives.
     pub(super) fn advance_to(&mut self, now_ms: u64) -> u16 {
         self.pass(now_ms - self.now_ms);
         self.kept_share("fra")
@@ -90,8 +90,9 @@ fn drill_phase_transitions_match_diagram() {
     let turn = |drill: &mut Drill| drill.turn_back("by ann".to_owned(), 5_000);
     let end = |drill: &mut Drill| drill.end(End::Aborted, "ill".to_owned(), 5_000, at);
     type Event<'e> = (&'e str, &'e dyn Fn(&mut Drill), [(Phase, u16); 3]);
-    // Each case has an event and three expected results: for a drill that is ramping down, holding or returning. A
-    // result is the new phase and the kept traffic per mille. The three drills start at 500, 0 and 500.
+    // Each case applies one event to three drills, which are ramping down, holding and returning. Their regions start
+    // with 500, 0 and 500 per mille of their normal traffic. The expected result for each drill is its new phase and
+    // its new traffic share.
     let table: [Event<'_>; 5] = [
         ("too early", &early, [(RampingDown, 500), (Holding, 0), (Returning, 500)]),
         ("a step", &step, [(Holding, 0), (Returning, 500), (Ended, 1_000)]),
@@ -222,8 +223,8 @@ fn drilling_zero_weight_region_needs_no_alternative() {
 fn overlapping_drill_is_refused_and_reported() {
     let mut bench = cluster();
     bench.done(start());
-    // The second drill is refused although pool `mail` has no endpoints in region `fra`. Both drills affect region
-    // `iad`.
+    // A drill on region `iad` in pool `mail` is refused while the drill on region `fra` runs. Pool `mail` has no
+    // endpoints in region `fra`, but both drills affect the traffic of region `iad`.
     let mail = Some("mail".parse().unwrap());
     let second = Command::StartDrill(StartDrill { pool: mail, ..drill("iad") });
     bench.refused_because(second, RefusalCode::Drill, "drill 1 is running on region fra");

@@ -63,7 +63,7 @@ pub enum FeedEvent {
     Beat(FeedHeartbeat),
     /// The GeoIP database that the sender uses.
     Places(GeoIpEdition),
-    /// The sender's local probe results, as far as they affect its answers.
+    /// The sender's local probe results (up or down), limited to the results that affect the sender's DNS answers.
     Probes(BTreeMap<EndpointId, bool>),
 }
 
@@ -97,7 +97,8 @@ impl Assembly {
         self.pending = None;
     }
 
-    /// Sets whether the next full state, and the changes that follow it, are [partial](State::is_partial).
+    /// Sets whether large objects such as zones are skipped, starting with the next full transfer. Skipping them
+    /// produces a [partial](State::is_partial) state.
     pub fn skip_large(&mut self, skips_large: bool) {
         self.skips_large = skips_large;
     }

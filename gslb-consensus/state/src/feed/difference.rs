@@ -22,9 +22,10 @@ pub struct Difference {
 }
 
 impl Difference {
-    /// Computes the changes from `old` to `new` that affect DNS answers, and updates the checksum `sum` accordingly.
+    /// Computes the changes from `old` to `new` that affect DNS answers. Also updates `sum` from the checksum of `old`
+    /// to the checksum of `new`.
     ///
-    /// Data that both states share is skipped, and a shared object costs one comparison.
+    /// Data that both states share in memory is skipped, so a shared object costs only one comparison.
     pub fn between(old: &State, new: &State, sum: &mut Sum) -> Self {
         let mut found = Self::default();
         let mut emit = |before: Option<Object>, after: Option<Object>| {

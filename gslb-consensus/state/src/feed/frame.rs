@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 /// Maximum frame size in bytes, which is well above the size of the largest zone.
 pub(super) const FRAME_MAX: usize = 256 << 20;
 
-/// Size in bytes of the head of a frame. All objects of a frame except the last fit into the head.
+/// Number of bytes at the start of a frame that are enough to hold all of its objects except the last.
 const HEAD_BYTES: usize = 2 * FRAME_BYTES;
 /// The first bytes of a [`Frame::Objects`] that removes nothing.
 const PUT_PREFIX: [u8; 2] = [2, 0];

@@ -31,8 +31,8 @@ pub enum Object {
     Name(#[serde(with = "stored")] Arc<SteeredName>),
     /// All custom prefixes, which override the GeoIP database.
     Places(#[serde(with = "stored")] Arc<Vec<LocationOverride>>),
-    /// A region's runtime weight for one pool. Without a pool ID, the weight applies to every pool that has no runtime
-    /// weight for the region.
+    /// A region's runtime weight in one pool. Without a pool ID, this is the region's runtime weight in every pool that
+    /// has no pool-specific weight for it.
     Weight(RegionId, Option<PoolId>, Weight),
     Override(OverrideTarget, OverrideEffect),
     Health(EndpointId, Health),
@@ -40,14 +40,14 @@ pub enum Object {
     Member(u64, NodeRecord),
     /// The ID of an observer that is allowed to follow the feed.
     Observer(u64),
-    /// A running drill: its ID and the share of traffic that the region keeps.
+    /// The ID of a running drill, and the share of its normal traffic that the drilled region still receives.
     Drill(u64, DrillEffect),
-    /// The share of its traffic that an overloaded region keeps, per mille.
+    /// The share of its normal traffic that an overloaded region still receives, per mille.
     LoadShedding(RegionId, u16),
     /// A region of a pool that waits for a manual failback, and the time of the failover.
     AwaitingFailback(PoolId, RegionId, u64),
-    /// A region that is out of service or in slow start in a pool, and the share of traffic that the region keeps, per
-    /// mille.
+    /// A region of a pool that is out of service or in slow start. The number is the share of its normal traffic that
+    /// the region receives, per mille.
     SlowStart(PoolId, RegionId, u16),
     Disputed(EndpointId),
     /// Marks a runtime weight as a traffic dial, which scales a region's traffic under every policy. Requires feed

@@ -61,7 +61,7 @@ fn full_and_deltas_reproduce_sender_state() {
     let mut assembly = Assembly::default();
     take_all(&mut assembly, full(&one)).unwrap().unwrap();
     take_all(&mut assembly, delta(&one, &two)).unwrap().unwrap();
-    // Nothing changed but the revision.
+    // Only the revision changed, so the delta consists of just the begin and commit frames.
     assert_eq!(delta(&two, &three).len(), 2);
     let got = take_all(&mut assembly, delta(&two, &three)).unwrap().unwrap();
     assert_eq!(*got, *Serving::from_state(&three).state());
@@ -221,7 +221,8 @@ fn signed_zone_feed_omits_private_keys() {
     let (plain, signed, back) = (with(1, false), with(2, true), with(3, false));
     let got = followed(&plain, &signed);
     assert_eq!(got.dnssec[&zone].dnskey(), signed.dnssec[&zone].dnskey());
-    // Like a member, a relaying observer refuses followers whose feed version lacks signed zones.
+    // The observer's copy of the state contains a signed zone, so it needs feed version 4. The observer therefore
+    // cannot relay it to a follower with version 3.
     assert!(!Versions::for_state(&got).contains(3) && Versions::for_state(&got).contains(4));
     assert!(followed(&signed, &back).dnssec.is_empty());
 }

@@ -1,11 +1,12 @@
 //! Negotiation of the feed version between two nodes.
 //!
-//! A node feeds a follower only while the follower's version can represent the whole state. Version 1 lacks traffic
-//! dials (runtime weights that scale a region's traffic), anycast routes and signed zones. Version 4 lacks measured
-//! RTTs, resolved host addresses and the percentages of healthy servers behind load balancers.
+//! A node feeds a follower only while the follower's version can represent the whole state. Version 4 is needed for
+//! anycast routes, signed zones and traffic dials (runtime weights that scale a region's traffic). Version 5 is needed
+//! for secondary zones, dynamic records, measured RTTs, resolved host addresses and the percentages of healthy servers
+//! behind load balancers.
 //!
-//! Version 4 also lacks the sender's local probe results, which are simply not sent to such a follower. No release used
-//! versions 2 and 3.
+//! The sender's local probe results also need version 5, but they are simply not sent to an older follower. No release
+//! used versions 2 and 3.
 
 use crate::State;
 use std::fmt;
@@ -18,11 +19,12 @@ pub const VERSIONS: Versions = Versions { min: 1, max: 5 };
 /// region's traffic). Followers of this version fetch the DNSSEC signatures.
 const SIGNED: u16 = 4;
 
-/// The first feed version with measured RTTs, resolved host addresses and the percentages of healthy servers behind
-/// load balancers.
+/// The first feed version with secondary zones, dynamic records, measured RTTs, resolved host addresses and the
+/// percentages of healthy servers behind load balancers.
 const MEASURED: u16 = 5;
 
-/// The first version that carries the sender's local probe results while it has no quorum.
+/// The first feed version that carries the sender's local probe results. The sender uses those results while it has no
+/// quorum.
 pub const PROBES: u16 = 5;
 
 /// An inclusive range of feed versions.

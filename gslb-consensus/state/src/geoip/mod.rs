@@ -1,4 +1,5 @@
-//! The GeoIP database that is rolled out to all nodes.
+//! The GeoIP database that is rolled out to all nodes. A rollout has two steps: the nodes first fetch and load the new
+//! files, and then all switch to them. The previous files are remembered for a rollback.
 //!
 //! ```text
 //! RollOutPlaces: files -> next                    the nodes fetch and load them

@@ -52,7 +52,7 @@ pub struct Brakes {
 }
 
 impl Brakes {
-    /// Returns since when a pool's health has been frozen, or `None` if it is not frozen.
+    /// Returns the time at which the mass-failure brake froze a pool's health, or `None` if it is not frozen.
     pub fn since(&self, pool: &PoolId) -> Option<u64> {
         self.pools.get(pool).filter(|brake| brake.accepted_ms.is_none()).map(|brake| brake.since_ms)
     }
@@ -118,14 +118,15 @@ impl State {
         }
     }
 
-    /// Returns whether a brake can be released after failures have dropped below the threshold. It can if no endpoint
-    /// is still failing, or if all endpoints have had time to recover.
+    /// Returns whether a mass-failure brake can be released, now that the failures have dropped below the threshold. It
+    /// can be released if no endpoint is still failing, or if all endpoints have had time to recover.
     fn can_release_brake(&mut self, pool: &Pool, monitor: &Monitor) -> bool {
         if self.failing_by_vote(pool, monitor).next().is_none() {
             return true;
         }
         let known = self.brakes.pools.get(&pool.id).and_then(|brake| brake.ends_ms);
-        // Endpoints in cooldown are probed at the normal interval, so allow one more interval.
+        // Allow one more probe interval, because an endpoint in its cooldown (the minimum down time) is probed only at
+        // the normal interval.
         let takes_ms = self.window_ms(monitor).saturating_add(monitor.interval_ms);
         let ends_ms = known.unwrap_or(self.time_ms.saturating_add(takes_ms));
         self.set_brake_release(&pool.id, Some(ends_ms));
@@ -140,12 +141,12 @@ impl State {
         }
     }
 
-    /// Returns when the next brake is due for release, in cluster time (ms since 1970).
+    /// Returns when the next mass-failure brake is due for release, in cluster time (ms since 1970).
     pub(crate) fn next_release_ms(&self) -> Option<u64> {
         self.brakes.pools.values().filter_map(|brake| brake.ends_ms).min()
     }
 
-    /// Releases the brakes that are due in cluster time.
+    /// Releases the mass-failure brakes whose release time has been reached in cluster time.
     pub(crate) fn release_brakes(&mut self) {
         let (now, config) = (self.time_ms, Arc::clone(&self.config));
         let is_due = |brake: &Brake| brake.ends_ms.is_some_and(|at| at <= now);
@@ -271,8 +272,8 @@ impl State {
         }
     }
 
-    /// Drops the brakes of removed or unmonitored pools after a configuration change, and re-evaluates the remaining
-    /// brakes.
+    /// Drops the mass-failure brakes of removed or unmonitored pools after a configuration change, and re-evaluates the
+    /// remaining brakes.
     pub(crate) fn reconcile_brakes(&mut self) {
         if self.generation == Generation::FIRST || self.brakes.pools.is_empty() {
             return;

@@ -6,7 +6,8 @@ use crate::{Generation, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Drops the votes of a probing node, unless it has sent a newer report since.
+/// Drops the votes of a silent probing node. The votes stay if the node has sent a newer report than the one that this
+/// command names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpireProbingNode {
     pub node: u64,

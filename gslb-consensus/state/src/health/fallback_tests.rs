@@ -81,7 +81,8 @@ fn late_confirmation_releases_brake_without_relapse() {
     fails(&mut bench, 3, &ALL);
     assert_eq!(bench.down(), ALL);
     assert!(bench.state.brakes.since(&pool).is_none());
-    // The first region to recover receives all clients and fails again under the load.
+    // The first region to recover receives all clients and fails again under the load. That second failure must apply
+    // too.
     for up in [true, false] {
         bench.now_ms += 5_000;
         (1..=3).for_each(|node| bench.vote(node, up, &ALL[..2]));

@@ -63,7 +63,8 @@ mod tests {
         Pool { min_healthy, ..Pool::new("p".parse().unwrap(), monitor, endpoints) }
     }
 
-    /// Returns the last good endpoints, given the failure time of each endpoint in `fell`.
+    /// Returns the endpoints that were served before the pool's last region went down. `fell` gives the failure time of
+    /// each endpoint.
     fn last_good_endpoints(pool: &Pool, fell: &[(&str, u64)], drained: &[&str]) -> Option<String> {
         let mut state = State::default();
         let agreed = &mut Arc::make_mut(&mut state.health).agreed;
@@ -96,7 +97,8 @@ mod tests {
             (1, [1, 2, 3, 5, 5], "b1 b2"),
             (1, [9, 9, 9, 4, 5], "a1 a2 a3"),
             (1, [5, 5, 5, 5, 5], "a1 a2 a3 b1 b2"),
-            // A region needs two endpoints, so it went down when its second-to-last endpoint failed.
+            // In the following cases, a region needs two healthy endpoints. It therefore goes down when its
+            // second-to-last endpoint fails.
             (2, [1, 2, 3, 4, 5], "b1 b2"),
             (2, [1, 4, 6, 3, 5], "a2 a3 b2"),
             (2, [7, 8, 9, 4, 5], "a2 a3"),

@@ -1,5 +1,8 @@
 //! Replicated health: probe assignment, the votes of the probing nodes, and the committed health derived from them.
 //!
+//! Each node's report becomes its votes, and the monitor's quorum turns the votes into committed health. The
+//! mass-failure brake holds back unconfirmed failures that hit every region at once.
+//!
 //! ```text
 //! Report of a node --> votes --quorum of the monitor--> committed health --> transitions, manual failback, slow start
 //!                                   ^

@@ -106,7 +106,8 @@ impl State {
         ended.into_iter().map(end).collect()
     }
 
-    /// Applies the results of probes that were in flight when the pause began.
+    /// Recomputes the health of a region's endpoints after a pause. This applies the results of probes that were in
+    /// flight when the pause began.
     fn apply_region_votes(&mut self, region: &RegionId) {
         let own = self.config.endpoints().filter(|(_, endpoint)| endpoint.region == *region);
         let own: BTreeSet<EndpointId> = own.map(|(_, endpoint)| endpoint.id.clone()).collect();
@@ -138,7 +139,8 @@ mod tests {
         }
         (1..=3).for_each(|node| bench.vote(node, true, &["fra-1", "iad-1"]));
         bench.done(pause(Some(60_000), "CHG-1"));
-        // The result of a probe that was in flight arrives during the pause.
+        // A probe that was in flight reports a failure during the pause. The failure must apply only when the pause
+        // ends.
         (1..=3).for_each(|node| bench.vote(node, false, &["fra-1", "iad-1"]));
         assert_eq!(bench.down(), ["iad-1"]);
         assert_eq!(bench.state.next_expiry(), Some(bench.now_ms + 60_000));

@@ -1,5 +1,8 @@
 //! Assigns probing nodes to endpoints.
 //!
+//! For each endpoint, the nodes are ranked by rendezvous hash. The sites then take turns to contribute their next-best
+//! node, until the endpoint has enough probing nodes.
+//!
 //! ```text
 //! reporting nodes --> rendezvous hash of (endpoint, node) --> the top-ranked node of each site
 //!                 --> the second node of each site --> ... the first n nodes in this order
@@ -71,9 +74,9 @@ impl State {
     /// Drops the votes of nodes that are no longer assigned to an endpoint, because those votes would become stale.
     /// `lost` lists further endpoints to recompute, such as those that have already lost a vote.
     ///
-    /// Returns the endpoints whose health must be recomputed now: the affected endpoints and those in `lost`, once all
-    /// their assigned nodes have voted. An endpoint that still lacks a vote waits until its newly assigned node has
-    /// probed, because a single remaining vote must not change the committed health.
+    /// Returns the endpoints whose health must be recomputed now. These are the endpoints in `lost` and the endpoints
+    /// that lost a vote in this call. An endpoint is left out until all its assigned nodes have voted, because a single
+    /// remaining vote must not change the committed health.
     pub(crate) fn drop_unassigned(
         &mut self,
         mut lost: BTreeSet<EndpointId>,

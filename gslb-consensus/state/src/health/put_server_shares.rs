@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutServerShares {
-    /// The changed percentages by endpoint. `None` if all servers are up.
+    /// The new percentage for each endpoint whose percentage changed. `None` means that all servers behind the endpoint
+    /// are up.
     pub shares: BTreeMap<EndpointId, Option<u8>>,
 }
 

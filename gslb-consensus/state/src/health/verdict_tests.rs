@@ -6,8 +6,8 @@ use crate::{Command, Envelope, Generation, RefusalCode, State};
 use gslb_model::EndpointId;
 use std::sync::Arc;
 
-/// Returns a traffic file with one pool of three regions and two endpoints each. `monitor` and `pool` add settings to
-/// those tables.
+/// Returns a traffic file with one pool, which has three regions with two endpoints each. `monitor` and `pool` hold
+/// extra settings for the monitor and the pool.
 pub(crate) fn traffic(monitor: &str, pool: &str) -> String {
     format!(
         r#"
@@ -161,8 +161,8 @@ fn only_assigned_nodes_vote_and_silent_are_replaced() {
     assert!(votes.keys().all(|node| now.contains(node)), "{votes:?}");
     now.iter().for_each(|node| bench.vote(*node, true, &["fra-1"]));
     assert!(bench.down().is_empty());
-    // One of the two assigned nodes has a broken network path, and the second is removed. The remaining down vote must
-    // not change the health alone.
+    // Two nodes are assigned to the endpoint. One votes down because its network path is broken, and the other node is
+    // removed. The single remaining vote must not change the health.
     bench.vote(b, false, &["fra-1"]);
     bench.done(Command::RemoveNode(RemoveNode { id: *now.iter().find(|id| **id != b).unwrap() }));
     assert!(bench.down().is_empty());
@@ -388,7 +388,8 @@ fn config_uses_layout_1_when_possible() {
     ] {
         let config = read(monitor, pool);
         assert_eq!(kind(&config), (70, 2), "{monitor}{pool}");
-        // A state that uses these settings is written in snapshot format 4, even in format generation 1.
+        // A state whose configuration uses a newer monitor or pool setting is written in snapshot format 4, even in
+        // format generation 1.
         let state = State { config, ..State::default() };
         assert_eq!((state.encode()[0], State::decode(&state.encode())), (4, Ok(state)));
     }

@@ -113,7 +113,8 @@ impl State {
         self.generation >= Generation::THIRTEENTH
     }
 
-    /// Adds a history entry for a configuration that replaced the one in `before`.
+    /// Adds a history entry for the configuration that was just applied. `before` is the state with the previous
+    /// configuration.
     pub(crate) fn record_applied(
         &mut self,
         before: &Self,

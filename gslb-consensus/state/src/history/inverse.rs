@@ -64,7 +64,8 @@ impl Inverse {
 }
 
 impl State {
-    /// Records the inverse of a change to the state `before`, if the change can be undone.
+    /// Records the command that undoes `proposal`, if the proposal can be undone. `before` is the state before the
+    /// proposal was applied.
     pub(crate) fn record_inverse(&mut self, before: &Self, proposal: &Proposal, actor: &str) {
         // Record nothing before format generation 13, because older members do not record inverses and would diverge.
         if self.generation < Generation::THIRTEENTH {

@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 pub(super) struct UndoRecord {
     pub(super) changes: Changes,
     pub(super) ended: DroppedSettings,
-    /// A delta that restores the old versions of the changed and removed objects. Its base is the new versions of the
-    /// changed objects.
+    /// A delta that restores the old versions of the changed and removed objects. It must be applied to the new
+    /// versions of the changed objects.
     delta: ChunkBytes,
 }
 

@@ -61,8 +61,8 @@ impl Change for Revert {
 
 impl Revert {
     pub(crate) fn scope(&self, _: &State) -> Scope {
-        // Return an empty scope. A revert gets here only if it cannot be resolved to another command, and it is then
-        // refused anyway.
+        // Return an empty scope. A valid revert is first resolved to another command, which has its own scope. Only an
+        // invalid revert gets here, and it is refused anyway.
         Scope::Regions(Vec::new())
     }
 }
@@ -150,7 +150,8 @@ impl State {
         }
     }
 
-    /// Restores a runtime weight if the configured weight is the same as when it was set.
+    /// Restores a dropped runtime weight, unless the region's configured weight has changed since the runtime weight
+    /// was set.
     fn restore_weight(&mut self, key: WeightKey, runtime: RuntimeWeight, is_dial: bool) {
         let (pool, region) = &key;
         let is_same =

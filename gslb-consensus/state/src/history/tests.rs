@@ -169,7 +169,7 @@ fn undo_skips_over_unrelated_later_applies() {
     bench.done(undo(again));
     bench.done(undo(address));
     assert_eq!(bench.state.config, read(SHOP));
-    // A later configuration depends on the objects that the undo would remove.
+    // The undo is refused if a later configuration depends on the objects that it would remove.
     let api = "names = [{ name = \"api.shop.example\", pool = \"web\" }, ";
     bench.put(&SHOP.replace("names = [", api));
     bench.refused_because(undo(first), RefusalCode::Invalid, "was applied since");
@@ -212,8 +212,8 @@ fn rollback_restores_any_retained_revision() {
     {
         bench.refused_because(command, RefusalCode::NotFound, reason);
     }
-    // A restore from a backup raises the history number. A revision from before the restore then resolves only if it is
-    // listed as a configuration change.
+    // Simulate a restore from a backup, which raises the history number. A rollback to a revision from before the
+    // restore then works only if a configuration was applied at exactly that revision.
     bench.state.history = 2;
     bench.done(at(first));
     bench.refused_because(at(between), RefusalCode::NotFound, "is not kept");

@@ -22,7 +22,7 @@ pub struct Joining {
 pub struct SealedIssuer {
     /// The encrypted key, which can be decrypted only with the cluster key.
     pub sealed: Vec<u8>,
-    /// Expiry of the issuer's own certificate, in seconds since 1970.
+    /// Expiry of the signing key's CA certificate, in seconds since 1970.
     pub ends_s: u64,
 }
 

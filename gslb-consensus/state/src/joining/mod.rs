@@ -1,5 +1,8 @@
 //! Self-service joining of nodes: invites and the CA key that signs node certificates.
 //!
+//! A node redeems an invite with its public key and receives an ID. Until the invite expires, a retry with the same key
+//! returns the same ID.
+//!
 //! ```text
 //!  PutInvite --> waits ---- SpendInvite (key) --> spent: the node has its ID
 //!                  |                                |  the same key again: the same ID

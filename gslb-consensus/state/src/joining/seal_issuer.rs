@@ -11,7 +11,7 @@ use std::sync::Arc;
 pub struct SealIssuer {
     /// The key, encrypted with the cluster key.
     pub sealed: Vec<u8>,
-    /// Expiry of the issuer's own certificate, in seconds since 1970.
+    /// Expiry of the signing key's CA certificate, in seconds since 1970.
     pub ends_s: u64,
     pub reason: String,
 }

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// Ends a rollback of the RTT table, and lets the next table exceed the memory and CPU budget for large changes. The
-/// state only records this permission in the audit trail. The leader grants it when it logs the command.
+/// leader grants this permission when it logs the command. In the replicated state, the permission appears only in the
+/// audit trail.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForceLatency {
     pub reason: String,

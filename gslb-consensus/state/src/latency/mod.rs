@@ -1,5 +1,8 @@
 //! The table of RTTs measured by load balancers, which the nodes use for latency steering.
 //!
+//! The state holds up to three tables: the active table (`measured`), the upcoming table (`next`) and the previous
+//! table (`before`). These commands move tables between them:
+//!
 //! ```text
 //! PutMeasured: new table -> next                                every 10 minutes at most, by the leader
 //! UseMeasured: measured -> before, next -> measured             once the nodes have built their lookup structures

@@ -21,7 +21,8 @@ pub struct DesiredRoles {
 pub struct DesiredRole {
     /// Whether the node is a standby, which replicates the log but does not vote.
     pub learner: bool,
-    /// Whether the node is drained, so that it does not lead and signals that queries should go elsewhere.
+    /// Whether the node is drained. A drained node does not act as leader, and signals that queries should go to other
+    /// nodes.
     pub drained: bool,
     /// The ID of the node that replaces this node as a voter. The replaced node is then removed, or becomes a standby
     /// if `learner` is set.

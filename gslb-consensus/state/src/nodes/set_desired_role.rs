@@ -60,7 +60,8 @@ impl Change for SetDesiredRole {
 }
 
 impl SetDesiredRole {
-    /// Returns the inverse command, or `None` if a replacement is involved, because the vote may already be moving.
+    /// Returns the command that undoes this role change. Returns `None` if a node replacement is involved, because the
+    /// Raft vote may already be moving to the replacement node.
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
         let DesiredRole { learner, drained, replaced_by } = before.desired_roles.role(self.id);
         let is_plain = self.replaced_by.is_none() && replaced_by.is_none();

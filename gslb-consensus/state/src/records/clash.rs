@@ -90,7 +90,8 @@ pub(super) fn steered_types(config: &Config, name: &DnsName) -> Vec<u16> {
     given.chain(steered.records.keys().filter_map(|type_name| type_number(type_name))).collect()
 }
 
-/// Returns the conflict, if any, with a zone, delegation, DNAME or steered wildcard at or above `name`.
+/// Returns the reason why a dynamic record at `name` conflicts with a zone, delegation, DNAME or steered wildcard at or
+/// above that name. Returns `None` if there is no conflict.
 fn clash_above(config: &Config, zone: &Zone, name: &DnsName, rtype: u16) -> Option<String> {
     if let Some(other) = config.zone_of(name).filter(|parent| parent.name != zone.name) {
         return Some(format!("{name} is in the zone {}", other.name));

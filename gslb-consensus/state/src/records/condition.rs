@@ -22,7 +22,7 @@ pub struct Condition {
 }
 
 impl Condition {
-    /// Checks the prerequisite. If `with_hidden` is set, dynamic records that the traffic file hides count too.
+    /// Checks the prerequisite. If `with_hidden` is set, dynamic records count even if the traffic file overrides them.
     ///
     /// # Errors
     /// Returns a refusal whose message starts with the RCODE name from RFC 2136 2.2 if the prerequisite is not met.

@@ -189,8 +189,8 @@ fn update_of(conditions: Vec<Condition>, edits: Vec<Edit>, is_dynamic: bool) -> 
     }
 }
 
-/// Generates mostly names that the traffic file does not define. Edits of defined names may be refused, which discards
-/// the whole update.
+/// Generates mostly names that are absent from the traffic file. An edit of a name in the file may be refused, which
+/// discards the whole update.
 fn any_name() -> impl Strategy<Value = DnsName> {
     let free = ["x.a.example.", "y.x.a.example.", "_x.w.a.example."];
     let taken = ["host1.a.example.", "www.a.example.", "x.b.example."];
@@ -240,8 +240,8 @@ fn the_limit_below_a_wildcard_refuses_the_same_edit_as_the_reference() {
     let mut start = Bench::new(Generation::NEWEST, 1, FILE).state;
     let zone = Arc::clone(&start.config.zones[&name("a.example.")]);
     let below = (1..BELOW_WILDCARD_MAX).map(|number| name(&format!("_{number:05}.w.a.example.")));
-    // Also add two names that sort right before and right after the names below the wildcard. They must not count
-    // towards the limit.
+    // Also add two names outside the wildcard that sort right before and right after the names below it. They must not
+    // count towards the limit on names below a wildcard.
     for owner in below.chain(["v.a.example.", "w0.a.example."].map(name)) {
         let record = RecordRef { owner: owner.wire(), rtype: TXT, ttl: 60, rdata: b"\x01x" };
         store(&mut start, &zone, &owner, [record]);

@@ -31,8 +31,9 @@ impl State {
         })
     }
 
-    /// Returns the configuration as served, with the dynamic records merged into its zones. Also adds the copies of
-    /// steered wildcards that dynamic names below a wildcard require.
+    /// Returns the configuration that the nodes serve, with the dynamic records merged into its zones. A dynamic name
+    /// below a steered wildcard can stop the wildcard from matching other names, so the result also has copies of the
+    /// wildcard for those names.
     pub fn served_config(&self) -> Arc<Config> {
         let whole = self.with_secondary_zones();
         if self.dynamic_records.is_empty() {
@@ -137,8 +138,8 @@ mod tests {
         assert!(bench.state.records_of_zone(zone).iter().count() == zone.records.len());
         bench.put(FILE);
         assert_eq!(served(&bench.state).0, alone);
-        // Repeat the test with a wildcard that a later traffic file adds. The wildcard hides a dynamic record, and must
-        // still match that record's name.
+        // Repeat the test with a wildcard that a later traffic file adds. The wildcard takes precedence over an
+        // existing dynamic record, so it must still match that record's name.
         let later = "\n[[names]]\nname = \"*.new.a.example\"\npool = \"web\"\n";
         bench.done(update(vec![add("x.new.a.example.", "A", "192.0.2.7")]));
         bench.done(update(vec![add("_y.x.new.a.example.", "TXT", "y")]));

@@ -1,5 +1,5 @@
-//! Per-name lookups in a zone merged with its dynamic records. Functions here do not scan the whole zone unless
-//! documented.
+//! Per-name lookups in a zone merged with its dynamic records. A function in this module scans the whole zone only if
+//! its documentation states that.
 
 use super::DynamicRecords;
 use super::clash::{clash, steered_wildcard};
@@ -26,7 +26,8 @@ pub struct ZoneAdditions<'s> {
 }
 
 impl<'s> ServedZone<'s> {
-    /// Collects the zone's additions by scanning all its dynamic records.
+    /// Collects the records and wildcard copies that the zone serves in addition to the traffic file. This scans all
+    /// dynamic records of the zone.
     pub fn additions(self) -> ZoneAdditions<'s> {
         let mut additions = ZoneAdditions::default();
         let mut previous: Option<&DnsName> = None;
@@ -38,8 +39,8 @@ impl<'s> ServedZone<'s> {
             additions.records.extend(records);
             let previous = previous.replace(name);
             let Some(wildcard) = steered_wildcard(self.config, self.zone, name) else { continue };
-            // Skip ancestors that are at or above the previous name. Names are visited in canonical order, so those
-            // ancestors already have records or a wildcard copy.
+            // Skip the ancestors that this name shares with the previous name, and the previous name itself. Names are
+            // visited in canonical order, so those names already have records or a wildcard copy.
             let is_new = |above: &DnsName| previous.is_none_or(|previous| !previous.is_in(above));
             let above = successors(name.parent(), DnsName::parent);
             let above = above.take_while(|ancestor| {
@@ -83,8 +84,8 @@ impl<'s> ServedZone<'s> {
         self.declared(name).next().or_else(dynamic).or_else(copy)
     }
 
-    /// Returns all names at or below `name` that have records (even hidden ones), are steered or are a zone apex. Names
-    /// may repeat, and wildcard copies are omitted.
+    /// Returns all names at or below `name` that have records, are steered or are a zone apex. Dynamic records count
+    /// even if the traffic file overrides them. Names may repeat, and wildcard copies are omitted.
     pub fn all_at_and_below(self, name: &DnsName) -> impl Iterator<Item = DnsName> {
         let dynamic = self.dynamic.at_and_below(&self.zone.name, name);
         self.declared(name).chain(dynamic.map(|(name, _)| name.clone()))
@@ -112,7 +113,7 @@ impl<'s> ServedZone<'s> {
         own.map(|own| self.served(name, own)).unwrap_or_default()
     }
 
-    /// Filters `own`, the dynamic records of a name, to the records that the traffic file does not hide.
+    /// Returns the dynamic records of a name, given in `own`, without the records that the traffic file overrides.
     fn served(self, name: &DnsName, own: &'s Records) -> Vec<RecordRef<'s>> {
         let mut records: Vec<RecordRef<'s>> = own.iter().collect();
         let mut known = None;

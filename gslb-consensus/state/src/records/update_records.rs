@@ -153,15 +153,16 @@ impl UpdateRecords {
                 }
                 Edit::Remove { rtype, data, .. } => {
                     let is_removed = own.remove(*rtype, data.as_deref());
-                    // Operators may remove dynamic records that the traffic file hides. A DNS update is refused
-                    // instead, because its client would assume that the RRset is gone.
+                    // Refuse to remove records that the traffic file defines. As an exception, an operator may remove a
+                    // dynamic record that the file overrides. A DNS update may not, because its client would assume
+                    // that the RRset is gone, while the file's records are still served.
                     if self.is_dns_update || !is_removed {
                         check_removal(&state.config, zone, name, *rtype, data.as_deref())?;
                     }
                 }
             }
-            // If the name was just created or emptied, store it now. The limit on names below a wildcard counts the
-            // stored names at each edit.
+            // Store the name immediately if this edit created or emptied it. Each later edit is checked against the
+            // limit on names below a wildcard, and that check counts only stored names.
             if own.is_empty() != was_empty {
                 state.put_dynamic_records(zone, name, own)?;
             }

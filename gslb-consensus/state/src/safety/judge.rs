@@ -159,8 +159,9 @@ impl State {
             && self.region_in(pool, region).up > 0
     }
 
-    /// Refuses a command that leaves a pool in use without any region that is up, since that would be a self-inflicted
-    /// outage. Also refuses a command that leaves only regions of weight 0, which were deliberately given no traffic.
+    /// Refuses a command that takes away the last working region of a pool that a steered name uses, since that would
+    /// be a self-inflicted outage. Also refuses a command that leaves only regions of weight 0, which were deliberately
+    /// given no traffic.
     ///
     /// Pools with one region are exempt, because their clients stay on that region; see [`State::stuck_names`].
     pub(crate) fn check_remaining_regions(
@@ -196,8 +197,7 @@ impl State {
             |state: &Self, pool: &Pool| state.remaining(pool, None, None).max(Remaining::Down);
         let used: LazyCell<BTreeSet<&PoolId>, _> =
             LazyCell::new(|| self.config.names.values().map(|name| &name.pool).collect());
-        // If the command lowered the best kind of region that remains in a pool, returns the pool's ID and the new
-        // kind.
+        // Returns the pool's ID and the status of its best remaining region, if the command made that status worse.
         let worse = |pool: &Arc<Pool>| {
             let was = before.config.pools.get(&pool.id).filter(|was| !has_single_region(was))?;
             if self.first_region_takes_traffic(pool) {
@@ -232,8 +232,8 @@ impl State {
     /// Returns whether the first region of a pool is up and has a weight. This shortcut avoids a full evaluation for
     /// most pools.
     fn first_region_takes_traffic(&self, pool: &Pool) -> bool {
-        // Skip the shortcut before format generation 13, where an endpoint that is forced up but fails its probes does
-        // not count as up.
+        // Skip the shortcut before format generation 13. The shortcut counts every forced-up endpoint as up, but older
+        // generations count it only if it also passes its probes.
         let first = pool.endpoints.first().filter(|_| self.generation >= Generation::THIRTEENTH);
         let region = first.map(|endpoint| self.region_in(pool, &endpoint.region));
         region.is_some_and(|region| region.is_up() && region.weight > 0)

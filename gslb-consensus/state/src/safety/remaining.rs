@@ -15,7 +15,7 @@ use gslb_model::{AllDown, Pool, PoolId, RegionId, SteeredName, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The best kind of region that remains to serve a pool, ordered from worst to best.
+/// The status of the best region that remains to serve a pool. The variants are ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Remaining {
     /// No region remains, either because there is none or because operators have taken all of them out.
@@ -41,8 +41,8 @@ impl Family {
 }
 
 impl State {
-    /// Returns the best kind of region that remains in a pool without the region `gone`, optionally for one address
-    /// family.
+    /// Returns the status of the best region that remains in a pool if the region `gone` is removed. If `family` is
+    /// given, only endpoints of that address family count.
     pub fn remaining(
         &self,
         pool: &Pool,
@@ -50,8 +50,8 @@ impl State {
         family: Option<Family>,
     ) -> Remaining {
         let state = |endpoint| self.endpoint_state(pool, endpoint).0;
-        // Before format generation 13, an endpoint that is forced up but fails its probes counts as up only in checks
-        // for drills.
+        // From format generation 13 on, a forced-up endpoint counts as up even if it fails its probes. In older
+        // generations, such an endpoint counts as up only if `gone` is set, as in the checks for drills.
         let counts_forced = self.generation >= Generation::THIRTEENTH || gone.is_some();
         let is_up = |endpoint| {
             state(endpoint) == EndpointState::Up
@@ -83,11 +83,11 @@ impl State {
         others.map(takes).max().unwrap_or(Remaining::Nothing)
     }
 
-    /// Returns the pools that a drill of `region` affects, which are its pools that also have another region. Clients
-    /// of single-region pools stay on the region.
+    /// Returns the pools that a drill of `region` affects. These are the pools that contain `region` and at least one
+    /// other region. Clients of single-region pools stay on the region.
     ///
-    /// If all of the region's pools have no other region, returns them all, so that the drill is refused. Before format
-    /// generation 14, it always returns all of the region's pools.
+    /// If `region` is the only region in each of its pools, returns all those pools, so that the drill is refused.
+    /// Before format generation 14, single-region pools are never left out.
     pub(crate) fn drilled_pools(
         &self,
         region: &RegionId,
@@ -104,9 +104,9 @@ impl State {
 
     /// Returns whether drills skip a pool because it has only one region.
     pub(crate) fn is_spared_by_drills(&self, pool: &PoolId) -> bool {
-        // Skip such pools from format generation 14 on, and also in generation 1, which an observer's state always has.
-        // An observer receives these drills only from members that skip such pools. A real cluster of generation 1 has
-        // no drills.
+        // Drills skip single-region pools from format generation 14 on. Also skip them in generation 1, because an
+        // observer's state always has that generation, and an observer receives such drills only from members that skip
+        // these pools. A real cluster of generation 1 is unaffected, because it has no drills.
         let is_known =
             self.generation >= Generation::FOURTEENTH || self.generation == Generation::FIRST;
         is_known && self.config.pools.get(pool).is_some_and(|pool| has_single_region(pool))

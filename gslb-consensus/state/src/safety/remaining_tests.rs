@@ -33,7 +33,7 @@ fn state(pools: &[(&str, &str)]) -> State {
     let mut file = TrafficFile::extending(DOCUMENT);
     for (n, (pool, endpoints)) in pools.iter().enumerate() {
         let name = file.name(format!("{pool}.g.example"), pool);
-        // A pool that is named after a policy uses that policy for its steered name.
+        // The pools `nodata`, `servfail` and `sorry` each get a steered name that uses the policy of the same name.
         if matches!(*pool, "nodata" | "servfail" | "sorry") {
             name.policy(pool);
         }
@@ -139,7 +139,7 @@ fn names_are_stuck_without_another_region() {
         (drain(region("fra")), &out),
         (set_override(region("fra"), OverrideKind::ForceDown, 60_000), &out),
         (set_override(region("fra"), OverrideKind::ForceUp, 60_000), &Vec::new()),
-        // A region of weight 0 is still up, so the policies' settings for a pool without any region up do not apply.
+        // A region of weight 0 is still up, so no policy's `all_down` setting applies.
         (weigh("fra", 0), &with_family),
         (weigh("fra", 1), &Vec::new()),
         (drain(region("iad")), &Vec::new()),
@@ -163,7 +163,7 @@ fn drill_skips_single_region_pools() {
     assert_eq!(first_state(&during, "web"), EndpointState::Drained);
     assert_eq!(first_state(&during, "nodata"), EndpointState::Up);
     assert_eq!(stuck(&during), ["fra: nodata Region"]);
-    // Generation 13 does not skip single-region pools, so it refuses this drill.
+    // In format generation 13, drills do not skip single-region pools, so the same drill is refused.
     let old = State { generation: Generation::THIRTEENTH, ..before.clone() };
     let Err(Reply::Refused { code, message, .. }) = old.dry_run(drill("fra")) else { panic!() };
     assert_eq!(code, RefusalCode::Drill);
@@ -205,8 +205,8 @@ fn region_removal_requires_traffic_to_move() {
             (message, reason) => message.is_none() && reason.is_none(),
         };
         assert!(fits, "{}: {message:?}", command.summary());
-        // `apply` does not repeat this check, so it accepts the same command. Replaying a logged command must give the
-        // same result in every version.
+        // `apply` does not check whether any traffic would move, so it accepts the same command. Replaying a logged
+        // command must give the same result in every version.
         if !matches!(command, Command::StartDrill(_)) {
             assert!(state(pools).dry_run(&command).is_ok(), "{}", command.summary());
         }

@@ -87,12 +87,13 @@ impl State {
         self.region_in(pool, &only.region).out_reason() == Some(OutReason::TakenOut)
     }
 
-    /// Returns the answer that clients still receive after their region was taken out. Returns `None` if they move to
-    /// another region, or if the region is in service. `is_out` means that operators have taken out all its endpoints.
+    /// Returns the answer that clients still receive after their region was taken out. Returns `None` if the clients
+    /// move to another region, or if the region is in service. `is_out` is true if operators have taken out all
+    /// endpoints of the region.
     fn still_gets(&self, pool: &Pool, region: &RegionId, is_out: bool) -> Option<StillGet> {
         let is_drilled =
             || self.drills.running.values().any(|drill| drill.applies_to(&pool.id, region));
-        // Clients move only if the best remaining region ranks higher than `threshold`.
+        // Clients move only if the status of the best remaining region is better than `threshold`.
         let threshold = if self.is_set_to_zero(pool, region) {
             Remaining::WithoutWeight
         } else if is_out || is_drilled() {

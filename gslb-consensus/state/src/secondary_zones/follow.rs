@@ -26,8 +26,8 @@ impl State {
             }
             let known = self.known_zone(&apex, before);
             let catalog = &member.catalog;
-            // Request a full transfer if the zone's member name in the catalog changed (RFC 9432 5.4). The old records
-            // are served until that transfer completes.
+            // Request a full transfer if the zone's catalog entry (RFC 9432 5.4) or the catalog's configuration
+            // changed. The old records are served until that transfer completes.
             let source_changed = known.member_of.as_ref() != Some(&member)
                 || before.zones.get(catalog) != self.config.zones.get(catalog);
             next.insert(apex, self.renewed(known, Some(member), source_changed));
@@ -49,7 +49,7 @@ impl State {
         }
     }
 
-    /// Updates the catalog members after the NS records of the declared zone `apex` changed.
+    /// Updates the member zones of the catalogs after the NS records of `apex`, a zone of the traffic file, changed.
     ///
     /// This evaluates all zones, so it returns early if the change cannot affect any member. The shortcut matters
     /// because the first transfer of every zone changes NS records.
@@ -136,7 +136,7 @@ impl State {
         for (apex, known) in self.secondary_zones.iter() {
             let Some(previous) = &known.member_of else { continue };
             let member = match listed.get(&previous.catalog) {
-                // The catalog has expired, so its members stay unchanged (RFC 9432 5.1).
+                // The catalog has expired, so its member zones stay unchanged (RFC 9432 5.1).
                 Some(None) => Some(previous.clone()),
                 _ => by(&previous.catalog, apex).map(|own| {
                     let next =
@@ -170,7 +170,8 @@ impl State {
         let Some(above) =
             declared.get(&above.name).map_or(Some(above), |secondary| secondary.zone.as_ref())
         else {
-            // The parent zone has no records, so its delegations are unknown. Keep only existing members.
+            // The parent zone has no records, so its delegations are unknown. Allow the zone only if it is already a
+            // catalog member.
             return self
                 .secondary_zones
                 .get(apex)

@@ -1,5 +1,8 @@
 //! Zones whose records come from a primary server by zone transfer.
 //!
+//! The traffic file or a catalog zone declares each zone. Queries for it get SERVFAIL before its first transfer and
+//! after it expires.
+//!
 //! ```text
 //! traffic file: primaries --+--> no records --PutTransfer--> records --NoteRefresh: expired--> no records
 //! catalog zone: members ----+    (SERVFAIL)                  |  ^

@@ -17,7 +17,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutTransfer {
     pub zone: DnsName,
-    /// The `index` of the secondary zone that the changes are based on.
+    /// The log index of the zone version that the changes are based on (the secondary zone's `index` field).
     pub base: u64,
     pub chunks: Vec<ChunkName>,
     pub rest: ChunkBytes,

@@ -6,8 +6,8 @@ use gslb_model::zone::{Records, RecordsBuilder, type_mnemonic};
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone};
 use std::sync::Arc;
 
-/// Record count from which a zone is large. The trial build that checks a transfer of a large zone compiles only the
-/// changes instead of the whole zone.
+/// Minimum number of records in a large zone. To check the cost of a transfer, the node compiles a small zone
+/// completely, but only the changes of a large zone.
 const LARGE_ZONE_RECORDS: usize = 4_096;
 
 impl State {
@@ -41,11 +41,11 @@ impl State {
         next.with_secondary_zones()
     }
 
-    /// Returns a state that serves only the zone `apex`, for the trial build that checks the cost of a transfer.
-    /// `previous` is the state before the transfer.
+    /// Returns a state that serves only the zone `apex`. The node compiles this state as a test, to check the cost of a
+    /// transfer. `previous` is the state before the transfer.
     ///
-    /// The cost of building the returned state does not depend on other zones. Steered names are omitted because they
-    /// only make answers smaller.
+    /// Other zones are omitted, so that they do not affect the cost. Steered names are omitted because they only make
+    /// answers smaller.
     ///
     /// Returns `None` for a catalog, and for a change to a large zone, which is cheaper to compile incrementally.
     pub fn transferred_zone_alone(&self, previous: &Self, apex: &DnsName) -> Option<Self> {

@@ -32,7 +32,8 @@ pub(super) enum Catalogs {
     Unsettled,
     /// The configuration declares no catalog.
     Absent,
-    /// The last evaluation changed nothing. The set holds the zones that are listed in a catalog or are members.
+    /// The last evaluation of the catalogs changed nothing. The set holds the zones that a catalog lists and the
+    /// current member zones.
     Settled(Arc<BTreeSet<DnsName>>),
 }
 

@@ -1,5 +1,8 @@
 //! Encodes and decodes snapshots of the state.
 //!
+//! The cluster's format generation determines which snapshot format is written. From format 11 on, each format appends
+//! fields to the format listed before it.
+//!
 //! ```text
 //! format 3:  the state before there were generations; written in generation 1
 //! format 4:  the state; written in generation 2
@@ -150,8 +153,9 @@ impl State {
         check_generation(check_no_trailing_bytes(state, body)?)
     }
 
-    /// Lowers the state to format generation 14 if it uses no field that requires snapshot format 13. Release b4a7068
-    /// can then read a backup of it. The leader raises the generation again after a restore.
+    /// Lowers the state from format generation 15 to 14 if it uses no field that requires snapshot format 13. A backup
+    /// of the state is then readable by the older release b4a7068. The leader raises the generation again after a
+    /// restore.
     #[must_use]
     pub fn in_previous_format_if_lossless(mut self) -> Self {
         if self.generation == Generation::FIFTEENTH

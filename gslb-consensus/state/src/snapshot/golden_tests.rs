@@ -215,8 +215,8 @@ fn kinds_of(generation: u16) -> Vec<u16> {
     (0..1_000).filter(is_in_generation).filter(|kind| is_known_kind(*kind)).collect()
 }
 
-/// Command kinds of format generation 2 for which no released node logged a sample of reasonable size. The golden tests
-/// in their own modules cover them instead.
+/// Command kinds of format generation 2 that have no sample in this file, because no released node logged one of
+/// reasonable size. The golden tests in each command's own module cover them instead.
 const NOT_LOGGED: [u16; 6] = [34, 40, 81, 85, 88, 100];
 
 /// The golden commands of format generation 2 are taken from the log of a released node.

@@ -61,8 +61,8 @@ impl State {
         self
     }
 
-    /// Adapts a restored state to a new cluster that no other node has joined yet. Node IDs must match the certificates
-    /// that the cluster was created with.
+    /// Resets the node ID counter, for a restore into a new cluster that no other node has joined yet. The nodes added
+    /// next must get the IDs in the certificates that were created with that cluster.
     pub fn with_new_cluster_node_ids(mut self) -> Self {
         self.last_node_id = self.nodes.keys().copied().max().unwrap_or(0);
         self

@@ -49,7 +49,7 @@ impl ClearOverride {
 }
 
 impl State {
-    /// Returns a hint for an operator who tries to clear a region that has no region-wide override. The hint names a
+    /// Returns a hint for an operator who tries to clear a region-wide override that does not exist. The hint names a
     /// drill or a narrower override in that region, and explains how to end it.
     pub fn hint_for_clear(&self, target: &OverrideTarget) -> Option<String> {
         let OverrideTarget::Region(region) = target else { return None };

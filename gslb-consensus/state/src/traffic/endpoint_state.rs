@@ -68,9 +68,9 @@ impl State {
 
     /// Returns the states of a pool's endpoints, in pool order.
     ///
-    /// If operators have taken out all endpoints, clients still receive some of them. An endpoint then counts as
-    /// drained if it would be up without the override of its region. All other endpoints count as forced down, so that
-    /// they are served last.
+    /// If operators have taken out all endpoints, clients must still receive some of them, so the states are adjusted
+    /// to prefer working endpoints. An endpoint counts as drained if it would be up without the override of its region.
+    /// All other endpoints count as forced down, which makes them the last choice.
     pub fn endpoint_states(&self, pool: &Pool) -> Vec<EndpointState> {
         let states = pool.endpoints.iter().map(|endpoint| self.endpoint_state(pool, endpoint).0);
         let states: Vec<EndpointState> = states.collect();

@@ -24,8 +24,8 @@ impl State {
 
     /// Updates the derived state of the pools in the scope `touched`.
     pub(crate) fn reconcile_pools(&mut self, touched: &Scope) {
-        // Before format generation 13, recompute every pool, as older members do. The result should be the same, but
-        // this rules out divergence.
+        // Before format generation 13, recompute every pool, as older members do. Recomputing only the touched pools
+        // should give the same result, but any difference would make the members diverge.
         let touched =
             if self.generation < Generation::THIRTEENTH { &Scope::Cluster } else { touched };
         let config = Arc::clone(&self.config);

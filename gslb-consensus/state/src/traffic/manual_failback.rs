@@ -34,7 +34,8 @@ impl State {
         self.update_failback_by_policies(pool);
     }
 
-    /// Like `update_failback`, but for changes in which no probe result changed.
+    /// Updates a pool's failback state for each policy with manual failback. Unlike `update_failback`, it assumes that
+    /// no probe result changed.
     pub(super) fn update_failback_by_policies(&mut self, pool: &Pool) {
         let config = Arc::clone(&self.config);
         for failover in manual_failovers(&config, &pool.id) {
@@ -76,7 +77,7 @@ impl State {
         tiers.push(here.difference(&named).copied().collect());
 
         let serving = self.first_up(pool, &tiers, |region| !self.awaits_failback(&pool.id, region));
-        // If every region that is up awaits failback, the first of them must take the traffic.
+        // If all regions that are up await failback, the first of them in the failover order must take the traffic.
         let Some(at) = serving.or_else(|| self.first_up(pool, &tiers, |_| true)) else { return };
         let mut changes: Vec<(&RegionId, bool)> = Vec::new();
         if serving.is_none() && self.are_others_lost(pool) {
@@ -99,8 +100,8 @@ impl State {
         }
     }
 
-    /// Returns the first tier with an eligible region that is up. A region of weight 0 is chosen only if no other
-    /// qualifies.
+    /// Returns the index of the first failover tier that has an eligible region that is up. Regions of weight 0 count
+    /// only if no tier has such a region with a weight.
     fn first_up(
         &self,
         pool: &Pool,
@@ -118,17 +119,18 @@ impl State {
         first(1).or_else(|| first(0))
     }
 
-    /// Returns whether the regions that await failback have lost their replacement. This is the case if one of the
-    /// other regions has failed, or if there is no other region. Regions taken out by an operator or a drill do not
-    /// count as failed, because they will return.
+    /// Returns whether the regions that await failback have lost the regions that took over their traffic. This is the
+    /// case if any region that does not await failback has failed, or if all regions await failback. Regions taken out
+    /// by an operator or a drill do not count as failed, because they will return.
     fn are_others_lost(&self, pool: &Pool) -> bool {
         let regions = pool.regions();
         let mut others = regions.iter().filter(|id| !self.awaits_failback(&pool.id, id)).peekable();
         others.peek().is_none() || others.any(|id| self.is_lost(pool, id))
     }
 
-    /// Returns whether a region is down in a pool because of its probes rather than an operator or a drill. Endpoints
-    /// that were restarted while drained do not count, even if the drain ends before they recover.
+    /// Returns whether a region is down in a pool because of its probes rather than an operator or a drill. An endpoint
+    /// that failed while it was drained, for example during a restart, does not count as failed. This holds even if the
+    /// drain ends before the endpoint recovers.
     fn is_lost(&self, pool: &Pool, region: &RegionId) -> bool {
         let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
         let is_sick = |endpoint: &Endpoint| {

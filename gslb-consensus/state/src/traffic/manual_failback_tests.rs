@@ -75,7 +75,7 @@ fn failed_over_region_waits_until_resumed() {
     assert!(bench.waiting().is_empty());
     let fra = resume("fra", None);
     bench.refused_because(&fra, RefusalCode::NotFound, "is not waiting for failback");
-    // A region that no tier lists never awaits failback.
+    // A region that is not listed in the policy's failover order never awaits failback.
     bench.votes(&[("f1", false), ("s1", false)]);
     let since_ms = bench.state.time_ms;
     assert_eq!(bench.waiting_since(), [("fra", since_ms)]);
@@ -109,7 +109,8 @@ fn resume_uses_slow_start_if_region_had_no_traffic() {
         bench.votes(&[("f1", true), ("i1", true)]);
         bench.votes(&[("f1", false)]);
         bench.votes(&[("f1", true)]);
-        // Send 11 reports of one second each, so that any slow start caused by the recovery is over.
+        // Send 11 reports, each of which advances the clock by one second. Any slow start caused by the recovery is
+        // then over.
         (0..11).for_each(|_| bench.votes(&[("i1", true)]));
         assert_eq!(bench.kept_share("fra"), 1_000);
         bench.done(resume("fra", None));

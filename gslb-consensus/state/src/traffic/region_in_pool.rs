@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RegionInPool {
-    /// Number of endpoints that are served, considering both probes and overrides.
+    /// Number of endpoints that count as up, considering both probes and overrides.
     pub up: usize,
     /// Number of endpoints that pass their probes, ignoring overrides.
     pub healthy: usize,
@@ -35,7 +35,7 @@ pub enum OutReason {
 }
 
 impl RegionInPool {
-    /// Returns whether enough of the region's endpoints are served.
+    /// Returns whether enough of the region's endpoints count as up, considering both probes and overrides.
     pub fn is_up(&self) -> bool {
         self.up >= self.needs
     }
@@ -65,7 +65,7 @@ impl State {
         self.regions_if(pool, |endpoint| self.is_endpoint_served(pool, endpoint))
     }
 
-    /// Returns the status of each region of a pool, using `is_up` to decide which endpoints are served.
+    /// Returns the status of each region of a pool. `is_up` decides which endpoints count as up.
     pub fn regions_if<'p>(
         &self,
         pool: &'p Pool,

@@ -106,8 +106,8 @@ impl State {
         let of_region = |(region, here): (_, RegionInPool)| (region, here.is_up(), was_out(region));
         let regions: Vec<(&RegionId, bool, bool)> =
             self.regions_if(pool, is_up).into_iter().map(of_region).collect();
-        // Slow start needs a region that was already in service. Without one, a recovering region must take all traffic
-        // at once.
+        // A slow start requires another region that is already in service and can take the remaining traffic. Without
+        // one, a recovering region must take all traffic at once.
         let is_served = regions.iter().any(|(_, is_in, was_out)| *is_in && !was_out);
         for (region, is_in, was_out) in regions {
             if is_in != was_out {

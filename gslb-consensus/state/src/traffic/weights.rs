@@ -107,9 +107,11 @@ impl State {
         of_pool.map_or_else(|| self.region_weight(region), |w| w.weight)
     }
 
-    /// Returns the weight that determines a region's share of a pool's traffic. If the traffic file gives the pool a
-    /// weight for the region, that weight is scaled by the ratio of the region's effective weight to its configured
-    /// weight.
+    /// Returns the weight that determines a region's share of a pool's traffic. By default, this is the region's
+    /// effective weight.
+    ///
+    /// If the traffic file sets a weight for the region in this pool, that weight is used instead. A runtime weight
+    /// scales it proportionally: for example, halving the region's weight also halves its weight in the pool.
     pub fn share(&self, pool: &Pool, region: &RegionId) -> u16 {
         let weight = self.weight(&pool.id, region);
         let Some(share) = pool.weights.get(region) else { return weight };

@@ -202,10 +202,10 @@ changes! {
         /// Signs a zone's records with a new ZSK, or with the KSK again.
         #[at(PUT, "/v1/dnssec/{zone}/zone-key")]
         ZoneSigning(ZoneSigningRequest),
-        /// Stops signing a zone once its DS record has expired from caches.
+        /// Stops signing a zone once its DS record has expired from caches, or immediately with `force`.
         #[at(DELETE, "/v1/dnssec/{zone}")]
         DisableZone(DisableZoneRequest),
-        /// Stops signing a zone immediately; older clients send this instead of `force`.
+        /// Stops signing a zone immediately. Older clients use this change instead of `force`.
         #[own(POST, "/v1/changes")]
         UnsignZone(UnsignZoneRequest),
     }
@@ -213,7 +213,7 @@ changes! {
 
 impl ChangeRequest {
     /// Returns whether the request overrides the memory and CPU budget for large changes. Returns `None` if the change
-    /// needs no trial build to check that budget.
+    /// is not checked against that budget.
     pub fn overrides_budget(&self) -> Option<bool> {
         match self {
             Self::PlaceData(request) => Some(request.override_safety),

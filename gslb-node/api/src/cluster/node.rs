@@ -45,8 +45,8 @@ pub struct NodeReport {
     /// The state of the node's connection to each other node, by node ID.
     #[serde(default)]
     pub ways: BTreeMap<u64, Way>,
-    /// The endpoints that the node omits from answers while it is cut off from the cluster, because its own probes of
-    /// them fail.
+    /// The endpoints that the node omits from answers because they fail its own probes. This happens only while the
+    /// node is cut off from the cluster.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub subtracted: Vec<String>,
     /// The error of the last scheduled backup; null if that backup did not fail.
@@ -196,7 +196,7 @@ pub struct PlaceEdition {
     pub id: String,
     /// The build time of the oldest GeoIP database, in seconds since 1970; 0 if unknown.
     pub built_s: u64,
-    /// Whether the data locates addresses little more precisely than by country.
+    /// True if the node has loaded no GeoIP files and uses the coarse built-in table.
     pub coarse: bool,
     /// The reason why the current GeoIP files were rejected. While this field is present, the node uses older data or
     /// no data.
@@ -275,8 +275,7 @@ pub struct SigningReport {
     pub keys: String,
     /// The number of seconds until the first signature expires.
     pub ends_in_s: u64,
-    /// How long the node has served the current keys, in seconds. Applies to the zones that are not listed in
-    /// `changed`.
+    /// How long the node has served the current keys of all zones that are not listed in `changed`, in seconds.
     #[serde(default)]
     pub for_s: u64,
     /// The zones whose keys changed most recently, newest first.

@@ -8,11 +8,11 @@ use std::collections::BTreeSet;
 /// The progress of a node that has not activated a large change yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingChange {
-    /// The revision up to which the node serves health states, drains and weights.
+    /// The latest revision whose health states, drains and weights the node already uses in its answers.
     #[serde(with = "revision")]
     pub traffic_served: Revision,
-    /// The parts of the state, such as the traffic file or the DNSSEC keys, whose latest version has crashed the node
-    /// twice. The node serves their last working versions.
+    /// The parts of the state, such as the traffic file or the DNSSEC keys, that the node has given up building. The
+    /// latest version of each has crashed the node twice, so the node serves the last working version.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub failed: BTreeSet<ServingPart>,
 }

@@ -33,8 +33,8 @@ pub struct ConfigParams {
     /// Confirms that the caller has reviewed the names that the file removes, and accepts their removal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub confirmed: bool,
-    /// Indicates that the document is the current configuration with only one zone added or replaced. Such a request is
-    /// refused if it would approve sending secret headers to endpoints that await approval.
+    /// Indicates that the document is the current configuration with only one zone added or replaced. Such a request
+    /// cannot approve endpoints for a monitor's secret headers, and is refused if it would do so.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub one_zone: bool,
     /// The parts of a large configuration that the document contains, separated by commas. The document also contains

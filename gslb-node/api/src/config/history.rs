@@ -15,7 +15,8 @@ pub struct HistoryReply {
     /// The current time on the queried node, in ms since 1970. It is never earlier than the time of the last committed
     /// change.
     pub now_ms: u64,
-    /// The oldest revision whose configuration is known. It precedes the last entry of `applied`.
+    /// The oldest revision whose configuration is known. This is the configuration before the oldest entry of
+    /// `applied`.
     #[serde(with = "revision")]
     pub since: Revision,
     /// The retained configuration changes, newest first.

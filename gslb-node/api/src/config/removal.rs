@@ -3,9 +3,11 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Percentage of all names above which a removal is significant. It must also exceed [`SIGNIFICANT_NAMES`] names.
+/// Percentage of all names above which a removal is significant. The number of removed names must also exceed
+/// [`SIGNIFICANT_NAMES`].
 const SIGNIFICANT_PERCENT: usize = 30;
-/// Number of unqueried names that can always be removed at once, regardless of their share of all names.
+/// Number of names without queries that one change can remove without being significant, regardless of their share of
+/// all names.
 const SIGNIFICANT_NAMES: usize = 10;
 
 /// The names that would no longer be answered after a configuration change.
@@ -33,8 +35,8 @@ pub struct RemovedName {
 }
 
 impl Removal {
-    /// Returns whether clients would notice the removal, or whether it is so large that the wrong file may have been
-    /// applied.
+    /// Returns whether the removal is significant. It is significant if the removed names receive queries, or if they
+    /// are so many that the wrong file may have been applied.
     pub fn is_significant(&self) -> bool {
         self.queries > 0.0
             || (self.names > SIGNIFICANT_NAMES && self.names * 100 > self.of * SIGNIFICANT_PERCENT)

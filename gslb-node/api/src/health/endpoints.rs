@@ -141,7 +141,7 @@ pub enum Recovery {
 }
 
 impl Recovery {
-    /// Combines the probe phases of the nodes that consider an endpoint down.
+    /// Returns an endpoint's recovery progress, given the probe phase of each node that considers the endpoint down.
     ///
     /// Returns `None` unless every phase is known and shows a recovery.
     pub fn from_phases<'p>(phases: impl Iterator<Item = Option<&'p ProbePhase>>) -> Option<Self> {

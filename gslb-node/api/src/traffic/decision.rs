@@ -41,8 +41,8 @@ pub struct Explanation {
     pub revision: Revision,
     /// One step for each filter of the policy, followed by a step for the weights.
     pub steps: Vec<ExplainedStep>,
-    /// The basis of the decision: `up`, `all-sick` (nothing is up) or `all-out` (operators have taken everything out of
-    /// service).
+    /// The endpoints that the answer is drawn from: `up` (normal), `all-sick` (failing endpoints, because nothing is
+    /// up) or `all-out` (operators have taken everything out of service).
     pub basis: DecisionBasis,
     /// The action taken because no region is up: `all`, `last_good`, `fallback`, `nodata` or `servfail`; null if a
     /// region is up.

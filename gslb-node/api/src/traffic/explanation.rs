@@ -42,8 +42,8 @@ pub struct ExplainReply {
     /// One sentence on the answer that the client would get if its resolver sent ECS; null if the answer would be the
     /// same or the resolver already sends ECS.
     pub with_subnet: Option<String>,
-    /// One sentence on the answer to a query from the client's own address. Present only if the client's subnet spans
-    /// several locations, and most of the subnet gets a different answer than the client's address.
+    /// One sentence on the answer that a query sent directly from the client's address would get. Present only if the
+    /// client's subnet spans several locations, and most of the subnet gets a different answer than that address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from_own_address: Option<String>,
     /// The name of the node that produced the explanation.
@@ -59,7 +59,7 @@ pub struct ExplainReply {
     pub summary: String,
     /// The GeoIP data that was used.
     pub places: PlaceEdition,
-    /// For each filter in order, the reason for each region's rank.
+    /// For each filter in order, the reason for the rank that it gave each region.
     pub reasons: Vec<StepReasons>,
     /// The step-by-step decision; null unless the name is steered.
     pub decision: Option<Explanation>,

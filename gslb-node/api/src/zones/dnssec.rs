@@ -116,8 +116,8 @@ pub struct RolloverLine {
     /// The key tag of the second KSK.
     pub tag: u16,
     /// The stage of the second KSK: `next` (it starts signing once caches have it), `previous` (the parent still has
-    /// its DS record) or `retired` (caches may still need it). In an algorithm rollover, the key also signs all records
-    /// before it is published (`signing`) and after it is withdrawn (`leaving`).
+    /// its DS record) or `retired` (caches may still need it). An algorithm rollover adds two stages in which the key
+    /// signs all records without being published: `signing` (before publication) and `leaving` (after withdrawal).
     pub stage: RolloverStage,
     /// The start time of the stage, in ms since 1970.
     pub since_ms: u64,

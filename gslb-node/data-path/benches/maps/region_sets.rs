@@ -145,7 +145,8 @@ fn drained(state: &State) -> State {
     state.dry_run(Command::SetOverride(drain)).expect("other regions are left")
 }
 
-/// Returns the mean time in ns to answer a query for the name of a region set, with sources spread over all of IPv4.
+/// Returns the mean time in ns to answer a query for the steered name that uses region set number `set`. The source
+/// addresses of the queries are spread over all of IPv4.
 fn query_ns(published: &Published, set: usize, queries: u32) -> f64 {
     let query = request(0, 0, &format!("n{set}.g.example").parse().expect("a name"), rtype::A);
     let (mut worker, mut buffer) = (Worker::new(Arc::new(Identity::new(None, None))), [0; 1232]);

@@ -55,7 +55,8 @@ pub struct Counters {
     /// Responses that did not fit and were sent with the TC bit.
     pub truncated: Count,
     pub subnet: Count,
-    /// Queries for a CNAME that resolves to a steered name. Such a query counts for both names.
+    /// Queries for a CNAME that resolves to a steered name. Such a query counts for both the CNAME owner and the
+    /// steered name.
     pub aliased: Count,
     pub slow: Count,
     /// Queries that needed the slow path while its queue was full.

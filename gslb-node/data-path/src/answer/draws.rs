@@ -4,9 +4,9 @@
 //! draw = hash(replicated key, name, client, two-second window, sequence number)
 //! ```
 //!
-//! The sequence number counts the queries of one type that the node received from the client for the name within the
-//! window. It is 0 for the first query of each type, and the other inputs are equal on all nodes, so an A and an AAAA query
-//! that are sent together usually get the same region.
+//! A node numbers the queries that have the same client, name, type and window, starting at 0. This is the sequence
+//! number. All other inputs are equal on all nodes. An A and an AAAA query that are sent together therefore usually get
+//! the same draw, and so the same region.
 //!
 //! The workers of a node reserve sequence numbers from one table, so that they do not repeat each other's draws. Reservations
 //! double in size, which keeps a busy client from causing contention.

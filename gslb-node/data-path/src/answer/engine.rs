@@ -181,8 +181,8 @@ fn slow(worker: &Worker) -> Disposition {
 /// Chooses the reply to a query. Checks the query for errors first, and then answers by its name. For a steered name,
 /// stores the ID of the answer in `chosen`.
 ///
-/// The function is always inlined. The code for signed responses thus gets a separate copy and does not slow down
-/// unsigned responses.
+/// The function is always inlined, so that signed and unsigned responses each get their own copy of its code. The code
+/// for signed responses then does not slow down unsigned responses.
 #[inline(always)]
 pub(super) fn reply<'a>(
     worker: &mut Worker,
@@ -333,8 +333,8 @@ pub(super) fn steer<'a>(
         let draw = Draw { key: published.draw_key ^ steered.key, client, qtype, now_s: meta.now_s };
         steered.table.draw(class, worker.draws.next(draw))
     };
-    // If the draw found no answer, rank the regions now. Region sets that are ranked at query time have an empty
-    // decision table, and detecting them this late costs other queries nothing.
+    // If the draw found no answer, rank the regions now. A region set that is ranked at query time has an empty
+    // decision table, so its draw always fails. Detecting such sets only after the draw adds no cost to other queries.
     let (drawn, scope) = match drawn {
         Some(drawn) => (drawn, scope),
         None => match rank(worker, published, steered, qtype, edns, meta) {

@@ -7,7 +7,10 @@
 //!    `- Slow (unusual) / Drop (no query)                client -> row -> draw --' then header
 //! ```
 //!
-//! TCP, the slow path, tests and fuzzers call [`answer()`]. UDP runs the same two phases separately: it parses a whole
+//! The diagram shows two phases. The first parses the query and looks up its name. The second writes a pre-encoded
+//! response body, which for a steered name is drawn from the weighted answers for the client's class.
+//!
+//! TCP, the slow path, tests and fuzzers call [`answer()`], which runs both phases. UDP first parses a whole
 //! [batch](parse_batch) and then writes each [answer](answer_parsed). All mutable state is in the [`Worker`], and all
 //! DNS data is in the [`Published`](crate::compile::Published) serving set.
 //!

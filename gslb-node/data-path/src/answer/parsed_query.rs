@@ -77,7 +77,8 @@ impl ParsedQuery {
         }
     }
 
-    /// Returns the position in the class map where the lookup of the client's class will start.
+    /// Returns the position at which the lookup of the client's address will start in the class map, which maps
+    /// addresses to client classes. Returns `None` if the name has no class map.
     #[inline]
     fn home(&self, published: &Published, steered: &Steered, source: IpAddr) -> Option<Home> {
         let map = published.maps.get(usize::from(steered.map?))?;

@@ -33,8 +33,8 @@ pub(super) struct DnameRecords {
     pub(super) counts: [u16; 3],
 }
 
-/// Position of a name in the message. Its first `length` bytes are at offset `start`, and the remainder is at offset
-/// `rest`.
+/// Position of a compressed name in the message. The first `length` bytes of the name are at offset `start`, and the
+/// name continues at offset `rest`.
 #[derive(Clone, Copy)]
 struct NamePosition {
     start: usize,

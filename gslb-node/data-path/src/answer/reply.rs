@@ -36,8 +36,7 @@ pub(super) enum Content<'a> {
     Alias(StoredBody<'a>, StoredBody<'a>),
 }
 
-/// Records that follow the pre-encoded body of a response: none if it is unsigned, otherwise signatures and denial
-/// proofs.
+/// The signatures and denial proofs that follow the pre-encoded body of a response. An unsigned response has none.
 pub(super) trait Tail {
     /// Appends the records after a body that ends at offset `at`. Returns the total length and the record count of each
     /// section.

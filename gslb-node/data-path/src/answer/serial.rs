@@ -64,7 +64,8 @@ fn patch_soa(names: &Names, parsed_query: &ParsedQuery, message: &mut [u8]) -> O
                 let signature = soa.signatures.iter().find(fits)?;
                 data.copy_from_slice(signature);
             }
-            // The signatures directly follow the SOA record, so any other record ends the search.
+            // Stop at the first record after the SOA that is not a signature, because the SOA's signatures directly
+            // follow it.
             (_, Some(_)) => break,
             (_, None) => {}
         }

@@ -13,7 +13,7 @@ use crate::wire::ede::Ede;
 use crate::wire::edns::Edns;
 use crate::wire::question::Question;
 
-/// Number of trailing bytes that identify a signature uniquely.
+/// Number of bytes at the end of a signature that are enough to identify the signature.
 const SIGNATURE_SUFFIX_LENGTH: usize = 32;
 
 /// The signatures and denial proofs that follow the body of a signed response.

@@ -20,7 +20,7 @@ const SAMPLING_RETRY_QUERIES: u32 = 1_000;
 /// The state of one thread of the data path. It is never shared between threads.
 #[derive(Debug)]
 pub struct Worker {
-    /// Scratch space for [`answer`](super::answer()), which parses its own message.
+    /// Scratch space into which [`answer`](super::answer()) parses a single query that is not part of a batch.
     pub(super) parsed_query: Option<Box<ParsedQuery>>,
     /// The records of the most recent response for a name below a DNAME record.
     pub(super) dname_buffer: Box<[u8; redirect::RECORDS_LENGTH_MAX]>,

@@ -33,8 +33,8 @@ pub enum Proof {
     NotNeeded,
     /// A proof that the query name does not exist, because the answer comes from a wildcard.
     Wildcard,
-    /// Like `Wildcard`, but the body already contains the wildcard's denial record. The proof is added only if it is a
-    /// different record.
+    /// Like `Wildcard`, but the body already contains the NSEC or NSEC3 record of the wildcard. The proof for the query
+    /// name is added only if it is a different record.
     OtherThanWildcard,
     /// A proof that the name, or the type at that name, does not exist.
     Negative,
@@ -70,12 +70,13 @@ pub struct StoredBody<'a> {
     length: u16,
     base_length: u8,
     fixups: u16,
-    /// The records, followed by the offsets of their compression pointers and the rest of the arena.
+    /// The arena bytes from the body's records onwards. The records are followed by the offsets of their compression
+    /// pointers, and then by unrelated data.
     rest: &'a [u8],
 }
 
 impl BodyArenaBuilder {
-    /// Creates a builder that appends to a copy of `bytes`. The first of those bytes has the ID `start`.
+    /// Creates a builder that appends to a copy of `bytes`. `start` is the arena offset of the first of those bytes.
     pub(super) fn at(start: usize, bytes: &[u8]) -> Self {
         Self { start, bytes: bytes.to_vec() }
     }
@@ -260,8 +261,8 @@ impl StoredBody<'_> {
         Some(at + records.len())
     }
 
-    /// Like `write_after`, but for message offsets that a compression pointer cannot address. Repeats the owner name in
-    /// each record instead of pointing to its first occurrence.
+    /// Like `write_after`, but for a body that lands too far into the message for compression pointers to reach it.
+    /// Repeats the owner name in each record instead of pointing to its first occurrence.
     #[cold]
     #[inline(never)]
     fn write_with_repeated_owner(
@@ -311,8 +312,8 @@ impl StoredBody<'_> {
         Some(())
     }
 
-    /// Shifts the compression pointers by the length difference between the query name and the name that the body was
-    /// encoded for.
+    /// Adjusts the compression pointers to the length of the query name. The body may have been encoded for a shorter
+    /// name, in which case the pointers move by the difference in length.
     fn move_pointers(&self, out: &mut [u8], name_length: usize) -> Option<()> {
         let delta = u16::try_from(name_length.checked_sub(self.base_length.into())?).ok()?;
         if delta == 0 {

@@ -21,8 +21,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Maximum number of answer sources (a pool with its policy) whose encoded answers are cached while answers are signed
-/// in advance.
+/// Maximum number of entries in the cache of encoded answers that is used during pre-signing. The cache has one entry
+/// for each answer source (a pool with its policy).
 const CACHED_BODIES_MAX: usize = 64;
 
 /// An error in compiling a state. For a state that passed model validation, such an error is a bug.
@@ -54,11 +54,12 @@ pub struct Compiler {
     geoip: Option<PatchedGeoIp>,
     maps: Maps,
     pub(super) table_limits: TableLimits,
-    /// The GeoIP database and the class maps from a trial compilation of a state that may be committed next.
+    /// The GeoIP database and the class maps that were built for a proposed state. They are kept for reuse in case that
+    /// state is committed.
     next_geoip: Option<(PatchedGeoIp, Maps)>,
     declared: DeclaredNames,
     names: Option<BuiltNames>,
-    /// The name table from a trial compilation of a state that may be committed next.
+    /// The name table that was built for a proposed state. It is kept for reuse in case that state is committed.
     tried_names: Option<BuiltNames>,
     /// The signing keys of the signed zones.
     keys: Arc<ZoneKeys>,
@@ -84,8 +85,8 @@ impl Compiler {
         self.keys = keys;
     }
 
-    /// Adopts the results of a trial compilation, in which a clone of this compiler has compiled a state that may be
-    /// committed next.
+    /// Takes over the results of `tried`, a clone of this compiler that has compiled a proposed state as a trial. The
+    /// results can be reused if that state is committed.
     pub fn adopt_trial(&mut self, tried: Self) {
         let geoip_ptr =
             |compiler: &Self| compiler.geoip.as_ref().map(|places| Arc::as_ptr(&places.patched));
@@ -97,8 +98,9 @@ impl Compiler {
         self.tried_names = tried.names;
     }
 
-    /// Recompiles all names of the last state into one table, so that no overlay of changed names remains. This can be
-    /// slow, so run it on a clone of the compiler and then [adopt the names](Self::adopt_names).
+    /// Recompiles all names of the last state into one table, which removes the separate table of recently changed
+    /// names (the overlay). This can be slow, so run it on a clone of the compiler and then [adopt the
+    /// names](Self::adopt_names).
     ///
     /// # Errors
     /// Fails if a key can no longer sign.
@@ -110,15 +112,15 @@ impl Compiler {
         Ok(())
     }
 
-    /// Updates the compiled names with the changes that the compiler `later` has received since this clone was made.
-    /// Discards the compiled names if too much changed.
+    /// Brings the compiled names of this clone up to date with `later`, the compiler from which it was cloned. Discards
+    /// the compiled names if too much has changed since the cloning.
     pub fn catch_up(&mut self, later: &Self) {
         let both = self.names.take().zip(later.names.as_ref());
         self.names = both.and_then(|(own, later)| own.updated(&later.inputs));
     }
 
-    /// Adopts the name table of a clone of this compiler. Does so only if that table has a smaller overlay of changed
-    /// names, and its inputs differ from the current inputs only in records.
+    /// Adopts the name table of a clone of this compiler, if that table has fewer changes since its last full
+    /// compilation. Does nothing if the inputs of the two tables differ in anything other than DNS records.
     pub fn adopt_names(&mut self, copy: Self) {
         if let (Some(own), Some(other)) = (&mut self.names, copy.names)
             && other.names.overlay_size() < own.names.overlay_size()
@@ -183,7 +185,8 @@ impl Compiler {
         })
     }
 
-    /// Signs names of the backlog, and updates `published`, which must be the result of the last [`Self::update`].
+    /// Signs the answers of names in the signing backlog and stores the signatures in `published`. `published` must be
+    /// the result of the last [`Self::update`].
     ///
     /// # Errors
     /// Fails if a signature is not available. `published` can still be served.
@@ -285,7 +288,8 @@ impl Compiler {
     fn names(&mut self, state: &State) -> Result<BuiltNames, ZoneError> {
         let known = self.names.as_ref();
         let inputs = Inputs::of(state, &self.keys, known.map(|built| &built.inputs));
-        // Keep the name table from a trial compilation until the configuration changes, and try to reuse it then.
+        // Keep the name table that was built for a proposed configuration. When the configuration changes, try to reuse
+        // that table.
         let is_same_config = known.is_some_and(|built| built.inputs.has_same_zones(state));
         let tried = self.tried_names.take_if(|_| !is_same_config);
         let built = match known.into_iter().chain(&tried).find_map(|known| known.updated(&inputs)) {
@@ -296,7 +300,7 @@ impl Compiler {
     }
 }
 
-/// Appends the names that are served as copies of a steered wildcard to the declared names. Queries for a copy are
+/// Appends an entry to `steered` for each name that is served as a copy of a steered wildcard. Queries for a copy are
 /// counted as queries for its wildcard.
 fn add_copies(ids: &SteeredIds, steered: &mut Vec<Steered>) {
     let (table, bodies) = (Arc::default(), Arc::default());

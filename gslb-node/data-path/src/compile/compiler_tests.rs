@@ -174,8 +174,8 @@ fn same_pool_and_policy_share_table_and_map() {
     let mut fixture = Fixture::new(TWO_REGIONS);
     let published = fixture.compile();
     let maps: Vec<Option<u16>> = published.steered.iter().map(|s| s.map).collect();
-    // The names are in sorted order: `*.any` (no class map), `near` and `rule`. Class maps are numbered by pool and
-    // policy instead, so the map of `rule` comes first.
+    // The steered names are sorted: `*.any`, `near` and `rule`. The name `*.any` has no class map. Class maps are
+    // numbered in the order of pool and policy, so `rule` has map 0 and `near` has map 1.
     assert_eq!(maps, [None, Some(1), Some(0)]);
     assert_eq!(published.maps.len(), 2);
 }
@@ -298,8 +298,8 @@ fn each_family_uses_regions_that_serve_it() {
     assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
     fixture.vote("f2", false);
     assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "iad 100".into(), 0.0));
-    // With all IPv6 endpoints down, AAAA queries are still answered, because the types of a name must not depend on
-    // health.
+    // With all IPv6 endpoints down, AAAA queries are still answered, because the record types of a name must not depend
+    // on health.
     fixture.vote("i6", false);
     assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
 }

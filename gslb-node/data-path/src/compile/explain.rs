@@ -340,8 +340,8 @@ fn family_exclusion_reason(
     is_out.then(|| format!("has no {family} endpoint that is up, so it gets no {rtype} queries"))
 }
 
-/// Describes the current state of a pool's regions. The shares and the served endpoints come from `chosen`, which may
-/// be based on another state of the same pool, such as its last good state.
+/// Describes the current state of a pool's regions. The traffic shares and the served endpoints come from `chosen`.
+/// They may reflect an earlier state of the pool, such as the last state in which a region was up.
 fn regions(state: &State, view: &PoolView, chosen: &Chosen<'_>) -> Vec<ExplainedRegion> {
     let shares = shares(chosen.parts(chosen.query_kind));
     let frozen_ids: BTreeSet<&EndpointId> =

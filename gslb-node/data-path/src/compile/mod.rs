@@ -8,7 +8,9 @@
 //!                      map: address -> class --> table[class] -> row -> drawn answer -> body
 //! ```
 //!
-//! Region sets beyond the limits in `maps` have no class map and no rows. For them, `ranked` decides at query time.
+//! A static name resolves directly to its response body. For a steered name, the class map assigns the client's address
+//! to a client class, and an answer is drawn from the row of that class. Region sets that exceed the limits in module
+//! `maps` have no class map and no rows. Module `ranked` chooses their regions at query time.
 //!
 //! A **body** is the part of a response after the question. It is encoded at compile time and copied for each query. A
 //! **table** has one row for each client class, and names with the same policy and pool share a table. A **row** lists

@@ -1,4 +1,4 @@
-//! Combines the serving structure of one state with the traffic state of a later one.
+//! Combines the slow-to-compile part of one state (its structure) with the traffic state of a later state.
 //!
 //! The *structure* takes long to compile: the configuration, records, keys, latency table and GeoIP data. The *traffic
 //! state* only changes decision tables: health, overrides, weights, drills and load shedding. While a new structure is
@@ -56,8 +56,9 @@ pub fn with_structure_of(latest: &State, active: &State) -> Combined {
 
 /// Returns `latest` with the configuration and records of `active`.
 ///
-/// Objects that the new configuration removes or changes keep their traffic state from `active`. In `latest`, removed
-/// objects have no traffic state, and the health of a changed endpoint refers to its new address.
+/// If the new configuration removes or changes an object, the object keeps its health, overrides and other traffic
+/// state from `active`. The values in `latest` would be wrong: a removed object has none, and the health of a changed
+/// endpoint refers to its new address.
 pub fn with_zones_of(latest: &State, active: &State) -> Combined {
     let mut state = State {
         config: Arc::clone(&active.config),
@@ -193,7 +194,7 @@ fn defer_overrides(state: &mut State, active: &State, latest: &State) -> bool {
         is_deferred = true;
         let overrides = Arc::make_mut(&mut state.overrides);
         overrides.remove(target);
-        // Apply the override to the region's other pools immediately.
+        // If a region override is deferred for some pools, still apply it immediately to the region's other pools.
         if let OverrideTarget::Region(region) = target {
             let pools = config.pools.keys().filter(|pool| !stranded.contains(pool));
             for pool in pools.filter(|pool| config.pool_reaches(pool, region)) {

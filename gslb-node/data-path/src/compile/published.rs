@@ -24,7 +24,7 @@ pub struct Steered {
 }
 
 impl Steered {
-    /// Returns the statistics key of a name in lowercase wire format.
+    /// Returns the key that identifies the name `owner` in query statistics. `owner` must be in lowercase wire format.
     pub fn key_of(owner: &[u8]) -> u64 {
         name::hash(owner, name::STABLE_SEED)
     }

@@ -81,7 +81,8 @@ impl Cells {
         }
         let (more, least, _) =
             rates.select_nth_unstable_by(LARGEST_CELLS_MAX - 1, |a, b| b.total_cmp(a));
-        // Several cells may have exactly the smallest rate that is kept. Keep only as many of them as the limit allows.
+        // Several cells may tie for the lowest query rate that is kept. Keep only as many of the tied cells as the
+        // limit allows.
         let mut room = LARGEST_CELLS_MAX - more.iter().filter(|rate| **rate > *least).count();
         for cells in largest.groups.values_mut() {
             cells.retain(|(_, rate)| {
@@ -165,7 +166,8 @@ fn add_loads(deciders: &mut Deciders<'_>, group: Group<'_>, cells: &[Cell], load
     }
 }
 
-/// Converts class rates into sorted cells, so that floating-point sums over them are reproducible.
+/// Converts the query rates of client classes into cells. The cells are sorted, so that floating-point sums over them
+/// are reproducible.
 fn cells(classes: HashMap<Ranks, f64>) -> Vec<Cell> {
     let mut cells: Vec<Cell> = classes.into_iter().collect();
     cells.sort_unstable_by(|a, b| a.0.cmp(&b.0));

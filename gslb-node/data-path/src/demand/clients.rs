@@ -124,8 +124,8 @@ fn fraction_in_zones<'a>(state: &'a State, zones: &BTreeSet<DnsName>) -> BTreeMa
     names_by_group(&state.config).into_iter().map(|(group, names)| (group, part(&names))).collect()
 }
 
-/// Returns whether a whole pool is served as declared and passes its checks. Its client classes then need not be
-/// evaluated individually.
+/// Returns whether all endpoints of a pool are up, none fails its health checks, and the pool is served as declared.
+/// The client classes of such a pool need not be evaluated individually.
 fn is_fully_healthy(state: &State, pool: &Pool, checks: &Checks) -> bool {
     let is_good = |result| matches!(result, CheckResult::Passing | CheckResult::Unchecked);
     let mut endpoints = pool.endpoints.iter();

@@ -36,7 +36,8 @@ pub(super) enum AnswerContent<'d> {
 pub(super) struct Decider {
     answer_source: AnswerSource,
     classifier: Classifier,
-    /// The outcome before fences apply. Its cost grows with the pool, so it is computed once and not for each class.
+    /// The kind of answer that the pool gives, ignoring `fence` filters. It is computed once for all client classes,
+    /// because the work grows with the size of the pool.
     outcome: PoolOutcome,
     known: HashMap<Ranks, Arc<Decision>>,
 }
@@ -204,11 +205,12 @@ impl PoolRegions {
     }
 }
 
-/// Number of recent deciders that are cached, so that later pools can reuse their decisions. The limit bounds memory
-/// use.
+/// Number of recently used `Decider`s that are cached, so that later pools can reuse their steering decisions. The
+/// limit bounds memory use.
 const RECENT_MAX: usize = 8;
 
-/// The deciders of one state. A pool reuses the decisions of a recent pool with the same regions, health and policy.
+/// Creates and caches the `Decider`s of one state. A pool reuses the steering decisions of a recently evaluated pool
+/// with the same regions, health and policy.
 pub(super) struct Deciders<'s> {
     state: &'s State,
     /// The most recently used deciders, newest first.

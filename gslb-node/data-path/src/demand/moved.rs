@@ -37,9 +37,10 @@ pub(super) fn baseline_state(state: &State) -> State {
     }
 }
 
-/// Returns the clients that are steered away, grouped by the region that they would get with everything up and in
-/// service. A runtime weight of 0 counts as out of service. Any other runtime weight is a traffic dial, which leaves
-/// the region in service.
+/// Returns the clients that are steered away from their normal region, grouped by that region. The normal region is the
+/// one that a client gets when everything is up and in service.
+///
+/// A region with a runtime weight of 0 counts as out of service. Any other runtime weight leaves the region in service.
 pub fn moved(state: &State) -> Vec<Moved<'_>> {
     let baseline = baseline_state(state);
     let mut found: BTreeMap<&RegionId, (Vec<&DnsName>, BTreeMap<RegionId, f64>)> = BTreeMap::new();

@@ -25,7 +25,7 @@ struct Entry {
 }
 
 impl Sample {
-    /// Adds the queries sampled since the last call, which together represent `queries` queries.
+    /// Adds the `samples` taken since the last call. `queries` is the total number of queries that they represent.
     ///
     /// `now_s` must never decrease. If `samples` is empty, the queries are not counted, but that happens only at very
     /// low rates.
@@ -42,7 +42,8 @@ impl Sample {
             if !is_full && first.at_s > since {
                 break;
             }
-            // After dropping an entry, exclude the whole second in which it was recorded from the sample.
+            // When an entry is dropped, remove the whole second in which it was recorded from the period that the
+            // sample covers.
             since = since.max(first.at_s);
             self.entries.pop_front();
         }
@@ -93,7 +94,8 @@ mod tests {
         sample.add(100, 1_000, &[samples(1, 3), samples(2, 1)].concat());
         assert!((rate(&sample, 1) - 750.0).abs() < 1e-3 && (rate(&sample, 2) - 250.0).abs() < 1e-3);
         assert_eq!(sample.represented_queries(), 1_000);
-        // A second without queries doubles the covered period, so the rate is halved.
+        // The sample covers one second so far. Adding a second without queries doubles that period, so the rate is
+        // halved.
         sample.add(101, 0, &[]);
         assert_eq!(sample.covers_s(), 2);
         assert!((rate(&sample, 1) - 375.0).abs() < 1e-3);

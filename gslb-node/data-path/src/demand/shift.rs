@@ -29,7 +29,7 @@ impl Shift {
         let share_in = |shares: Option<&Shares>, region: &RegionId| {
             shares.map_or(0.0, |shares| share_of(shares, region))
         };
-        // Queries that a region loses count as moved, even if they are no longer answered.
+        // Count all queries that a region loses as moved, even if no other region takes them.
         let mut moved = 0.0;
         for (region, share) in before.into_iter().flat_map(|shares| shares.iter()) {
             self.load(region).now += rate * share;

@@ -19,7 +19,7 @@ const ROUNDS_MAX: usize = 24;
 /// Number of bisection steps in the search for the lowest achievable ratio of load to capacity. They find the ratio to
 /// about 1 %.
 const BISECTION_STEPS: usize = 8;
-/// Overload factor that is too small to act on: half a percent.
+/// Ratio of load to capacity up to which an overload is ignored. It tolerates an overload of half a percent.
 const TOLERANCE_FACTOR: f64 = 1.005;
 /// The share that a region keeps if it sheds nothing, in per mille.
 const WHOLE: u16 = 1_000;
@@ -109,7 +109,8 @@ pub fn capacities(state: &State) -> BTreeMap<RegionId, f64> {
 /// Returns the regions that a change would overload, or overload further. Each region comes with three values in
 /// answers per second: its load before the change, its load after the change, and its capacity.
 ///
-/// `now` and `after` each pair a state with the demand, grouped by the configuration of that state.
+/// `now` and `after` each hold the demand and the state. The demand must be grouped by the pools and policies of that
+/// state.
 pub fn overloaded(now: (&Cells, &State), after: (&Cells, &State)) -> Vec<(RegionId, [f64; 3])> {
     let limits = capacities(after.1);
     if limits.is_empty() {

@@ -22,8 +22,8 @@ pub struct Tally {
     statics: Vec<(u64, f64)>,
 }
 
-/// When a tally is reduced to `lines_max` entries for steered names, it keeps at most `lines_max` divided by this
-/// number of non-steered names.
+/// When a tally is reduced in size, it may keep one non-steered name for every this many entries that are allowed for
+/// steered names.
 const LINES_PER_STATIC_NAME: usize = 4;
 
 /// The queries for one name from one location.

@@ -19,11 +19,11 @@ use std::collections::BTreeMap;
 /// The share of its traffic that an unrestricted region keeps, in per mille.
 pub const WHOLE: u16 = 1_000;
 
-/// Fixed-point value that represents all answers of a class while they are being split.
+/// Fixed-point value that represents 100 % of the answers to a client class.
 const ALL_ANSWERS: u64 = 1 << 40;
 
-/// Smallest share of the answers that is split further, 1/512 of all answers. It bounds the work, regardless of how
-/// many regions keep only part of their traffic.
+/// Smallest share of the answers that is split further: 1/512 of all answers. This limit bounds the work, however many
+/// regions keep only part of their traffic.
 const SPLIT_PART_MIN: u64 = ALL_ANSWERS >> 9;
 
 /// A choice of regions and the share of the answers that use it.
@@ -44,7 +44,8 @@ pub struct Portion {
 /// A list of portions with inline capacity for one per region plus one per failover tier.
 pub(super) type Portions = SmallVec<[Portion; 512]>;
 
-/// A share of the answers that still has to be split by whether each ramping region is in service.
+/// A share of the answers that still has to be split for ramping regions, which keep only part of their traffic. Each
+/// split gives one share with the region in service and one share without it.
 #[derive(Clone, Copy)]
 struct PendingPart {
     part: u64,
@@ -103,8 +104,8 @@ fn share_out(
     let mut pending: PerRegion<PendingPart> = PerRegion::new();
     pending.push(PendingPart { part: ALL_ANSWERS, out: RegionSet::default(), ramping });
     while let Some(PendingPart { part, out, ramping }) = pending.pop() {
-        // Leave the traffic in place rather than move it to regions that are down, taken out by an operator, or
-        // awaiting manual failback.
+        // Work out where the traffic would go without the regions in `out`. Leave the traffic in place if it would go
+        // to regions that are down, taken out by an operator, or awaiting manual failback.
         let health = health.with_out(out);
         choices(tiers, health, stages, &mut other);
         let is_worse = choose(tiers, health).basis > basis || (waits(&other) && !waits(&whole));
@@ -154,7 +155,7 @@ pub fn shares(parts: &[Part]) -> BTreeMap<usize, f64> {
     shares
 }
 
-/// Splits `part` of `whole` among candidates by weight, or evenly if none has a weight.
+/// Divides the fraction `part / whole` among the candidate regions by weight, or evenly if all weights are 0.
 pub(super) fn split_by_weight(
     candidates: impl Iterator<Item = Candidate> + Clone,
     part: u64,

@@ -15,7 +15,7 @@ pub struct RegionStatus {
     /// The number of the region's endpoints that are up, and their total number.
     pub endpoints: (usize, usize),
     pub weight: u16,
-    /// The region's traffic dial: the fraction to which its weight is turned down at runtime.
+    /// The region's traffic dial: its runtime weight as a fraction of its declared weight, at most 100 %.
     pub dial: Dial,
     /// The share of its traffic that the region keeps, in per mille. Drills, load shedding and slow start reduce it.
     pub kept_per_mille: u16,
@@ -24,7 +24,7 @@ pub struct RegionStatus {
     pub awaits_failback: bool,
 }
 
-/// The health basis on which regions were chosen, from best to worst.
+/// The health of the regions that were chosen. The variants are ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Basis {
     Up,
@@ -83,8 +83,8 @@ impl<'s> Health<'s> {
     }
 }
 
-/// Selects the regions of the first tier that has a region up. Falls back to the first tier with a servable region,
-/// which operators have not taken out, and finally to the first tier.
+/// Selects the regions that are up in the first tier that has any. If no region is up, selects from the first tier with
+/// a region that operators have not taken out. If there is no such region either, selects the whole first tier.
 pub(super) fn choose(tiers: &Tiers, health: Health<'_>) -> Selection {
     let pick = |basis, wanted: RegionSet| {
         let mut groups = tiers.groups().map(|tier| tier.intersection(wanted));

@@ -9,9 +9,11 @@ use smallvec::SmallVec;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// The region ranks of a client class. There is one row for each location-dependent filter, in policy order, and each
-/// row has one rank per region. If RTTs are measured, an extra last row has a 1 for each region that gets a few answers
-/// so that it can measure RTTs.
+/// The ranks that a client class gives to the regions. There is one row for each location-dependent filter, in policy
+/// order, and each row has one rank per region.
+///
+/// If RTTs are measured, there is an extra last row. A 1 in that row marks a region that gets a few answers, so that it
+/// can measure RTTs.
 pub type Ranks = Vec<Vec<u8>>;
 
 /// Row access to [`Ranks`], whether they are stored on the heap or on the stack.
@@ -75,7 +77,8 @@ impl Classifier {
         all.filter(|filter| filter.depends_on_location())
     }
 
-    /// Attributes the cost of the subsequent work to the policy, for the report of a trial compilation.
+    /// Attributes the cost of the subsequent work to the policy, so that the check of a proposed configuration can
+    /// report expensive policies.
     pub fn attribute_work(&self) {
         if let Some(policy) = &self.policy {
             geo::checkpoint::begin("policy", &policy.id);
@@ -111,7 +114,7 @@ impl Classifier {
         buffer.to_ranks()
     }
 
-    /// Overwrites `buffer` with the ranks of a client. Does not allocate.
+    /// Ranks the regions for `client`, and overwrites `buffer` with the result. Does not allocate.
     pub fn rank(&self, client: Client<'_>, buffer: &mut RankBuffer) {
         let client = Client { measured: self.measured.as_deref(), ..client };
         buffer.ranks.clear();
@@ -119,8 +122,8 @@ impl Classifier {
         let mut tied: PerRegion<Tied<'_>> = PerRegion::new();
         let regions = self.regions.iter().zip(0..=u8::MAX);
         tied.extend(regions.map(|(region, position)| Tied { group: 0, position, region }));
-        // Apply fences first, wherever they are in the policy, so that excluded regions do not use up the ranks of
-        // other filters.
+        // Apply `fence` filters first, wherever they are in the policy. Another filter may have only a few distinct
+        // ranks to assign, and must not spend them on excluded regions.
         for fence in self.filters().filter(|filter| matches!(filter, Filter::Fence(_))) {
             let ranks = ranks_within(&tied, |regions| fence.ranks(regions, client));
             regroup(&mut tied, &ranks);

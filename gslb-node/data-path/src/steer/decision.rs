@@ -36,8 +36,8 @@ pub struct Decision<'s> {
     tiers: Tiers,
     status: &'s [RegionStatus],
     stages: Option<&'s Stages>,
-    /// The second-choice regions that get `explored_percent` of the answers, so that their load balancers can measure
-    /// these clients.
+    /// The second-choice regions. They get `explored_percent` of the answers, so that their load balancers can measure
+    /// the RTT to this client class.
     explored: Option<Portion>,
     explored_percent: u64,
 }

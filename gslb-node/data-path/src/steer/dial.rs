@@ -6,6 +6,9 @@
 //!                       keeps 20 %          keep 80 %
 //! ```
 //!
+//! A region's dial is its runtime weight as a fraction of its declared weight. In the example, region `fra` is at 20 of
+//! 100, so it keeps 20 % of the traffic. The next group, regions `ams` and `iad`, keeps the other 80 %.
+//!
 //! A group keeps the share given by the highest dial among its regions that are up. Traffic that no group keeps returns
 //! to the first group. Health is applied first: failover tiers share traffic by their healthy endpoints, and a dial
 //! does not make a tier less healthy.
@@ -16,15 +19,15 @@ use super::stages::{Stage, Stages, UNIT};
 use super::tiers::Tiers;
 use gslb_state::Dial;
 
-/// A group of equally ranked regions that can receive traffic. `accepted_per_mille` is the share that the group's
-/// failover tier accepts of the traffic that earlier groups pass on.
+/// A group of equally ranked regions that can receive traffic. Earlier groups pass on the traffic that they do not
+/// keep. `accepted_per_mille` is the share of that traffic that this group's failover tier accepts.
 struct Group {
     selection: Selection,
     accepted_per_mille: u16,
 }
 
-/// Applies the traffic dials to the portions of a client class, so that each group of regions keeps only the share that
-/// its dial allows.
+/// Applies the traffic dials (reduced runtime weights) to the region choices in `portions`. Each group of equally
+/// ranked regions keeps only the share of its traffic that its dial allows.
 ///
 /// On entry, `portions` must be based on health alone. `health` must mark regions that await manual failback as down.
 pub(super) fn turn_down(
@@ -181,7 +184,7 @@ mod tests {
             ([0, 1, 2], [(100, 20), (100, 0), (0, 0)], [100.0, 0.0, 0.0]),
             ([0, 1, 2], [(0, 5), whole, whole], [100.0, 0.0, 0.0]),
             ([0, 1, 2], [(100, 0), (100, 0), (100, 0)], [100.0, 0.0, 0.0]),
-            // A weight above the declared weight takes no traffic from earlier groups.
+            // Raising a region's runtime weight above its declared weight takes no traffic from better ranked regions.
             ([0, 1, 2], [whole, (100, 900), whole], [100.0, 0.0, 0.0]),
             ([0, 0, 1], [whole, (100, 300), whole], [25.0, 75.0, 0.0]),
             ([0, 1, 2], [(3, 1), whole, whole], [33.33, 66.67, 0.0]),

@@ -10,6 +10,10 @@
 //! RTTs are measured --[decision: sends a few answers to the second choice]--> weighted choices
 //! ```
 //!
+//! The first three steps always run: they rank the regions, order them into tiers, and choose the best tier with a
+//! region that is up. Each of the other four steps splits the traffic further, and runs only under the condition at the
+//! start of its line.
+//!
 //! This module is pure, and computing a client's [`Decision`] never allocates. For a region set with a class table,
 //! [`crate::compile`] stores the decision of every client class in advance. For other region sets, each query runs the
 //! same code. [`explain`] records the steps.

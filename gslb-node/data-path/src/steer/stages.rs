@@ -6,7 +6,7 @@ use super::region_set::RegionSet;
 use super::tiers::Tiers;
 use gslb_model::{Failover, Region, Spill};
 
-/// Fixed-point value that the portions of one client class add up to.
+/// Fixed-point value that represents 100 % of the answers to one client class.
 pub(super) const UNIT: u64 = 1_000_000;
 
 /// A declared failover tier, applied to the regions of one pool.
@@ -30,8 +30,8 @@ pub struct Stages {
 }
 
 impl Stages {
-    /// Builds the tiers of a failover filter. Returns `None` for a plain order, in which one tier at a time gets all
-    /// traffic.
+    /// Builds the tiers of a failover filter. Returns `None` if there is no such filter, or if the filter is a simple
+    /// order in which one tier at a time gets all traffic.
     pub fn from_failover(
         failover: Option<&Failover>,
         regions: &[&Region],
@@ -88,8 +88,8 @@ impl Stages {
     /// Fills the empty `portions` with the region choices of a client class. Their shares add up to [`UNIT`].
     ///
     /// The tiers are visited in the order that the class prefers. Each tier keeps its share of the traffic that earlier
-    /// tiers passed on. Traffic that the last tier passes on, or that would go to regions with weight 0, returns to the
-    /// tiers that keep traffic.
+    /// tiers passed on. Some traffic may be left over after the last tier, or be headed for regions with weight 0. That
+    /// traffic is divided among the tiers in proportion to what they keep.
     ///
     /// If no tier keeps any traffic, the regions are chosen by tier order alone. This happens if no tier is healthy
     /// enough, or if all healthy regions await manual failback.
@@ -111,8 +111,9 @@ impl Stages {
         }
     }
 
-    /// Returns `health` with the regions that await manual failback marked as down, even if no tier has enough
-    /// endpoints up. Returns `health` unchanged if that would leave the client no region that is up.
+    /// Returns a copy of `health` in which the regions that await manual failback are down. This applies even if no
+    /// tier has enough endpoints up. If the client would be left without a region that is up, returns `health`
+    /// unchanged.
     pub(super) fn without_awaiting_failback<'s>(
         &self,
         tiers: &Tiers,
@@ -276,8 +277,8 @@ mod tests {
             (&manual, [1, 1, 1], [true, false, false], vec![(1, 1.0)]),
             (&manual, [1, 0, 1], [true, false, false], vec![(2, 1.0)]),
             (&manual, [1, 0, 0], [true, false, true], vec![(0, 1.0)]),
-            // A policy with automatic failback ignores that a region awaits failback. The flag can still be set,
-            // because it belongs to the pool and not to the policy.
+            // A policy with automatic failback ignores the `awaits_failback` flag of a region. The flag can be set
+            // under such a policy, because it belongs to the pool and not to the policy.
             (&auto, [1, 0, 1], [true, false, false], vec![(0, 0.5), (2, 0.5)]),
         ] {
             let mut regions = status(&up, &[5; 3]);

@@ -21,7 +21,7 @@ pub struct Tiers {
     order: PerRegion<Member>,
     /// The weight of each region, by position.
     weights: PerRegion<u16>,
-    /// Whether a `weighted` filter has closed the tiers, so that later filters do not split them.
+    /// Whether a `weighted` filter has been applied. Later filters then do not split the tiers any further.
     is_closed: bool,
 }
 

@@ -75,8 +75,8 @@ pub struct BodyEncoder<'b> {
 }
 
 impl<'b> BodyEncoder<'b> {
-    /// Creates an encoder for a body that fits any query name. Its only pointers refer to the query name, so its
-    /// records can be signed and moved unchanged.
+    /// Creates an encoder for a body that fits any query name. The only compression pointers in that body refer to the
+    /// query name, so its records can be signed and moved unchanged.
     pub fn plain() -> Self {
         Self { base: &[0], is_plain: true, ..Self::default() }
     }
@@ -108,8 +108,8 @@ impl<'b> BodyEncoder<'b> {
             size = this;
             count = count.saturating_add(1);
         }
-        // If a name first appears inside the RRset, compression pointers may refer to it, so the RRset must not be
-        // rotated.
+        // Allow rotation only if no name first appears inside the RRset. Compression pointers may refer to such a name,
+        // and rotation would move it.
         if section == Section::Answer && equal && count > 1 && self.known.len() == known {
             let fits = (u16::try_from(start), u16::try_from(size));
             if let (Ok(start), Ok(size)) = fits {
@@ -156,8 +156,8 @@ impl<'b> BodyEncoder<'b> {
 
     /// Returns the encoded body, or `None` if the records do not fit in one DNS message.
     pub fn finish(self, flags: u8, rcode: u8) -> Option<Body> {
-        // A body without shifting pointers fits any query name. Use a base length of 0, so that such bodies compare
-        // equal regardless of their base.
+        // If no compression pointer depends on the length of the query name, the body fits any query name. Use a base
+        // length of 0, so that such bodies compare equal whichever name they were encoded for.
         let base_length = if self.fixups.is_empty() { 0 } else { self.base.len() };
         let base_length = u8::try_from(base_length).ok()?;
         if self.too_large {

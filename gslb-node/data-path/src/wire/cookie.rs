@@ -27,7 +27,7 @@ const RENEW_AFTER_S: i32 = 1_800;
 /// with.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CookieSecrets {
-    /// The period of the first secret (yesterday), counted from the Unix epoch.
+    /// The day of the first secret (yesterday), counted in days since the Unix epoch.
     first: u32,
     secrets: [[u8; 16]; 3],
 }

@@ -22,7 +22,7 @@ pub struct Edns {
     pub malformed: bool,
 }
 
-/// The reason why an additional section is not a single OPT record that the fast path can handle.
+/// The reason why the fast path cannot parse the additional section of a query as a single OPT record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NotEdns {
     /// The section starts with another record, such as TSIG, or has an option that only the slow path handles.
@@ -64,8 +64,8 @@ impl Edns {
         Ok(edns)
     }
 
-    /// Parses the supported options and ignores unknown ones (RFC 6891 6.1.2). Returns `None` if an option is malformed
-    /// or is ZONEVERSION.
+    /// Parses the supported options and ignores unknown ones (RFC 6891 6.1.2). Returns `None` if an option is
+    /// malformed, or for a ZONEVERSION option, which only the slow path handles.
     fn read_options(&mut self, options: &[u8]) -> Option<()> {
         let mut rest = options;
         while !rest.is_empty() {

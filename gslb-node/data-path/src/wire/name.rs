@@ -97,8 +97,8 @@ pub const SORT_KEY_LENGTH: usize = 2 * MAX_LENGTH;
 
 /// Returns a sort key for a lowercase name. The byte order of the keys equals the canonical order of the names.
 ///
-/// The key holds the labels in reverse order, each terminated by 0. The bytes 0 and 1 within a label are escaped as 1 1
-/// and 1 2. The key is written backwards, so that the name is read only once.
+/// The key holds the labels in reverse order, each terminated by a zero byte. Within a label, byte `0x00` is escaped as
+/// `0x01 0x01`, and byte `0x01` as `0x01 0x02`. The key is written backwards, so that the name is read only once.
 pub fn sort_key<'k>(name: &[u8], key: &'k mut [u8; SORT_KEY_LENGTH]) -> &'k [u8] {
     let mut begin = SORT_KEY_LENGTH;
     let mut put = |byte: u8| {

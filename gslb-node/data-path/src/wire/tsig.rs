@@ -245,8 +245,9 @@ mod tests {
             ..Tsig::default()
         };
         let mut message = head;
-        // Sign the request with the code for responses, using an empty request MAC. Dropping the leading two-byte MAC
-        // length from the signed data turns the result into a request signature.
+        // Sign the request by reusing the function that signs responses. That function puts the request MAC, which is
+        // empty here, and its two-byte length before the signed data. Skipping those two bytes gives a valid request
+        // signature.
         let signed = |bytes: &[u8]| sign(&bytes[2..]);
         tsig.answer(&mut message, 0, 1_000, Some(&signed), 512).unwrap();
         message

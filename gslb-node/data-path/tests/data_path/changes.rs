@@ -301,8 +301,9 @@ fn text(owner: &str) -> Record {
 
 #[test]
 fn change_recompiles_only_affected_names() {
-    // `new_name` is the expected number of recompiled entries when a name is added: the name and the zone's serial. A
-    // signed zone also recompiles the name's NSEC or NSEC3 predecessor and the names that depend on it.
+    // `new_name` is the number of entries that may be recompiled when a name is added. In an unsigned zone these are
+    // the name and the zone's serial. A signed zone also recompiles the name's NSEC or NSEC3 predecessor and the names
+    // that depend on that predecessor.
     for (how, new_name) in [(None, 2), (Some(Signed::Plainly), 3), (Some(Signed::ByHash), 4)] {
         let mut fixture = Fixture::new(&large(200), &[("z", how)]);
         let mut size = 0;

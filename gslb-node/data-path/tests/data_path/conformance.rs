@@ -68,8 +68,8 @@ fn empty_non_terminals_are_nodata() {
 #[test]
 fn ns_at_wildcard_is_not_a_cut() {
     let mut engine = Engine::new();
-    // NS records at a wildcard are answered as ordinary records, although validation normally rejects them. A referral
-    // encoded for the label `*` would be corrupt for longer query names.
+    // Validation normally rejects NS records at a wildcard. If they exist anyway, they are answered as ordinary records
+    // and not as a referral. A referral that was encoded for the label `*` would be corrupt for longer query names.
     for name in ["a.nocut.example.org", "longer-label.nocut.example.org", "a.b.nocut.example.org"] {
         let reply = engine.plain(name, rtype::NS);
         assert_eq!(reply.answers(), [format!("{name}. 3600 NS ns.example.net.")]);

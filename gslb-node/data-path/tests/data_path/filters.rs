@@ -185,8 +185,8 @@ fn fenced_clients_never_get_other_regions() {
     world.fail(&["f1", "f2", "f6"]);
     let reply = world.engine.ask(&ask("www.g.example", rtype::A).subnet(german));
     assert_eq!(reply.code(), ServFail);
-    // Only the IPv6 endpoint of region `fra` fails. The fenced clients still get that endpoint, because the fence
-    // allows them no other IPv6 endpoint.
+    // Only the IPv6 endpoint of region `fra` fails. Clients that the `fence` filter restricts to that region still get
+    // the failed endpoint, because they may not use any other IPv6 endpoint.
     let mut world = World::new(fence);
     world.fail(&["f6"]);
     assert_eq!(world.ask(german, rtype::AAAA).0, set(&["2001:db8::1"]));

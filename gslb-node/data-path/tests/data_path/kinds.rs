@@ -65,7 +65,8 @@ pub(crate) fn updated() -> Published {
     published
 }
 
-/// Returns the kinds of query that take a different code path while there is an overlay of recompiled names.
+/// Returns the kinds of query that take a different code path after a dynamic update. Until the next full compilation,
+/// the updated names are in a separate table, the overlay.
 pub(crate) fn kinds_after_update() -> Vec<(&'static str, Ask)> {
     let plain = |name: &str| ask(name, rtype::A);
     vec![

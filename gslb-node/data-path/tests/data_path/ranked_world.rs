@@ -1,5 +1,6 @@
-//! A signed test zone in which some names rank their regions at query time. The zone has too many region sets for each
-//! set to get its own table of client classes.
+//! A signed test zone in which some names rank their regions at query time. The compiler normally ranks regions in
+//! advance, in a table of client classes for each set of regions. This zone needs more such tables than the compiler
+//! allows.
 
 use crate::signed_world::{Signed, keys};
 use geo::PlaceTable;

@@ -75,8 +75,8 @@ fn section_3_2_chain_is_followed_within_zone() {
         // For CNAME and ANY queries, the synthesized CNAME is the final answer.
         ("b.top", CNAME, &[DNAME, CNAME]),
         ("b.top", 255, &[DNAME, CNAME]),
-        // The CNAME chain is not followed into a loop, a delegation or another zone, or to records that do not fit in
-        // the response.
+        // The answer ends at the synthesized CNAME if its target leads into a loop, a delegation or another zone. It
+        // also ends there if the target's records do not fit in the response.
         ("x.deeper", 1, &[DNAME, CNAME]),
         ("x.sub.top", 1, &[DNAME, CNAME]),
         ("www.out", 1, &[DNAME, CNAME]),

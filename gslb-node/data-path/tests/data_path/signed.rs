@@ -68,7 +68,8 @@ fn nsec3_zone_proves_nonexistence() {
     ] {
         assert_eq!(counts(&mut engine, name, qtype, 0x80), signed, "{name} {qtype}");
     }
-    // The proofs cover the closest encloser, the next closer name and the wildcard. One record may prove two of them.
+    // An NXDOMAIN response needs NSEC3 proofs for the closest encloser, the next closer name and the wildcard. One
+    // record may serve as several proofs, so expect one to three records.
     for name in ["c.z.example", "x.y.z.example", "0.b.z.example"] {
         let [answers, authorities, signatures, denials] = counts(&mut engine, name, 1, 0x80);
         assert!(answers == 0 && (1..=3).contains(&denials), "{name} {denials}");

@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex};
 
 const NAMES: usize = 20;
 
-/// A signer that records all signed data. Each signature encodes the index of its data.
+/// A fake signer that appends all signed data to a list. Each signature encodes the index of its data in that list.
 #[derive(Debug, Default)]
 struct Recorder {
     signed: Mutex<Vec<Vec<u8>>>,

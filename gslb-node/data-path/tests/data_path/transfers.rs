@@ -1,5 +1,5 @@
-//! Tests that a transfer or an expiry recompiles only the affected secondary zone, with the same answers as a full
-//! compilation.
+//! Tests that only the affected secondary zone is recompiled when a zone is transferred or expires. The answers must be
+//! the same as after a full compilation.
 
 use crate::changes::{Fixture, signing};
 use crate::world::name;
@@ -142,8 +142,9 @@ fn transfer_and_expiry_recompile_one_zone() {
     let others = (0..200).map(|number| format!("z{number}.example"));
     declare(&mut fixture, &secondary_zones(others.chain(ZONES.map(String::from))));
     fixture.compile();
-    // Each transferred zone adds three entries to the overlay of recompiled names: its apex, one host and its serial.
-    // Every 4 KiB of answer data would count as one more entry, but these answers are smaller.
+    // The overlay is the table of names that were recompiled since the last full compilation. Each transferred zone
+    // adds three entries to it: its apex, one host and its serial. Answer data would add one more entry per 4 KiB, but
+    // the answers in this test are smaller.
     const PER_ZONE: usize = 3;
     for number in 0..5 {
         transfer(&mut fixture, &zone(&format!("z{number}.example"), LINES[0], 60));

@@ -71,7 +71,7 @@ sub   IN NS  ns.sub
 ns.sub IN A  192.0.2.53
 ";
 
-/// The IPv4 prefix whose clients are in client class 1 in the tests.
+/// The IPv4 prefix that the tests map to client class 1. A client class is a group of clients that are steered alike.
 pub(crate) const WEST: &str = "198.51.100.0/24";
 
 /// The IDs of the steered names.
@@ -128,7 +128,7 @@ fn build() -> Published {
     }
 }
 
-/// Returns a serving set in which `www.example.org` has a different address.
+/// Returns the test serving set with a changed address for `www.example.org`.
 pub(crate) fn changed() -> Published {
     let mut published = published();
     let mut bodies = AnswerBodiesBuilder::default();
@@ -171,7 +171,7 @@ fn entry(map: Option<u16>, (table, bodies): TableAndBodies, owner: &str) -> Stee
     Steered { map, table, bodies, key: Steered::key_of(name(owner).wire()), signed: None }
 }
 
-/// Builds a decision table with one row per client class.
+/// Builds a decision table. Each element of `rows` lists the weighted answers for one client class.
 fn decided(rows: &[&[WeightedAnswer]], bodies: AnswerBodiesBuilder) -> TableAndBodies {
     let mut table = TableBuilder::default();
     rows.iter().for_each(|row| table.push_row(row).unwrap());

@@ -89,7 +89,8 @@ pub(super) fn print_directory_hint(out: &Path, o: Output) {
     o.line(&format!("  gslbctl --context {} whoami", context.display()));
 }
 
-/// Returns a hint for an admin who cannot sign certificates: the command that creates a token with the same rights.
+/// Returns a hint for an admin who cannot sign certificates. The hint shows the command that creates a token with the
+/// rights in `grant` instead.
 pub(super) fn token_hint(name: &str, grant: &GrantShape, out: &Path) -> String {
     let mut line = format!("gslbctl token add {name} --role {}", grant.role);
     for (option, values) in [("--zone", &grant.zones), ("--region", &grant.regions)] {

@@ -63,8 +63,8 @@ impl Remove {
     }
 }
 
-/// Warns if the removed user was not in the user list, because the name may be a typo. The only valid users that are
-/// not listed are admins whose rights come from a certificate.
+/// Warns if the removed user was not in the user list, because the name may be a typo. The name may still be correct,
+/// because admins who get their rights from a certificate are not listed.
 fn warn_if_unlisted(name: &str, users: &UsersReply, output: Output) {
     if output.json || users.users.iter().any(|user| user.name == name) {
         return;

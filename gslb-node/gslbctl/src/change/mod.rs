@@ -1,5 +1,8 @@
 //! The common path for all changes that an operator requests.
 //!
+//! With `--plan`, a change is only previewed. Otherwise it is sent to the cluster, and `--wait` then waits until the
+//! nodes serve it.
+//!
 //! ```text
 //! arguments --> ChangeRequest --+-- --plan: preview the effect (plan)
 //!                               +-- sent to a route that all releases accept (routes)
@@ -109,8 +112,8 @@ impl Session {
         self.finish_change(&applied, waited.as_ref())
     }
 
-    /// Prints the result of waiting for a change; JSON output also includes `applied`. Returns an error if the wait
-    /// timed out.
+    /// Prints the result of waiting for a change. JSON output also includes `applied`, the cluster's response to the
+    /// change. Returns an error if the wait timed out.
     pub(crate) fn finish_change(
         &self,
         applied: &impl Serialize,

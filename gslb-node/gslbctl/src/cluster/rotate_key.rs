@@ -36,8 +36,9 @@ impl RotateKey {
         let authority = authority::load(&dir, "")?;
         // Save the new key before encrypting anything with it. If the key were lost, that data could not be decrypted.
         let key = ClusterKey::next(&dir)?;
-        // Also send the new cluster key, encrypted with the old one. The nodes need the new key before the operator
-        // copies the key file to them, to verify the issuing key and to re-encrypt DNSSEC keys.
+        // Also send the new cluster key, encrypted with the old cluster key. The nodes use the new key to verify the
+        // issuing key and to re-encrypt DNSSEC keys. They must do so before the operator has copied the key file to
+        // them.
         let previous = ClusterKey::load(&dir)?;
         let next = previous.map(|previous| previous.seal_next(&key)).transpose()?;
         let applied = seal_issuer(&client, &authority, &key, next, self.reason).await?;

@@ -10,14 +10,15 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
-/// The default countries: the largest of each continent, and countries that DNS providers assign to different
-/// continents (RU, TR, CY).
+/// The countries to query from by default. The list has the largest countries of each continent. It also has RU, TR and
+/// CY, because DNS providers disagree about their continent.
 const COUNTRIES: &str = "US CA MX PA BR AR CL CO GB IE FR DE NL ES IT SE PL UA RU TR CY ZA NG KE EG MA \
                          AE SA IL IN PK SG ID VN HK CN KR JP AU NZ";
 /// The US states to query from by default. The US is too large to count as one location for proximity steering. Only
 /// city-level GeoIP databases have states.
 const STATES: &str = "US-CA US-WA US-TX US-IL US-NY US-VA US-FL";
-/// Maximum number of prefixes to query from, for each `subnet` filter and for `[[places]]`.
+/// Maximum number of prefixes that are used as simulated clients. The limit applies separately to each `subnet` filter
+/// and to the `[[places]]` entries of the traffic file.
 const PREFIXES_MAX: usize = 64;
 
 /// A value of `--from`.

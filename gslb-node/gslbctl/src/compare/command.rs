@@ -63,7 +63,8 @@ pub struct Compare {
     /// The smallest difference in shares to detect. Halving it takes four times as many queries.
     #[arg(long, value_name = "SHARE", default_value = "10%")]
     tolerance: Share,
-    /// A resolver for looking up CNAME targets when the other side answers with addresses.
+    /// A resolver for looking up CNAME targets, if the old servers return a CNAME and the cluster addresses, or vice
+    /// versa.
     #[arg(long, value_name = "ADDRESS", value_parser = server_address)]
     resolver: Option<SocketAddr>,
     /// Do not compare TTLs.
@@ -98,8 +99,9 @@ impl Compare {
         let by_location = questions
             .iter()
             .find(|question| question.steering.is_some_and(|steering| steering.is_by_location));
-        // Report locations that are missing from the GeoIP data only without `--places`. With `--places`, the nodes are
-        // assumed to use the same databases, so a missing location has no clients.
+        // If policies refer to locations that the built-in GeoIP table lacks, report that they were not compared. Skip
+        // this report with `--places`: the nodes are then assumed to use the same databases, so no client can be in a
+        // missing location.
         if let Some(question) = by_location
             && self.places.is_empty()
             && !clients.missing.is_empty()

@@ -1,5 +1,9 @@
 //! Compares the answers to one question, repeating the query until the result is statistically clear.
 //!
+//! The two sides are the old servers and the cluster. A static answer is done as soon as both sides agree. Otherwise
+//! the comparison measures which share of the clients gets each record. If the answer depends on the location, shares
+//! are measured separately for each group of locations where the sides disagree.
+//!
 //! ```text
 //! query once -> static and equal on both sides? -> done
 //!          -> by location? no: all locations form one group -----------------------------.
@@ -21,12 +25,12 @@ use gslb_model::{Config, DnsName};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The initial number of clients per location that query a steered name. Once the old servers and the cluster have
-/// disagreed at a location, `CLIENTS_AFTER_MISMATCH` applies there.
+/// The number of simulated clients per location that initially query a steered name. If the old servers and the cluster
+/// disagree at a location, the number rises to `CLIENTS_AFTER_MISMATCH` there.
 const INITIAL_CLIENTS: u32 = 3;
 const CLIENTS_AFTER_MISMATCH: u32 = 12;
-/// With at most this many client networks, shares are measured even if the first answers agree. Two networks are one
-/// location in IPv4 and IPv6.
+/// If there are at most this many client networks, the share of each record is measured even if the first answers
+/// agree. The value 2 covers a single location, which has one IPv4 and one IPv6 network.
 const ALWAYS_MEASURED_NETWORKS_MAX: usize = 2;
 /// Maximum length of a CNAME chain to follow.
 const ALIASES_MAX: usize = 8;
@@ -251,8 +255,8 @@ impl Comparison<'_> {
         })
     }
 
-    /// Follows a CNAME chain and returns the final outcome. Targets in the cluster's zones are queried on `side`, and
-    /// other targets at the resolver, if one is set.
+    /// Follows a CNAME chain and returns the final outcome. A target in one of the cluster's zones is queried on `side`
+    /// (the old servers or the cluster). Any other target is queried at the `--resolver`, if one is set.
     async fn follow_cname(
         &self,
         side: &Side,

@@ -26,8 +26,8 @@ pub(super) struct Question {
     pub(super) zone: DnsName,
     /// How the answer is steered. `None` if the cluster gives all clients the same answer.
     pub(super) steering: Option<Steering>,
-    /// Whether the cluster has a CNAME at this name. If so, the question is skipped unless the old servers have records
-    /// of the queried type there instead of a CNAME.
+    /// Whether the cluster has a CNAME at this name. If so, the answers are compared only if the old servers return
+    /// records of the queried type instead of a CNAME.
     pub(super) is_at_cname: bool,
 }
 

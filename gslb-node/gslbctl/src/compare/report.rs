@@ -10,7 +10,8 @@ use gslb_model::zone::type_mnemonic;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Maximum number of locations that are printed per finding, and of names per note. `--wide` removes the limit.
+/// Maximum number of items in a printed list: the locations of a finding, or the names that share a note. `--wide`
+/// removes the limit.
 const LISTED_MAX: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -18,7 +19,7 @@ const LISTED_MAX: usize = 8;
 pub(super) enum Kind {
     /// The records or the RCODE differ.
     Answer,
-    /// The records are the same, but their shares of the clients differ.
+    /// The old servers and the cluster return the same records, but a record goes to a different share of the clients.
     Shares,
     Ttl,
     NotCompared,

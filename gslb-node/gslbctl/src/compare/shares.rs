@@ -10,14 +10,14 @@ use super::outcome::Outcome;
 use gslb_data_path::wire::name::fold;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Log-likelihood threshold for reporting a difference. It gives one false alarm in e^21.4 / 2 = 10^9 tests. For
-/// comparison, ten thousand weighted names need fewer than 10^6 tests.
+/// Log-likelihood threshold for reporting a difference. It gives one false alarm in 10^9 tests (e^21.4 / 2). For scale,
+/// comparing ten thousand weighted names takes fewer than 10^6 tests.
 const EVIDENCE: f64 = 21.4;
 /// The safety margin, in standard deviations. Two shares count as equal if their difference plus this margin is below
 /// the tolerance. A real difference as large as the tolerance is then missed in 1 of 700 evaluations.
 const MARGIN: f64 = 3.0;
-/// Number of clients after which two constant but unequal answers count as different. The chance of a false alarm,
-/// 2^-31, is below the rate that `EVIDENCE` allows.
+/// Number of clients needed to report a difference if each side always returns the same record and the two records
+/// differ. The chance of a false alarm is then 2^-31, which is below the rate that `EVIDENCE` allows.
 pub(super) const CLIENTS_MIN: usize = 32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,8 +86,8 @@ impl Shares {
         self.new.add(new);
         self.more_records.old += f64::from(old.len() > new.len());
         self.more_records.new += f64::from(new.len() > old.len());
-        // Pick each client's record by a hash of the client count. The plain count could stay in step with a server
-        // that rotates its records, which would bias the shares.
+        // Pick the record that this client uses by hashing the client's sequence number. Without the hash, the pick
+        // could stay in step with a server that rotates its records, which would bias the shares.
         let hash = fold(self.clients as u64 ^ 0xa076_1d64_78bd_642f, 0xe703_7ed1_a0b4_28db);
         let hash = fold(hash, 0x9e37_79b9_7f4a_7c15) as usize;
         let take = |items: &BTreeSet<String>| items.iter().nth(hash % items.len().max(1)).cloned();
@@ -123,8 +123,8 @@ impl Shares {
         }
         let is_on_both =
             |item: &String| self.old.taken.contains_key(item) && self.new.taken.contains_key(item);
-        // Ignore a small gap for a record that both sides return. Both sides round weights, and with enough clients
-        // even the rounding error becomes statistically significant.
+        // If both sides return a record, ignore a small difference in its shares. Both sides round weights, and with
+        // enough clients even the rounding error becomes statistically significant.
         let counts =
             |item, split: Split| split.gap() > clients * tolerance / 4.0 || !is_on_both(item);
         let mut splits = self.one_side_only.iter();

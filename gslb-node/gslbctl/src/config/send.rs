@@ -14,7 +14,7 @@ const REVERTED_LISTED_MAX: usize = 10;
 
 pub(super) enum Source {
     File(TrafficFile),
-    /// The whole configuration as of this revision.
+    /// The whole configuration as it was at the given revision.
     At(String),
     /// The current configuration with the effect of one `gslbctl apply` reverted. Holds the revision of that apply, or
     /// `None` for the newest apply.
@@ -62,8 +62,8 @@ pub(super) struct SendArgs {
 }
 
 impl SendArgs {
-    /// Sends a configuration and prints the result. On a terminal, first prompts for confirmation of large removals and
-    /// reverted changes.
+    /// Sends a configuration and prints the result. On a terminal, first prompts for confirmation if the configuration
+    /// would remove many names or revert changes by other users.
     pub(super) async fn send(
         self,
         session: &Session,
@@ -102,7 +102,8 @@ impl SendArgs {
                 confirm::confirm(&losses.join("\n"))?;
             }
             if must_prompt || is_confirmed {
-                // Pin the previewed revision, so that exactly the confirmed removals happen.
+                // Require the configuration to still be at the previewed revision, so that only the confirmed removals
+                // happen.
                 params.expect = params.expect.or(preview.compared);
             }
         }

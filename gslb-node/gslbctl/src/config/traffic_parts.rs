@@ -1,4 +1,5 @@
-//! Partial uploads: for a large traffic file, only the parts that differ from the committed configuration are sent.
+//! Partial uploads of large traffic files. A configuration is divided into parts: large zones, and hash buckets of
+//! names, pools and small zones. Only the parts that differ from the committed configuration are sent.
 
 use gslb_api::ConfigSums;
 use gslb_model::Config;
@@ -11,14 +12,15 @@ use std::sync::Arc;
 /// checksums first is not worth the extra request.
 const LARGE_OBJECT_COUNT: usize = 5_000;
 
-/// Maximum length of the list of parts, in bytes. With a longer list, the whole configuration is sent.
+/// Maximum length of the list that names the changed configuration parts, in bytes. If the list is longer, the whole
+/// configuration is sent.
 const PART_LIST_BYTES_MAX: usize = 4_000;
 
 pub struct SentParts {
-    /// The parts that differ, in canonical form.
+    /// The text of the changed configuration parts, in canonical form.
     pub text: String,
     pub parts: String,
-    /// The revision of the base configuration, from which all other parts are kept.
+    /// The revision of the base configuration. The node takes the unchanged parts from that configuration.
     pub parts_of: String,
 }
 
@@ -28,8 +30,8 @@ pub fn is_large(config: &Config) -> bool {
     config.names.len() + config.pools.len() + records >= LARGE_OBJECT_COUNT
 }
 
-/// Returns the parts of `config` that differ from a node's checksums, or `None` if the whole configuration should be
-/// sent.
+/// Returns the parts of `config` whose checksums differ from the node's checksums. Returns `None` if the whole
+/// configuration should be sent.
 pub fn differing_parts(config: &Arc<Config>, remote: &ConfigSums) -> Option<SentParts> {
     let local = PartChecksums::default().updated_for(config).to_text_map();
     let all: BTreeSet<&String> = local.keys().chain(remote.sums.keys()).collect();

@@ -133,8 +133,9 @@ async fn guard(request: Request, next: middleware::Next) -> Response {
     add_security_headers(Failure::new(StatusCode::FORBIDDEN, message).into_response())
 }
 
-/// Returns whether a request is read-only or comes from a page of this console. Uses `Sec-Fetch-Site` if present.
-/// Browsers from before 2023 send only `Origin`, which may not match `Host` behind a proxy.
+/// Returns whether a request is read-only or comes from a page of this console. Checks the `Sec-Fetch-Site` header if
+/// it is present. Browsers from before 2023 lack that header, so their `Origin` is compared with `Host` instead. This
+/// comparison may fail behind a proxy.
 fn is_read_or_same_origin(method: &Method, headers: &HeaderMap) -> bool {
     let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
     if [Method::GET, Method::HEAD].contains(method) {

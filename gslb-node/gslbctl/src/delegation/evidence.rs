@@ -21,8 +21,8 @@ pub(super) struct ChildView {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Evidence {
-    /// The answer of each parent server, by address. If the servers could not be found, a placeholder key holds the
-    /// error.
+    /// The answer of each server of the parent zone, by address. If the servers could not be found, the map holds the
+    /// error under a placeholder key.
     pub(super) parents: BTreeMap<String, Result<ParentView, QueryError>>,
     /// The apex name servers in the committed configuration, with their in-zone addresses.
     pub(super) declared: BTreeMap<Name, BTreeSet<IpAddr>>,

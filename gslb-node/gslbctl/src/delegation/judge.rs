@@ -11,7 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const NO_PARENT: &str = "no server of the parent answered";
 
-/// Returns the findings about a delegation, in the order in which a resolver follows it.
+/// Returns the findings about a delegation, ordered like the steps of a resolver: first the parent zone, then the
+/// zone's own servers.
 pub(super) fn evaluate(zone: &Name, evidence: &Evidence) -> Vec<Finding> {
     let mut findings = Findings::default();
     let views = check_parents(zone, evidence, &mut findings);

@@ -91,10 +91,11 @@ impl Disable {
     }
 }
 
-/// Checks the parent for DS records, and reports to the cluster at once if there are none. This is the second step of
-/// disabling DNSSEC. After this step, `dnssec enable` creates a new key.
+/// Queries the parent for DS records. If there are none, reports their removal to the cluster at once. This report is
+/// the second step of disabling DNSSEC, after which `dnssec enable` would create a new key.
 ///
-/// Errors are ignored. Either the leader has already taken this step, or `dnssec status` shows the step as pending.
+/// Errors are ignored, because either the leader has already taken this step, or `dnssec status` shows the step as
+/// pending.
 async fn report_missing_ds(session: &Session, request: DisableZoneRequest, parent: &[SocketAddr]) {
     let is_missing =
         ds_at_parent(&request.zone, parent).await.is_ok_and(|(tags, _)| tags.is_empty());

@@ -35,7 +35,7 @@ pub struct Roll {
     /// The algorithm of the new key [default: the algorithm of the old key].
     #[arg(long, value_name = "NAME", conflicts_with = "abandon")]
     algorithm: Option<String>,
-    /// Keep the old key; possible until the parent has the DS record of the new key.
+    /// Abandon the rollover and keep the old key; possible until the parent has the DS record of the new key.
     #[arg(long)]
     abandon: bool,
     /// Replace the key at this interval from now on, such as 365d; 0 turns automatic rollovers off.
@@ -99,8 +99,9 @@ impl Roll {
         match (self.abandon, has_new, has_old) {
             (true, false, _) => {
                 self.send(session, self.request(RolloverStep::Abandon)).await?;
-                // Also send the step that ends the wait for the parent. Ignore errors, because older nodes have no such
-                // wait after an abandoned rollover and refuse the step.
+                // After a rollover is abandoned, the cluster waits for the parent's DS records to be checked. They were
+                // just checked, so send the step that ends this wait. Ignore errors, because older nodes do not wait
+                // and refuse the step.
                 let change = ChangeRequest::Rollover(proceed);
                 let _ = session.client()?.change::<Applied>(&change).await;
                 Ok(())

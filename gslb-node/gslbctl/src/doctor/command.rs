@@ -23,7 +23,7 @@ Examples:
   gslbctl doctor --no-delegation     before the zones are delegated
   gslbctl doctor --json | jq '.findings[] | select(.level != \"ok\")'")]
 pub struct Doctor {
-    /// Check the delegation of this zone; repeatable [default: the first 20].
+    /// Check the delegation of this zone; repeatable [default: the first 20 zones].
     #[arg(long = "zone", value_name = "ZONE")]
     pub(super) zones: Vec<DnsName>,
     /// A server of the parent zone, ADDRESS or ADDRESS:PORT; repeatable [default: found through the system's resolver].

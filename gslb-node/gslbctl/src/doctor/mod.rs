@@ -1,6 +1,9 @@
 //! The `gslbctl doctor` command, which finds problems between this machine, the nodes and the parent zones, and
 //! suggests fixes.
 //!
+//! The command first checks the API of each server, and fetches the cluster status from a server that responds. The
+//! other checks use that status. If it is unavailable, the DNS check queries the hosts in the context file.
+//!
 //! ```text
 //! context file --> api: port, TLS, sign-in and clock of each server --> status of one that answers
 //!                                                                          |

@@ -9,7 +9,7 @@ use gslb_identity::Validity;
 use gslb_model::{Config, Filter};
 
 const DAY_S: i64 = 86_400;
-/// A certificate that expires within this time, in seconds, causes a warning, as in `status`.
+/// A certificate causes a warning if it expires within this many seconds. `gslbctl status` uses the same limit.
 const EXPIRY_WARNING_S: i64 = 30 * DAY_S;
 /// The age at which a GeoIP database counts as no longer updated. Vendors publish at least monthly.
 const GEOIP_STALE_DAYS: u64 = 90;

@@ -36,7 +36,8 @@ impl Stop {
     }
 }
 
-/// Finds the ID of the drill to stop: by number, by region or site, or the only running drill if `selector` is `None`.
+/// Finds the ID of the drill to stop. `selector` is a drill number, a region or a site. If it is `None`, exactly one
+/// drill must be running.
 async fn find_drill(session: &Session, selector: Option<&str>) -> Result<u64> {
     let selector = selector.map(|text| text.trim().to_ascii_lowercase());
     if let Some(id) = selector.as_ref().and_then(|text| text.parse().ok()) {

@@ -32,8 +32,8 @@ pub struct Diff {
     /// Use this node or observer instead of all members; repeatable.
     #[arg(long, value_name = "NAME")]
     node: Vec<String>,
-    /// Exit with code 1 if more than this share of the queries would move, or of all IPv4 addresses would change their
-    /// country.
+    /// Exit with code 1 if more than this share of the queries would move to another region, or more than this share of
+    /// all IPv4 addresses would change country.
     #[arg(long, value_name = "SHARE", value_parser = per_mille)]
     max_moved: Option<u16>,
 }
@@ -98,7 +98,7 @@ impl Diff {
     }
 }
 
-/// Refuses files that a node would refuse for their size, before any is read.
+/// Returns an error if the files exceed the size limit of the nodes, alone or together. Does not read the files.
 fn check_total_size(files: &[PathBuf]) -> Result<()> {
     if file_sizes(files)?.iter().sum::<u64>() <= MAX_FILE_BYTES {
         return Ok(());

@@ -72,7 +72,7 @@ impl Rollout {
     }
 }
 
-/// Returns whether these files are the active rollout and all reachable nodes steer by them.
+/// Returns whether `files` are the GeoIP files of the active rollout and all reachable nodes use them.
 fn is_served(reply: &PlaceDataReply, files: &[PlaceFileLine]) -> bool {
     reply.next.is_none()
         && reply.active.files == files
@@ -94,7 +94,7 @@ pub(super) fn check(files: &[PathBuf]) -> Result<()> {
     Ok(())
 }
 
-/// Returns the sizes of the files without reading them, and refuses any that is too large.
+/// Returns the sizes of the files without reading them. Fails if a file is too large or is not a regular file.
 pub(super) fn file_sizes(files: &[PathBuf]) -> Result<Vec<u64>> {
     let size = |path: &PathBuf| {
         let reason = match fs::metadata(path) {

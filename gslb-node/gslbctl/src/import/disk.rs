@@ -8,7 +8,8 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-/// The limit on the total size of all files of one import. It also stops includes that multiply exponentially.
+/// Maximum total size of all files that one import reads, in MiB. The limit also stops nested includes from causing an
+/// exponential number of reads.
 const READ_MIB_MAX: u64 = 256;
 
 #[derive(Default)]

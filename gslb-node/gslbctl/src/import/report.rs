@@ -6,8 +6,8 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// Maximum number of objects that are printed per note. `NOTES_SHOWN` limits the number of distinct notes of each kind.
-/// The traffic file and the `--json` output contain all notes and objects.
+/// Maximum number of affected source objects that are listed under each import note. `NOTES_SHOWN` limits the number of
+/// distinct notes of each kind. The traffic file and the `--json` output contain all notes and objects.
 const OBJECTS_SHOWN: usize = 3;
 const NOTES_SHOWN: usize = 25;
 

@@ -60,7 +60,8 @@ async fn read_until_rotated(path: &Path, file: File, lines: &Sender<Vec<u8>>) ->
     let mut reader = BufReader::new(file);
     let mut line = Vec::new();
     loop {
-        // Check the path before reading, so that all lines written to the old file before the rotation are still read.
+        // Check whether the log was rotated before reading from it. In this order, all lines that were written to the
+        // old file before the rotation are still read.
         let current = std::fs::metadata(path).ok();
         while reader.read_until(b'\n', &mut line).is_ok_and(|read| read > 0) {
             if line.ends_with(b"\n") && lines.send(std::mem::take(&mut line)).await.is_err() {

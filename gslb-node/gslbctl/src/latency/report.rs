@@ -16,8 +16,8 @@ use std::time::Duration;
 use tokio::sync::mpsc::{Receiver, channel};
 use tokio::time::{Instant, timeout_at};
 
-/// After each report, the earlier RTTs of a network count as only this many connections. The median RTT therefore
-/// follows the newest connections.
+/// After each report, the RTT samples of a network are scaled down to the weight of this many connections. The median
+/// RTT therefore follows the newest connections.
 const RETAINED_CONNECTIONS: u32 = 10;
 /// Number of networks per request, which keeps a request within its size limit.
 const BATCH_SIZE: usize = 500;

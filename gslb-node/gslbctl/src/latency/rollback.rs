@@ -43,7 +43,7 @@ pub struct Resume {
     /// Reason, for the audit trail.
     #[arg(long, default_value = "")]
     reason: String,
-    /// Ignore the budget for large changes for the next latency table (admins only; needs --reason).
+    /// Let the next latency table exceed the budget for large changes (admins only; needs --reason).
     #[arg(long, requires = "reason")]
     override_safety: bool,
     #[command(flatten)]

@@ -26,8 +26,8 @@ impl List {
             let voters: Vec<String> = voters.map(|node| format!("https://{}", node.api)).collect();
             let missing = voters.iter().filter(|server| !context.servers().contains(server));
             let missing: Vec<&str> = missing.map(String::as_str).collect();
-            // Print the hint only if the context lists fewer servers than there are voters, because it may list the
-            // same nodes under other host names.
+            // Suggest adding the missing voters to the context file only if the file lists fewer servers than there are
+            // voters. Otherwise the file may list the same nodes under other host names.
             if !missing.is_empty() && context.servers().len() < voters.len() {
                 let (missing, path) = (missing.join(", "), context.path().display());
                 let hint = format!(

@@ -85,7 +85,8 @@ impl NewNode {
         KnownNode { id, name: self.name.clone(), raft: self.raft.clone(), api: self.api.clone() }
     }
 
-    /// Returns a hint on how to add this node with an invite if the CA key is unavailable. Empty for observers.
+    /// Returns the hint to show if the CA key is unavailable: how to add this node with an invite instead. Returns an
+    /// empty string for an observer.
     fn invite_hint(&self) -> String {
         if self.observer {
             return String::new();

@@ -32,7 +32,8 @@ struct Column {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Visibility {
     Always,
-    /// Shown unless the terminal is too narrow. The column with the lowest number is dropped first.
+    /// Shown unless the terminal is too narrow. Holds the column's position in the drop order, where the lowest is
+    /// dropped first.
     Optional(usize),
     /// Shown only with `--wide`.
     Wide,
@@ -67,7 +68,8 @@ const ROWS_MIN: usize = 10;
 const RESERVED_LINES: usize = 10;
 /// Maximum number of lines per cell on a terminal.
 const CELL_LINES_MAX: usize = 4;
-/// Maximum padded column width in a pipe. A wider cell shifts only the rest of its own row.
+/// Maximum width to which a column is padded when the output goes to a pipe. A wider cell does not widen the column; it
+/// only shifts the following cells of its row.
 const PAD_MAX: usize = 60;
 
 impl Cell {

@@ -16,8 +16,8 @@ pub(super) struct Engine {
     published: Published,
     worker: Worker,
     buffer: Vec<u8>,
-    /// The name of each region and the last value of its answer counter. The counter that a query increments identifies
-    /// the chosen region.
+    /// The name of each region and the last value of its answer counter. After a query, the region whose counter has
+    /// increased is the region that was chosen.
     regions: Vec<(Arc<str>, u64)>,
 }
 

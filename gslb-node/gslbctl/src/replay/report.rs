@@ -29,13 +29,13 @@ pub(super) struct Tally {
     /// The earliest and latest query time, in seconds since the Unix epoch.
     times: Option<(u64, u64)>,
     codes: BTreeMap<u16, u64>,
-    /// Query counts, keyed by the region that the current configuration chooses and the region that the candidate
-    /// chooses.
+    /// Query counts by pair of chosen regions: first the region under the current configuration, then the region under
+    /// the candidate configuration.
     by_regions: BTreeMap<(Region, Region), u64>,
     changes: HashMap<(DnsName, u16), Change>,
-    /// The names for which the candidate returns an error RCODE. The second map holds the names that the log shows as
-    /// answered, and the first holds all other names. Separate maps keep a flood of other names from crowding out the
-    /// answered names.
+    /// The names for which the candidate configuration returns an error RCODE. Index 1 holds the names that got NOERROR
+    /// according to the log, and index 0 holds all other names. Each map has its own size limit, so a flood of random
+    /// names cannot crowd out the names that used to work.
     failures: [HashMap<DnsName, Failure>; 2],
 }
 
@@ -198,7 +198,7 @@ pub(super) struct Report {
     seconds: Option<u64>,
     /// Number of queries whose answer would change. `None` with `--alone`.
     changed: Option<u64>,
-    /// Query counts by the RCODE that the candidate returns.
+    /// Query counts by the RCODE that the candidate configuration returns.
     rcodes: BTreeMap<String, u64>,
     regions: BTreeMap<Arc<str>, Load>,
     moves: Vec<Move>,

@@ -152,8 +152,8 @@ impl<'r> HealthView<'r> {
         }
     }
 
-    /// Returns the failure reason from the nodes that vote down, with a note if the endpoint has recovered but is still
-    /// held down.
+    /// Returns the failure reason from the nodes that vote an endpoint down. Adds a note if the endpoint passes its
+    /// probes again but is still held down.
     fn failure_reason(&self, endpoint: &'r EndpointHealth) -> String {
         let downs = || endpoint.votes.iter().filter(|vote| !vote.up);
         let phase = |vote: &VoteLine| {
@@ -164,8 +164,8 @@ impl<'r> HealthView<'r> {
                 probes.iter().find(|probe| probe.phase == ProbePhase::Down).or(probes.first());
             first.map(|probe| &probe.phase)
         };
-        // If the endpoint has no reason, use the reason of the first down vote. Older nodes report reasons only in
-        // their votes.
+        // If the response has no reason for the endpoint, use the reason of the first node that votes it down. Older
+        // nodes report reasons only in their votes.
         let reason = match (endpoint.reason.as_str(), downs().next()) {
             ("", Some(vote)) => vote.reason.as_str(),
             (reason, _) => reason,
@@ -192,8 +192,8 @@ impl<'r> HealthView<'r> {
     /// Returns whether a node's current probe result differs from its committed vote. This happens when the new vote
     /// could not be committed, as without a quorum.
     fn is_outdated(&self, endpoint: &'r EndpointHealth, vote: &VoteLine) -> bool {
-        // Compare only if the node has exactly one probe. A calculated monitor has several, and no single probe
-        // determines the vote.
+        // Compare the probe with the vote only if the node has exactly one probe for the endpoint. A calculated monitor
+        // has several probes, and no single probe determines the vote.
         let [probe] = self.probes_of(&endpoint.id, vote.node) else { return false };
         matches!(
             (vote.up, &probe.phase),

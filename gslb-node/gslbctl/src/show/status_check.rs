@@ -40,8 +40,8 @@ impl CheckResult {
     pub(crate) fn from_status(reply: &StatusReply) -> Self {
         let (state, mut summary) = (severity(reply), reply.summary.clone());
         if !reply.down.is_empty() {
-            // Add the number of down endpoints to the summary. `status` has no warning for them as long as other
-            // endpoints in their region take over.
+            // Add the number of down endpoints to the summary. `gslbctl status` does not warn about a down endpoint as
+            // long as other endpoints in its region take over.
             let rest = released_text::without_all_well(&summary);
             summary = format!("{} down. {rest}", plural(reply.down.len(), "endpoint"));
         }

@@ -141,8 +141,8 @@ pub(super) fn balancers(regions: &[RegionStatus]) -> Option<Table> {
     (reporting.count() > 0).then_some(table)
 }
 
-/// Formats a region's effective weight. Appends the declared weight if a runtime weight overrides it, and then the
-/// runtime weights of individual pools.
+/// Formats a region's effective weight. If a runtime weight is set, appends the weight from the traffic file. Then
+/// appends the runtime weights that are set for individual pools.
 fn weight(region: &RegionStatus) -> String {
     let mut text = region.weight.to_string();
     if region.runtime.is_some() {
@@ -168,7 +168,8 @@ fn describe_pool(pool: &RegionPool) -> String {
     text
 }
 
-/// Summarizes many pools for a terminal: lists the first pools that are not fully up, and counts the others.
+/// Summarizes a region's pools for a terminal. If there are more than `NAMED_POOLS_MAX` pools, names only the first
+/// degraded pools and counts the remaining pools.
 fn summarize_pools(pools: &[RegionPool]) -> String {
     let is_fully_up = |pool: &&RegionPool| {
         pool.up == pool.of && pool.sound == pool.of && pool.started_per_mille.is_none()

@@ -64,7 +64,8 @@ async fn repeat(
     output: Output,
     render: impl AsyncFn(Output) -> Result<()>,
 ) -> Result<()> {
-    // Two buffers that live as long as the process: the command's output, and the banner and footer around it.
+    // Create two buffers that live as long as the process. `page` holds the command's output, and `notes` holds the
+    // banner and the footer around that output.
     let [page, notes]: &'static [Page; 2] = Box::leak(Box::default());
     let notes_output = output.with_page(notes);
     let mut ticks = interval(every);
@@ -117,8 +118,8 @@ struct LastPage {
 }
 
 impl LastPage {
-    /// Prints the last page. If `reason` is set, a banner above the page shows since when and why there is no new data.
-    /// Returns `false` if the reader, such as `head`, has closed the pipe.
+    /// Prints the command's most recent output. If `reason` is set, a banner above the output shows since when and why
+    /// there is no new data. Returns `false` if the reader, such as `head`, has closed the pipe.
     fn print(&self, output: Output, notes: &Page, every: Duration, reason: Option<&str>) -> bool {
         let now = utc(now_ms());
         if let Some(reason) = reason {

@@ -32,7 +32,7 @@ struct Contents {
     nodes: Vec<String>,
     /// Names of the GeoIP files in the backup, including those for a rollback.
     geoip_files: Vec<String>,
-    /// Names of the active rollout's files that are not in the backup.
+    /// Names of the GeoIP files that belong to the active rollout but are missing from the backup.
     missing_geoip_files: Vec<String>,
 }
 

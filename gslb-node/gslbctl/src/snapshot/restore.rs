@@ -58,7 +58,8 @@ pub struct SnapshotRestore {
     /// Restore without secrets, if cluster.key is lost: signed zones then get SERVFAIL.
     #[arg(long)]
     pub without_secrets: bool,
-    /// Make the new history number higher than this one; use it if another restore has created that number.
+    /// Give the restored cluster a history number above this number; use it if another restore has already taken this
+    /// number.
     #[arg(long, value_name = "HISTORY", default_value_t = 0)]
     pub above: u32,
 }

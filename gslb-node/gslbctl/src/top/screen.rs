@@ -66,7 +66,8 @@ pub(super) fn draw(frame: &mut Frame<'_>, board: &InputState, facts: &ClusterDat
     }
 }
 
-/// Returns the headline colour for the worst effect on clients.
+/// Returns the colour of the headline. It is red if some clients get no healthy answer, and yellow if clients were
+/// moved to another region or there are warnings.
 fn tone(status: &StatusReply) -> Color {
     match status.clients.as_ref().map(|clients| clients.state) {
         Some(ClientsState::Failing) => Color::Red,

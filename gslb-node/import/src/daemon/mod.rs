@@ -1,5 +1,8 @@
 //! Code shared by the importers for gdnsd, Knot and PowerDNS.
 //!
+//! Static records go directly into the draft, and dynamic records go to the importer of the format. The answers for
+//! each client group are converted to regions, and the region order of each client group is converted to filters.
+//!
 //! ```text
 //! sources: files and includes -> zone_lines: static records into the draft, dynamic ones to the reader
 //! reader -> views: one answer per client group -> rules: one region order per client group -> filters

@@ -13,8 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) type Tiers = Vec<Vec<String>>;
 pub(crate) type Rules = BTreeMap<Clients, Tiers>;
 
-/// Maximum number of ordered region choices for a network or AS. A `subnet` or `asn` rule cannot order its regions, so
-/// each choice needs its own filter. A policy has at most 16 filters.
+/// Maximum length of the region order (first choice, second choice and so on) for a network or AS. A `subnet` or `asn`
+/// rule cannot order its regions, so each choice needs its own filter. A policy has at most 16 filters.
 const NETWORK_CHOICES_MAX: usize = 6;
 
 /// Returns the rule that applies to `clients`: their own rule, or else the rule of the nearest enclosing location.
@@ -93,8 +93,8 @@ fn choices<C: Copy>(
     (0..longest.min(regions.saturating_sub(1)).min(NETWORK_CHOICES_MAX)).map(move |choice| {
         let mut by_regions: BTreeMap<&Vec<String>, Vec<C>> = BTreeMap::new();
         for (client, tiers) in &rules {
-            // If this client has no more choices, repeat its last choice. Without a rule in this filter, the client
-            // would match the rule of a wider prefix.
+            // If the region order of this network or AS has ended, repeat its last choice. Without a rule in this
+            // filter, its clients would match the rule of a wider prefix.
             let Some(regions) = tiers.get(choice).or(tiers.last()) else { continue };
             by_regions.entry(regions).or_default().push(*client);
         }
@@ -105,10 +105,10 @@ fn choices<C: Copy>(
 }
 
 /// Builds a `fence` filter that keeps clients within the regions of their rule, even when those regions are down. The
-/// source servers behave in the same way.
+/// servers that are imported from behave in the same way.
 ///
-/// Returns `None` if the fence would block a region that a network or AS rule uses, or would leave some clients without
-/// one of the name's record types.
+/// Returns `None` if the fence would block a region that a network or AS rule uses. Also returns `None` if the fence
+/// would leave some clients without one of the name's record types.
 fn fence(endpoints: &[Endpoint], rules: &Rules, count: usize) -> Option<Filter> {
     let fence_rule = |(clients, tiers): (&Clients, &Tiers)| match clients {
         Clients::Location(places) => {

@@ -90,7 +90,8 @@ impl<'s> Sources<'s> {
     }
 
     /// Resolves the path `named`, which appears in `file`. An absolute path may not exist if the configuration was
-    /// copied from its server. In that case, ever shorter suffixes of the path are looked up relative to the main file.
+    /// copied from its server. In that case, removes the leading directories one by one, and looks for the remaining
+    /// path next to the main file.
     pub(crate) fn locate(&self, file: &str, named: &str) -> String {
         let path = sibling_path(file, named);
         let is_present = |path: &String| match is_pattern(path) {

@@ -107,8 +107,8 @@ pub(crate) fn steer_by_weight(
     draft.add_name(steered);
 }
 
-/// Returns one weighted answer per endpoint, except that an IPv6 address is paired with an IPv4 address of the same
-/// weight.
+/// Returns one weighted answer per endpoint. An IPv4 endpoint and an IPv6 endpoint with the same weight share one
+/// answer.
 fn pairs(set: &[Endpoint], records: &BTreeMap<String, Vec<String>>) -> Vec<(u64, Answer)> {
     let mut pairs: Vec<(u64, Vec<Endpoint>)> = Vec::new();
     for endpoint in set {

@@ -45,8 +45,8 @@ struct Reader<'r> {
     /// The zone apex. Set to the owner of the SOA record once that record has been read.
     apex: DnsName,
     has_soa: bool,
-    /// Position and text of each static record. Each text has two lines, `$ORIGIN` and the record, so the line number
-    /// of an error identifies the record.
+    /// Position and text of each static record. Each text has exactly two lines: `$ORIGIN` and the record. When the
+    /// texts are parsed together, the line number of an error therefore identifies the record.
     records: Vec<(Position, String)>,
     dynamic: Vec<DynamicLine>,
 }

@@ -43,12 +43,12 @@ pub enum Filter {
 }
 
 impl Filter {
-    /// Builds a failover filter from single regions, best first.
+    /// Builds a failover filter that prefers the regions in the given order. Each region forms its own tier.
     pub fn order(regions: impl IntoIterator<Item = String>) -> Self {
         Self::tiers(regions.into_iter().map(|region| vec![region]))
     }
 
-    /// Builds a failover filter from groups of regions, best first.
+    /// Builds a failover filter from tiers, most preferred first. The regions within a tier are equally preferred.
     pub fn tiers(tiers: impl IntoIterator<Item = Vec<String>>) -> Self {
         Self::Failover(
             tiers.into_iter().map(|regions| Tier { regions, min_healthy: None }).collect(),

@@ -1,7 +1,8 @@
 //! The intermediate result of an import, which the format readers fill in.
 //!
 //! Readers describe each steered name separately and use the region names of the source. The writer then assigns
-//! identifiers, shares pools, policies and monitors, adds missing zones and scales the weights.
+//! identifiers, adds missing zones and scales the weights. It also lets names share identical pools, policies and
+//! monitors.
 
 mod filter;
 mod monitor;

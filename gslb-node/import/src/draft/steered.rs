@@ -10,8 +10,8 @@ use gslb_model::{DnsName, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-/// An endpoint's share of its region has a noticeable rounding error if it is below 1/`SHARE_MIN`, because shares are
-/// rounded to multiples of 1/64.
+/// The threshold for a note about rounding. An endpoint's share of its region is rounded to a multiple of 1/64, which
+/// noticeably distorts shares below 1/`SHARE_MIN`.
 const SHARE_MIN: u64 = 32;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -157,9 +157,9 @@ impl Steered {
     /// Merges `other`, which declares the same name for the other address family, into this name. Returns the text of a
     /// note if the merge is inexact.
     ///
-    /// A and AAAA queries are answered from the regions that have addresses of that type. If the two families are
-    /// steered differently, the second family therefore gets its own regions, and each filter orders only the regions
-    /// of its family.
+    /// If the two families are steered differently, the family of `other` gets its own regions, and each filter orders
+    /// only the regions of its family. This works because A and AAAA queries are answered only from the regions that
+    /// have addresses of the queried type.
     pub(super) fn add_family(
         &mut self,
         mut other: Self,

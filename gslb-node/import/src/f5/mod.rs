@@ -1,5 +1,8 @@
 //! Imports F5 BIG-IP DNS (GTM) from `bigip_gtm.conf` or from the output of `tmsh list gtm`.
 //!
+//! The text is parsed into objects, which are indexed by kind and name. Each wide IP is then converted with its pools,
+//! members and monitors. Topology records determine how pools and members are ranked for each client group.
+//!
 //! ```text
 //! text -> tmsh: objects -> gtm: by kind and name -> wide_ip -> pool -> members with their monitor
 //!                                                       +--------+---> topology: ranks by clients

@@ -66,9 +66,9 @@ fn rule(body: &Block) -> (Vec<&str>, Option<&str>) {
 }
 
 impl<'r> Reader<'r> {
-    /// Sets the monitor and probe address of an endpoint. The monitor rule of the member overrides the rule of its
-    /// pool, and the rule of the virtual server applies in addition. The rule of the server is used only if there is no
-    /// other rule.
+    /// Sets the monitor and probe address of an endpoint. BIG-IP has monitor rules at four levels. A rule on the pool
+    /// member overrides the rule on the pool. A rule on the virtual server applies in addition. The rule on the server
+    /// is used only if no other level has a rule.
     pub(super) fn set_monitor(
         &mut self,
         endpoint: &mut Endpoint,
@@ -118,8 +118,8 @@ impl<'r> Reader<'r> {
         };
     }
 
-    /// Converts one monitor. Also returns the alias address, if the monitor probes that address instead of the
-    /// member's.
+    /// Converts one monitor. If the monitor probes an alias address instead of the pool member's address, also returns
+    /// the alias address.
     fn monitor(&mut self, name: &'r str, member: Destination) -> Option<(Monitor, Option<IpAddr>)> {
         let parent = |body: &&'r Block| {
             Some(self.gtm.monitors.get(short_name(body.text("defaults-from")?))?.body)

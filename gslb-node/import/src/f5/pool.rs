@@ -49,8 +49,8 @@ pub(super) fn fallback_ips(pool: &Block) -> Vec<Endpoint> {
     addresses.map(|address| Endpoint::new(FIXED_REGION, Target::Address(address))).collect()
 }
 
-/// Returns the entries of a list, sorted by their numeric field `key`, or else by their field `order`. A missing number
-/// counts as 0, because tmsh listings omit zeros.
+/// Returns the entries of a list, sorted by the number in the field that `key` names. If an entry lacks that field, its
+/// `order` field is used. A missing number counts as 0, because tmsh listings omit zeros.
 pub(super) fn in_order<'b>(list: &'b Block, key: &str) -> Vec<(&'b str, &'b Block)> {
     let mut entries: Vec<_> = list.entries().collect();
     entries.sort_by_cached_key(|(_, body)| body.number(key).or(body.number("order")).unwrap_or(0));
@@ -99,8 +99,8 @@ impl<'r> Reader<'r> {
         }
         // In topology mode, the alternate mode orders the members that have no score.
         let base_mode = if mode == "topology" { second.unwrap_or("round-robin") } else { mode };
-        // In `global-availability` mode, order the members only if there are more of them than fit into one answer.
-        // Otherwise BIG-IP returns all members.
+        // In `global-availability` mode, order the members only if they do not all fit into one answer. If they fit,
+        // BIG-IP returns all members.
         let is_ordered =
             base_mode == "global-availability" && (max_answers(body) as usize) < endpoints.len();
         let rank = |at: usize| match (is_ordered, base_mode, ratios.get(at)) {

@@ -13,8 +13,8 @@ use std::rc::Rc;
 
 /// Maximum nesting depth of topology regions. Deeper nesting is treated as a loop.
 const NESTING_MAX: usize = 8;
-/// Limits the complexity of one topology region: the number of its nested regions that have exceptions (`not` entries).
-/// A nested region counts once for each time it is evaluated.
+/// Maximum number of nested regions with exceptions (`not` entries) in one topology region. A nested region counts once
+/// for each time it is evaluated.
 const PARTS_MAX: usize = 100;
 
 /// A pool or pool member that a topology record can score.
@@ -73,8 +73,8 @@ impl<'g> Set<'g> {
 /// The index of a client set, and the score that a topology record gives for those clients.
 type Score = (usize, u32);
 
-/// A lookup table for the topology records that match one pool or member. It stores the position and score of each
-/// record. The table avoids scanning what may be thousands of records with one subnet each.
+/// A lookup table for the topology records that match one pool or member. It maps a client group to the position and
+/// score of its record. The table avoids a linear scan, because there may be thousands of records with one subnet each.
 #[derive(Default)]
 struct Index<'s, 'g> {
     by_term: HashMap<&'s Term<'g>, (usize, u32)>,
@@ -109,8 +109,8 @@ impl<'s, 'g> Index<'s, 'g> {
 pub(super) struct Topology<'g> {
     clients: Vec<Rc<Set<'g>>>,
     scores: Vec<Score>,
-    /// Positions of the topology records, keyed by the terms on the `server:` side of each record. Records with
-    /// exceptions on that side are in `others`.
+    /// Positions of the topology records, keyed by each item (such as a pool or data centre) on the record's `server:`
+    /// side. Records with exceptions (`not` entries) on that side are stored in `others` instead.
     by_term: HashMap<Term<'g>, Vec<usize>>,
     others: Vec<(usize, Rc<Set<'g>>)>,
     /// Cache of computed ranks. Most wide IPs choose among the same data centres.
@@ -120,8 +120,8 @@ pub(super) struct Topology<'g> {
 impl<'g> Topology<'g> {
     pub(super) fn new(gtm: &'g Gtm<'g>, draft: &mut Draft) -> Self {
         let mut records: Vec<&Declared<'g>> = gtm.records.iter().collect();
-        // Sorting by `order` is enough. If the longest match setting is enabled, BIG-IP has already assigned the
-        // `order` values accordingly.
+        // Sort the topology records by their `order` field only. If the longest match setting is enabled, BIG-IP has
+        // already numbered the records in longest-match order.
         records.sort_by_cached_key(|record| record.body.number("order").unwrap_or(u32::MAX));
         let mut sets = Sets { gtm, draft, regions: HashMap::new() };
         let (mut topology, mut numbers) = (Self::default(), HashMap::new());

@@ -221,8 +221,8 @@ impl<'r> Reader<'r> {
         ranks
     }
 
-    /// Returns the answer to give when all members are down. The `return-to-dns` mode is converted to answering with
-    /// all endpoints. In that mode, BIG-IP queries its local BIND server, which has the addresses of all members.
+    /// Returns the answer to give when all members are down. For the `return-to-dns` mode, the answer is all endpoints.
+    /// In that mode, BIG-IP would query its local BIND server, which has the addresses of all members.
     fn all_down(&mut self, wide_ip: &'r Block, choices: &[Choice<'r>]) -> AllDown {
         let last_resort = choices.iter().filter(|choice| choice.is_last_resort);
         for pool in last_resort.chain(choices).map(|choice| choice.pool.declared.body) {
@@ -281,8 +281,8 @@ fn positions<T: Ord>(ranks: &[T]) -> Vec<u64> {
     ranks.iter().map(|rank| sorted.partition_point(|other| *other < rank) as u64).collect()
 }
 
-/// Returns the members of all pools as weighted endpoints. Members of equal rank in a pool share the ratio of that
-/// pool.
+/// Returns the members of all pools as weighted endpoints. A pool's ratio is divided among its members, separately for
+/// each group of members with equal rank.
 fn weighted(choices: &[Choice<'_>], mode: &str) -> Vec<Endpoint> {
     let mut all = Vec::new();
     for Choice { pool, ratio, .. } in choices {

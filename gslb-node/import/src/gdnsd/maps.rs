@@ -104,8 +104,8 @@ impl Map {
 }
 
 impl Reader<'_> {
-    /// Reads a nested table of a geoip map. `location` is the area that the table covers. It is `None` if the area is a
-    /// part of `country` that steering rules cannot match.
+    /// Reads a nested table of a geoip map. `location` is the area that the table covers. `location` is `None` if
+    /// steering rules cannot match that area, which then lies within `country`.
     fn read_locations(
         &mut self,
         location: Option<&Selector>,

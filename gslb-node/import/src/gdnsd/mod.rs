@@ -1,5 +1,8 @@
 //! Imports a gdnsd configuration directory, which contains `config` and `zones/`.
 //!
+//! Each DYNA or DYNC line in a zone file refers to a resource in `config`. That resource is resolved through its
+//! plugins down to addresses, and becomes a steered name.
+//!
 //! ```text
 //! config --syntax--> tables --maps, services--+
 //! zones/ --> DYNA and DYNC lines --> resources (geoip, metafo --> addresses: multifo, simplefo, weighted) --> steered names

@@ -15,7 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct Resolved {
     pub(super) endpoints: Vec<Endpoint>,
     pub(super) weights: BTreeMap<String, u64>,
-    /// Coordinates of the regions that are chosen by distance, in the order used for clients with an unknown location.
+    /// Coordinates of the regions that are chosen by distance. Clients with an unknown location prefer the regions in
+    /// the order of this list.
     pub(super) locations: Vec<(String, Point)>,
     /// Number of addresses per answer, for each region with several addresses. `None` means all addresses.
     pub(super) sizes: BTreeSet<Option<u32>>,
@@ -111,8 +112,8 @@ impl Resolved {
     }
 }
 
-/// Turns a data centre into the fallback if it has no health check and is the last choice of all clients. This is
-/// needed because a pool checks either all of its endpoints or none.
+/// Turns a data centre into the name's fallback if it has no health check and is the last choice of all clients. The
+/// data centre cannot stay in the pool, because a pool's monitor checks all of its endpoints.
 fn extract_last_resort(steered: &mut Steered, rules: &mut Rules) {
     let Some([last]) = rules.get(&Clients::ALL).and_then(|tiers| tiers.last()).map(Vec::as_slice)
     else {

@@ -192,7 +192,8 @@ impl<'c> Walk<'_, 'c> {
         }
     }
 
-    /// Resolves the entry `name` of the `dcmap` in `settings`, and names the resulting region `region`.
+    /// Resolves the data centre `name` from the `dcmap` table in `settings`. `region` is the name for the resulting
+    /// region.
     fn datacenter(
         &mut self,
         name: &str,
@@ -288,8 +289,8 @@ impl<'c> Walk<'_, 'c> {
                     let skipped = usize::from(skips && all.len() > 1);
                     all.into_iter().skip(skipped).flatten().cloned().collect()
                 }
-                // Make all regions equally preferred. The order of the regions within a data centre comes from
-                // `locations`.
+                // The data centres are chosen by distance, so put all of their regions in one tier. The list
+                // `locations` determines their order later, including the order of the regions within one data centre.
                 Order::Auto => vec![
                     map.coordinates
                         .keys()

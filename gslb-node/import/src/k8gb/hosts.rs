@@ -50,8 +50,8 @@ impl Host<'_> {
     }
 }
 
-/// Objects keyed by cluster, namespace, kind, label name and label value. The object name is indexed as a label with an
-/// empty name.
+/// Objects keyed by cluster, namespace, kind, label name and label value. For lookups by name, each object also has an
+/// entry with an empty label name and its own name as the label value.
 type Index<'o> = HashMap<[&'o str; 5], Vec<&'o Object>>;
 
 pub(super) fn find<'o>(objects: &'o [Object], draft: &mut Draft) -> BTreeMap<&'o str, Host<'o>> {

@@ -44,8 +44,9 @@ fn add(name: DnsName, host: &Host<'_>, draft: &mut Draft) {
     let others: BTreeSet<&str> =
         host.answered.iter().copied().filter(|address| !is_known(address)).collect();
     if !others.is_empty() {
-        // With failover, assign the unknown addresses to the primary cluster if that cluster was not exported. A
-        // standby cluster answers with the addresses of the primary cluster.
+        // With the failover strategy, assign the unknown addresses to the primary cluster if that cluster is missing
+        // from the input files. These addresses come from the answers of a standby cluster, which returns the primary
+        // cluster's addresses.
         let primary = strategy
             .primary
             .filter(|tag| strategy.kind == "failover" && !clusters.contains_key(tag));

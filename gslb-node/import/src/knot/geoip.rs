@@ -155,8 +155,8 @@ fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft)
             );
             continue;
         }
-        // Add a note if the filters cannot preserve the order of the modules. They preserve it only where a subnet
-        // module precedes a geodb module.
+        // Add a note if the filters cannot preserve the order of the mod-geoip modules. The order is preserved only if
+        // the earlier module is in `subnet` mode and the later module is in `geodb` mode.
         if sections
             .iter()
             .take(position)
@@ -194,7 +194,7 @@ fn views(steered: &Steered, sections: &[(&Module, &Section)], draft: &mut Draft)
     views
 }
 
-/// Returns the answer of each view of a name, paired with the result of calling `key` on the view.
+/// Returns a pair for each view of a name: the result of `key` for the view, and the view's answer.
 fn answers<K>(
     name: &DnsName,
     section: &Section,

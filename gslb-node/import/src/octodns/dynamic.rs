@@ -54,9 +54,9 @@ pub(super) fn add(record: &Record, draft: &mut Draft) {
         let unchecked = defaults.iter().map(|member| Endpoint { monitor: None, ..member.clone() });
         steered.all_down = AllDown::Fallback(unchecked.collect());
     }
-    // Also add the record's default values as a region if the failover chain of some clients omits a pool. Those
-    // clients must get the default values once their chain is exhausted, but a policy's fallback applies only after all
-    // pools are down.
+    // Add the record's default values as a region if some clients do not fail over through all octoDNS pools. Those
+    // clients must get the default values as soon as their own pools are down. A policy's fallback cannot do that,
+    // because it applies only after all pools are down.
     if endpoints.is_empty() || chains.values().any(|chain| chain.len() < pools.len()) {
         let is_checked = endpoints.iter().any(|member| member.monitor.is_some());
         let with_pool_monitor = |member: Endpoint| Endpoint {
@@ -110,9 +110,9 @@ fn by_rules<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
             all.push(("", Ok(Clients::ALL)));
         }
         for (code, clients) in all {
-            // A continent rule covers a country only if the country's octoDNS code names that continent. For example,
-            // octoDNS puts Cyprus in Asia (`AS-CY`) and the nodes put it in Europe, so an earlier rule for `EU` must
-            // not hide the rule for `AS-CY`.
+            // Treat a country as part of a continent only if the country's octoDNS code names that continent. For
+            // example, octoDNS puts Cyprus in Asia (`AS-CY`), but the nodes put it in Europe. An earlier rule for `EU`
+            // must therefore not cause the rule for `AS-CY` to be skipped.
             let has_rule = |wider: Clients| match wider {
                 Clients::Location(Selector::Continent(continent))
                     if code.get(..2).and_then(|prefix| prefix.parse().ok()) != Some(continent) =>

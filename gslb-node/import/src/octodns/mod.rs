@@ -1,5 +1,7 @@
 //! Imports octoDNS from its YAML zone files, or from the main configuration that refers to those files.
 //!
+//! Ordinary records become static records. Records with dynamic rules become steered names.
+//!
 //! ```text
 //! sources: files with their zone -> records by name and type -> rdata: static, or dynamic: steered
 //! ```

@@ -87,7 +87,8 @@ fn word(text: &str) -> String {
     word
 }
 
-/// Returns a host name with a final dot. octoDNS has no relative names and only tolerates a missing final dot.
+/// Returns a host name with a final dot. octoDNS treats every name as fully qualified, even if the final dot is
+/// missing.
 pub(super) fn host(text: &str) -> String {
     format!("{}.", word(text).trim_end_matches('.'))
 }

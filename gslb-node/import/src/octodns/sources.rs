@@ -101,8 +101,8 @@ pub(super) fn find(input: &Input<'_>, draft: &mut Draft) -> Result<Vec<Source>, 
             ),
         }
     }
-    // Return this error only if there are no notes. Otherwise the import fails later and prints the notes, which are
-    // more informative.
+    // Report that no zone was found only if there are no import notes. If there are notes, the import fails later and
+    // prints them, which is more informative.
     if sources.is_empty() && draft.notes.is_empty() {
         let message = "no zone found: expected files such as example.com.yaml, or directories such as example.com./";
         return Err(error_in(input.paths.first().map_or("", String::as_str), None, message));

@@ -1,8 +1,8 @@
-//! Converts a decision function, in which the first matching condition wins, into rules in which the narrowest match
-//! wins.
+//! Converts a decision function, such as a Lua script, into steering rules. In the function, the first matching
+//! condition wins. Among the rules, the narrowest match wins.
 //!
-//! The function is evaluated for an unknown client, and then for a client in every location and network that the
-//! function tested.
+//! The function is first evaluated for a client with an unknown location and network. It is then evaluated for a client
+//! in every location and network that it tested for.
 
 use crate::clients::Clients;
 use geo::{Place, Prefix, Selector};
@@ -42,8 +42,8 @@ impl Client {
 
 pub(super) type Branches<T> = BTreeMap<Clients, T>;
 
-/// Calls `decide` for each client group that it distinguishes, and returns the result for each group. Starts with the
-/// groups in `known`, and adds each group that `decide` tests for.
+/// Calls `decide` once per client group, and returns the result for each group. Starts with the groups in `known`.
+/// Whenever `decide` tests whether a client is in another group, that group is evaluated too.
 pub(super) fn explore<T>(
     known: impl IntoIterator<Item = Clients>,
     mut decide: impl FnMut(&Client) -> Result<T, String>,

@@ -1,5 +1,5 @@
-//! Reads the YAML files of the PowerDNS geoip backend: records, optionally weighted, and services that select among the
-//! record names.
+//! Reads the YAML files of the PowerDNS geoip backend. These files contain records, which may be weighted, and
+//! services. A service selects one of the record names for each client.
 
 use super::branches::Client;
 use super::lua::{Decision, Item, Picked, Scripts, Selector};

@@ -1,5 +1,8 @@
 //! Imports PowerDNS: zones with LUA records, and the YAML files of the geoip backend.
 //!
+//! LUA records and geoip services are evaluated once for each client group that they distinguish. The resulting answers
+//! become steered names, or static records if they never vary.
+//!
 //! ```text
 //! pdns.conf --settings--> named.conf --> zone files --> LUA records --lua--+
 //!           '--> geoip YAML --> records and services ----------------------+--> branches: one answer per group of

@@ -120,8 +120,8 @@ impl<'n> Names<'n> {
         Ok(())
     }
 
-    /// Converts a decision to an answer. Each of the types A, AAAA and CNAME has a list of sets in failover order. The
-    /// sets at the same position in these lists are merged into one set.
+    /// Converts the per-type results for one client group to a single answer. Each of the types A, AAAA and CNAME has a
+    /// list of record sets in failover order. The sets at the same position in these lists are merged into one set.
     fn answer(
         &self,
         decision: &Decision,

@@ -18,7 +18,7 @@ const PLACEHOLDERS: [&str; 7] = ["cn", "co", "cc", "re", "ci", "as", "mp"];
 /// Unsupported placeholders, which expand to the client's address, provider or coordinates, or to the current time.
 const UNSUPPORTED_PLACEHOLDERS: [&str; 11] =
     ["af", "na", "ip", "lat", "lon", "loc", "hh", "yy", "dd", "wd", "mo"];
-/// Stand-in for a placeholder value, such as a country, that no record name mentions.
+/// The text that a placeholder expands to if no record name mentions the client's value, such as the client's country.
 const OTHER_VALUE: &str = "any--other";
 
 /// The record names and mappings that all services of a zone share.
@@ -70,7 +70,8 @@ impl<'f> Formats<'f> {
         })
     }
 
-    /// Returns the record names that could match `format`, which are the names that contain its rarest fixed word.
+    /// Returns the record names that could match `format`. These are the names that contain the rarest literal word of
+    /// `format`, or all names if `format` has no literal word.
     fn names_like(&self, format: &str) -> Vec<&str> {
         let fixed = words(format).filter(|word| !word.contains('%'));
         let lists = fixed.map(|word| self.by_word.get(word).map_or(&[][..], Vec::as_slice));

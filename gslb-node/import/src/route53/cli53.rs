@@ -127,8 +127,8 @@ fn routed(
     let words: Vec<&str> = record.split_whitespace().collect();
     let set = match words[..] {
         [owner, .., "AWS", "ALIAS", rtype, target, _zone, evaluates] => {
-            // Parse the owner and the target of an alias as a CNAME record, which resolves both names relative to the
-            // zone.
+            // Parse the alias as if it were a CNAME record, so that the zone file parser resolves its owner and target
+            // relative to the zone.
             let set = parse_line(&format!("{owner} 60 CNAME {target}"))?;
             let Data::Values(values) = &set.data else { return Ok(set) };
             let target = values.concat().parse().map_err(|reason| format!("{target}: {reason}"))?;

@@ -1,7 +1,8 @@
 //! Converts a Route 53 routing tree into regions and a list of filters.
 //!
-//! Each answer in the tree becomes a region. A filter only orders the regions that earlier filters left tied, so the
-//! choices at one depth of the tree become one filter. Weights are multiplied down the tree and applied last.
+//! Each answer in the tree becomes a region. The choices at one depth of the tree become one filter. This works because
+//! a filter only orders the regions that earlier filters left tied. Weights are multiplied down the tree and applied
+//! last.
 
 use super::record_set::{RecordSet, Routing};
 use super::tree::{Branch, Tree};
@@ -99,7 +100,8 @@ impl Flattener<'_> {
         });
         let Some(orders) = orders.collect::<Option<Vec<_>>>() else { return false };
         self.note_choice(branches, start);
-        // Visit the first choices first, so that each region is named after the clients that prefer it.
+        // Visit the first choice of every location before any later choice, so that each region is named after the
+        // clients that prefer it.
         let firsts = orders.iter().filter_map(|order| order.first());
         let mut regions: Vec<(Vec<&Endpoint>, Vec<String>)> = Vec::new();
         for (id, answer) in firsts.chain(orders.iter().flatten()) {
@@ -230,8 +232,8 @@ impl Flattener<'_> {
         let label = aws_region(endpoints).filter(|_| path.site.is_none()).unwrap_or(&path.label);
         let mut label = if label.is_empty() { "default".to_owned() } else { label.to_lowercase() };
         let mut site = path.site;
-        // Give all regions without a location the same dummy location. The distance filter applies to every region, but
-        // leaves regions at the same location tied.
+        // Give all regions without a location the same dummy location. The distance filter applies to every region, and
+        // the shared location keeps it from preferring one of these regions over another.
         if site.is_none() && self.is_by_distance {
             label.push_str("-anywhere");
             site = Some(Site { location: Point::from_degrees(-90.0, 0.0), bias: 0 });
@@ -346,8 +348,8 @@ impl Level {
         if filters.iter().any(|filter| matches!(filter, Filter::Failover(_)))
             && !self.primaries.is_empty()
         {
-            // Express the preference for the primaries as a `geo` rule for all clients. The policy already has a
-            // failover filter with tiers, and can have only one.
+            // The policy already has a failover filter, and can have only one. Therefore express the preference for the
+            // primary regions as a `geo` rule that matches all clients.
             filters.push(Filter::Geo(vec![rule((Selector::Anywhere, self.primaries))]));
         } else if !self.primaries.is_empty() {
             filters.push(Filter::tiers([self.primaries, self.secondaries]));

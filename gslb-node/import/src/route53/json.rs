@@ -1,5 +1,5 @@
-//! Reads the output of the AWS CLI. Objects are recognised by their fields, so the output may have been processed with
-//! `--query`, jq or a loop over zones, and may also be a change batch.
+//! Reads the output of the AWS CLI, or a Route 53 change batch. Objects are recognised by their fields, so output that
+//! was processed with `--query`, jq or a loop over zones is also accepted.
 
 use super::Account;
 use super::health::HealthCheck;
@@ -137,8 +137,8 @@ pub(super) fn read(
         return Err(text.error(None, reason));
     }
     let sets = sets.get_mut(first..).unwrap_or_default();
-    // Assign each record set to the zone of the latest SOA record. The export is ordered by name, so all record sets of
-    // a zone apex are adjacent to its SOA record.
+    // Assign each record set to the zone of the last SOA record seen so far. Process all record sets of a name
+    // together, because some record sets of a zone apex may come before its SOA record.
     for same_name in sets.chunk_by_mut(|a, b| a.name == b.name) {
         zone = same_name.iter().find(|set| set.rtype == "SOA").map(|set| set.name.clone()).or(zone);
         same_name.iter_mut().for_each(|set| set.zone.clone_from(&zone));
@@ -217,7 +217,7 @@ fn geoproximity(object: Object<'_>) -> Result<Routing, String> {
     let region = object.text("AWSRegion").or_else(|| object.text("LocalZoneGroup"));
     let point = object.get("Coordinates").unwrap_or(object);
     let degrees = point.parsed("Latitude")?.zip(point.parsed("Longitude")?);
-    // The name of a local zone has the metro area after the parent region, as in us-east-1-mia-1.
+    // Also look up the metro area in the name of an AWS Local Zone, such as `mia` in `us-east-1-mia-1`.
     let known = |code: &String| cloud::find(code).or_else(|| cloud::find(code.split('-').nth(3)?));
     let location = match degrees {
         Some((lat, lon)) => Point::from_degrees(lat, lon),

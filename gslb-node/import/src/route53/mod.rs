@@ -1,4 +1,5 @@
-//! Imports Amazon Route 53 from the output of the AWS CLI and from cli53 exports.
+//! Imports Amazon Route 53 from the output of the AWS CLI and from cli53 exports. The record sets of a name become a
+//! routing tree, in which aliases are resolved. The tree is then flattened into a steered name.
 //!
 //! ```text
 //! json, cli53 --> record sets, health checks --[tree: follows aliases]--> routing tree --[flatten]--> steered name
@@ -35,7 +36,7 @@ struct CidrLocation {
     blocks: Vec<Prefix>,
     /// The files that list blocks for this location.
     files: BTreeSet<String>,
-    /// The CIDR collections that record sets specify together with this location name.
+    /// The CIDR collections in which record sets refer to a location of this name.
     collections: BTreeSet<String>,
 }
 

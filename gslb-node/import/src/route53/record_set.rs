@@ -62,7 +62,8 @@ impl Routing {
         }
     }
 
-    /// Builds geolocation routing. `code` returns the value of `ContinentCode`, `CountryCode` or `SubdivisionCode`.
+    /// Builds geolocation routing. The callback `code` looks up a field of the record set: `ContinentCode`,
+    /// `CountryCode` or `SubdivisionCode`.
     pub(super) fn geolocation(code: &dyn Fn(&str) -> Option<String>) -> Result<Self, String> {
         let [continent, country, subdivision] = ["ContinentCode", "CountryCode", "SubdivisionCode"]
             .map(|key| code(key).map(|value| value.to_uppercase()));

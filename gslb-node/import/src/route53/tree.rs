@@ -35,7 +35,7 @@ pub(super) struct Branch {
 struct Builder<'a> {
     account: &'a Account,
     draft: &'a mut Draft,
-    /// The position in the input files of the name whose tree is being built.
+    /// Where the input files define the name for which the tree is being built.
     origin: &'a Origin,
     sets_left: usize,
 }

@@ -137,7 +137,7 @@ impl Columns {
         (columns.has(Column::Name) && has_addresses).then_some(columns)
     }
 
-    /// Returns the first non-empty cell to the right of the last column.
+    /// Returns the first non-empty cell of a row that lies beyond the last column of the header row.
     pub(super) fn surplus<'r>(&self, cells: &'r StringRecord) -> Option<&'r str> {
         cells.iter().skip(self.meanings.len()).find(|cell| !cell.is_empty())
     }

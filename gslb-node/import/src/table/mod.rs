@@ -67,8 +67,9 @@ fn rows(text: &Text, draft: &mut Draft) -> Result<Vec<Row>, Fault> {
     Ok(rows)
 }
 
-/// Creates regions for table rows that specify no region. A row gets a separate region if it has a weight, a priority
-/// or clients, because those settings choose between regions.
+/// Creates regions for table rows that specify no region. A row starts a new region if it has a weight, a priority or
+/// clients, because those settings choose between regions. If the name has a policy other than `all`, every such row
+/// starts a new region.
 fn assign_regions(rows: &mut [Row], draft: &mut Draft) {
     let is_chosen = rows.iter().any(|row| row.policy.is_some_and(|policy| policy != "all"));
     let mut number = 0;

@@ -1,4 +1,5 @@
-//! Converts a draft to files that `apply` accepts.
+//! Converts a draft to files that `apply` accepts. The generated text is validated as `apply` would validate it.
+//! Rejected objects are removed from the draft, and the text is generated again.
 //!
 //! ```text
 //! draft -> aliases, zones, regions, one monitor for each pool -> text -> read as `apply` does

@@ -32,8 +32,8 @@ pub(super) fn unify(draft: &mut Draft) {
     draft.names = names;
 }
 
-/// Returns the most common monitor of the endpoints. Also returns a note if using that monitor changes the health check
-/// of any endpoint. An endpoint whose check differs only in the port keeps its port through a probe address.
+/// Returns the most common monitor of the endpoints, and a note if using that monitor changes the health check of any
+/// endpoint. If an endpoint's check differs only in the port, the endpoint gets a probe address with that port.
 fn common(endpoints: &mut [Endpoint]) -> Option<(Monitor, Option<&'static str>)> {
     let mut counts: BTreeMap<&Monitor, usize> = BTreeMap::new();
     let monitors = || endpoints.iter().filter_map(|endpoint| endpoint.monitor.as_ref());

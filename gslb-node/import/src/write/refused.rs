@@ -1,4 +1,5 @@
-//! Removes from a draft the smallest parts that `apply` would reject, and adds a note with the reason.
+//! Removes the parts of a draft that `apply` would reject, and adds a note with the reason. As little as possible is
+//! removed.
 
 use super::traffic::Users;
 use crate::draft::AllDown;
@@ -49,7 +50,8 @@ fn remove_from_name(draft: &mut Draft, name: &DnsName, field: &str, reason: &str
     draft.names.insert(name.clone(), steered);
 }
 
-/// Removes the records that an error refers to. `field` is `.OWNER`, optionally followed by a record type.
+/// Removes the records that a validation error refers to. `field` is a dot and the owner name, optionally followed by a
+/// space and a record type.
 fn remove_records(draft: &mut Draft, apex: &str, field: &str, reason: &str) -> Option<()> {
     let apex: DnsName = apex.parse().ok()?;
     let mut words = field.strip_prefix('.')?.split(' ');

@@ -57,7 +57,7 @@ pub(crate) fn slug(name: &str) -> String {
 #[derive(Debug, Default)]
 pub(super) struct Ids {
     taken: HashSet<String>,
-    /// The last numeric suffix used for each stem.
+    /// For each base identifier, the last number that was appended to make it unique.
     numbers: HashMap<String, usize>,
 }
 
@@ -77,7 +77,8 @@ impl Ids {
     }
 }
 
-/// Scales a weight so that the `largest` weight is at most `max`. A positive weight stays positive.
+/// Scales `weight` down by the factor that reduces `largest` to `max`. Returns `weight` unchanged if `largest` does not
+/// exceed `max`. A positive weight stays positive.
 pub(super) fn scaled(weight: u64, largest: u64, max: u16) -> u64 {
     let max = u64::from(max);
     if largest <= max || weight == 0 {

@@ -21,7 +21,8 @@ const SECTION_COMMENTS: [&str; 5] = [
     "Steered names are answered from a pool, by its policy or else by weight. Try: gslbctl explain NAME --client DE",
 ];
 
-/// The steered names that depend on each object, keyed by the object's path in validation errors, such as `pools[web]`.
+/// Maps each object to the steered names that depend on it. The key is the object's path as it appears in validation
+/// errors, such as `pools[web]`.
 pub(super) type Users = HashMap<String, Vec<DnsName>>;
 
 pub(super) struct TrafficText {

@@ -20,7 +20,8 @@ use std::ptr::NonNull;
 /// Maximum number of datagrams per system call.
 pub(crate) const WIDTH: usize = 32;
 
-/// Buffer size for one datagram, in bytes. It is larger than any query needs and than any UDP answer may be.
+/// Buffer size for one datagram, in bytes. It exceeds both the size that a query needs and the maximum size of a UDP
+/// answer.
 pub(crate) const BUFFER_SIZE: usize = 2048;
 
 /// Buffer size for the control messages of one datagram: one in_pktinfo or in6_pktinfo.
@@ -41,7 +42,8 @@ impl Control {
     /// Returns the local address, or `None` if the socket is bound to a specific address.
     pub(crate) fn local(&self) -> Option<IpAddr> {
         let info = self.bytes.get(size_of::<libc::cmsghdr>()..self.length)?;
-        // An in_pktinfo holds the interface and two addresses. An in6_pktinfo is longer and starts with the address.
+        // Tell IPv4 from IPv6 by the length. An `in_pktinfo` (IPv4) holds the interface index and two addresses. An
+        // `in6_pktinfo` (IPv6) is longer and starts with the address.
         match info.first_chunk::<16>() {
             Some(v6) if info.len() > 16 => Some(IpAddr::from(*v6)),
             _ => info.get(8..)?.first_chunk::<4>().map(|v4| IpAddr::from(*v4)),

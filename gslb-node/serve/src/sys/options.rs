@@ -14,8 +14,8 @@ pub(crate) fn tune(socket: BorrowedFd<'_>, v6: bool) {
         let _ = set_option(socket, libc::SOL_SOCKET, libc::SO_RCVBUF, &RECEIVE_BUFFER);
     }
     if v6 {
-        // With anycast, an ICMPv6 "packet too big" message may reach another node, so never depend on path MTU
-        // discovery.
+        // Turn off path MTU discovery. With anycast, the ICMPv6 "packet too big" message that it depends on may reach
+        // another node.
         let (level, omit) = (libc::IPPROTO_IPV6, libc::IPV6_PMTUDISC_OMIT);
         let _ = set_option(socket, level, libc::IPV6_MTU_DISCOVER, &omit);
         let _ = set_option(socket, level, libc::IPV6_MTU, &1280);
@@ -35,8 +35,8 @@ pub(crate) fn enable_packet_info(socket: BorrowedFd<'_>, v6: bool) -> io::Result
 }
 
 /// Makes the kernel deliver each datagram to the socket whose thread is pinned to the CPU that received the datagram.
-/// The filter is attached to one socket and applies to all `sockets` that share the port, in the order in which they
-/// were bound.
+/// Call this function for one socket only. It affects all `sockets` that share the port, which are numbered in the
+/// order in which they were bound.
 ///
 /// A CPU without its own thread is served by the socket whose index is the CPU number modulo the number of sockets.
 pub(crate) fn steer_by_cpu(socket: BorrowedFd<'_>, sockets: usize) -> io::Result<()> {

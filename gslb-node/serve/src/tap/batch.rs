@@ -50,7 +50,7 @@ impl BatchTaps {
         }
     }
 
-    /// Removes the samples of datagram `n`, which the slow path answers and logs.
+    /// Discards the samples of datagram `n`. Used when the datagram goes to the slow path, which logs it separately.
     pub(crate) fn forget(&mut self, n: usize) {
         self.sampled.retain(|sampled| sampled.datagram != n);
     }

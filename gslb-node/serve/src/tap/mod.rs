@@ -1,4 +1,6 @@
-//! Passes copies of queries and their answers to query logs, without a lock, a system call or an allocation.
+//! Passes copies of queries and their answers to query logs, without a lock, a system call or an allocation. Each
+//! answering thread writes its samples to its own ring buffer, which the log's thread reads. If the ring buffer is
+//! full, the sample is dropped and counted.
 //!
 //! ```text
 //! each answering thread: one in `sample` queries -> its ring --Tap::take--> the thread of the log
@@ -130,7 +132,7 @@ impl Writer {
     }
 }
 
-/// The writers of all taps for a thread that answers one query at a time.
+/// One writer for each query log tap. Used by threads that answer queries one at a time instead of in batches.
 #[derive(Clone)]
 pub(crate) struct Taps(Rc<RefCell<Vec<Writer>>>);
 

@@ -23,8 +23,8 @@ pub(super) struct Client {
     /// Address of the client. Behind a proxy, this is the address from the PROXY header.
     pub(super) address: SocketAddr,
     pub(super) protocol: Protocol,
-    /// The transport that counts when a zone transfer is authorized. A connection counts as TLS only if it uses TLS 1.3
-    /// with ALPN (RFC 9103 7.1, 7.2) and is encrypted all the way to the client.
+    /// The transport that is used to decide whether a zone transfer is allowed. It is TLS only if the connection uses
+    /// TLS 1.3 with ALPN (RFC 9103 7.1, 7.2) and is encrypted all the way to the client.
     pub(super) transfer_protocol: Protocol,
     /// Whether the client connected to an anycast address.
     pub(super) is_anycast: bool,

@@ -12,7 +12,8 @@ use hickory_proto::op::ResponseCode;
 use std::io::Write;
 use std::net::{IpAddr, SocketAddr, TcpStream};
 
-/// The address of a client that gets a different region for the name `www` than loopback clients get.
+/// The address of a test client. For the name `www`, this client is steered to a different region than loopback
+/// clients.
 const WEST: &str = "198.51.100.7:4000";
 const WEST_ANSWER: [&str; 1] = ["www.example.org. 30 A 10.0.1.1"];
 const DEFAULT_ANSWER: [&str; 1] = ["www.example.org. 30 A 10.0.0.1"];

@@ -145,7 +145,8 @@ pub(super) fn announce(prefix: Prefix, attrs: &Attributes) -> Vec<u8> {
             attributes.extend(attribute(0xc0, kind, &all));
         }
     }
-    // A two-octet router forwards AS4_PATH to peers that support four-octet AS numbers (RFC 6793 4.2.2).
+    // If the router supports only two-octet AS numbers, also send the real AS number in AS4_PATH. The router forwards
+    // that attribute to peers that support four-octet AS numbers (RFC 6793 4.2.2).
     if !attrs.four_octet_as && attrs.path_length > 0 && attrs.asn > u32::from(u16::MAX) {
         attributes.extend(attribute(0xc0, 17, &wide));
     }

@@ -78,8 +78,8 @@ impl Session {
         while !self.levels.borrow().are_closed() {
             let Err(reason) = self.connect_and_run().await else { return };
             let (router, state) = (self.router.address.ip(), self.state.borrow().clone());
-            // After rejecting a session, a router may just close further connections. Keep its earlier error, which is
-            // more informative.
+            // If the router just closed the connection, keep reporting the previous error, which is more informative. A
+            // router that has rejected a session may close later connections without giving a reason.
             let known = state.problem.filter(|_| !state.is_up);
             let refusal = known.clone().filter(|known| known != NOT_LISTENING);
             let reason = refusal.filter(|_| reason.ends_with(NEIGHBOUR_HINT)).unwrap_or(reason);

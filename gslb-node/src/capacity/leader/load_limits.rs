@@ -20,15 +20,17 @@ const SETTLE_TIME: Duration = Duration::from_secs(45);
 const STEP_INTERVAL_MAX: Duration = Duration::from_secs(600);
 /// How long a region's traffic share stays unchanged while its load reports are missing.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(600);
-/// Ratio of load to limit below which a region accepts traffic from other regions and gets its own traffic back.
+/// A region has headroom while its ratio of load to limit is below this value. It then accepts traffic from other
+/// regions, and gets back the traffic that it has shed.
 const HEADROOM_THRESHOLD: f64 = 0.9;
-/// Limits how fast a region sheds load: one adjustment multiplies the region's traffic share by at least this factor.
+/// Limits how fast a region sheds load. After one adjustment, the region keeps at least this fraction of its previous
+/// traffic share.
 const DECREASE_FACTOR_MIN: f64 = 0.8;
 /// Largest and smallest increase of a region's share in one step, in per mille of its full traffic.
 const INCREASE_MAX: f64 = 100.0;
 const INCREASE_MIN: f64 = 10.0;
-/// Smallest share of its traffic that a region keeps, in per mille. The recovery of a region without any traffic could
-/// not be detected.
+/// Smallest share of its traffic that a region keeps, in per mille. A region needs some traffic, or else its recovery
+/// could not be detected.
 const SHARE_MIN: f64 = 50.0;
 const SHARE_FULL: f64 = 1_000.0;
 
@@ -133,7 +135,7 @@ fn step_interval(state: &State) -> Duration {
     (Duration::from_secs(ttl.into()) + SETTLE_TIME).min(STEP_INTERVAL_MAX)
 }
 
-/// Returns the regions that share a pool with another region that has headroom.
+/// Returns the regions that can shed load. A region can do so if another region in one of its pools has headroom.
 fn regions_able_to_shed<'s>(
     state: &'s State,
     utilizations: &BTreeMap<RegionId, Utilization>,
@@ -201,8 +203,8 @@ mod tests {
         format!("r{region}").parse().unwrap()
     }
 
-    /// A simulation of regions whose load follows changes of the traffic shares with a delay, as DNS caches and open
-    /// connections cause.
+    /// A simulation of the load of several regions. The load follows changes of the traffic shares with a delay, which
+    /// models DNS caches and open connections.
     struct Simulation {
         /// The connection limit of each region.
         limits: [f64; REGIONS],

@@ -1,4 +1,6 @@
-//! The leader's tasks that move traffic away from busy regions.
+//! The leader's tasks that move traffic away from busy regions. A region sheds load if its demand exceeds its capacity,
+//! or if its load balancers exceed a limit. The leader also commits the percentage of servers that are up behind each
+//! load balancer.
 //!
 //! ```text
 //! demand above a capacity -------------------------+-> load_shedding -> SetLoadShedding

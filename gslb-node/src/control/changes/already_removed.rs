@@ -1,7 +1,7 @@
 //! Makes removals idempotent, so that a script can be run again. Removing a name that never existed still fails.
 //!
-//! A repeated removal writes no log entry. The audit trail, including records of earlier versions, shows whether a name
-//! once existed.
+//! A repeated removal writes no log entry. To find out whether a name once existed, the node searches the audit trail,
+//! including the records that older software versions wrote.
 
 use super::Changes;
 use super::make::{notes, proposal};
@@ -33,8 +33,8 @@ pub(crate) async fn already_removed(
     refusal: ApiError,
 ) -> Result<AlreadyRemoved> {
     let has_code = |code: ErrorCode| refusal.body.code == code;
-    // Also accept a conflict for a `Clear` request. If the request sets `expect`, an override that has already ended
-    // causes a conflict instead of "not found".
+    // For a `Clear` request, treat a conflict like "not found". If the request sets `expect`, an override that has
+    // already ended causes a conflict.
     let is_clear = matches!(request, ChangeRequest::Clear(_));
     if !(has_code(ErrorCode::NotFound) || is_clear && has_code(ErrorCode::Conflict)) {
         return Err(refusal);
@@ -90,7 +90,8 @@ async fn already_removed_note(
         Command::SetSecondary(set) if set.secondary.is_none() => None,
         Command::SetRule(set) if set.rule.is_none() => None,
         Command::SetSchedule(set) if set.plan.is_none() => None,
-        // A record update with conditions is a removal, because only removals have a condition: that the records exist.
+        // Treat a record update with conditions as a removal. Only removals set a condition, namely that the records
+        // exist.
         Command::UpdateRecords(update) if !update.conditions.is_empty() => None,
         _ => return already_ended_note(state, proposal),
     };
@@ -104,7 +105,7 @@ async fn already_removed_note(
 }
 
 /// Returns a note if a command tries to end something that is not active: an override, a probe pause, a drill or the
-/// signing of a zone. The audit trail is not searched, because it is enough that the command's target exists.
+/// signing of a zone. Only checks that the command's target exists, and does not search the audit trail.
 fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
     let unsigned = |zone| {
         let is_unsigned = state.config.zones.contains_key(zone) && !state.dnssec.contains_key(zone);
@@ -114,8 +115,9 @@ fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
         Command::ClearOverride(clear) => {
             let target = &clear.target;
             let hint = state.hint_for_clear(target);
-            // Keep the refusal if the target has a runtime weight, or if a drill or a narrower override affects it.
-            // `gslbctl clear` reacts to the refusal by clearing the weight or by reporting the other setting.
+            // Still refuse the request if the target has a runtime weight, or if a drill or a narrower override affects
+            // the target. `gslbctl clear` needs the refusal: it then clears the weight, or reports the drill or the
+            // narrower override.
             let keeps_refusal =
                 proposal.expect.is_none() && (has_weight(state, target) || hint.is_some());
             let is_clear = target.exists(&state.config) && !state.overrides.contains_key(target);

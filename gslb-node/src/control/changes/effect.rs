@@ -20,7 +20,7 @@ use std::sync::Arc;
 /// Maximum number of regions that a summary lists by name.
 const LISTED_REGIONS_MAX: usize = 3;
 
-/// Override duration from which the end time is shown with its date, in ms.
+/// Minimum duration of an override for which the end time is shown with a date, in ms.
 const SHOW_DATE_FROM_MS: u64 = 12 * 3_600_000;
 
 /// Share of the answers below which traffic counts as zero.
@@ -134,8 +134,8 @@ fn effect(
         let own = shares.get(region).copied().unwrap_or_default();
         let until = describe_expiry(after, command).unwrap_or_default();
         let others = describe_other_regions(region, own, &shares, moved);
-        // Do not report that the region gets no traffic if some names have no other region. Those names may have had no
-        // recent queries, so a measured share of zero is not proof.
+        // If some names have no other region, report that the region keeps their clients, even if its measured share is
+        // zero. Those names may just have had no recent queries.
         let region_text = match own.after < NEGLIGIBLE_SHARE && keeps_clients {
             true => format!("{region} keeps only clients that no other region can take"),
             false => describe_region(region, own),
@@ -148,7 +148,8 @@ fn effect(
     Effect { summary, moved, failing: 0.0, assumed, shares }
 }
 
-/// Builds the effect of releasing the mass-failure brake, which applies the frozen health results of a pool.
+/// Builds the effect of releasing the mass-failure brake. The release applies the health results that the brake had
+/// held back for a pool.
 fn brake_effect(shift: &Shift, assumed: bool, failing: f64) -> Effect {
     let moved = shift.moved / shift.queries.max(f64::MIN_POSITIVE);
     let mut summary = match moved < NEGLIGIBLE_SHARE {
@@ -293,7 +294,8 @@ fn no_effect_reason(
     }
 }
 
-/// Describes why a region is out of service in all of its pools, both before and after a change.
+/// Describes why a region was already out of service before a change. Used if the region is out of service in all of
+/// its pools both before and after the change.
 fn outage_reason(state: &State, region: &RegionId) -> String {
     let region_override = state.overrides.get(&OverrideTarget::Region(region.clone()));
     match region_override.filter(|set| set.kind != OverrideKind::ForceUp) {

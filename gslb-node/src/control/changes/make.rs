@@ -1,4 +1,5 @@
-//! Handles every change: builds its command, adds notes for the caller, and replies.
+//! Handles every change: builds its command, checks the caller's role and the capacity of the regions, and commits the
+//! command. The reply describes the effect and includes notes for the caller.
 //!
 //! ```text
 //! POST /v1/changes --+--> ChangeRequest --> proposal -> role, capacity --> Raft --> reply with the effect

@@ -1,4 +1,5 @@
-//! The changes that operators request. Each request becomes one command, and the reply describes its effect.
+//! The changes that operators request. Each request becomes one command, which is checked and then committed through
+//! Raft. The reply describes its effect. A plan runs the same checks on a copy of the state, and returns a preview.
 //!
 //! ```text
 //! routes, drill -> make: role, capacity, trial -> Raft -> summaries: effect, staying, notes -> reply

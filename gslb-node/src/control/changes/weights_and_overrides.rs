@@ -6,7 +6,8 @@ use gslb_model::{Endpoint, Pool};
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, OverrideKind, OverrideTarget, State};
 
-/// Returns notes for a caller that sets a weight: the runtime weight that it replaces, and any limits on its effect.
+/// Returns notes for a caller that sets a weight. The notes name the runtime weight that is replaced, and anything that
+/// limits the effect of the new weight.
 pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<String> {
     let Command::SetWeight(set) = command else { return Vec::new() };
     let mut notes: Vec<String> = ended_weight_note(state, set).into_iter().collect();
@@ -39,7 +40,8 @@ fn ended_weight_note(state: &State, set: &SetWeight) -> Option<String> {
     Some(format!("this ends the runtime weight {weight} set by {actor} {since} ago{reason_suffix}"))
 }
 
-/// Returns notes for a caller that sets or clears an override: the override that it ends, and any limits on its effect.
+/// Returns notes for a caller that sets or clears an override. The notes name the override that is replaced or ended,
+/// and anything that limits the effect of the change.
 pub(crate) fn override_notes(state: &State, command: &Command) -> Vec<String> {
     let (target, verb, set) = match command {
         Command::SetOverride(set) => (&set.target, "replaces", Some(set)),

@@ -69,8 +69,8 @@ pub(crate) async fn put(
     }))
 }
 
-/// Returns commands that encrypt the DNSSEC and TSIG keys under both the current and the next cluster key. Returns no
-/// commands unless the new issuing key is encrypted under the next cluster key.
+/// Returns commands that encrypt the DNSSEC and TSIG keys under both the current and the next cluster key. This is only
+/// needed if the new issuing key is encrypted under the next cluster key. Otherwise the list is empty.
 fn reseal_commands(
     context: &Context,
     issuer: &[u8],
@@ -181,7 +181,8 @@ pub(crate) async fn join(
     let from = connection.map_or_else(String::new, |connection| connection.0.from);
     let (name, sha256) = look_up_invite(&context, &request.token).await?;
     let key = key_of_request(&request.request).map_err(ApiError::bad_request)?;
-    // Check that this node can issue a certificate first, or a failure would use up the invite.
+    // Check that this node can issue a certificate before spending the invite. Otherwise a failure to sign would waste
+    // the invite.
     let (cluster_key, _) = issuing_key(&context, &context.cluster.state())?;
     let spend = SpendInvite { name: name.clone(), sha256, key };
     let (_, id) = context.commit(Command::SpendInvite(spend), joining_origin(&name, from)).await?;

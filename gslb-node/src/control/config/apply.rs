@@ -54,8 +54,9 @@ pub(crate) async fn apply(
     };
     let turn = changes.turn(&operator.principal).await;
     let (before, geoip_table) = (changes.context.cluster.state(), changes.geoip.table());
-    // Refuse a single-zone apply from an unrestricted caller while some endpoints wait for secret monitor headers. Any
-    // apply by such a caller approves sending those headers to all endpoints, so the caller must send the whole file.
+    // While secret monitor headers are withheld from some endpoints, a caller with rights to the whole configuration
+    // must apply the whole file. Any apply by such a caller approves sending the headers to all endpoints, so refuse an
+    // apply of a single zone.
     if params.one_zone
         && operator.principal.grant.covers_whole_config()
         && !before.secrets_withheld.is_empty()
@@ -86,8 +87,8 @@ pub(crate) async fn apply(
             errors,
         )
     })?;
-    // If the request contains only some parts of the configuration, the other parts come from the configuration that
-    // the client compared its file with. Require that this configuration is still current.
+    // For a partial upload, require that the configuration has not changed since the client compared its file with it.
+    // The parts that the client did not send are taken from that configuration.
     let base_index = sent.map(|_| before.config_index);
     let expect = parse_expect(params.expect.as_deref(), &before)?.or(base_index);
     let (reason, overrules) = (params.reason.clone(), params.override_safety);
@@ -158,8 +159,8 @@ pub(super) async fn replace(
     };
     notes.extend(withheld_notes(&before, &put, &operator.principal.grant));
     let is_preview = params.dry_run || params.plan;
-    // Skip the safety rule against removing names in use if the caller confirmed the removal or overrides the safety
-    // rules. Also skip it for the rollback of a configuration that crashed this node.
+    // Skip the safety rule that protects names in use from removal in three cases: the caller confirmed the removal,
+    // the caller overrides the safety rules, or the change rolls back a configuration that crashed this node.
     let is_exempt = params.confirmed || params.override_safety || changes.ends_fallback(&proposal);
     let rule = max_removal(&before).filter(|_| !is_exempt);
     let needs_removal = is_preview || rule.is_some();
@@ -241,8 +242,8 @@ async fn commit(
         Err(error) if !error.is_safety_refusal() => return Err(error),
         committed => committed,
     };
-    // Always compare the old and the new configuration, without a timeout. Omitting the comparison would leave the list
-    // of changes empty, which means that nothing changed.
+    // Always compare the old and the new configuration, without a timeout. Without the comparison, the reply would have
+    // an empty list of changes and would wrongly suggest that nothing changed.
     let compared = diff_reply(&before, &put, params, notes).await;
     let mut reply = match (committed, compared) {
         (Ok((revision, _)), Ok(reply)) => ConfigApplied { revision, ..reply },
@@ -328,7 +329,7 @@ struct Description {
     stays: Vec<StayingNames>,
 }
 
-/// Builds the reply to a change, with the revision from before the change.
+/// Builds the reply to a change. The reply initially holds the revision from before the change.
 fn base_reply(
     before: &State,
     params: &ConfigParams,
@@ -464,8 +465,9 @@ pub(crate) async fn export(
     Ok((headers, text))
 }
 
-/// Parses the `expect` parameter into a log index. Accepts a plain index such as `42`, or a revision such as `1.42`. In
-/// a revision, the `1` must be the current history number, which changes when the cluster is restored from a backup.
+/// Parses the `expect` parameter into a log index. Accepts a plain index such as `42`, or a revision such as `1.42`.
+/// The number before the dot is the history number, which changes when the cluster is restored from a backup. A
+/// revision with another history number than the current one is a conflict.
 pub(crate) fn parse_expect(text: Option<&str>, state: &State) -> Result<Option<u64>> {
     let Some(text) = text else { return Ok(None) };
     let revision = parse_revision(text, state)

@@ -120,8 +120,8 @@ async fn revert(
     let command = Command::Revert(Revert { to, expect, reason, overrules });
     let mut notes = undo_notes(&state, to);
     notes.extend(rollback_warning(&state, to));
-    // Undoing a drain or a weight skips the queue for whole configurations, so that it never waits while a large
-    // traffic file is being parsed.
+    // Requests that process a whole configuration wait in a queue. Skip that queue when undoing a drain or a weight, so
+    // that the undo never waits while a large traffic file is being parsed.
     let turn = match state.undoes_one_change(&command) {
         true => None,
         false => Some(changes.turn(&operator.principal).await),
@@ -157,7 +157,8 @@ fn revision(text: &str, state: &State) -> Result<Revision> {
     parsed.map_err(|expected| ApiError::bad_request(format!("{text:?}: {expected}")))
 }
 
-/// Returns an error until the upgrade from a version without configuration history is finished.
+/// Returns an error if the configuration history is not available yet, because the upgrade from a version without it is
+/// unfinished.
 fn check_history_supported(state: &State) -> Result<()> {
     if state.keeps_applied() {
         return Ok(());

@@ -1,4 +1,5 @@
-//! API handlers for the declared configuration.
+//! API handlers for the declared configuration. A new configuration comes from a traffic file, an undo or a restore. It
+//! is compared with the current configuration, and then previewed or proposed to the cluster.
 //!
 //! ```text
 //! traffic file -> apply -> diff, removal, dynamic_records, taken_back -> preview, or a proposal

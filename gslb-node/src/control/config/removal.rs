@@ -16,8 +16,8 @@ use tokio::task::spawn_blocking;
 const LISTED_MAX: usize = 100;
 
 impl Changes {
-    /// Returns whether a proposal is a rollback while the current configuration has crashed this node. The node never
-    /// served that configuration, so removing its names is harmless.
+    /// Returns whether a proposal rolls back a configuration that has crashed this node. The node never served that
+    /// configuration, so removing its names is harmless.
     pub(crate) fn ends_fallback(&self, proposal: &Proposal) -> bool {
         matches!(proposal.command, Command::Revert(_))
             && self.context.pending.borrow().failed.contains(&ServingPart::Configuration)
@@ -30,7 +30,7 @@ impl Changes {
             let (old, new) = (state.with_secondary_zones(), state.with_secondary_zones_of(next));
             (removed(&old, &new), old, new)
         };
-        // Slow with large configurations, so use the blocking pool.
+        // The comparison is slow with large configurations, so use the blocking pool.
         let (removed_names, old, new) = spawn_blocking(compare).await.ok()?;
         if removed_names.is_empty() {
             return None;

@@ -1,4 +1,5 @@
-//! Authenticates a caller by certificate or token, and applies its rate limit.
+//! Authenticates a caller by certificate or token, and applies its rate limit. The response is 401 if the caller is not
+//! authenticated, 403 if it has no role, and 429 if it exceeds the limit.
 //!
 //! ```text
 //!  Peer, ConnectionInfo ----+
@@ -147,8 +148,8 @@ pub(crate) async fn limit_anonymous(
     Ok(next.run(request).await)
 }
 
-/// Returns an error if this node is an observer and only a member can handle the request. An observer has no users or
-/// tokens, and only the part of the state that determines DNS answers.
+/// Returns an error if this node is an observer and only a member can handle the request. An observer holds only the
+/// part of the state that determines DNS answers, so it cannot authenticate users or tokens.
 fn observer_refusal(context: &Context, request: &Request, peer: Option<&Peer>) -> Option<ApiError> {
     if !context.cluster.is_observer() {
         return None;

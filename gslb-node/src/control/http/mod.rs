@@ -1,4 +1,5 @@
-//! The steps that every request passes before its handler.
+//! The steps that every request passes before its handler. They check whether this node was removed from the cluster,
+//! authenticate and rate-limit the caller, and recognise repeated requests.
 //!
 //! ```text
 //! listener (TLS) -> removed -> authenticate: certificate or token, limits -> repeats -> handler

@@ -31,8 +31,8 @@ pub(crate) async fn assign_change_id(
     if request.method() == Method::GET {
         return Ok(next.run(request).await);
     }
-    // Derive the change ID from the request content only from format generation 14 on, when all members do so.
-    // Otherwise a retry at an older member would get a different ID.
+    // From format generation 14 on, derive the change ID from the request content. In earlier format generations, use
+    // the ID from the headers, as older members do. Otherwise a retry at an older member would get a different ID.
     let by_content = context.cluster.state().generation >= Generation::FOURTEENTH;
     let request = match id_from_headers(request.headers())? {
         None => request,

@@ -1,5 +1,10 @@
 //! Computes the answers that clients currently get. Status, metrics and the console all use this result.
 //!
+//! The result holds the share of queries that get each kind of answer, and the failing endpoints that are still in
+//! answers. It is based on the committed health results, and also on this node's own results if the node is a member
+//! without a quorum. The shares come from the queries of the last minutes. If there were none, equal demand from every
+//! country is assumed.
+//!
 //! ```text
 //! replicated state, minus endpoints that local probes exclude --------+
 //! health check results: committed, or local without a quorum ---------+--> shares of the queries, failing endpoints
@@ -95,8 +100,8 @@ impl Inputs {
         let answers_for =
             |cells: &Cells| ClientAnswers::new(cells, &state, &checks, &self.servfail);
         let measured = current_cells.as_deref().and_then(answers_for);
-        // Also compute the answers for equal demand on all names, because a name without recent queries may be queried
-        // at any time.
+        // If no demand was measured or any health check fails, also compute the answers for equal demand on all names.
+        // This finds the failing endpoints of names without recent queries, which may be queried at any time.
         let uniform = match measured.is_none() || checks.have_failures() {
             true => answers_for(&uniform_demand(&state)),
             false => None,
@@ -150,13 +155,13 @@ impl Clients {
             return last;
         }
         let (clients, uniform) = (Arc::clone(self), Arc::clone(&capacity.uniform_demand));
-        // Slow with many queried names and client locations, so use the blocking pool.
+        // The computation is slow with many queried names and client locations, so use the blocking pool.
         let work = move || {
             let answers = Arc::new(inputs.answers(|state| uniform.cells(state)));
             clients.last_answers.store(inputs, &answers);
             answers
         };
-        // If the computation panics, return at least the state.
+        // If the computation panics, return the replicated state with empty results.
         let unknown = |_| Arc::new(CurrentAnswers { state, ..CurrentAnswers::default() });
         spawn_blocking(work).await.unwrap_or_else(unknown)
     }

@@ -102,8 +102,8 @@ fn endpoint_health(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -
     let state = &*answers.state;
     let reason = state.endpoint_state(pool, endpoint).1;
     let committed = state.health.agreed.get(&endpoint.id);
-    // Find the time since which the endpoint's state has been forced: the last step of a drill, or else the time when
-    // an override was set.
+    // Find out when the endpoint's state was forced. For a drill, use the time of its last step. Otherwise use the time
+    // when the override was set.
     let override_since = state.override_for(pool, endpoint).map(|(set, _)| set.since_ms);
     let drill = state.drill_on(&pool.id, &endpoint.region).filter(|_| reason == StateSource::Drill);
     let forced_since =

@@ -265,8 +265,8 @@ fn shares(regions: &[ExplainedRegion]) -> String {
     shares.iter().map(share).collect::<Vec<_>>().join(", ")
 }
 
-/// Returns the pool's first host name if none of its host names has been resolved to an address. Returns `None` if
-/// queries for `name` are not answered with resolved addresses.
+/// Returns the first host name of a pool whose endpoints are all unresolved host names. Returns `None` if any endpoint
+/// has an address, or if the answers for `name` do not use resolved addresses.
 fn unresolved_host(state: &State, name: &DnsName, pool: &Pool) -> Option<DnsName> {
     if !state.config.resolves_aliases(name, pool) {
         return None;

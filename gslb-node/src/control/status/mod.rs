@@ -1,4 +1,5 @@
-//! The routes that combine the views of all features: status, health, explanations, readiness and metrics.
+//! The routes that combine the views of all features: status, health, explanations, readiness and metrics. The cluster
+//! overview and the wait for a revision use the reports of all nodes.
 //!
 //! ```text
 //! features -> own_report -> other nodes -+-> overview: regions, endpoints, warnings, summary

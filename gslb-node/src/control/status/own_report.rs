@@ -76,8 +76,8 @@ pub(crate) fn feed_line(features: &Features) -> Option<FeedLine> {
     let cluster = &features.context.cluster;
     let status = cluster.feed_status()?;
     let upstream_edition = cluster.fed_places().map(|geoip| geoip.borrow().edition.clone());
-    // Compare only the editions of the GeoIP files, because this observer and its upstream node apply the same declared
-    // locations on top of the files.
+    // Compare the GeoIP data of this observer and of its upstream node by file edition only. The locations that the
+    // configuration declares on top of the files are the same on both nodes.
     let own = features.geoip.report.borrow().edition.clone();
     let upstream_edition =
         upstream_edition.filter(|offered| !offered.is_empty() && *offered != own);

@@ -16,8 +16,8 @@ use std::collections::BTreeMap;
 #[derive(Default)]
 struct RegionTotals {
     pools: Vec<RegionPool>,
-    /// Override kind that all endpoints of the region share. `Some(None)` if they have no common override, and `None`
-    /// before the first endpoint.
+    /// The override kind that all endpoints of the region share. It is `None` until the first endpoint has been added
+    /// to the totals, and `Some(None)` if the endpoints have no common override.
     override_kind: Option<Option<OverrideKind>>,
 }
 
@@ -46,8 +46,8 @@ pub(crate) fn regions(
             id: region.id.to_string(),
             state: match (health_state(&pools, override_kind), full_drill(state, &region.id)) {
                 (HealthState::Down, Some(_)) => HealthState::Drill,
-                // Show a partly up region as drilled too. During a drill, the region keeps serving the pools that have
-                // no other region.
+                // Report the state `Drill` even if the region is still partly up. During a drill of a whole region, the
+                // region keeps serving the pools that have no other region.
                 (HealthState::Partial, Some(drill)) if drill.pool.is_none() => HealthState::Drill,
                 (state, _) => state,
             },
@@ -187,9 +187,9 @@ mod tests {
         assert_eq!(percent(0.0, 0.0), None);
     }
 
-    /// Builds the status of a pool with two endpoints, of which one must be up. The arguments are endpoint counts: `up`
-    /// count as up, `sound` pass their checks, `failing` are in answers although they fail, and `unknown` have no
-    /// result.
+    /// Builds the status of a pool with two endpoints, of which one must be up. Each argument is a number of endpoints.
+    /// `up` is the number that count as up, and `sound` the number that pass their checks. `failing` is the number that
+    /// are in answers although they fail, and `unknown` the number without a result.
     fn pool(up: usize, sound: usize, failing: usize, unknown: usize) -> RegionPool {
         let (declared, min_healthy, is_up) = (2, 1, up > 0);
         let (pool, weight, runtime, started_per_mille) = ("web".to_owned(), 100, None, None);

@@ -243,8 +243,8 @@ impl SummaryInputs<'_> {
         let away: Vec<&RegionId> = moved.iter().map(|entry| entry.region).collect();
         let mut instead: Vec<&RegionId> = Vec::new();
         for region in moved.iter().flat_map(|entry| &entry.instead) {
-            // A region can take over clients for one name and lose clients for another. Do not list such a region as a
-            // replacement.
+            // List a region as a replacement only if it does not lose clients itself. A region can take over clients
+            // for one name and lose clients for another.
             if !instead.contains(&region) && !away.contains(&region) {
                 instead.push(region);
             }

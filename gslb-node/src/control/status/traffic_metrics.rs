@@ -1,4 +1,4 @@
-//! Metrics of degraded pools, regions and failover tiers. There is no time series while they are healthy.
+//! Metrics of degraded pools, regions and failover tiers. A healthy pool, region or tier has no time series.
 
 use gslb_model::RegionId;
 use gslb_state::State;

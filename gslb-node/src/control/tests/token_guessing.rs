@@ -119,8 +119,8 @@ async fn token_guessing_is_rate_limited_per_address() {
     // The limit allows a burst of 30 guesses, plus two per second.
     assert!(guesses >= 30, "{guesses}");
     assert!(retry_after.is_some_and(|seconds| seconds >= 1), "{retry_after:?}");
-    // Even a valid token must be rate-limited from the address that guessed. The rate limit may have recovered enough
-    // for one request in the meantime, so retry with a new invite if the request gets through.
+    // The rate limit must also refuse a valid token from the address that sent the guesses. One request may get through
+    // because the token bucket has refilled in the meantime. In that case, retry with a new invite.
     let mut number = 2;
     let secret = loop {
         let secret = invite(&node, &format!("n{number}")).await;

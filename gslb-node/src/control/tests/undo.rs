@@ -4,7 +4,8 @@ use super::test_node::{TRAFFIC, TestNode, text};
 use gslb_identity::Peer;
 use serde_json::json;
 
-/// Traffic file that removes the name for which the test node has query demand.
+/// A traffic file without any names. Applying it removes the name `www.g.example`, for which the test node has recorded
+/// queries.
 const OTHER: &str = "[[regions]]\nid = \"fra\"\n";
 
 async fn revision(node: &TestNode, path: &str, body: &str) -> String {

@@ -35,8 +35,8 @@ pub(crate) struct ClusterView<'a> {
 }
 
 impl ClusterView<'_> {
-    /// Returns whether this node has lost the quorum or was removed, and all warnings with their codes, the most severe
-    /// first.
+    /// Returns a flag and all warnings with their codes, the most severe first. The flag is true if this node has lost
+    /// the quorum or was removed.
     pub(crate) fn warnings(
         &self,
         features: &Features,
@@ -96,8 +96,8 @@ impl ClusterView<'_> {
         (is_stale, coded.collect())
     }
 
-    /// Returns the alarms about members, and whether this node's state is stale because it has lost the quorum or was
-    /// removed.
+    /// Returns the alarms about members, and a flag that is true if this node's state is stale. The state is stale if
+    /// the node has lost the quorum or was removed.
     fn member_alarms(&self, features: &Features, raft: &RaftStatus) -> (Vec<String>, bool) {
         if features.context.cluster.is_observer() {
             return (disconnected_warning(features).into_iter().collect(), false);

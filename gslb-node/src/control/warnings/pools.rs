@@ -69,8 +69,8 @@ pub(crate) fn all_down_warnings(state: &State) -> Vec<String> {
     warnings.collect()
 }
 
-/// Returns warnings for failover tiers that pass some or all of their traffic to the next tier although some of their
-/// endpoints are up.
+/// Returns a warning for each failover tier that has some endpoints up, but too few to keep all of its traffic. Such a
+/// tier passes some or all of its traffic to the next tier.
 pub(crate) fn tier_warnings(state: &State) -> Vec<String> {
     let warnings = short_tiers(state).into_iter().map(|tier| {
         let ids = tier.regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", ");

@@ -1,5 +1,8 @@
 //! Fetches signatures for an observer from its upstream node, because observers have no private keys.
 //!
+//! The observer first compiles a copy of each new state to find out which signatures it lacks, and then fetches them.
+//! If the signatures of a zone are unavailable, only that zone is answered with SERVFAIL.
+//!
 //! ```text
 //!  new state or keys --compile a copy--> missing entries --fetch--> SignatureStore --> compile, publish
 //!                                                           '--unavailable--> SERVFAIL for that zone only
@@ -30,8 +33,8 @@ use crate::dnssec::keyring;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Retry interval and number of attempts for signatures that the upstream node has not created yet.
 const RETRY: (Duration, usize) = (Duration::from_millis(100), 30);
-/// If one fetch returns more signatures than this, the upstream node is assumed to be signing a large change rather
-/// than DNS updates.
+/// Threshold for detecting that the upstream node is signing a large change rather than DNS updates. An observer keeps
+/// waiting as long as each fetch returns more signatures than this.
 const LARGE_CHANGE_SIGNATURES: u64 = 200;
 
 /// A signed zone as it is sent to observers. A zone without a key cannot be served.
@@ -71,7 +74,8 @@ pub(crate) fn encode_zones(keys: &ZoneKeys) -> Bytes {
     postcard::to_stdvec(&zones).unwrap_or_default().into()
 }
 
-/// Decodes the signed zones that this observer has received. The keys of any other zone are not known yet.
+/// Decodes the list of signed zones that this observer has received. A zone is missing from the result if its keys have
+/// not arrived yet.
 fn received_zones(store: &SignatureStore) -> BTreeMap<DnsName, Option<FeedKey>> {
     let encoded = store.zones().borrow().clone();
     let zones: Vec<FeedZone> = postcard::from_bytes(&encoded).unwrap_or_default();
@@ -207,8 +211,8 @@ impl SignatureFeed {
     /// Fetches all signatures that `state` needs, and returns the keys of the signed zones. A zone with missing
     /// signatures gets no key. Does not wait for zones that already have no key in `served`.
     ///
-    /// The upstream node builds closely spaced changes together, so it may never sign the serial of `state`. While
-    /// signatures are missing, `state` is therefore replaced with the result of `newest`.
+    /// The upstream node combines closely spaced changes into one build, so it may never sign the zone serials of
+    /// `state`. While signatures are missing, this function therefore replaces `state` with the result of `newest`.
     pub(crate) async fn prepare(
         &self,
         compiling: &SharedCompiler,
@@ -274,7 +278,8 @@ impl SignatureFeed {
         let keys = build_keys(state, known, |zone| {
             Arc::clone(signers.get(zone).unwrap_or(&fallback)) as Arc<dyn Sign>
         });
-        // A store that is still sized for the previous state would evict the new signatures as they arrive.
+        // Resize the signature store before fetching. A store that is still sized for the previous state would evict
+        // the new signatures as they arrive.
         self.store.set_needed(keyring::signatures_needed(state, &keys));
         let (compiling, state) = (compiling.clone(), Arc::clone(state));
         let (own, table) = (own.clone(), Arc::clone(table));

@@ -1,4 +1,5 @@
-//! The signatures of signed zones, in memory and in the data directory.
+//! The signatures of signed zones, in memory and in the data directory. A member creates the signatures, whereas an
+//! observer fetches them from its upstream node.
 //!
 //! ```text
 //! member: keyring signs, for a validity period -----+

@@ -16,8 +16,9 @@ pub(crate) const REMAINING_VALIDITY_MIN_S: u64 = LIFETIME_S - PERIOD_S - DAY_S;
 /// to the wrong year. The extension is limited because signatures can be replayed while they are valid.
 const CLOCK_ERROR_MAX_S: u64 = 400 * DAY_S;
 
-/// The current and the last confirmed time for signing, in seconds since the Unix epoch. They differ only while this
-/// node has not compared its clock with the other voters.
+/// The two times that determine the validity of signatures, in seconds since the Unix epoch: the current time, and the
+/// last time that a majority of voters confirmed. They are equal once this node has compared its clock with the other
+/// voters.
 #[derive(Clone, Copy)]
 pub(crate) struct SigningTime {
     pub(crate) now_s: u64,

@@ -131,8 +131,8 @@ impl HttpProbe {
         }
     }
 
-    /// Resolves a redirect from `path`. Returns the new path, or `None` if the redirect leaves the host, scheme or
-    /// port. A target must never be able to choose the address that is probed.
+    /// Resolves a redirect from `path`, and returns the new path. Returns `None` if the redirect changes the host,
+    /// scheme or port, because the probed server must never choose the address that is probed.
     fn redirect_path(&self, path: &str, location: &str) -> Option<String> {
         let from = Url::parse(&format!("{}://{}{path}", self.scheme(), self.host)).ok()?;
         let to = from.join(location).ok()?;
@@ -148,7 +148,8 @@ impl HttpProbe {
     }
 
     /// Returns whether a redirect from `path` counts as a pass because it upgrades the same host to HTTPS. Most healthy
-    /// sites redirect in this way. The monitor must have the default status range and must not match the body.
+    /// sites redirect in this way. This only applies to monitors that use the default status range and do not check the
+    /// body.
     fn is_https_upgrade(&self, path: &str, location: &str) -> bool {
         let has_default_status = self.check.status == [StatusRange { first: 200, last: 299 }];
         let from = Url::parse(&format!("{}://{}{path}", self.scheme(), self.host)).ok();

@@ -14,7 +14,8 @@ use crate::probe::observation::Passed;
 
 const READ_CHUNK: usize = 4 << 10;
 
-/// First client commands of protocols in which the server sends a greeting first: SMTP, LMTP, FTP and POP3.
+/// The commands with which a client opens an SMTP, LMTP, FTP or POP3 session. In these protocols, the client must first
+/// wait for the server's greeting.
 const COMMANDS_AFTER_GREETING: [&str; 5] = ["EHLO", "HELO", "LHLO", "USER", "CAPA"];
 
 /// Prefixes that only occur in server greetings, not in replies to commands: SMTP, FTP and IMAP.

@@ -1,5 +1,8 @@
 //! The cluster's role as the primary for other DNS servers.
 //!
+//! Nodes answer transfer requests, and keep the zone copies that they sent as the base for the next IXFR. The leader
+//! raises a zone's serial when its steered answers or signatures change. Members then send a NOTIFY to each secondary.
+//!
 //! ```text
 //! state -> prepared: steered answers, keys -> transfer -> messages -> sent: the base of the next IXFR
 //!             `-> serials (leader): raises a serial -> notify: NOTIFY to each secondary, until it answers

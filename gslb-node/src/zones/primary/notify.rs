@@ -27,11 +27,11 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of attempts per NOTIFY. The pauses double from one second, for about eight minutes in total.
 const ATTEMPTS_MAX: u32 = 10;
-/// Number of rounds without any response after which `status` warns that the secondary does not answer.
+/// Number of completely unanswered rounds of NOTIFY messages after which `status` warns about the secondary.
 const ROUNDS_UNTIL_WARNING: u32 = 3;
 /// Maximum number of concurrent NOTIFY messages to one secondary.
 const CONCURRENT_NOTIFIES: usize = 16;
-/// Pause after each round, so that closely spaced changes are notified together.
+/// Pause after each round of NOTIFY messages, so that closely spaced changes are notified together.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Notifies all secondaries of new serials until the node stops. `own` lists the unicast addresses at which this node

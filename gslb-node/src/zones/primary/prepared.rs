@@ -17,8 +17,8 @@ use tokio::time::Instant;
 /// An address that no GeoIP database contains.
 const UNKNOWN_CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
-/// How long the prepared data is reused for later revisions. It must expire because GeoIP data and signing periods
-/// change without a new revision.
+/// How long the steered answers and keys that were compiled for transfers are reused. They must expire because GeoIP
+/// data and signature validity periods change without a new revision.
 const REUSE_FOR: Duration = Duration::from_secs(10);
 
 pub(crate) struct Prepared {
@@ -31,8 +31,8 @@ pub(crate) struct Prepared {
 }
 
 impl Zones {
-    /// Returns the data for transfers at `state`, and reuses it for all zones while it stays valid. Blocks while it
-    /// compiles.
+    /// Returns the steered answers and keys for zone transfers at `state`. The result is cached, and is reused for all
+    /// zones while it stays valid. Blocks while it compiles.
     pub(crate) fn prepared(&self, state: &Arc<State>) -> Result<Arc<Prepared>, String> {
         let mut last = lock(&self.prepared);
         if let Some(known) = last.as_ref().filter(|known| known.is_valid_for(state)) {

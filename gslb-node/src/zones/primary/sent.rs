@@ -37,7 +37,8 @@ pub(crate) struct SentCopies {
 
 struct LastTransfer {
     copy: Arc<ZoneCopy>,
-    /// The base of the last IXFR. The server still has this copy if that transfer was interrupted near its end.
+    /// The zone copy that the last IXFR started from. The secondary server still has this copy if that transfer was
+    /// interrupted near its end.
     before: Option<Arc<ZoneCopy>>,
     at_ms: u64,
 }

@@ -216,8 +216,9 @@ impl Transfer<'_> {
     }
 
     /// Waits briefly until the zone's serial has been raised for the current steered answers, and returns that state.
-    /// If new answers were sent under the old serial and the change were undone immediately, the secondary would keep
-    /// those answers.
+    ///
+    /// New answers should not be sent under the old serial. If the change were undone immediately, the serial would
+    /// never rise, and the secondary would keep the undone answers.
     async fn state_with_current_serial(&self) -> Arc<State> {
         let (mut states, deadline) =
             (self.zones.context.cluster.watch(), Instant::now() + NEW_SERIAL_TIMEOUT);

@@ -34,7 +34,8 @@ const PROPOSE_TIMEOUT: Duration = Duration::from_secs(120);
 
 struct Timer {
     due: Instant,
-    /// Whether a NOTIFY or a state change requested the refresh. Such zones go before zones that are merely due.
+    /// Whether a NOTIFY or a state change requested the refresh. Urgent zones are refreshed before zones whose timer
+    /// has merely expired.
     is_urgent: bool,
     /// Start time of the running refresh. `None` if no refresh is running.
     running: Option<Instant>,
@@ -113,7 +114,8 @@ impl Timers {
         }
     }
 
-    /// Changes the timer of a zone and queues the zone accordingly.
+    /// Applies `change` to the refresh timer of a zone. Then puts the zone into the urgent or the regular queue,
+    /// depending on `is_urgent`. A zone whose refresh is running is put into neither queue.
     fn update(&mut self, apex: &DnsName, change: impl FnOnce(&mut Timer)) {
         let Some(timer) = self.by_zone.get_mut(apex) else { return };
         change(timer);
@@ -177,8 +179,9 @@ fn pause_s(soa: Option<Soa>, failures: u32) -> u32 {
     }
 }
 
-/// Refreshes a zone that was last confirmed at `last_ms`, and commits any change of its data or status. Returns the
-/// time of the confirmation, or `None` on failure.
+/// Refreshes a zone from its primaries, and commits any change of its data or status. `last_ms` is the time at which a
+/// primary last confirmed the zone as current. Returns the zone's name and the time of the new confirmation, which is
+/// `None` on failure.
 async fn refresh_and_commit(
     zones: &Zones,
     apex: DnsName,

@@ -12,6 +12,10 @@ use std::sync::Arc;
 /// once steered names are added to the zone.
 const DNSSEC_TYPES: [u16; 4] = [rtype::RRSIG, rtype::NSEC, rtype::NSEC3, rtype::NSEC3PARAM];
 
+/// The position in the record sequence of a transfer. Every transfer starts and ends with the new SOA record. The
+/// second record shows whether the full zone or the changes of an IXFR follow. Each IXFR change lists its removed
+/// records and then its added records, and each list starts with an SOA record.
+///
 /// ```text
 /// Start -SOA-> Second -other record-> Full -SOA-> Done
 ///                `-old SOA-> Removing -SOA-> Adding -SOA again-> Removing, or Done after the newest

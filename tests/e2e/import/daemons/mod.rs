@@ -17,8 +17,8 @@ use std::process::Command;
 /// The port on which the endpoints are probed.
 const PORT: u16 = 5380;
 
-/// Indexes of the cities on six continents in the test GeoIP database. `VAGUE_LOCATIONS` has a country, an unknown
-/// location and a continent.
+/// Indexes of the cities in the test GeoIP database, which lie on six continents. `VAGUE_LOCATIONS` below lists entries
+/// without a city: a country, an unknown location and a continent.
 const CITIES: std::ops::RangeInclusive<u8> = 1..=36;
 const VAGUE_LOCATIONS: [u8; 3] = [40, 42, 44];
 const FRANKFURT: u8 = 1;
@@ -156,8 +156,8 @@ impl Pair {
             }
             shares
         };
-        // Allow the two servers' counts of an answer to differ by 88. The standard deviation of that difference is at
-        // most 16.
+        // For each answer, the number of clients that get it may differ by up to 88 between the two servers. The
+        // standard deviation of that difference is at most 16.
         let are_close = |[old, new]: &[BTreeMap<_, usize>; 2]| {
             old.len() == count
                 && old.keys().eq(new.keys())

@@ -104,8 +104,9 @@ fn imported_config_answers_like_powerdns() {
     ];
     pair.start("powerdns", &files, "pdns_server --config-dir=<folder>");
     let cities: Vec<String> = CITIES.map(|n| format!("198.18.{n}.0/24")).collect();
-    // Skip the cities for which PowerDNS picks a different endpoint, at least while one endpoint is down. PowerDNS
-    // measures distances on a flat map, whereas the node uses great-circle distances.
+    // Skip the cities for which PowerDNS and the node disagree about the nearest endpoint. For some of them this
+    // happens only while an endpoint is down. PowerDNS measures distances on a flat map, whereas the node uses
+    // great-circle distances.
     let comparable = CITIES.filter(|n| ![9, 30, 32, 33, 34, 36].contains(n));
     let comparable: Vec<String> = comparable.map(|n| format!("198.18.{n}.0/24")).collect();
     let same = |pair: &Pair| {

@@ -49,18 +49,18 @@ fn message(kind: u8, body: &[u8]) -> Vec<u8> {
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {
-    // Version 4, AS 64512, a hold time of 90 s and the router ID.
+    // The fixed fields of an OPEN message: version 4, AS 64512, a hold time of 90 s and the router ID.
     let fixed = [4, 0xfc, 0, 0, 90, 192, 0, 2, 1];
-    // IPv6 unicast, route refresh and a four-octet AS number.
+    // The announced capabilities: IPv6 unicast, route refresh and a four-octet AS number.
     let capabilities = [1, 4, 0, 2, 0, 1, 2, 0, 65, 4, 0, 1, 0, 0];
     let messages = [
         message(OPEN, &[&fixed[..], &[0]].concat()),
         message(OPEN, &[&fixed[..], &[16, 2, 14], &capabilities].concat()),
-        // Extended parameter lengths (RFC 9072).
+        // This OPEN message uses the extended format for parameter lengths (RFC 9072).
         message(OPEN, &[&fixed[..], &[255, 255, 0, 17, 2, 0, 14], &capabilities].concat()),
         message(UPDATE, &[0, 4, 24, 192, 0, 2, 0, 4, 0x40, 1, 1, 0, 24, 198, 51, 100]),
         message(ROUTE_REFRESH, &[0, 1, 0, 1]),
-        // An administrative shutdown with a reason (RFC 9003).
+        // This NOTIFICATION is an administrative shutdown with a reason (RFC 9003).
         [message(KEEPALIVE, &[]), message(NOTIFICATION, b"\x06\x02\x07upgrade")].concat(),
     ];
     let mut seeds = messages.to_vec();

@@ -5,7 +5,8 @@ use gslb_data_path::wire::code::rtype;
 use gslb_model::{DnsName, RecordRef, Zone, zone};
 use std::sync::LazyLock;
 
-/// A fixed time keeps the signatures and cookies in the corpus valid.
+/// The current time for all fuzz targets, in seconds. It is fixed, so that the signatures and cookies in the corpus
+/// stay valid.
 pub(super) const NOW_S: u64 = 1_800_000_000;
 pub(super) const SECRET: &[u8] = b"the TSIG secret of the fuzz targets";
 

@@ -28,7 +28,8 @@ const IPV6: u8 = 1 << 3;
 const STALE: u8 = 1 << 4;
 const SIGNATURES_EXPIRED: u8 = 1 << 5;
 
-/// Larger than any UDP response, so that the engine must enforce the size limit itself.
+/// Size of the buffer for UDP responses. It exceeds every UDP size limit, so the answering code must enforce the limit
+/// itself.
 const UDP_BUFFER: usize = 2_048;
 
 static SERVING_SETS: LazyLock<[Published; 4]> = LazyLock::new(|| {
@@ -56,7 +57,7 @@ pub(super) fn run(input: &[u8]) -> bool {
     let mut buffer = vec![0xee; if meta.tcp { 65_535 } else { UDP_BUFFER }];
     let Some(start) = buffer.get_mut(..query.len()) else { return false };
     start.copy_from_slice(query);
-    // A new worker makes the result independent of earlier inputs.
+    // Create a new worker for each input, so that the result is independent of earlier inputs.
     let mut worker = Worker::new(Arc::new(Identity::new(Some("node-1"), Some("gslb-node"))));
     worker.set_cookie_secrets(Some(cookie_secrets()), 1);
     let serving_set = &SERVING_SETS[usize::from(flags & 3)];
@@ -113,18 +114,18 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
     for label in ["www", "weighted", "x.apps", "down", "many", "toweb", "loop1", "a.sub", "none"] {
         let query = query(&format!("{label}.example.org."), rtype::A);
         add(0, &query);
-        // An IPv4 subnet and a valid server cookie.
+        // Also add the query with an IPv4 client subnet and a valid server cookie.
         add(0, &with_edns(&query, &[(8, &[0, 1, 24, 0, 198, 51, 100]), (10, &cookie)]));
     }
     for label in ["www", "x.wild", "x.many", "ent", "a.sub", "al", "m.again", "far", "none"] {
         let query = query(&format!("{label}.z.example."), rtype::AAAA);
         (1..4).for_each(|serving_set| add(serving_set, &with_edns(&query, &[])));
     }
-    // An IPv6 subnet, NSID, a client cookie, TCP keepalive and padding.
+    // Add a query with five EDNS options: an IPv6 client subnet, NSID, a client cookie, TCP keepalive and padding.
     let subnet = [0, 2, 40, 0, 0x20, 1, 0x0d, 0xb8, 1];
     let options: [(u8, &[u8]); 5] = [(8, &subnet), (3, &[]), (10, &[7; 8]), (11, &[]), (12, &[0])];
     add(TCP | IPV6 | STALE, &with_edns(&query("example.org.", rtype::ANY), &options));
-    // A cookie request without a question (RFC 7873 5.4).
+    // Add a query that has no question and only requests a cookie (RFC 7873 5.4).
     add(0, &with_edns(&[0; header::LENGTH], &[(10, &cookie)]));
     let mut chaos = query("version.bind.", rtype::TXT);
     *chaos.last_mut().unwrap() = class::CH as u8;

@@ -21,7 +21,8 @@ static BASE: LazyLock<Arc<Zone>> = LazyLock::new(|| Arc::new(small_zone(1)));
 pub(super) fn run(input: &[u8]) -> bool {
     let Some((&flags, stream)) = input.split_first() else { return false };
     let messages = split_messages(stream);
-    // The zone is assembled even without valid signatures, so that TSIG does not limit coverage.
+    // Assemble the zone even if the TSIG signatures are invalid, so that the fuzzer also reaches the code behind the
+    // signature check.
     let is_signed = check_signatures(&messages, flags);
     let base = (flags & IXFR != 0).then(|| Arc::clone(&BASE));
     let Some(zone) = Fuzzing::transfer(apex(), base, &messages) else { return false };
@@ -36,8 +37,8 @@ pub(super) fn run(input: &[u8]) -> bool {
     is_signed
 }
 
-/// Splits the stream into messages. A length beyond the end selects the rest of the stream, so
-/// that most mutations keep the framing valid.
+/// Splits the stream into length-prefixed messages. If a length exceeds the remaining bytes, the message takes all of
+/// them. Most mutated inputs therefore still split into messages.
 fn split_messages(mut stream: &[u8]) -> Vec<Vec<u8>> {
     let mut messages = Vec::new();
     while let Some((length, rest)) = stream.split_first_chunk() {

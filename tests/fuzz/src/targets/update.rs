@@ -21,7 +21,8 @@ static CONFIG: LazyLock<Config> = LazyLock::new(|| Config {
 });
 
 pub(super) fn run(input: &[u8]) -> bool {
-    // The update is parsed even without a valid signature, so that TSIG does not limit coverage.
+    // Parse the update even if its TSIG signature is invalid, so that the fuzzer also reaches the code behind the
+    // signature check.
     let (is_signed, is_update) = (check_signature(input), check_update(input));
     is_signed && is_update
 }
@@ -35,7 +36,8 @@ fn check_signature(input: &[u8]) -> bool {
     let (Some(tsig), Some(_)) = (Tsig::find(input), verify(input)) else { return false };
     let record_start = tsig.without(input).len();
     let owner_length = name::encoded_length(&input[record_start..]).unwrap();
-    // Ten bytes of fixed fields precede the algorithm name, and ten follow it (RFC 8945 4.2).
+    // Locate the MAC in the TSIG record. Ten bytes of fixed fields precede the algorithm name, and ten more lie between
+    // that name and the MAC (RFC 8945 4.2).
     let mac_start = record_start + owner_length + 10 + tsig.algorithm.len() + 10;
     let mac_range = mac_start..mac_start + tsig.mac.len();
     assert_eq!(input[mac_range.clone()], tsig.mac);

@@ -60,8 +60,8 @@ impl<'a, 't> Fields<'a, 't> {
         result.map_err(|message| self.error(key, message)).ok()
     }
 
-    /// Records an error at `key` that applies only to new traffic files. A committed configuration may still contain
-    /// the value.
+    /// Records an error at `key` for a value that is rejected only in new traffic files. The same value stays
+    /// acceptable in a configuration that is already committed.
     pub fn strict_error(&self, key: &str, message: String) {
         let at = self.table.get(key).map(|v| v.span().start).or(self.at);
         self.parser.strict_error(at, &self.path(key), message);
@@ -273,14 +273,15 @@ impl<'a, 't> Fields<'a, 't> {
         self.table.iter().map(|(key, value)| (&**key.get_ref(), value.get_ref()))
     }
 
-    /// Returns the value of a key from [`Self::entries`], or `None` if it is not a table.
+    /// Returns a reader for the nested table at `key`, which is one of the keys from [`Self::entries`]. Returns `None`
+    /// if the value is not a table.
     pub(crate) fn entry_table(&self, key: &str) -> Option<Self> {
         let value = self.table.get(key)?;
         let table = value.get_ref().as_table()?;
         Some(Self::new(self.parser, table, Some(value.span().start), self.path(key)))
     }
 
-    /// Records an error for each key that is a duplicate of an earlier key after `parse` is applied, such as `fra`
+    /// Records an error for each key that `parse` maps to the same value as an earlier key, such as the region ID `fra`
     /// after `FRA`.
     pub(crate) fn reject_duplicate_keys<K: Ord>(&self, parse: impl Fn(&str) -> Option<K>) {
         let mut keys: Vec<_> = self.table.keys().collect();

@@ -1,7 +1,8 @@
 //! Estimates the memory needed to parse a document. The parser cannot be interrupted, so the estimate is checked before
 //! parsing.
 
-/// Memory per input byte. The parser sizes its token vector by the length of the text, and copies strings with escapes.
+/// Estimated parser memory per byte of input. The parser allocates its token vector in proportion to the length of the
+/// text, and copies each string that contains escapes.
 const PER_BYTE: u64 = 8;
 /// Memory per table, in bytes. Each table allocates at least one B-tree node.
 const PER_TABLE: u64 = 1_200;

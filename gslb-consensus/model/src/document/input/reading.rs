@@ -108,7 +108,8 @@ impl<'t> DocumentParser<'t> {
         }
     }
 
-    /// Records an error that applies only to new traffic files. A committed configuration may still contain the value.
+    /// Records an error for a value that is rejected only in new traffic files. The same value stays acceptable in a
+    /// configuration that is already committed.
     pub(super) fn strict_error(&self, at: Option<usize>, path: &str, message: String) {
         self.strict_errors.borrow_mut().push(self.diagnostic_at(at, path, message));
     }
@@ -203,7 +204,8 @@ fn invalid_byte_offsets(text: &str, table: &DeTable<'_>) -> Vec<usize> {
     };
     for (key, value) in table {
         scan(key.span());
-        // The span of a table with a header covers only the header, so visit the table's entries.
+        // Visit the entries of nested tables individually, because the source span of a table with a `[header]` covers
+        // only that header.
         let mut open = vec![value];
         while let Some(value) = open.pop() {
             match value.get_ref() {

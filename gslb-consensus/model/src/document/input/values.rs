@@ -47,7 +47,8 @@ pub fn parse_integer(text: &str) -> Result<i64, String> {
         && digits(before)
         && digits(after)
     {
-        // Depending on the locale, a point or comma before three digits is a decimal or a thousands separator.
+        // Reject a number such as `1.000` or `1,000` as ambiguous. Depending on the locale, the point or comma is a
+        // decimal separator or a thousands separator.
         if after.len() == 3 && before != "0" {
             return Err(format!(
                 "{text:?} could mean {before} or {before}{after}: write one of these"

@@ -26,8 +26,8 @@ use std::fmt::Write as _;
 /// multiplies the number of client classes, which are the groups of clients with the same ranking.
 const RANKS: u8 = 2;
 
-/// Maximum amount by which a region's RTT may exceed the best RTT for the region to still get answers for measurement,
-/// in tenths of a ms.
+/// A region gets some answers for the purpose of measuring its RTT only if that RTT is within this margin of the best
+/// RTT. The unit is tenths of a ms.
 const EXPLORE_MARGIN_TENTHS: u32 = 500;
 
 const EXPLORE_DEFAULT: u8 = 1;
@@ -38,7 +38,7 @@ const EXPLORE_DEFAULT: u8 = 1;
 pub struct Latency {
     /// RTTs provided by the operator, in tenths of a ms.
     table: ByClients<u16>,
-    /// Share of answers that go to a region other than the fastest in order to measure that region's RTT, in percent.
+    /// Percentage of answers that go to a region other than the fastest, so that the RTT to that region is measured.
     pub explore: u8,
 }
 
@@ -152,8 +152,9 @@ impl Latency {
         client: &Client<'_>,
     ) -> Option<PerRegion<u8>> {
         let measured = client.measured.filter(|_| self.explores(client))?;
-        // Use the typical RTT for the distance if it is lower than the measured RTT. A nearby but congested region then
-        // keeps being measured. Otherwise it would get no clients, and the end of the congestion would go unnoticed.
+        // Judge each region by the lower of its measured RTT and the typical RTT for its distance. A nearby but
+        // congested region then keeps being measured. Otherwise it would get no clients, and the end of the congestion
+        // would go unnoticed.
         let best_case = |rtt: &RoundTrip| match rtt {
             RoundTrip::Measured(estimate, typical) => {
                 estimate.tenths.min(typical.unwrap_or(u32::MAX))

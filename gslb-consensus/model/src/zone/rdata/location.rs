@@ -12,7 +12,7 @@ pub(super) const LOCATION: Kind = Kind { read, write };
 const CENTRE: u32 = 1 << 31;
 /// The offset that is added to an altitude for encoding, in cm.
 const BASE_CM: i64 = 10_000_000;
-/// The default size and precisions: 1 m, 10 km and 10 m.
+/// The defaults for the size (1 m), the horizontal precision (10 km) and the vertical precision (10 m).
 const DEFAULT_SIZES: [u8; 3] = [0x12, 0x16, 0x13];
 
 fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), FieldError> {

@@ -59,7 +59,8 @@ fn read_generic(rtype: u16, input: &Input<'_, '_>, out: &mut Vec<u8>) -> Result<
     }
     let mut text = String::new();
     match write_fields(rtype, &octets, &mut text) {
-        // Reparse RDATA that has a presentation format, so that both spellings produce the same bytes.
+        // If the type has its own presentation format, parse the RDATA again from that text. The generic form and the
+        // type's own format then produce the same bytes.
         Ok(()) => read_text(rtype, &text, out),
         Err(FormatError::Unrepresentable) => {
             out.extend(octets);

@@ -30,7 +30,8 @@ enum Form {
 
 const MANDATORY: u16 = 0;
 /// The highest parameter key that RFC 9460 itself defines. For keys up to this number, clients and secondary servers
-/// reject a record with a malformed value (section 2.2). Higher keys can have any value in the generic form.
+/// reject a record with a malformed value (section 2.2). A higher key can have any value if it is written by number, as
+/// in `key7`.
 const IPV6HINT: u16 = 6;
 
 /// The name and value format of each named parameter, indexed by key (RFC 9460 14.3.2, RFC 9461, RFC 9540).
@@ -90,8 +91,8 @@ fn read(input: &mut Input<'_, '_>, out: &mut Vec<u8>) -> Result<(), FieldError> 
         }
         let is_generic = name.get(..3).is_some_and(|start| start.eq_ignore_ascii_case(b"key"));
         let as_text = encode(key, equals.is_some(), &octets);
-        // For `mandatory`, read the value as a list of key names if possible, even if the same bytes are also valid
-        // wire format.
+        // For the `mandatory` parameter (`key0`), prefer reading the value as a list of key names, even if its bytes
+        // are also a valid wire-format value.
         let is_names = key == MANDATORY && as_text.is_ok();
         let is_octets = is_generic && !is_names && (key > IPV6HINT || is_wire(key, &octets));
         let value = if is_octets { Ok(octets) } else { as_text };

@@ -21,8 +21,8 @@ impl Default for GenerateBudget {
 }
 
 impl GenerateBudget {
-    /// Charges the budget for a record that is written out rather than generated. This never fails, because the
-    /// validation of the whole configuration later reports too many such records.
+    /// Charges the budget for an ordinary record, which does not come from `$GENERATE`. This never fails. If there are
+    /// too many ordinary records, the validation of the whole configuration reports that later.
     pub(super) fn count_written(&mut self) {
         self.records = self.records.saturating_sub(1);
     }
@@ -96,7 +96,8 @@ impl Reader<'_> {
             let charged = self.budget.clone();
             self.entry(&entry, &generated)
                 .map_err(|error| format!("{text:?}: {}", error.message))?;
-            // Restore the budget, because this record was charged in advance.
+            // Undo the charge for parsing this record, because all records of the directive were charged to the budget
+            // in advance.
             self.budget = charged;
         }
         Ok(())

@@ -6,8 +6,7 @@
 //!             +-- $INCLUDE, $GENERATE ----------------+
 //! ```
 //!
-//! Every invalid line is reported as an error. Content that can safely be dropped produces a warning and is never
-//! dropped silently.
+//! Every invalid line is reported as an error. Content that can safely be omitted is dropped, always with a warning.
 
 mod directive;
 mod generate;

@@ -118,8 +118,8 @@ pub(super) struct Reader<'a> {
     pub(super) budget: GenerateBudget,
     /// The origin for relative names, in wire format.
     pub(super) origin: Vec<u8>,
-    /// The default TTL. It is set by `$TTL`, or to the SOA MINIMUM field if the SOA record has no TTL and cannot
-    /// inherit one.
+    /// The default TTL, normally set by `$TTL`. If the SOA record has no TTL and cannot inherit one, its MINIMUM field
+    /// becomes the default.
     pub(super) default_ttl: Option<u32>,
     /// The most recent explicit TTL of a record.
     last_ttl: Option<u32>,

@@ -16,8 +16,9 @@ use gslb_identity::{Identity, make_private, random_uuid, write_atomic};
 /// The version of the directory format that this release writes. Version 1 had no checksum in `data.toml`.
 const FORMAT: u32 = 2;
 
-/// The contents of `data.toml`: the node that owns the data directory, and two watermarks. The watermarks are the vote
-/// term and the purge index that the log must have reached.
+/// The contents of `data.toml`, which names the node that owns the data directory. The file also holds two watermarks:
+/// the term of the node's last vote, and the index up to which the log was purged. A valid log must have reached both
+/// watermarks.
 ///
 /// The file is separate from the log, so that an emptied or rolled-back log is detected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,7 +69,8 @@ impl Manifest {
     pub(in crate::raft) fn open(text: &str) -> Result<Self, String> {
         let manifest: Self = toml::from_str(text).map_err(|error| error.message().to_owned())?;
         match (manifest.format, &manifest.check) {
-            // Format 1 has no checksum. The next watermark update adds one.
+            // Accept a `data.toml` of format 1, which has no checksum. The checksum is added when the file is next
+            // rewritten.
             (1, None) => Ok(manifest),
             (FORMAT, Some(_)) if manifest.seal().is_ok_and(|sealed| sealed == text) => Ok(manifest),
             (FORMAT, _) => Err("its checksum does not match".to_owned()),

@@ -21,8 +21,8 @@ const LOG: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("log.v1");
 /// directory.
 const META: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("meta.v1");
 
-/// Offset of the flags byte in redb's header (format 3), followed by two of its flags. `PRIMARY_SLOT` selects the
-/// header slot that holds the last commit. `UNCLEAN` is set while the file is open.
+/// Offset of the flags byte in redb's header (format 3). The next two constants are flags in that byte. `PRIMARY_SLOT`
+/// selects which of the header's two commit slots holds the last commit. `UNCLEAN` is set while the file is open.
 const FLAGS_OFFSET: usize = 9;
 const PRIMARY_SLOT: u8 = 1;
 const UNCLEAN: u8 = 2;

@@ -161,7 +161,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
                 let last = contents.entries.last_key_value().map(|(_, entry)| entry.log_id);
                 let next = last.or(contents.purged).map(|id| id.index + 1);
                 let index = entry.log_id.index;
-                // Reject a gap now, because it would later be read as a shorter log.
+                // Reject an entry that would leave a gap in the log indexes. A log with a gap would later appear
+                // shorter than it is.
                 if next.is_some_and(|next| next != index) {
                     let reason =
                         format!("entry {index} does not follow the log, which ends at {last:?}");

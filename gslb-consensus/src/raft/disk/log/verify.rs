@@ -20,7 +20,7 @@ use super::dir_lock;
 use crate::raft::disk::snapshots::{SnapshotFile, check_owner, file_name};
 use crate::raft::types::LogId;
 
-/// Names in the data directory that do not belong to Raft. Each is verified by the module that owns it.
+/// The entries of the data directory that do not belong to Raft. Each entry is verified by the module that owns it.
 pub const NON_RAFT_ENTRIES: [&str; 4] = ["audit", "load", "places", "signatures"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

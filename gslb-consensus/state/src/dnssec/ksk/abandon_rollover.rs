@@ -33,12 +33,12 @@ impl KeyCommand for AbandonRollover {
             Stage::Next if rollover.changes_algorithm(signed) => {
                 rollover.begin(Stage::Leaving, now_ms, keys_ttl_ms);
             }
-            // No cached record depends on the new key, apart from the DNSKEY RRset, so it can be dropped at once.
+            // Drop the new key at once, because no cached record other than the DNSKEY RRset depends on it.
             Stage::Next | Stage::Signing => return Ok(None),
             Stage::Previous => {
                 rollover.swap_with(signed);
-                // The parent may have published the new DS record briefly, so wait for `ConfirmDs`, which carries the
-                // DS TTL.
+                // Keep the abandoned key published until `ConfirmDs` arrives with the TTL of the DS record. The parent
+                // may have published that key's DS record briefly.
                 rollover.begin(Stage::Previous, now_ms, 0);
             }
             Stage::Retired => {

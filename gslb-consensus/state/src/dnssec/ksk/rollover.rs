@@ -31,8 +31,8 @@ pub struct Rollover {
     pub sealed: Vec<u8>,
     pub stage: Stage,
     pub since_ms: u64,
-    /// Time at which the records of the previous stage have expired from caches. Equal to `since_ms` while the rollover
-    /// waits for the parent zone to change its DS record.
+    /// Time at which the records of the previous stage will have expired from caches. Equal to `since_ms` while the
+    /// rollover waits for the parent zone to change its DS record.
     pub until_ms: u64,
 }
 

@@ -48,7 +48,7 @@ impl DisableZoneRequest {
     }
 }
 
-/// Returns whether this node has seen the parent without a DS record since the zone began to be disabled.
+/// Returns whether this node has found no DS record in the parent zone, in a lookup made after disabling DNSSEC began.
 ///
 /// An earlier lookup does not count: the record may have been added after it.
 pub fn ds_seen_absent(disabling: Disabling, seen: Option<&ParentLine>) -> bool {
@@ -60,7 +60,7 @@ pub fn ds_seen_absent(disabling: Disabling, seen: Option<&ParentLine>) -> bool {
 /// Returns how long resolvers may cache the zone's former DS record, in ms.
 pub fn ds_ttl_ms(state: &State, zone: &DnsName, seen: Option<&ParentLine>) -> u64 {
     let observed_ttl_s = seen.map_or(0, |parent| parent.ttl_s);
-    // If the zone was never ready for a DS record and none was observed, assume that the parent never had one and
+    // If no DS record was observed, and the parent was never allowed to publish one, assume that none ever existed and
     // return 0.
     let ds_allowed = state.dnssec.get(zone).is_some_and(|signed| signed.ds_allowed);
     let ttl_s = if observed_ttl_s == 0 && ds_allowed { DS_TTL_S } else { observed_ttl_s };

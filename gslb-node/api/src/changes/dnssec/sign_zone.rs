@@ -43,8 +43,9 @@ impl std::fmt::Debug for ImportedKey {
 }
 
 impl SignZoneRequest {
-    /// Builds the command. If signing is still being disabled for the zone, the zone keeps its key as long as the
-    /// parent may have a DS record for it.
+    /// Builds the command that signs the zone. If DNSSEC is being disabled and the parent may still have a DS record,
+    /// the command cancels the disabling and keeps the old key, unless the request imports a key or selects another
+    /// algorithm.
     pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
         let (zone, reason) = (zone_name(&self.zone)?, self.reason);
         let wanted = parse_optional("algorithm", self.algorithm.as_ref())?;
@@ -64,8 +65,8 @@ impl SignZoneRequest {
 }
 
 impl RequestContext<'_> {
-    /// Returns the command that must be committed before `command`, if any. Signing a zone again may require removing
-    /// its old key first.
+    /// Returns the command that must be committed before `command`, if any. The only such command removes the old key
+    /// of a zone that is signed again while its DNSSEC is being disabled.
     ///
     /// The key is replaced with separate unsign and sign commands, because all released versions apply these commands
     /// identically.

@@ -34,8 +34,8 @@ impl WeightRequest {
         let Self { region, pool, weight, reason, expect, override_safety } = self;
         let expect = parse_expect(expect.as_ref())?;
         let override_safety = override_safety.then(|| reason.clone());
-        // Make the weight a traffic dial, which scales all traffic steered to the region, only from format generation
-        // 13 on. Older members and observers do not support dials.
+        // From format generation 13 on, make the weight a traffic dial, which scales all traffic steered to the region.
+        // Older members and observers do not support traffic dials.
         let dial = context.state.generation >= Generation::THIRTEENTH;
         let command = Command::SetWeight(SetWeight { region, pool, weight, reason, dial });
         Ok(Proposal { command, expect, override_safety })

@@ -27,8 +27,8 @@ pub struct SecondaryRequest {
     /// The addresses to send NOTIFY to, each with an optional port.
     #[serde(default)]
     pub notify: Vec<String>,
-    /// A country or IP address. Transfers contain the answers that a client at this location would get for steered
-    /// names.
+    /// The location of a representative client: a country or an IP address. For steered names, transfers contain the
+    /// answers that this client would get.
     #[serde(default)]
     pub place: Option<String>,
     /// Whether transfers omit steered names.

@@ -84,7 +84,8 @@ impl AnswerSource {
         Self { policy: policy.cloned(), view: main_view, fallback }
     }
 
-    /// Returns the kind of answer to serve and, if no region of the pool is up, the all-down behaviour that applies.
+    /// Returns the kind of answer to serve. If no region of the pool is up, also returns the `all_down` behaviour that
+    /// produced this answer.
     pub fn outcome(&self) -> (Outcome<'_>, Option<AllDownAnswer>) {
         let policy = self.policy.as_deref();
         let from_pool = Outcome::Regions(Decider::new(&self.view, policy));
@@ -101,8 +102,8 @@ impl AnswerSource {
                 Some(view) => {
                     all_down(Outcome::Regions(Decider::new(view, policy)), AllDownAnswer::LastGood)
                 }
-                // Serve all endpoints, because no last good state of the pool was recorded. This happens if operators
-                // took the pool out of service, as opposed to failed probes.
+                // Serve all endpoints, because no last good state of the pool was recorded. This happens when
+                // operators, rather than failed probes, took the pool out of service.
                 None => all_down(from_pool, AllDownAnswer::All),
             },
             AllDown::Fallback(Fallback::Addresses(addresses)) => {
@@ -121,8 +122,8 @@ impl AnswerSource {
 }
 
 impl AnswerSource {
-    /// Like `outcome`, but for clients with these region ranks. The outcome can differ, because a `fence` filter may
-    /// exclude these clients from regions that other clients get.
+    /// Like `outcome`, but for the clients that rank the regions as in `ranks`. The outcome can differ, because a
+    /// `fence` filter may exclude these clients from regions that other clients get.
     pub fn outcome_for(&self, ranks: &Ranks) -> (Outcome<'_>, Option<AllDownAnswer>) {
         let (outcome, all_down_answer) = self.outcome();
         if let Outcome::Regions(decider) = &outcome
@@ -142,7 +143,8 @@ impl<'s> Decider<'s> {
         Self { view, policy, stages, serving }
     }
 
-    /// Returns the substitute answer for clients whose `fence` filter allows no region that is up.
+    /// Returns the substitute answer for clients that a `fence` filter excludes from every region that is up. Returns
+    /// `None` if the normal answer applies.
     pub(crate) fn fenced_off(&self, parts: &[Part]) -> Option<(Outcome<'s>, AllDownAnswer)> {
         let chosen = parts.iter().filter(|part| !part.choice.candidates.is_empty());
         self.fenced_off_at(chosen.map(|part| part.choice.basis).min())

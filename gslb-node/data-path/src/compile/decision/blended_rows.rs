@@ -31,11 +31,12 @@ pub(super) fn blend_in(
     }
 }
 
-/// An answer for one address family, and its share that is not yet paired, in units of 1/[`BLEND_SCALE`].
+/// An answer for one address family, and the part of its share that is not yet paired with an answer for the other
+/// family. The share is in units of 1/[`BLEND_SCALE`].
 type Unpaired = (WeightedAnswer, u64);
 
-/// Combines the rows for A and AAAA queries into one row. As far as both sets of shares allow, a client is steered to
-/// the same region for both types.
+/// Combines the weighted answers for A queries and for AAAA queries into one decision table row. A client gets the same
+/// region for both types as often as the regions' shares for the two types allow.
 pub(super) fn couple_families(
     a: &[WeightedAnswer],
     aaaa: &[WeightedAnswer],
@@ -58,8 +59,8 @@ pub(super) fn couple_families(
     row
 }
 
-/// Pairs A answers with AAAA answers that have the same `key`, as far as both have unpaired shares left. Appends the
-/// pairs to `row`.
+/// Pairs A answers with AAAA answers that have the same `key`, and appends the pairs to `row`. Pairing stops for a key
+/// when the shares of its A answers or of its AAAA answers are used up.
 fn pair<K: Eq + Hash>(
     a: &mut [Unpaired],
     aaaa: &mut [Unpaired],

@@ -26,7 +26,8 @@ const SHARE_SCALE: u32 = 1 << 16;
 /// A decision table and the encoded answers that it refers to.
 pub(in crate::compile) type TableAndBodies = (Arc<Table>, Arc<AnswerBodies>);
 
-/// Builds the decision table of an answer source, with a row for each client class, and its encoded answers.
+/// Builds the decision table and the encoded answers for an answer source (a pool with its policy). The table has a row
+/// for each client class.
 ///
 /// With `records`, the table serves those records instead of addresses. `region_index` maps a region to its counter
 /// index. Pools with identical decisions share one of the `known` tables.
@@ -61,8 +62,8 @@ pub(in crate::compile) fn table(
             return answers.for_all(&same, classes);
         }
     };
-    // Do not count answers of other record types towards a region. Clients query these types in addition to addresses,
-    // so they would be counted twice.
+    // Count only address answers in the per-region query counters. Clients query other record types in addition to
+    // addresses, so these clients would be counted twice.
     let index = |id| if records.is_some() { WeightedAnswer::NO_REGION } else { region_index(id) };
     let region_index: Vec<u16> =
         decider.view.regions.iter().map(|region| index(&region.id)).collect();
@@ -153,8 +154,8 @@ fn listed_table(
     Ok(decided)
 }
 
-/// Encodes the answers that each region of a pool gives while it is up, whether or not clients are currently steered to
-/// it.
+/// Encodes the answers of every region of a pool as if the region were up. This includes regions to which no client is
+/// currently steered.
 pub(in crate::compile) fn encode_all_regions(
     view: &PoolView,
     max_answers: usize,
@@ -185,8 +186,8 @@ pub(in crate::compile) struct Rows<'v> {
     known: Vec<CachedAnswers>,
 }
 
-/// A cache entry for the answers of one region. The key is the region's position in the pool and the health basis on
-/// which it was chosen.
+/// A cache entry for the answers of one region. The key is the region's position in the pool and the `Basis`, which
+/// determines whether endpoints that are down may be served.
 pub(in crate::compile) type CachedAnswers = ((usize, Basis), RegionAnswers);
 
 impl<'v> Rows<'v> {
@@ -212,7 +213,7 @@ impl<'v> Rows<'v> {
         self.region_index.get(region).copied().unwrap_or(0)
     }
 
-    /// Encodes the answers for an outcome that involves no region of the pool.
+    /// Encodes answers that come from no region of the pool, such as fallback addresses, NODATA or SERVFAIL.
     pub(in crate::compile) fn fixed(
         &mut self,
         outcome: &Outcome<'_>,
@@ -421,7 +422,8 @@ impl AnswerBuilder {
             .collect())
     }
 
-    /// Encodes one answer for each subset of the addresses of one family. Returns zero, one or [`SUBSETS`] answers.
+    /// Encodes the answers for one address family. Returns no answer if there are no addresses, and one answer if all
+    /// addresses fit in it. Otherwise returns [`SUBSETS`] answers with a subset each.
     fn family(
         &mut self,
         addresses: &[(IpAddr, u16)],
@@ -462,7 +464,7 @@ impl AnswerBuilder {
         Ok(answers)
     }
 
-    /// Encodes the answers for an outcome that involves no region of the pool.
+    /// Encodes answers that come from no region of the pool, such as fallback addresses, NODATA or SERVFAIL.
     fn fixed(
         &mut self,
         outcome: &Outcome<'_>,

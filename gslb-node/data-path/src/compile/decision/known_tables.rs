@@ -46,9 +46,10 @@ impl TableShape {
 pub(in crate::compile) struct KnownTables(HashMap<TableShape, (Arc<Table>, Vec<CachedAnswers>)>);
 
 impl KnownTables {
-    /// Returns an existing decision table with the same inputs, if the current pool can reuse it. Reuse requires that
-    /// the pool's answers get the IDs that the table refers to. If a table is returned, those answers have been encoded
-    /// in `rows`.
+    /// Returns a decision table that was built from the same inputs, if the current pool can reuse it.
+    ///
+    /// Encodes the pool's answers in `rows` and compares their IDs with the IDs in the table. If the IDs differ,
+    /// discards the encoded answers and returns `None`.
     pub(in crate::compile) fn find(
         &self,
         shape: &TableShape,

@@ -21,8 +21,8 @@ pub(in crate::compile) struct RegionRecordSet<'s> {
 }
 
 impl RegionRecordSet<'_> {
-    /// Returns the RDATA for clients that are steered to `region`. The health `basis` determines which endpoints appear
-    /// in address hints.
+    /// Returns the RDATA for clients that are steered to `region`. `basis` determines whether endpoints that are down
+    /// may appear in address hints.
     pub(in crate::compile) fn rdatas(
         &self,
         view: &PoolView,

@@ -7,8 +7,9 @@ pub(super) const SUBSETS: u32 = 64;
 /// Returns subsets of at most `max_size` item indexes. Drawing uniformly among the subsets gives each item its weighted
 /// share.
 ///
-/// This is systematic sampling. The items are laid out on a line by weight, and `max_size` evenly spaced marks select a
-/// subset. Each further subset shifts all marks slightly. An item that is wider than the spacing is in every subset.
+/// This is systematic sampling. Each item is a segment of a line, with a length equal to its weight. `max_size` evenly
+/// spaced marks are placed on the line, and the items that they hit form a subset. The marks are shifted slightly for
+/// each further subset. An item that is longer than the distance between two marks is in every subset.
 pub(super) fn subsets(weights: &[u16], max_size: usize) -> Vec<Vec<usize>> {
     if weights.len() <= max_size || max_size == 0 {
         return vec![(0..weights.len()).collect()];
@@ -16,7 +17,8 @@ pub(super) fn subsets(weights: &[u16], max_size: usize) -> Vec<Vec<usize>> {
     let is_unweighted = weights.iter().all(|w| *w == 0);
     let weight = |w: &u16| if is_unweighted { 1 } else { u64::from(*w) };
     let total: u64 = weights.iter().map(weight).sum();
-    // Positions are in units of 1 / (max_size * SUBSETS * 2), so that every mark is an integer.
+    // Scale all positions on the line by `max_size * SUBSETS * 2`, so that every sampling mark is at an integer
+    // position.
     let scale = max_size as u64 * u64::from(SUBSETS) * 2;
     (0..u64::from(SUBSETS))
         .map(|shift| {

@@ -18,7 +18,7 @@ pub(in crate::compile) struct Candidate<T> {
     value: T,
 }
 
-/// The counter index of a region, and its endpoints.
+/// The index of a region's query counter, and the endpoints of that region.
 pub(in crate::compile) type Endpoints = (u16, Box<[Candidate<Answers>]>);
 
 /// The sticky candidates for one client class.
@@ -62,7 +62,8 @@ pub(in crate::compile) fn best_of<T>(
 }
 
 impl StickyRow {
-    /// Returns whether the class has no candidates, because a fence excludes it from every region that is up.
+    /// Returns whether this client class has no candidate regions. This happens if a `fence` filter excludes the class
+    /// from every region that is up.
     pub(in crate::compile) fn is_empty(&self) -> bool {
         self.v4.is_empty() && self.v6.is_empty()
     }

@@ -159,7 +159,7 @@ impl Table {
         row.filter(|row| !row.is_empty())
     }
 
-    /// Returns the per-query ranking of a table that has no rows.
+    /// Returns the data for ranking regions at query time, or `None` if the table uses precomputed rows.
     pub fn ranked(&self) -> Option<&Ranked> {
         self.ranked.as_deref()
     }

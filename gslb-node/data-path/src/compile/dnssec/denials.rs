@@ -40,8 +40,8 @@ pub(in crate::compile) struct Denials<'a> {
 type NameTypes<'a> = (&'a [u8], Vec<u16>);
 
 impl<'a> Denials<'a> {
-    /// Builds and signs the denial records with the negative `ttl` (RFC 9077). If `requested` is set, only the records
-    /// that match or cover those names are built.
+    /// Builds and signs the NSEC or NSEC3 records of a zone. `ttl` is the zone's negative caching TTL (RFC 9077). If
+    /// `requested` is set, builds only the records that match or cover the names in it.
     pub(in crate::compile) fn new(
         tree: &Tree<'a>,
         signer: &Signer<'_>,
@@ -114,7 +114,8 @@ impl<'a> Denials<'a> {
         self.list.get(at?)
     }
 
-    /// Returns the indexes of the records that prove that a name does not exist, or has no further types.
+    /// Returns the indexes of the denial records for `qname`. They prove either that the name does not exist, or that
+    /// it has only the listed record types.
     pub(in crate::compile) fn proving(&self, qname: &[u8]) -> Vec<usize> {
         let Some(hashes) = &self.hashes else { return self.covering(qname).into_iter().collect() };
         let qname = qname.to_ascii_lowercase();

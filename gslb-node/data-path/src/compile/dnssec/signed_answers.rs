@@ -35,11 +35,12 @@ pub(in crate::compile) struct Interim {
     pub(in crate::compile) stand_ins: Arc<StandIns>,
     /// The signatures of [`StandIns::previous`].
     pub(in crate::compile) previous: Arc<SignedAnswers>,
-    /// One signed answer for each group of answers that no previous answer can replace. See [`StandIns::unsigned`].
+    /// The newly signed substitutes, one for each group of interchangeable answers. Only groups without a substitute
+    /// among the previous answers have an entry. See [`StandIns::unsigned`].
     pub(super) signed_first: Box<[SignedAnswer]>,
 }
 
-/// A single signed answer. It can outlive several changes of the other answers.
+/// A single signed answer. It can stay in use while the name's other answers change several times.
 #[derive(Clone, Debug)]
 pub(in crate::compile) struct SignedAnswer {
     pub(in crate::compile) bodies: Arc<AnswerBodies>,
@@ -79,8 +80,8 @@ impl SignedAnswers {
         }
     }
 
-    /// Returns the signatures of this exact answer if the interim answers already include them, so that it need not be
-    /// signed again.
+    /// Returns existing signatures for `answer`, so that it need not be signed again. They exist only if the substitute
+    /// that is served for `answer` is identical to it.
     pub(super) fn reusable(&self, answer: AnswerId) -> Option<AnswerSignatures> {
         let Interim { stand_ins, previous, signed_first } = self.interim.as_deref()?;
         let found = match stand_ins.get(answer)? {

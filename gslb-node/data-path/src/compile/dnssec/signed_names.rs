@@ -11,8 +11,9 @@
 //! without the DO bit. Queries with the DO bit get [stand-ins](super::stand_ins), which are already signed answers from
 //! the same regions.
 //!
-//! Each further endpoint failure invalidates more stand-ins, so all names could run out of them at once. To prevent
-//! that, each interim name signs one spare answer before any name is signed completely.
+//! Each further endpoint failure invalidates more stand-ins, so all names could run out of stand-ins at once. To
+//! prevent that, each interim name first gets one current answer signed as a spare stand-in. Only then are the
+//! remaining answers of any name signed.
 
 use super::signed_answers::{AnswerSignatures, Interim, SignedAnswer, SignedAnswers};
 use super::signing::{Signer, ZoneKeys};
@@ -37,11 +38,12 @@ const REUSED_PER_SIGNATURE: usize = 256;
 pub enum SigningLimit {
     /// Sign every answer of every name.
     All,
-    /// Sign only until no name serves outdated answers.
+    /// Sign just enough that no name still serves the answers from before the latest change.
     Outdated,
-    /// Create about this many signatures, only for names that serve outdated answers.
+    /// Create about this many signatures, only for names that still serve the answers from before the latest change.
     SomeOutdated(usize),
-    /// Create about this many signatures, starting with the names that serve outdated answers.
+    /// Create about this many signatures, starting with names that still serve the answers from before the latest
+    /// change.
     Signatures(usize),
 }
 
@@ -59,11 +61,11 @@ pub struct SigningBacklog {
 pub(in crate::compile) struct SignedNames {
     keys: Arc<ZoneKeys>,
     entries: Arc<Vec<Entry>>,
-    /// The outdated names, as indexes into `entries`, in signing order.
+    /// The names that still serve their previous answers, as indexes into `entries`, in signing order.
     outdated: VecDeque<usize>,
     interim: VecDeque<usize>,
-    /// The names that may still need a spare signed answer, in case further endpoint failures invalidate their
-    /// stand-ins.
+    /// The names that may still need a spare signed answer. A spare is served if further endpoint failures invalidate
+    /// the signed substitutes that the name serves now.
     without_spare: Vec<usize>,
 }
 
@@ -90,7 +92,8 @@ struct Work {
     stand_ins: Arc<StandIns>,
     /// One signed answer for each group in [`StandIns::groups`], or `None` where none is signed yet.
     signed_first: Vec<Option<SignedAnswer>>,
-    /// The interim answers to serve. `None` while the name is outdated.
+    /// The signed substitutes to serve until signing is complete. `None` while some substitutes are missing, in which
+    /// case the name still serves its previous answers.
     interim: Option<Arc<SignedAnswers>>,
     /// The signatures that are finished so far, in the order of [`StandIns::choices`].
     done: Vec<AnswerSignatures>,
@@ -241,8 +244,9 @@ impl SignedNames {
         result
     }
 
-    /// Creates signatures that move a name from outdated to interim, or from interim to complete. Returns whether all
-    /// its answers are signed.
+    /// Performs the next signing step for a name, and returns whether all its answers are now signed. If the name still
+    /// serves its previous answers, signs the missing substitutes (stand-ins). Otherwise signs its remaining answers,
+    /// up to `budget`.
     fn advance(
         &mut self,
         index: usize,
@@ -301,8 +305,8 @@ impl Entry {
             }
             earlier => {
                 let plan = plan();
-                // Reuse the answers that were signed for an earlier change, where they still fit. When endpoints fail
-                // one after the other, this works for most names.
+                // Reuse answers that were signed for an earlier change, if they are still valid substitutes for current
+                // answers. When endpoints fail one after the other, this works for most names.
                 let mut signed_first = vec![None; plan.stand_ins.groups.len()];
                 for answer in earlier.into_iter().flat_map(|work| &work.signed_first).flatten() {
                     let group = plan.group_for(&answer.bodies, answer.signatures.answer);
@@ -372,8 +376,8 @@ impl Entry {
     }
 }
 
-// `sign_first` and `sign_rest` continue after a signing error. An observer node records each missing signature, and can
-// then fetch all of them together.
+// `sign_first` and `sign_rest` continue after a signing error, so that an observer node can record every missing
+// signature and then fetch them all together.
 impl Work {
     /// Signs one answer from each of the first `groups` groups of interchangeable answers. Different names pick
     /// different answers, which spreads their traffic over the endpoints.
@@ -437,8 +441,9 @@ fn signer<'k>(keys: &'k ZoneKeys, apex: &'k DnsName) -> Option<Signer<'k>> {
     Some(Signer { apex: apex.wire(), key: keys.get(apex)?.as_ref()? })
 }
 
-/// Returns the addresses and the per-region record sets of all steered names, each with its index in the serving set.
-/// An address entry also has the declared name that defines its pool and policy.
+/// Lists everything steered that may need signatures: the addresses of each steered name, and its per-region records of
+/// each type. Each entry has its index in the serving set. An entry for addresses also has the declared name that
+/// defines its pool and policy.
 fn owners<'s>(
     state: &'s State,
     ids: &'s SteeredIds,

@@ -70,7 +70,7 @@ impl ZoneKey {
         sha256(&bytes)
     }
 
-    /// Returns the second key if it signs all RRsets, like the main key.
+    /// Returns the second key of a key rollover if that key signs all RRsets, as it does in an algorithm rollover.
     pub fn second_full_signer(&self) -> Option<&OtherKey> {
         self.second.as_ref().filter(|second| second.signs_all).map(|second| &second.key)
     }

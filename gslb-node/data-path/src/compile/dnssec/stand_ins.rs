@@ -1,8 +1,10 @@
 //! Chooses signed answers to serve in place of answers that are not signed yet.
 //!
-//! When a region has more endpoints than fit into an answer, the loss of one endpoint changes all of its subsets. Most
-//! of the previous subsets still hold only healthy endpoints of that region, and every name has signatures for them.
-//! The choice depends only on the answers, so all names of one pool and policy share it.
+//! A region with more endpoints than fit into an answer is served as several answers, each with a subset of the
+//! endpoints. The loss of one endpoint changes all these subsets. Most previous subsets still hold only healthy
+//! endpoints and are already signed, so they can be served as substitutes (*stand-ins*).
+//!
+//! The choice of stand-ins depends only on the answers, so all names with the same pool and policy share it.
 
 use crate::compile::decision::answer_bodies::{AnswerBodies, AnswerId};
 use crate::compile::decision::answer_source::AnswerSource;
@@ -21,8 +23,9 @@ pub(in crate::compile) struct StandIns {
     pub(super) choices: Box<[(AnswerId, StandIn)]>,
     /// Groups of interchangeable current answers. Each name signs one answer per group before its remaining answers.
     pub(in crate::compile) groups: Vec<Vec<AnswerId>>,
-    /// Number of groups, at the start of `groups`, that no previous answer can replace. For each later group, the one
-    /// signed answer is a *spare*. A spare is served once further failures leave no usable previous answer.
+    /// Number of groups that have no substitute among the previous answers. These groups come first in `groups`. The
+    /// answer that is signed for any other group is a *spare*, which is served once further failures leave no usable
+    /// previous answer.
     pub(super) unsigned: usize,
 }
 
@@ -32,12 +35,13 @@ pub(in crate::compile) enum StandIn {
     Identical(AnswerId),
     /// A previous answer with other endpoints of the same regions, or with another TTL.
     Similar(AnswerId),
-    /// An index into [`StandIns::groups`]. One answer of that group must be signed first.
+    /// No previous answer is a valid substitute. The value is an index into [`StandIns::groups`], and one answer of
+    /// that group must be signed first.
     Unsigned(usize),
 }
 
-/// The stand-ins for one change of answers, which many names share. It also holds the data needed to check whether a
-/// name's earlier signed answers can still stand in.
+/// The signed substitutes (stand-ins) for one change of answers. Many names share one plan. The plan can also check
+/// whether an answer that was signed for an earlier change is still a valid substitute.
 pub(in crate::compile) struct Plan {
     pub(in crate::compile) stand_ins: Arc<StandIns>,
     roles: Roles,
@@ -60,7 +64,8 @@ struct Role {
 /// address.
 type Roles = HashMap<Vec<u8>, Vec<Role>>;
 
-/// Answers are interchangeable if they have the same record type and endpoint roles.
+/// The record type of an answer and the roles (region, state and whether weighted) of its endpoints. Answers of the
+/// same kind are interchangeable.
 type Kind = (u16, BTreeSet<Role>);
 
 impl Plan {
@@ -71,8 +76,8 @@ impl Plan {
         current: &Arc<AnswerBodies>,
         source: Option<&AnswerSource>,
     ) -> Self {
-        // Ignore the source of a sticky policy, so that only answers with the same records replace each other. A sticky
-        // client must keep its endpoint.
+        // For a sticky policy, ignore `source`, because a sticky client must keep its endpoint. An answer can then be
+        // replaced only by an answer with the same records.
         let source =
             source.filter(|source| !source.policy.as_deref().is_some_and(Policy::is_sticky));
         let roles = source.map(roles).unwrap_or_default();
@@ -129,8 +134,8 @@ impl Plan {
         Self { stand_ins, roles, groups, fits: HashMap::new() }
     }
 
-    /// Returns the index of the group in [`StandIns::groups`] whose answers `answer` can replace. `answer` is an ID in
-    /// `bodies`, which may come from any earlier state.
+    /// Finds the group of current answers for which `answer` is a valid substitute, and returns its index in
+    /// [`StandIns::groups`]. `answer` is an ID in `bodies`, which may come from any earlier state.
     pub(super) fn group_for(
         &mut self,
         bodies: &Arc<AnswerBodies>,

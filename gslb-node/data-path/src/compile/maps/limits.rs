@@ -13,13 +13,13 @@ pub(super) const ROWS_MAX: u16 = 32_768;
 /// The compiler stops building class tables once this many have turned out too large.
 const MISSES_MAX: usize = 2;
 
-/// The work of ranking one region by distance or RTT (`DISTANCE_WORK`), and of applying any other filter
-/// (`RULES_WORK`). One unit of work is a visit to one address range of the GeoIP database.
+/// Estimated work per client location. `DISTANCE_WORK` is for ranking one region by distance or RTT, and `RULES_WORK`
+/// is for applying any other filter. One unit of work is a visit to one address range of the GeoIP database.
 const DISTANCE_WORK: usize = 4;
 const RULES_WORK: usize = 16;
 
-/// Number of GeoIP locations above which each address range counts as more work. In a larger database, such as a city
-/// database, each range causes a cache miss and is not merged with its neighbour in the class table.
+/// In a GeoIP database with more locations than this, each address range counts as more work. In such a database (a
+/// city database, for example), each range causes a cache miss and is not merged with its neighbour in the class table.
 const CACHED_LOCATIONS: usize = 65_536;
 const UNCACHED_RANGE_WORK: usize = 6;
 
@@ -75,7 +75,7 @@ impl Budget {
             return false;
         }
         let work = |filter: &Filter| match filter {
-            // The latency filter ranks twice, in order to find second choices.
+            // The latency filter costs double, because it ranks the regions again to find each client's second choice.
             Filter::Latency(_) => 2 * DISTANCE_WORK * set.classifier.regions().len(),
             Filter::Proximity => DISTANCE_WORK * set.classifier.regions().len(),
             _ => RULES_WORK,

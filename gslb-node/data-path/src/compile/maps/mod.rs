@@ -62,8 +62,8 @@ impl MissingMap {
 }
 
 impl OwnTable {
-    /// Builds the class table of a region set. Returns `None` if this set alone has more client classes than the limit
-    /// on the decision rows of all sets.
+    /// Builds the class table of a region set. Returns `None` if the set has more client classes than `ROWS_MAX`, the
+    /// limit on the decision table rows of all sets together.
     pub(super) fn build(classifier: &Classifier, geoip: &PlaceTable) -> Option<Self> {
         let (table, classes) = classifier.build(geoip, limits::ROWS_MAX)?;
         Some(Self { classes: classes.into(), table: Arc::new(table) })
@@ -106,7 +106,7 @@ impl Classes {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Maps {
     active: Arc<Assigned>,
-    /// The class tables from a trial compilation of a state that may be committed next.
+    /// The class tables that were built for a proposed state. They are kept for reuse in case that state is committed.
     tried: Arc<Assigned>,
     /// The region sets of a new state while their tables are being built.
     pending: Option<Arc<NeededMaps>>,
@@ -156,7 +156,7 @@ impl Maps {
         self.added.extend(maps.into_iter().map(|map| (map.key, map)));
     }
 
-    /// Adopts the class tables from a trial compilation of a configuration that may be committed next.
+    /// Adopts the class tables that were built for a proposed configuration, for reuse in case it is committed.
     pub(super) fn adopt_trial(&mut self, tried: Self) {
         self.tried = tried.active;
     }
@@ -186,8 +186,8 @@ impl Maps {
             let sources = [&self.added, &self.active.maps, &self.tried.maps];
             let known = || sources.iter().filter_map(|maps| maps.get(&set.key));
             let known = known().find(|map| map.own.is_some()).or_else(|| known().next());
-            // Guess the size of a table that is not built yet. From then on the budget is only an estimate, and serves
-            // only to collect further tables that are very likely to be needed into the same batch.
+            // If the table is not built yet, guess its size. After a guess, the remaining budget is only an estimate.
+            // The estimate is used only to decide which further tables to build in the same batch.
             let size = known.map_or_else(|| Size::guess(set, geoip), |map| map.size);
             let fits = budget.take(size, set);
             if !fits && !missing.is_empty() {

@@ -18,7 +18,8 @@ const SAMPLES_MAX: usize = 256;
 pub(in crate::compile) struct Ranker {
     pub(in crate::compile) classifier: Classifier,
     locator: Arc<Locator>,
-    /// For a policy with the `all` filter, the ranks of example clients, whose answers are encoded in advance.
+    /// The region rankings of example clients, if the policy has the `all` filter. The answers for these rankings are
+    /// encoded in advance.
     pub(in crate::compile) examples: Vec<Ranks>,
 }
 
@@ -56,8 +57,9 @@ fn client(Located { place, network }: Located<'_>) -> Client<'_> {
 #[derive(Debug, Default)]
 pub(in crate::compile) struct Rankers {
     rankers: HashMap<MapKey, Arc<Ranker>>,
-    /// Lookup tables of client networks. A table holds either the networks that filters list or the networks with
-    /// measured RTTs, and its key is the digest of those filters or RTTs. The key `None` stands for no measured RTTs.
+    /// Lookup tables of client networks. A table holds either the networks listed in filters, keyed by the digest of
+    /// the filters, or the networks with measured RTTs, keyed by the digest of the RTTs. The key `None` is used when
+    /// there are no measured RTTs.
     networks: HashMap<Option<Digest>, Arc<NetworkTable>>,
     shared: HashMap<(Digest, Option<Digest>), Shared>,
 }
@@ -76,8 +78,8 @@ struct Example {
 }
 
 impl Rankers {
-    /// Adds and returns the ranker of a region set. Reuses the parts that `earlier` states have built from the same
-    /// GeoIP table.
+    /// Adds and returns the ranker of a region set. Reuses lookup data from the rankers in `earlier` if it was built
+    /// from the same GeoIP table.
     pub(in crate::compile) fn get(
         &mut self,
         key: MapKey,

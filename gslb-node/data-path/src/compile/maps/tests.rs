@@ -79,8 +79,8 @@ fn each_limit_admits_exactly_what_fits() {
     for (limits, tables) in [
         (TableLimits { rows, ..defaults }, 6),
         (TableLimits { rows: rows - 1, ..defaults }, 5),
-        // Six tables need some extra bytes, because the region ranks of the client classes also count towards the byte
-        // limit.
+        // All six class tables fit only if the byte limit is somewhat larger than the tables. The region ranks of the
+        // client classes also count towards that limit.
         (TableLimits { bytes: bytes + 10_000, ..defaults }, 6),
         (TableLimits { bytes, ..defaults }, 5),
         (TableLimits { work: 0, ..defaults }, 1),

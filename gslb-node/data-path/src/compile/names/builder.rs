@@ -48,8 +48,9 @@ impl NamesBuilder {
         let bodies = match overlay.and_then(|overlay| overlay.pieces.last()) {
             Some(last) if last.is_full() => BodyArenaBuilder::at(last.end(), &[]),
             Some(last) => BodyArenaBuilder::at(last.start as usize, last.arena.bytes()),
-            // Start the overlay one byte after the end of the base arena. The end offset itself gives a valid empty
-            // slice, so lookups would treat it as part of the base.
+            // Leave a gap of one byte between the arena of the full compilation and the overlay of changed names.
+            // Without the gap, the overlay's first offset would give a valid empty slice of that arena, and lookups
+            // would not reach the overlay.
             None => BodyArenaBuilder::at(names.base.arena.bytes().len() + 1, &[]),
         };
         let redirects =
@@ -95,7 +96,8 @@ impl NamesBuilder {
         }
     }
 
-    /// Adds a redirect and returns its slot. A DNAME redirect is stored as the answer of a wildcard below its owner.
+    /// Adds a redirect and returns the `Slot` value that refers to it. A DNAME redirect is stored as the answer of a
+    /// wildcard below its owner.
     pub fn add_redirect(&mut self, redirect: Redirect) -> Slot {
         self.redirects.push(redirect);
         Slot::Redirect(RedirectId(self.first_redirect + self.redirects.len() as u32 - 1))
@@ -165,8 +167,8 @@ impl NamesBuilder {
         names
     }
 
-    /// Returns the table that was passed to [`over`](Self::over), with the changes applied. The parent of each added or
-    /// removed wildcard must have been added too.
+    /// Returns the table that was passed to [`over`](Self::over), with the changes applied. For each wildcard that was
+    /// added or removed, the caller must also have added the wildcard's parent name.
     pub(in crate::compile) fn finish_over(mut self, earlier: &Names) -> Result<Names, ArenaFull> {
         for name in std::mem::take(&mut self.removed) {
             if earlier.offset_of(&name).is_some() {
@@ -221,8 +223,8 @@ impl NamesBuilder {
     }
 }
 
-/// Links a wildcard to its parent name, by storing the offset of the wildcard's lookup record in the parent's lookup
-/// record at offset `above`.
+/// Links a wildcard to its parent name by storing the offset `wildcard` in the parent's lookup record. `above` is the
+/// offset of the parent's lookup record.
 fn link_wildcard(arena: &mut BodyArena, above: u32, wildcard: u32) {
     let field = arena.bytes_mut().get_mut(above as usize + WILDCARD_OFFSET..);
     if let Some(field) = field.and_then(|rest| rest.first_chunk_mut::<4>()) {

@@ -4,18 +4,19 @@ use super::denial_order::DenialOrder;
 use super::lookup::{Names, Negative};
 use crate::wire::name;
 
-/// Lower bound of the size limit for the overlay of recompiled names, in names.
+/// Minimum value of `overlay_limit`, the number of recompiled names at which a full compilation becomes worthwhile.
 const SMALLEST_OVERLAY: usize = 1_024;
 
 impl Names {
-    /// Upper bound of the size limit for the overlay of recompiled names, in names.
+    /// Maximum value of `overlay_limit`, the number of recompiled names at which a full compilation becomes worthwhile.
     ///
-    /// The bound exceeds a quarter of the maximum number of names with dynamic records, so the limit keeps growing
-    /// while such names are added. A smaller bound would trigger full compilations at fixed intervals, and adding all
-    /// those names would take quadratic time.
+    /// That limit is a quarter of all names. This maximum is high enough that the limit keeps growing up to the largest
+    /// allowed number of names with dynamic records. With a lower maximum, full compilations would run at fixed
+    /// intervals, and adding all those names would take quadratic time.
     pub const LARGEST_OVERLAY: usize = 65_536;
 
-    /// Returns the number of names and serials that were recompiled since the last full compilation.
+    /// Returns the amount of change since the last full compilation, counted in recompiled names. SOA serial updates
+    /// and the size of the encoded answers add to the count.
     pub fn overlay_size(&self) -> usize {
         self.overlay.as_ref().map_or(0, |overlay| overlay.size())
     }

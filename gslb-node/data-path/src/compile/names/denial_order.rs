@@ -1,8 +1,8 @@
 //! The NSEC or NSEC3 records of a zone, in chain order.
 //!
-//! The *base* records come from the last full compilation. Each record contains the next name of the chain, so it is
-//! retired and re-encoded when that name is added or removed. A base record that is still in use therefore covers its
-//! original range. The range of a retired record is covered by a record that was added later.
+//! The *base* records come from the last full compilation. Each record contains the next name of the chain. When that
+//! next name changes, the base record is marked as *retired* and a new record is encoded. A base record that is not
+//! retired therefore still covers its original range of names. Newer records cover the ranges of the retired records.
 
 use crate::compile::BodyId;
 use crate::compile::dnssec::name_hash::{NameHash, name_hash};
@@ -105,8 +105,8 @@ impl DenialOrder {
         })
     }
 
-    /// Returns the candidates for the name that follows `name` in the chain: one from the last full compilation and one
-    /// from the records added since. The chain wraps around.
+    /// Returns two candidates for the name that follows `name` in the NSEC or NSEC3 chain. The first comes from the
+    /// last full compilation, and the second from the records added since then. The chain wraps around.
     pub(in crate::compile) fn following(&self, name: &[u8]) -> [Option<&[u8]>; 2] {
         self.with_key(name, |key| {
             let after = self.base.count(|other| other <= key);

@@ -31,8 +31,8 @@ pub(super) struct Base {
     pub(super) arena: BodyArena,
     pub(super) zones: Box<[Negative]>,
     pub(super) redirects: Box<[Redirect]>,
-    /// A sorted list of dependencies between names. Each pair has the truncated hash of a name, and the record offset
-    /// of another name whose answers depend on the first name.
+    /// A sorted list of dependencies between names. In each pair, the first value is the truncated hash of a name. The
+    /// second value is the lookup record offset of a name whose answers depend on it.
     pub(super) dependents: Box<[(u32, u32)]>,
     pub(super) names: usize,
 }
@@ -114,7 +114,8 @@ impl Names {
         }
     }
 
-    /// Returns the likely record offset of a name with this hash, to be passed to [`warm`](Self::warm).
+    /// Returns the likely offset of the lookup record of the name with this hash. Pass the offset to
+    /// [`warm`](Self::warm) to prefetch the record.
     ///
     /// This is the first of two lookup steps that can miss the cache. Running each step for a whole batch overlaps the
     /// misses, whereas a single query would wait for each miss in turn.
@@ -225,7 +226,8 @@ impl Names {
         }
     }
 
-    /// Returns the offset and the record of the first base entry that has this hash and satisfies `fits`.
+    /// Searches the hash table from the last full compilation. Returns the first lookup record that has this hash and
+    /// satisfies `fits`, with its offset.
     #[inline]
     fn find_slot(
         &self,

@@ -6,9 +6,14 @@
 //!           cut -> referral; has a wildcard child -> the wildcard's answer; else NXDOMAIN
 //! ```
 //!
-//! Empty non-terminals have records too, so the first ancestor found is the closest encloser (RFC 4592 3.3.1). A record
-//! is stored directly after the bodies of its name, so a query reads only one or two cache lines. [`home`](Names::home)
-//! and [`warm`](Names::warm) prefetch those lines for a whole batch before its first query is answered.
+//! Each name has a *lookup record*, which maps query types to answers. If the query name has none, its ancestors are
+//! looked up. Empty non-terminals have lookup records too, so the first ancestor found is the closest encloser (RFC
+//! 4592 3.3.1). That ancestor gives a referral if it is a zone cut, the wildcard's answer if it has a wildcard child,
+//! and otherwise NXDOMAIN.
+//!
+//! A lookup record is stored directly after the encoded answers of its name, so a query reads only one or two cache
+//! lines. [`home`](Names::home) and [`warm`](Names::warm) prefetch those lines for a whole batch before its first query
+//! is answered.
 //!
 //! This table is the *base*. Names that changed after it was built are in a small *overlay*, which lookups check first.
 

@@ -8,11 +8,12 @@ use gslb_model::DnsName;
 use gslb_state::SharedMap;
 use std::sync::Arc;
 
-/// Size in bytes at which a piece of the overlay's storage is full. Each change copies and extends the last piece, or
-/// starts a new piece if the last one is full.
+/// The recompiled names are stored in pieces, and a piece is full at this many bytes. Each change copies and extends
+/// the last piece, or starts a new piece if the last one is full.
 const PIECE_BYTES: usize = 32 << 10;
 
-/// The overlay's size is measured in names. This many bytes of encoded answers count as one more name.
+/// Number of bytes of encoded answers that count as one additional name when the size of the overlay of recompiled
+/// names is computed.
 const BYTES_PER_NAME: usize = 4 << 10;
 
 /// The names that were recompiled since the last full compilation. Successive versions of the overlay share all data
@@ -28,9 +29,10 @@ pub(super) struct Overlay {
     pub(super) zones: SharedMap<u32, Negative>,
     pub(super) redirects: SharedMap<u32, Redirect>,
     pub(super) dependents: SharedMap<(u32, DnsName), ()>,
-    /// The current SOA data, by apex, of each zone whose encoded bodies have an outdated serial.
+    /// The current SOA data, by zone apex. A zone has an entry if its pre-encoded responses contain an older serial.
     pub(super) soas: SharedMap<Arc<[u8]>, Arc<Soa>>,
-    /// Number of times that a name or a serial was recompiled.
+    /// Total number of name recompilations and SOA serial updates since the last full compilation. A name that is
+    /// recompiled twice counts twice.
     pub(super) compiled: usize,
 }
 
@@ -59,7 +61,8 @@ impl Piece {
 }
 
 impl Overlay {
-    /// Returns the size of the overlay of recompiled names. The unit is one name.
+    /// Returns the size of the overlay, counted in names. Each name recompilation, each SOA serial update, and every
+    /// `BYTES_PER_NAME` bytes of storage count as one name.
     pub(super) fn size(&self) -> usize {
         let bytes: usize = self.pieces.iter().map(|piece| piece.arena.bytes().len()).sum();
         self.compiled + bytes / BYTES_PER_NAME

@@ -48,8 +48,10 @@ impl Names {
         deduplicate([denial, other, None])
     }
 
-    /// Selects NSEC3 proofs: that the closest encloser exists, that the next closer name does not, and that the
-    /// wildcard is absent or lacks the type.
+    /// Selects the NSEC3 proofs for a query name that does not exist. Every response must prove that the next closer
+    /// name does not exist. A negative answer also proves that the closest encloser exists, and that the wildcard is
+    /// absent or lacks the type. `Proof::OtherThanWildcard` adds the closest encloser proof, because its body already
+    /// has the wildcard's record.
     #[inline(never)]
     fn hashed_proofs(
         &self,
@@ -63,7 +65,8 @@ impl Names {
             name::ancestry(qname).take_while(|name| name.len() > encloser_name.len()).last();
         let missing = self.covering(zone, next_closer.unwrap_or(qname));
         match proof {
-            // No closest encloser proof is needed, because the label count in the RRSIG identifies that name.
+            // Prove only that the next closer name does not exist. The closest encloser needs no proof, because the
+            // label count in the RRSIG identifies it.
             Proof::Wildcard | Proof::NotNeeded => [missing, None, None],
             Proof::OtherThanWildcard => {
                 let is_own = missing == self.covering(zone, wildcard);

@@ -152,7 +152,7 @@ fn ttl_of(name: &SteeredName, answer_source: &AnswerSource) -> u32 {
     if answer_source.view.is_unsettled { name.ttl_min() } else { name.ttl }
 }
 
-/// The index of a name's class map, and the decision table and encoded answers for its classes.
+/// The compiled data of a steered name: the index of its class map, its decision table and its encoded answers.
 type Answered = (Option<u16>, TableAndBodies);
 
 impl<'a> Build<'a> {

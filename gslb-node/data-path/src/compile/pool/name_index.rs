@@ -12,7 +12,7 @@ pub(in crate::compile) struct NameIndex {
     pub(in crate::compile) entries: Vec<Entry>,
     /// The names whose alias endpoints are resolved to addresses.
     pub(in crate::compile) resolved: HashSet<DnsName>,
-    /// The positions of the entries that a pool serves, directly or as their fallback.
+    /// For each pool, the indexes into `entries` of the names that use it as their main pool or as their fallback pool.
     by_pool: HashMap<PoolId, Vec<usize>>,
 }
 

@@ -21,7 +21,7 @@ pub struct PoolView {
     is_resolved: bool,
     /// Whether the answers may change soon, in which case they get the minimum TTL.
     pub is_unsettled: bool,
-    /// While no region is up, the view of the pool from the last time that a region was up.
+    /// The view of the pool from the last time that any of its regions was up. It is set only while no region is up.
     pub last_good: Option<Arc<Self>>,
 }
 
@@ -150,9 +150,9 @@ impl PoolView {
         self.regions.iter().map(AsRef::as_ref).collect()
     }
 
-    /// Returns the endpoints of one kind (IPv4, IPv6 or alias) that a region serves when it is chosen on the health
-    /// `basis`. If no endpoint qualifies, falls back to endpoints that fail their probes, and then to endpoints that
-    /// were forced down.
+    /// Returns the endpoints of one kind (IPv4, IPv6 or alias) that a region serves. `basis` sets the worst endpoint
+    /// state that qualifies: up, failing its probes, or drained. If no endpoint qualifies, falls back to endpoints that
+    /// fail their probes, and then to endpoints that were forced down.
     ///
     /// Endpoints with weight 0 are returned only if there are no others.
     pub fn served_endpoints(&self, region: usize, basis: Basis, kind: Kind) -> Vec<&Endpoint> {
@@ -166,8 +166,8 @@ impl PoolView {
             Basis::AllSick => EndpointState::Sick,
             Basis::AllOut => EndpointState::Drained,
         };
-        // If no endpoint of this family is healthy, use the next best ones, because the types of a name must not depend
-        // on health.
+        // If no endpoint of this address family is healthy, use those in the next best state. The record types of a
+        // name must not depend on health.
         for limit in [worst, EndpointState::Sick, EndpointState::ForcedDown] {
             let eligible: Vec<&Endpoint> =
                 of_kind.iter().filter(|(_, s)| *s <= limit).map(|(e, _)| *e).collect();

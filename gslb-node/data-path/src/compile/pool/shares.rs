@@ -6,7 +6,8 @@ use geo::Place;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-/// For a region set that has no class table, every n-th country is used as a sample client. This constant is n.
+/// One in this many countries is used as a sample client, to estimate the shares of a region set that has no class
+/// table.
 const COUNTRY_STEP: usize = 16;
 
 impl Published {

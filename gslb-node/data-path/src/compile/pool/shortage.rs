@@ -33,8 +33,8 @@ pub struct ShortTier<'s> {
     pub kept: u16,
 }
 
-/// Returns the names whose pool has no region up. A pool is not reported if an operator took out its only region, but
-/// that region is healthy and still served.
+/// Returns the names whose pool has no region up. Skips a pool whose only region was taken out by an operator but is
+/// healthy and still served.
 pub fn all_down_names(state: &State) -> Vec<AllDownNames<'_>> {
     let mut are_up: BTreeMap<&PoolId, bool> = BTreeMap::new();
     let groups = names_by_group(&state.config).into_iter();

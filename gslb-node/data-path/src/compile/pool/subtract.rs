@@ -7,12 +7,12 @@
 //! ```
 //!
 //! The probes of a single cut-off node are unreliable, because its own network may be broken. They can therefore only
-//! remove endpoints, never add them. A pool loses all its locally failed endpoints if at least one region is **sound**,
-//! and otherwise loses none.
+//! remove endpoints, never add them. The node removes the endpoints that fail its probes only if the pool has at least
+//! one **sound** region. Otherwise it removes no endpoint of that pool.
 //!
-//! A sound region is still up without those endpoints, has a nonzero weight, and is not awaiting failback. The node
-//! must also find one of its endpoints up, and the region must lose no more endpoints than the pool's `brake` setting
-//! allows.
+//! A region is sound if it stays up without the failed endpoints, has a nonzero weight, and is not awaiting failback.
+//! The node's probes must also find at least one of the region's endpoints up. Finally, the share of the region's
+//! endpoints that fail must not exceed the pool's `brake` setting (the mass-failure brake).
 
 use gslb_model::{EndpointId, Pool, RegionId};
 use gslb_state::{EndpointState, Health, State, StateSource};
@@ -145,8 +145,9 @@ mod tests {
             (MONITORED, "f1+ f2+ i1+ i2+ s1+", ""),
             (MONITORED, "f1- f2+ i1+ i2+ s1+", "f1"),
             (MONITORED, "f1- f2- i1+ i2+ s1+", "f1 f2"),
-            // Half of the endpoints in region `iad` fail, so the region is still up and the failed endpoints are
-            // removed. More failures would exceed the threshold of the mass-failure brake.
+            // Region `fra` fails entirely, and half of region `iad` fails. Region `iad` is still up, so all three
+            // failed endpoints are removed. More failures in `iad` would exceed the threshold of the mass-failure
+            // brake.
             (MONITORED, "f1- f2- i1- i2+ s1+", "f1 f2 i1"),
             // Region `iad` needs both its endpoints, so only region `sin` with weight 0 would remain. No endpoint is
             // removed.

@@ -61,7 +61,8 @@ pub(in crate::compile) fn build(
     })
 }
 
-/// Returns each region that can be chosen for some client, with the health basis on which it would be chosen.
+/// Returns each region that can be chosen for some client. Each region comes with its `Basis`, which shows whether the
+/// region is up, failing its probes, or out of service.
 fn selectable(decider: &Decider<'_>) -> BTreeSet<(usize, Basis)> {
     let has_fence = decider.policy.is_some_and(Policy::has_fence);
     let basis = |status: &RegionStatus| match status {
@@ -87,7 +88,8 @@ fn selectable(decider: &Decider<'_>) -> BTreeSet<(usize, Basis)> {
     selectable
 }
 
-/// Returns the combinations of several regions that the `all` filter gives to the example clients, largest first.
+/// Returns the combinations of two or more regions that the `all` filter selects for the ranker's example clients. The
+/// combinations with the most regions come first.
 fn combinations(
     decider: &Decider<'_>,
     ranker: &Ranker,

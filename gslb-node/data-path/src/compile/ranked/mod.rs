@@ -5,6 +5,9 @@
 //! query:   address --[Ranker]--> ranks --[Steering]--> portions --draw--> region --draw--> one of its answers
 //! ```
 //!
+//! The encoded answers of each region are built at compile time. A query ranks the regions and applies the policy, then
+//! draws a region by weight, and finally draws one of that region's answers.
+//!
 //! Precomputed decision tables are built with the same ranking and steering code, so both methods give the same region
 //! shares.
 
@@ -39,16 +42,16 @@ pub struct Ranked {
     answers: Vec<RegionEntry>,
     /// For a policy with the `all` filter, the answers that combine several regions, largest combination first.
     combined: Vec<Combined>,
-    /// The substitute answers for fenced clients, keyed by the health of the best region that they may use. The key is
-    /// `None` for clients that may use no region.
+    /// The substitute answers for clients that a `fence` filter excludes from every region that is up. The key is the
+    /// health of the best region that the client may use, or `None` if the client may use no region.
     fenced: Vec<(Option<Basis>, RegionAnswers)>,
 }
 
 #[derive(Debug)]
 struct RegionEntry {
-    /// The index of the region's counter.
+    /// The index of the region's query counter.
     index: u16,
-    /// The region's answers for each health basis on which the region can be chosen.
+    /// The region's answers, with one set for each health state (`Basis`) in which the region can be chosen.
     by_basis: Vec<BasisAnswers>,
 }
 
@@ -95,8 +98,8 @@ struct Totals {
     portions: usize,
     first: Option<Selection>,
     regions: RegionSet,
-    /// The health basis of the chosen regions, which is the same in all portions of the decision. `None` if no region
-    /// is chosen.
+    /// Whether the chosen regions are up, failing their probes, or out of service. The value is the same for all
+    /// regions of the decision. `None` if no region is chosen.
     basis: Option<Basis>,
 }
 
@@ -230,10 +233,10 @@ impl Ranked {
         ))
     }
 
-    /// Returns the answers for a region that was drawn from a selection.
+    /// Returns the answers for `region`, which was drawn from the regions in `selection`.
     ///
-    /// With the `all` filter, the answers contain the largest pre-encoded combination of the selected regions, which is
-    /// usually all of them.
+    /// With the `all` filter, an answer combines the endpoints of several regions. The largest pre-encoded combination
+    /// of the selected regions that includes `region` is used. It usually has all selected regions.
     fn answers_of(&self, selection: Selection, region: usize) -> Option<&RegionAnswers> {
         let combined = self.combined.iter().find(|combined| {
             combined.basis == selection.basis
@@ -288,8 +291,9 @@ fn pick(answers: &RegionAnswers, draw: u64) -> Option<Answers> {
     answers.iter().find_map(|(answers, weight)| line.pass((*weight).into()).map(|_| *answers))
 }
 
-/// A random point for a weighted draw, in which the items lie end to end on a line and each is as long as its weight.
-/// The value is the distance from the start of the next item to the point, in 64.64 fixed-point format.
+/// The state of a weighted draw. The items lie end to end on a line, each as long as its weight, and a random point on
+/// the line selects one item. The value is the distance from the start of the next item to that point, in 64.64
+/// fixed-point format.
 struct Line(Option<u128>);
 
 impl Line {
@@ -297,7 +301,8 @@ impl Line {
         Self(Some(u128::from(draw) * u128::from(length)))
     }
 
-    /// Advances past the next item. If the point lies in that item, returns its position within the item as a new draw.
+    /// Advances past the next item, whose length is `weight`. If the random point lies in that item, returns the
+    /// point's position within the item, scaled to the `u64` range for use in a further draw.
     fn pass(&mut self, weight: u64) -> Option<u64> {
         let point = self.0?;
         self.0 = point.checked_sub(u128::from(weight) << 64);

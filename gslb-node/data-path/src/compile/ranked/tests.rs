@@ -166,7 +166,7 @@ fn content(steered: &Steered, drawn: Drawn, qtype: u16) -> (u16, String) {
         (Answers::Addresses { a, .. }, _) => (drawn.region, a),
         (other, _) => return (drawn.region, format!("{other:?}")),
     };
-    // Unwrap the lookup to check that every answer is among the encoded bodies. Only those bodies get DNSSEC
+    // The `unwrap` asserts that the answer is one of the name's pre-encoded answers. Only those answers get DNSSEC
     // signatures.
     (region, format!("{:?}", answer.map(|id| steered.bodies.get(id).unwrap().records())))
 }

@@ -51,8 +51,8 @@ pub(in crate::compile) struct Part<'a> {
     pub(in crate::compile) number: u32,
     pub(in crate::compile) nodata: BodyId,
     pub(super) due: BTreeSet<&'a [u8]>,
-    /// The names that are loaded completely. For these names, the subset has the same records and NSEC or NSEC3
-    /// neighbours as the whole zone.
+    /// The names for which the zone subset is complete. Each of them has the same records and the same NSEC or NSEC3
+    /// neighbours as in the whole zone.
     pub(in crate::compile) requested: BTreeSet<&'a [u8]>,
 }
 

@@ -56,8 +56,8 @@ impl Inputs {
             Some((Arc::clone(&earlier.config), earlier.updated_secondary_zones(state)?))
         });
         let (config, secondary) = updated.unwrap_or_else(|| served_zones(state));
-        // Skip the search for names with resolved aliases if the same configuration had none before. The search visits
-        // every endpoint, and this function runs for every health change.
+        // If the configuration is unchanged and had no names with resolved aliases, skip the search for such names. The
+        // search visits every endpoint, and this function runs for every health change.
         let resolves_no_name = earlier.is_some_and(|earlier| {
             earlier.resolved.is_empty() && Arc::ptr_eq(&earlier.declared, &state.config)
         });
@@ -183,8 +183,8 @@ impl<'i> ZoneInputs<'i> {
         Self { served, signing, soa, keys }
     }
 
-    /// Returns the compiler's input for this zone, limited to `records` and `steered`. These must include the records
-    /// and the steered name at the apex.
+    /// Returns the compiler's input for this zone, with only the given `records` and `steered` names. The arguments
+    /// must include the records at the apex, and the apex itself if it is steered.
     pub(in crate::compile) fn source<'a>(
         &'a self,
         records: impl Iterator<Item = RecordRef<'a>>,

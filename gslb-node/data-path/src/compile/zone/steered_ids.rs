@@ -4,8 +4,9 @@
 //! | declared names | their records by region | copies of wildcards, each with its records by region |
 //! ```
 //!
-//! Wildcard copies are added and removed with dynamic records. They come last, and a removed copy leaves a gap, so no
-//! other index changes.
+//! The declared names come first, followed by their per-region records, and then by the names that are served as copies
+//! of a wildcard. Such copies appear and disappear with dynamic records. A removed copy leaves a gap, so that no other
+//! index changes.
 
 use super::build::SteeredSource;
 use crate::compile::names::SteeredId;
@@ -33,8 +34,9 @@ struct Entry {
     records: Box<[(u16, SteeredId)]>,
 }
 
-/// A copy of a steered wildcard's addresses or per-region records. A dynamic record below the wildcard creates
-/// intermediate names that the wildcard no longer matches, so each of them is served as a copy.
+/// A name that is served with the addresses or per-region records of a steered wildcard. Adding a dynamic record can
+/// create intermediate names, which the wildcard no longer matches because they now exist. Each such name becomes a
+/// copy of the wildcard.
 pub(in crate::compile) struct WildcardCopy<'i> {
     pub(in crate::compile) name: &'i DnsName,
     /// The type of the per-region records, or `None` for addresses.

@@ -103,7 +103,8 @@ impl<'z> ZoneAnswer<'z> {
         }
     }
 
-    /// Adds the proof that `name` does not exist or has no further types.
+    /// Adds the denial records for `name`. They prove either that the name does not exist, or that it has only the
+    /// listed record types.
     pub(super) fn prove(&mut self, name: &[u8]) {
         let Some(Signed { denials, proofs, .. }) = &mut self.signed else { return };
         let denials = *denials;

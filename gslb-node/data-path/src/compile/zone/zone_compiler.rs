@@ -191,8 +191,8 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         Ok(())
     }
 
-    /// Builds the answers to NSEC and RRSIG queries. For RRSIG, the signatures of one RRset suffice, just as one RRset
-    /// does for ANY.
+    /// Builds the answers to NSEC and RRSIG queries. An RRSIG query gets the signatures of only one RRset, just as an
+    /// ANY query gets only one RRset.
     fn denial_types(
         &self,
         owner: &'a [u8],
@@ -254,7 +254,7 @@ impl<'t, 'a: 't> ZoneCompiler<'t, 'a> {
         let signatures = signatures.into_iter().map(Vec::into_boxed_slice).collect();
         let dname = Dname { owner_length, ttl, target: target.into(), signatures };
         let default = builder.add_redirect(Redirect::Below(dname));
-        // Mark the entry as a zone cut, so that it also answers for names below the literal `*` label.
+        // Mark the DNAME's wildcard entry as a zone cut, so that it also answers for names below the literal `*` label.
         let (kind, zone, types) = (Kind::Cut, self.number, Vec::new());
         Ok(builder.add(&NameDraft { owner: &below, kind, zone, types, default })?)
     }
@@ -407,7 +407,7 @@ pub(super) fn add_failing(
     Ok(builder.add(&NameDraft { owner: apex, kind, zone, types, default })?)
 }
 
-/// Advances the sorted `denials` to `owner` and returns its denial record, if it has one.
+/// Advances the sorted iterator `denials` to `owner`. Returns the denial record of `owner`, or `None` if it has none.
 fn next_denial(
     denials: &mut Peekable<slice::Iter<'_, (&[u8], BodyId)>>,
     owner: &[u8],

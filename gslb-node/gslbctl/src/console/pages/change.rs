@@ -49,7 +49,8 @@ pub(in crate::console) async fn plan(
     };
     let (plan, refused, is_for_safety) = match planned {
         Ok(plan) => {
-            // A refusal that comes with a forecast is always about region capacity, which an admin may override.
+            // If a preview succeeds but reports a refusal, the cause is always region capacity. An admin may override
+            // such a refusal.
             let refused = plan.refused.clone();
             (Some(plan), refused, true)
         }

@@ -1,4 +1,5 @@
-//! View data for change previews: the clients that move, by country name, and each region's load before and after.
+//! The data that the preview of a change displays: the countries whose clients would move to another region, and each
+//! region's load before and after the change.
 
 use crate::console::widgets::bar;
 use crate::console::widgets::figures::{difference, rate};

@@ -11,7 +11,8 @@ use gslb_api::{
 use gslb_state::Revision;
 use std::collections::BTreeSet;
 
-/// Health transitions in the same direction within this time, in ms, are merged into one event.
+/// The time window, in ms, within which health transitions are merged into one event. Transitions to up are never
+/// merged with transitions to down.
 const MERGE_WINDOW_MS: u64 = 3_000;
 /// Maximum number of endpoints that one event lists by name.
 const NAMED_ENDPOINTS_MAX: usize = 3;

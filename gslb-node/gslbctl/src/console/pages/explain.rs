@@ -47,8 +47,8 @@ pub(in crate::console) async fn explain(
     render(&ExplainPage { frame, asked: form, answer })
 }
 
-/// Requests an explanation from the cluster. An error about invalid input is returned in the inner result, to be shown
-/// on the page.
+/// Requests an explanation from the cluster. The outer result fails only if the cluster is unreachable. Any other error
+/// is returned as a message in the inner result, to be shown on the page.
 async fn fetch_explanation(
     console: &Console,
     form: &ExplainForm,

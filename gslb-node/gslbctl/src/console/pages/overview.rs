@@ -119,7 +119,8 @@ pub(in crate::console) fn headline(status: &StatusReply) -> String {
     }
 }
 
-/// Returns the icon for the worst effect on clients. Deliberate changes by operators do not count as problems.
+/// Returns the overall status icon, which reflects the worst current effect on clients. Deliberate changes by operators
+/// do not count as problems.
 fn tone(status: &StatusReply) -> Mark {
     let is_unhealthy = |region: &RegionStatus| {
         matches!(Mark::of(region.state), Mark::Down | Mark::Warn | Mark::Failing)

@@ -15,7 +15,7 @@ const WEEK_PARAMS: LoadParams = LoadParams { hours: 168, step_minutes: 10, regio
 /// Number of ten-minute steps in a day. A chart shows one day, followed by `FORECAST_STEPS` steps of forecast.
 const STEPS_PER_DAY: usize = 144;
 const FORECAST_STEPS: usize = 48;
-/// Number of steps that are averaged to estimate the past load at the current time of day.
+/// Number of ten-minute steps that are averaged to estimate a past day's load at the current time of day.
 const BASELINE_STEPS: usize = 3;
 /// Maximum number of pools that are shown for a region.
 const POOLS_MAX: usize = 8;

@@ -43,7 +43,7 @@ pub(in crate::console) struct Spot {
 }
 
 pub(in crate::console) struct Map {
-    /// The most queried name.
+    /// The DNS name that gets the most queries.
     pub(in crate::console) name: String,
     pub(in crate::console) flows: Vec<Flow>,
     pub(in crate::console) spots: Vec<Spot>,

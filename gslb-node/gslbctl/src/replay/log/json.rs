@@ -18,15 +18,15 @@ enum Part {
     Operation,
     Sample,
     Dropped,
-    /// A nested object or array that holds more fields of the query. A string value is parsed as a text log line, such
-    /// as a Route 53 line.
+    /// A nested object or array that holds more fields of the query. If the key has a string value instead, the string
+    /// is parsed as a text log line, such as a Route 53 line.
     Nested,
     /// The EDNS options.
     Options,
 }
 
-/// Maps a JSON key to the part of a query that it holds. The keys are listed in this order: the nodes' own log,
-/// DNS-collector, Route 53 Resolver, Cloudflare, Google Cloud DNS, Zeek, Suricata, GeoDNS.
+/// Maps a JSON key to the query field that it holds. For each field, the keys are listed by log format in this order:
+/// the nodes' own log, DNS-collector, Route 53 Resolver, Cloudflare, Google Cloud DNS, Zeek, Suricata, GeoDNS.
 fn part_of(key: &str) -> Option<Part> {
     Some(match key {
         "time"
@@ -121,8 +121,8 @@ impl<'de> Visitor<'de> for Value<'_> {
             Part::Nested => entry.read_text(text),
             _ => {}
         }
-        // Never count the log entry of a query as answered. A query's header has an RCODE too, but that RCODE is
-        // meaningless.
+        // If the entry logs a query instead of a response, never count it as answered. A query's header has an RCODE
+        // too, but that RCODE is meaningless.
         entry.is_query |= match self.part {
             Part::Operation => text.ends_with("_QUERY"),
             Part::Type => matches!(text, "query" | "request"),

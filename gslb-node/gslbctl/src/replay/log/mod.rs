@@ -1,5 +1,8 @@
 //! Reads query logs as streams, and detects the format from the first bytes.
 //!
+//! A log may be compressed with gzip. JSON and text logs are parsed line by line. For dnstap files and packet captures,
+//! the queries are taken from the DNS messages that they contain.
+//!
 //! ```text
 //! file -> gunzip? -+-> lines: json, text ------------------------.
 //!                  +-> dnstap -----------------+-> DNS message --+-> Logged
@@ -77,8 +80,8 @@ struct Sink<'a> {
 }
 
 impl Sink<'_> {
-    /// Passes a logged query to the callback. A logged response counts as a query until the first real query appears in
-    /// the log. Later responses are ignored.
+    /// Passes a logged query to the callback. A log may contain only responses, so a response also counts as a query.
+    /// Once the log has shown a real query, all further responses are ignored.
     fn take(&mut self, logged: LoggedQuery, is_response: bool) {
         self.has_queries |= !is_response;
         if !(is_response && self.has_queries) {

@@ -23,8 +23,8 @@ fn read_log(bytes: &[u8]) -> io::Result<(Vec<String>, Vec<String>)> {
     Ok((lines, skipped.warnings().collect()))
 }
 
-/// A sample log line from each supported program. The first flag is whether the line has a client subnet, and the
-/// second is whether it records NOERROR.
+/// A sample log line from each supported program. Each tuple holds the line, whether the line has a client subnet, and
+/// whether it records NOERROR.
 const LINES: [(&str, bool, bool); 12] = [
     (
         r#"{"time":"2026-03-01T12:00:00.1Z","client":"192.0.2.7","name":"www.shop.example.","type":"AAAA","subnet":"198.51.100.0/24","rcode":"NOERROR","answers":["::1"]}"#,

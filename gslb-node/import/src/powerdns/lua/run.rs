@@ -1,4 +1,5 @@
-//! Runs a Lua script for one client. Functions that would probe or pick at random return their candidates instead.
+//! Runs a Lua script for one client. A Lua function that would run health checks or pick at random returns all of its
+//! candidates instead of choosing one.
 
 use super::functions::{items, pick};
 use super::syntax::{Expression, Statement};
@@ -17,7 +18,8 @@ const SIZE_MAX: usize = 1 << 16;
 /// Maximum nesting depth of Lua tables.
 const TABLE_DEPTH_MAX: usize = 32;
 
-/// A function that returns the statements of the `LUA LUA` records at a name.
+/// A function that takes a name and returns the statements of its `LUA LUA` records, which scripts load with
+/// `include()`.
 pub(super) type Includes<'r> = &'r dyn Fn(&str) -> Result<&'r [Statement], String>;
 
 pub(super) struct Run<'r> {

@@ -1,4 +1,5 @@
-//! Chooses the slowdown factor of the tests from the CPU time that this process can get.
+//! Chooses the slowdown factor, by which tests multiply their timeouts. The factor depends on the CPU time that this
+//! process can get.
 
 use std::num::NonZero;
 use std::thread;
@@ -12,8 +13,8 @@ const SAMPLE: Duration = Duration::from_secs(1);
 /// The unit of the times in `/proc/self/stat` (`USER_HZ`).
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// The amount by which the ratio of expected to available cores may exceed a whole number without raising the slowdown
-/// factor.
+/// Tolerance that is subtracted before the ratio of expected to available cores is rounded up to the slowdown factor.
+/// For example, a ratio of 1.2 still gives a factor of 1.
 const TOLERANCE: f64 = 0.3;
 
 /// Prints and returns the slowdown factor: the configured value, or else a value derived from a CPU measurement.

@@ -20,9 +20,9 @@ pub(crate) fn print_free_space() {
     }
 }
 
-/// Returns a RAM-backed directory for the tests' temporary files, unless `TMPDIR` is set or `/dev/shm` is unsuitable.
-/// Nodes sync every change to disk, which is slow and tests nothing here, because tests kill processes rather than the
-/// machine.
+/// Returns a RAM-backed directory for the tests' temporary files, or `None` if `TMPDIR` is set or `/dev/shm` is
+/// unsuitable. Nodes sync every change, which is slow on a real disk. The tests do not need these syncs, because they
+/// kill processes rather than the machine.
 pub(crate) fn in_memory() -> Option<&'static str> {
     let mounts = std::fs::read_to_string("/proc/self/mounts").ok()?;
     let mount = mounts.lines().rfind(|line| line.split(' ').nth(1) == Some(SHARED_MEMORY))?;

@@ -84,8 +84,8 @@ fn main() -> ExitCode {
     if slowdown == 1 {
         runner.run_together(&FOREGROUND, &BACKGROUND);
     } else {
-        // On a busy machine, run the background steps after the foreground steps. In parallel and at the lowest
-        // priority, they would get almost no CPU time.
+        // On a busy machine, run the background steps after the foreground steps. If they ran in parallel at the lowest
+        // priority, the background steps would get almost no CPU time.
         runner.run_together(&FOREGROUND, &[]);
         runner.run_together(&BACKGROUND, &[]);
     }

@@ -9,7 +9,7 @@ const CHARACTERS_MAX: usize = 600;
 #[derive(Default)]
 pub(crate) struct Panics {
     pub(crate) lines: Vec<String>,
-    /// Number of lines that are still to be kept of the current panic.
+    /// Number of further output lines to keep for the current panic.
     remaining: usize,
 }
 

@@ -15,8 +15,8 @@ pub(crate) enum Releases {
     All,
 }
 
-/// Provides the missing binaries, and returns whether that succeeded. `packed` has a directory for each release, with
-/// its `gslb-node.xz`.
+/// Unpacks or builds the binaries of the selected releases, and returns whether that succeeded. If `packed` is given,
+/// it must have a subdirectory for each release with the file `gslb-node.xz`.
 pub(crate) fn set_up(releases: Releases, packed: Option<&Path>) -> bool {
     let skipped = match releases {
         Releases::Newest => old::RELEASED.len() - 1,
@@ -57,11 +57,11 @@ fn build(commit: &str, directory: &Path) -> Result<()> {
     let mut git = Command::new("git");
     git.current_dir(tree::root()).args(["archive", "--output"]).arg(&archive).arg(commit);
     run(&mut git)?;
-    // Extract with the current time (`-m`). With the commit's times, cargo would consider its earlier build output up
-    // to date.
+    // Give the extracted files the current time (`-m`). With the old commit's timestamps, cargo would wrongly consider
+    // its earlier build output up to date.
     run(Command::new("tar").arg("-xmf").arg(&archive).arg("-C").arg(sources.path()))?;
-    // Give the old crates a different version, or cargo would confuse them with the current ones. Use the current
-    // profile, so that the dependencies are built only once for all versions.
+    // Give the old crates a different version, or cargo would confuse them with the current ones. Build them with the
+    // current source tree's cargo profile, so that the dependencies are built only once for all versions.
     let manifest = sources.path().join("Cargo.toml");
     let text = fs::read_to_string(&manifest)?;
     let version = format!("version = \"0.1.0+{commit}\"");

@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 
 #[derive(Default)]
 pub(crate) struct Runner {
-    /// Whether the binaries that tests start are already built. Otherwise each test runs cargo to check, and waits for
-    /// other builds.
+    /// Whether the binaries that tests start are already built. If false, each test runs cargo to build them, and may
+    /// have to wait for other builds.
     pub(crate) are_built: bool,
     /// The value of `TMPDIR` for tests, or `None` to use the system default.
     pub(crate) temporary: Option<&'static str>,

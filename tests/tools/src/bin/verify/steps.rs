@@ -26,7 +26,8 @@ pub(crate) const FOREGROUND: [&[Step]; 2] = [
     ],
     &[
         step("trial", "test --locked --workspace --test trial"),
-        // This step starts with a one-minute build, during which no other step can start.
+        // Put this step late in its list, because it begins with a one-minute build during which no other step can
+        // start.
         step(
             "instruction counts",
             "bench --locked --workspace --profile dev --bench answer \
@@ -50,8 +51,8 @@ pub(crate) const BACKGROUND: [&[Step]; 2] = [
 /// An end-to-end test belongs here if it is in a module named `run_alone`.
 pub(crate) const ALONE: [Step; 2] = [
     step("rates", "test --locked --workspace --test e2e -- run_alone:: --test-threads 1"),
-    // Use the unoptimised binaries that are already built. `--release` measures a million names with optimised
-    // binaries.
+    // Measure with the unoptimised binaries that are already built. `cargo verify --release` adds a measurement of a
+    // million names with optimised binaries.
     step(
         "many names",
         "bench --locked --workspace --profile dev --bench load -- --size --many 50000 --seconds 2",

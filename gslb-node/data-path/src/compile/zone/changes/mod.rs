@@ -6,7 +6,10 @@
 //!            --> the part of each zone needed to compile those names --> zone compiler --> overlay
 //! ```
 //!
-//! Dependencies between names are not computed here. The compiler records each name that it looks up, whether or not
+//! A name is recompiled if its records, its existence or its NSEC record changed, or if its answers depend on such a
+//! name. The results go into the overlay, a small table that takes precedence over the main name table.
+//!
+//! The dependencies between names come from the zone compiler, which records each name that it looks up, whether or not
 //! the name exists. A new serial needs no recompilation (see `answer::serial`). A zone that gains or loses all its
 //! records is replaced as a whole.
 
@@ -89,8 +92,8 @@ pub(in crate::compile) fn compile(
             for reader in names.dependents(name.wire()) {
                 add_due(&mut due, inputs, DnsName::from_wire(reader).ok()?);
             }
-            // Recompile the name both in this zone and in the zone that answers for it. These differ for the apex of a
-            // child zone, whose denial record is in this zone.
+            // Recompile the name both in the changed zone and in the zone that is authoritative for the name. The two
+            // zones differ for the apex of a child zone, whose denial record is in the parent zone.
             due.entry(apex).or_default().insert(name.clone());
             add_due(&mut due, inputs, name);
             if due.values().map(BTreeSet::len).sum::<usize>() > limit {
@@ -140,8 +143,8 @@ fn changes<'i>(old: &'i Inputs, new: &'i Inputs, limit: usize) -> Option<Changes
             .missing_in(&new_zone.records)
             .chain(new_zone.records.missing_in(&old_zone.records));
         let mut records = records.filter(|record| record.rtype != rtype::SOA).peekable();
-        // If any declared record changed, recheck all dynamic records of the zone. A declared record can hide dynamic
-        // records, even at other names.
+        // If any declared record changed, recheck all dynamic records of the zone. A declared record can prevent
+        // dynamic records from being served, even at other names.
         let dynamic_names = records.peek().map(|_| dynamic.at_and_below(apex, apex));
         let dynamic_names = dynamic_names.into_iter().flatten().map(|(name, _)| name.clone());
         records

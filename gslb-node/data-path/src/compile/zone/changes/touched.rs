@@ -30,7 +30,8 @@ impl<'n> Content<'n> {
         [self.exists, self.records.is_empty(), self.copy_of.is_some()]
     }
 
-    /// Returns whether the name has NS and DNAME records, which determine how the names below it are answered.
+    /// Returns two flags: whether the name has NS records, and whether it has a DNAME record. These records determine
+    /// how the names below it are answered.
     fn redirections(&self) -> [bool; 2] {
         [rtype::NS, rtype::DNAME]
             .map(|rtype| self.records.iter().any(|record| record.rtype == rtype))
@@ -39,7 +40,8 @@ impl<'n> Content<'n> {
 
 /// Returns the names that a change affects, or `None` if a subtree with more than `limit` names is affected.
 ///
-/// `changed` holds the owners whose records may differ, and `denials` is the denial order of the old zone.
+/// `changed` holds the owner names whose records may differ. `denials` holds the NSEC or NSEC3 records of the old zone,
+/// in chain order.
 pub(super) fn touched(
     old: ServedZone<'_>,
     new: ServedZone<'_>,
@@ -83,8 +85,8 @@ pub(super) fn touched(
     Some(touched)
 }
 
-/// Returns a name and its ancestors up to `top`, each with its wildcard. These names can appear or disappear together
-/// with the name.
+/// Returns `name`, its ancestors up to `top`, and the wildcard directly below each of them. These names can appear or
+/// disappear when `name` does.
 fn ancestors_with_wildcards<'n>(
     name: &DnsName,
     top: &'n DnsName,

@@ -1,4 +1,5 @@
-//! Replaces whole zones in the overlay: after a first transfer, on expiry, or when the SOA fields change.
+//! Recompiles whole zones into the overlay of changed names. This happens after a zone's first transfer, when the zone
+//! expires, and when SOA fields other than the serial change.
 
 use crate::compile::names::{Names, NamesBuilder};
 use crate::compile::zone::build::{self, Job};
@@ -41,8 +42,8 @@ pub(super) fn replace(
     builder.finish_over(names).ok()
 }
 
-/// Returns the apexes whose DS answers depend on the zone `apex`: its own apex if it has a parent zone, and the apexes
-/// below it.
+/// Returns the zone apexes whose DS answers depend on the zone `apex`. These are the apexes of all zones below it, and
+/// `apex` itself if a parent zone is served.
 pub(super) fn linked_apexes<'i>(
     inputs: &'i Inputs,
     apex: &'i DnsName,

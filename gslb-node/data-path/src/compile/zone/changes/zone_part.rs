@@ -35,7 +35,8 @@ impl<'i> ZonePart<'i> {
         Some(Self { zone, ids, number, negative, denials, due, requested, loaded })
     }
 
-    /// Loads the names to recompile and their dependencies. Repeats a trial compilation until it looks up no new name.
+    /// Loads the names to recompile and the names that they depend on. Finds the dependencies by compiling the names
+    /// repeatedly as a dry run, until no new name is looked up.
     pub(super) fn set_due(&mut self, due: BTreeSet<DnsName>) -> Result<(), ZoneError> {
         due.iter().for_each(|name| self.request(name));
         self.due = due;
@@ -53,8 +54,8 @@ impl<'i> ZonePart<'i> {
         }
     }
 
-    /// Runs a trial compilation and returns the names that it looked up. The trial signs nothing, because an observer
-    /// node would otherwise wait for signatures of incomplete data.
+    /// Compiles the names as a dry run, and returns the names that were looked up. The dry run signs nothing. Otherwise
+    /// an observer node, which has to fetch its signatures, would wait for signatures over incomplete data.
     fn looked_up(&self) -> Result<Vec<Box<[u8]>>, ZoneError> {
         let (source, mut scratch) = (self.source(), NamesBuilder::default());
         let Job { children, part, .. } = self.job(&source);
@@ -72,8 +73,8 @@ impl<'i> ZonePart<'i> {
         }
     }
 
-    /// Loads the NSEC or NSEC3 neighbours of the requested names. Added and removed names are already among the
-    /// requested names.
+    /// Loads the NSEC or NSEC3 neighbours of the requested names. The neighbours come from the chain before the change.
+    /// That is sufficient, because added and removed names are already among the requested names.
     pub(super) fn load_neighbours(&mut self) {
         let denials = self.denials.clone();
         for name in self.requested.clone() {
