@@ -438,15 +438,12 @@ mod tests {
                 reason: "CHG-1".into(),
                 for_ms: Some(600 * MINUTE),
             };
-            let state = state.dry_run(Command::SetOverride(drain)).unwrap();
+            let state = state.dry_run_as("ann", Command::SetOverride(drain)).unwrap();
             summary_of(&state, &["x"])
         };
         let fra = drained("fra");
         assert!(fra.starts_with("Clients of api.g.example and 1 more name get iad"), "{fra}");
-        assert!(
-            fra.contains("fra was drained 6 minutes ago by ") && fra.contains("(CHG-1)"),
-            "{fra}"
-        );
+        assert!(fra.contains("fra was drained 6 minutes ago by ann (CHG-1)"), "{fra}");
         // Draining region `iad` affects only the name `api`. The name `www` sends no clients to `iad` while region
         // `fra` is up.
         assert!(drained("iad").starts_with("Clients of api.g.example get fra instead of iad"));
@@ -454,10 +451,10 @@ mod tests {
 
     #[test]
     fn summary_explains_zero_weight_and_load_shedding() {
-        let state = state_with_down(&[]).dry_run(set_weight("fra", 0)).unwrap();
+        let state = state_with_down(&[]).dry_run_as("ann", set_weight("fra", 0)).unwrap();
         let summary = summary_of(&state, &[]);
         let expected = "Clients of api.g.example and 1 more name get iad instead of fra: \
-                        the weight of fra was set to 0 6 minutes ago by ";
+                        the weight of fra was set to 0 6 minutes ago by ann";
         assert!(summary.starts_with(expected), "{summary}");
         let mut state = state_with_down(&[]);
         Arc::make_mut(&mut state.load_shedding).insert("fra".parse().unwrap(), 700);
