@@ -13,7 +13,7 @@ use gslb_state::State;
 use gslb_state::anycast::{Condition, Route};
 use std::sync::Arc;
 
-/// Handles `GET /v1/anycast`. Returns each site with its route state, its routers, and the time and reason of the last
+/// `GET /v1/anycast`: returns each site with its route state, its routers, and the time and reason of the last
 /// change.
 pub(crate) async fn sites(
     reports: Arc<Reports>,

@@ -9,7 +9,7 @@ use gslb_data_path::demand::{Flows, flows};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
-/// Handles `GET /v1/traffic`. Returns the regions that each country's clients are steered to, based on recent queries.
+/// `GET /v1/traffic`: returns the regions that each country's clients are steered to, based on recent queries.
 pub(crate) async fn traffic_flows(
     capacity: Arc<Capacity>,
     Params(params): Params<ReadParams>,

@@ -144,7 +144,7 @@ fn hundredths(number: f64) -> f64 {
     (number * 100.0).round() / 100.0
 }
 
-/// Handles `GET /v1/load`. Returns the answer rate of each region over time, for up to eight days.
+/// `GET /v1/load`: returns the answer rate of each region over time, for up to eight days.
 pub(crate) async fn load(
     capacity: Arc<Capacity>,
     Params(params): Params<LoadParams>,

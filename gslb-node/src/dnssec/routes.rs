@@ -18,7 +18,7 @@ use std::sync::Arc;
 const DS: u16 = 43;
 const DNSKEY: u16 = 48;
 
-/// Handles `GET /v1/dnssec`. Returns the zones with their signing keys.
+/// `GET /v1/dnssec`: returns the zones with their signing keys.
 pub(crate) async fn signed_zones(
     dnssec: Arc<Dnssec>,
     Params(params): Params<ReadParams>,

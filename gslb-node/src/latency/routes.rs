@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// Maximum number of networks in one report.
 const NETWORKS_MAX: usize = 1_000;
 
-/// Handles `POST /v1/latency/reports`. Stores the RTTs that a load balancer has measured. Any node accepts reports.
+/// `POST /v1/latency/reports`: stores the RTTs that a load balancer has measured. Any node accepts reports.
 pub(crate) async fn report(
     tables: Arc<LatencyTables>,
     operator: Operator,
@@ -62,7 +62,7 @@ pub(crate) async fn report(
     Ok(Json(taken))
 }
 
-/// Handles `GET /v1/latency`. Returns a summary of the measurements, including where the fastest region is not the
+/// `GET /v1/latency`: returns a summary of the measurements, including where the fastest region is not the
 /// nearest.
 pub(crate) async fn latency(
     context: Arc<Context>,

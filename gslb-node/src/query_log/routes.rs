@@ -10,7 +10,7 @@ use gslb_state::{Grant, Role};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
-/// Handles `GET /v1/queries`. Returns the resolvers and client subnets that queried this node for a name. Requires the
+/// `GET /v1/queries`: returns the resolvers and client subnets that queried this node for a name. Requires the
 /// operator role.
 pub(crate) async fn queries(
     context: Arc<Context>,

@@ -15,7 +15,7 @@ use gslb_state::secondaries::{Client, Secondary};
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-/// Handles `GET /v1/zones`. Returns every zone with its serial, and the primaries of the secondary zones.
+/// `GET /v1/zones`: returns every zone with its serial, and the primaries of the secondary zones.
 pub(crate) async fn zones(
     context: Arc<Context>,
     Params(params): Params<ReadParams>,
@@ -52,7 +52,7 @@ fn primary(state: &State, apex: &DnsName) -> Option<PrimaryLine> {
     })
 }
 
-/// Handles `GET /v1/records`. Returns the dynamic records, which are stored outside the traffic file.
+/// `GET /v1/records`: returns the dynamic records, which are stored outside the traffic file.
 pub(crate) async fn records(
     context: Arc<Context>,
     Params(params): Params<ReadParams>,
@@ -67,7 +67,7 @@ pub(crate) async fn records(
     Ok(Json(RecordsReply { revision: state.revision(), read, records }))
 }
 
-/// Handles `GET /v1/secondaries`. Returns the secondary servers, and the last transfer of each zone to each server.
+/// `GET /v1/secondaries`: returns the secondary servers, and the last transfer of each zone to each server.
 pub(crate) async fn secondaries(
     zones: Arc<Zones>,
     Params(params): Params<ReadParams>,
