@@ -20,7 +20,7 @@ pub struct Object<'a> {
 pub enum Event<'a> {
     /// One more step of a loop begins.
     Step,
-    /// Up to this many bytes will be allocated before the next checkpoint.
+    /// The computation is about to allocate at most this many bytes.
     Reserve(u64),
     /// All work until the next `Begin` event is attributed to these objects.
     Begin(&'a [Object<'a>]),

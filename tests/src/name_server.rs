@@ -61,10 +61,11 @@ pub struct NameServer {
     /// The primaries that the server transfers its zones from. If empty, the server is itself the primary.
     pub primaries: Vec<SocketAddr>,
     pub notify: Vec<SocketAddr>,
-    /// Extra configuration for BIND or Knot that goes before the zones. In contrast, `zone_options` goes into each
-    /// zone, and `options` into BIND's `options` block.
+    /// Extra configuration for BIND or Knot, placed before the zones.
     pub extra_config: String,
+    /// Text that is appended to each zone (Knot) or to each `primaries` entry (BIND).
     pub zone_options: String,
+    /// Text that is appended to the `options` block of BIND.
     pub options: String,
     zones: Vec<String>,
     process: Option<Process>,

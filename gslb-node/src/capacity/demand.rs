@@ -21,8 +21,8 @@ pub(crate) const PEER_PATH: &str = "/v1/demand";
 /// Maximum number of lines in a member's demand tally. A line holds the query rate for one name from one location, and
 /// takes about 40 bytes.
 const MEMBER_LINES_MAX: usize = 4_096;
-/// Total number of lines in the demand tallies of all observers. The observers share this limit, so that hundreds of
-/// observers cost no more than a few.
+/// Number of lines that all observers share for their demand tallies. Each observer may send at least 32 lines, so more
+/// than 256 observers can exceed this total.
 const OBSERVER_LINES_TOTAL: usize = 8_192;
 /// How long the last report of an unresponsive member is still used, in ms. The member may just be busy.
 const MEMBER_REPORT_MAX_AGE_MS: u64 = 60_000;

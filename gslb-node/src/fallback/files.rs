@@ -2,12 +2,13 @@
 //!
 //! ```text
 //! serving          format (1), revision and versions, then a state with the structure only
-//! serving-traffic  a state with the traffic state only, as it was before the last new configuration or later
+//! serving-traffic  a state with the traffic state only
 //! ```
 //!
 //! The file `serving` holds the structure, which is the slow-to-compile part of the state: configuration, records,
 //! keys, latency table and GeoIP data. The file `serving-traffic` holds the traffic state, such as health, overrides
-//! and weights. That file is written at least before each new configuration is built.
+//! and weights. A node writes `serving-traffic` before it builds a new configuration, and an observer also writes it
+//! after each traffic change.
 //!
 //! Neither file is synced to disk, because an unreadable file only means that there is no state to fall back to.
 

@@ -145,8 +145,8 @@ pub(crate) async fn relay_upstream_verdicts(cluster: Cluster, output: watch::Sen
     let (Some(mut upstream), mut states) = (cluster.fed_probes(), cluster.watch()) else { return };
     while upstream.changed().await.is_ok() {
         let (revision, verdicts) = upstream.borrow_and_update().clone();
-        // The upstream node withdraws a verdict once it is committed. Wait for the revision with the committed verdict,
-        // or the failed endpoint would briefly return to the answers.
+        // The upstream node stops sending its local down verdict once its vote is committed. Apply that revision before
+        // dropping the verdict, or the failed endpoint would briefly return to the answers.
         let _ = states.wait_for(|state| state.revision() >= revision).await;
         output.send_replace(verdicts);
     }

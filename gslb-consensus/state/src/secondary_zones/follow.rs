@@ -92,8 +92,8 @@ impl State {
         listed
     }
 
-    /// Returns the current entry of a zone, or a new one. A zone that had records in the traffic file serves them until
-    /// its first transfer.
+    /// Returns the current entry of a zone, or creates one. A zone that has just become secondary serves its records
+    /// from `before` until its first transfer.
     fn known_zone(&self, apex: &DnsName, before: &Config) -> SecondaryZone {
         self.secondary_zones.get(apex).cloned().unwrap_or_else(|| SecondaryZone {
             zone: before.zones.get(apex).cloned(),

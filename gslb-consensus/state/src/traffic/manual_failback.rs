@@ -34,8 +34,8 @@ impl State {
         self.update_failback_by_policies(pool);
     }
 
-    /// Updates a pool's failback state for each policy with manual failback. Unlike `update_failback`, it assumes that
-    /// no probe result changed.
+    /// Updates a pool's failback state for each policy with manual failback. After a health change, call
+    /// `update_failback` instead.
     pub(super) fn update_failback_by_policies(&mut self, pool: &Pool) {
         let config = Arc::clone(&self.config);
         for failover in manual_failovers(&config, &pool.id) {

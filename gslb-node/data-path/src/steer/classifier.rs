@@ -12,8 +12,8 @@ use std::sync::Arc;
 /// The ranks that a client class gives to the regions. There is one row for each location-dependent filter, in policy
 /// order, and each row has one rank per region.
 ///
-/// If RTTs are measured, there is an extra last row. A 1 in that row marks a region that gets a few answers, so that it
-/// can measure RTTs.
+/// If a latency filter has `explore > 0` and RTTs are reported, there is an extra last row. A 1 in that row marks a
+/// region that gets a few answers, so that its RTT can be measured.
 pub type Ranks = Vec<Vec<u8>>;
 
 /// Row access to [`Ranks`], whether they are stored on the heap or on the stack.
@@ -182,8 +182,8 @@ struct Tied<'r> {
     region: &'r Region,
 }
 
-/// Ranks each group of tied regions separately. A filter may have only a few distinct ranks to assign, and regions from
-/// less preferred groups must not use them up.
+/// Ranks each group of tied regions separately. Otherwise, regions that earlier filters ranked lower could use up the
+/// few distinct ranks that a filter can assign.
 fn ranks_within(
     tied: &[Tied<'_>],
     ranks: impl Fn(&[&Region]) -> Option<PerRegion<u8>>,

@@ -4,8 +4,8 @@
 /// Number of subsets that are generated. The error of an endpoint's share is at most 1 / (2 * `SUBSETS`).
 pub(super) const SUBSETS: u32 = 64;
 
-/// Returns subsets of at most `max_size` item indexes. Drawing uniformly among the subsets gives each item its weighted
-/// share.
+/// Returns subsets of at most `max_size` item indexes. Drawing uniformly among the subsets approximates the weighted
+/// share of each item. If all items fit, or `max_size` is 0, returns one subset with all items.
 ///
 /// This is systematic sampling. Each item is a segment of a line, with a length equal to its weight. `max_size` evenly
 /// spaced marks are placed on the line, and the items that they hit form a subset. The marks are shifted slightly for

@@ -44,7 +44,8 @@ impl Console {
         Loads(reply)
     }
 
-    /// Returns a chart of the last day for each pool in a region, busiest pool first.
+    /// Returns a chart of the last day for up to `POOLS_MAX` pools of a region, busiest pool first. Omits pools with
+    /// fewer than two data points.
     pub(in crate::console) async fn pool_strips(&self, region: &str) -> Vec<(String, Strip)> {
         let params = LoadParams { hours: 24, region: Some(region.to_owned()), ..WEEK_PARAMS };
         let reply = self.client.get::<LoadReply>("/v1/load", &params).await.unwrap_or_default();
