@@ -59,7 +59,7 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
              gslb-node data verify)"
         )),
         Some(reason) => alarms.push(format!(
-            "node {name} gets no updates: {reason}. It still answers, with outdated data. Upgrade it to \
+            "node {name} gets no updates: {reason}. Any answers that it gives are outdated. Upgrade it to \
              the version of the others"
         )),
         None => {}

@@ -223,3 +223,19 @@ fn rollout_activates_everywhere_and_rolls_back() {
     let status = cluster.operator.run("geo status", &[]).out;
     assert!(status.contains("the files of their own configuration"), "{status}");
 }
+
+#[test]
+fn rollout_names_observer_that_keeps_its_own_data() {
+    let setup = Setup { nodes: 1, geoip_files: Vec::new(), ..Setup::default() };
+    let mut cluster = Cluster::form(&setup);
+    let own_files = [tree::data("place/lab/lab-asn.mmdb")];
+    let _observer = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &own_files);
+    let status = || cluster.operator.run("geo status", &[]).out;
+    wait::until_matches("the observer's report", status, |status| !status.contains("unreachable"));
+    let city = tree::data("place/lab/lab-city.mmdb").display().to_string();
+    let rollout = cluster.operator.run("geo rollout --wait", &[&city]).out;
+    for output in [rollout, status()] {
+        assert!(output.contains("other GeoIP data is in use on o1"), "{output}");
+        assert!(!output.contains("all nodes use"), "{output}");
+    }
+}

@@ -1,9 +1,10 @@
 //! The `gslbctl geo rollout` command.
 
 use super::place_table;
+use super::status::other_data_warning;
 use crate::change::{Wait, check_served, print_wait, retry_until};
 use crate::client::Client;
-use crate::print::Output;
+use crate::print::{Output, Tone};
 use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -151,16 +152,17 @@ impl WaitForNodes {
     ) -> Result<()> {
         let files = request.files.clone();
         let applied: Applied = client.change(&ChangeRequest::PlaceData(request)).await?;
-        if self.wait {
-            self.until_used(client, applied.revision, &files, session.output).await?;
-        }
+        let status = match self.wait {
+            true => Some(self.until_used(client, applied.revision, &files, session.output).await?),
+            false => None,
+        };
         session.output.show(&applied, |o| {
             let change = cancelled
                 .map_or_else(|| applied.change.clone(), |pending| cancellation(pending, &files));
             o.line(&format!("{change}: committed at revision {}", applied.revision));
-            match (cancelled, self.wait) {
-                (None, true) => o.line("all nodes use the GeoIP data"),
-                (None, false) => o.line(
+            match (cancelled, &status) {
+                (None, Some(status)) => print_coverage(status, o),
+                (None, None) => o.line(
                     "it takes effect once the nodes have loaded the files: gslbctl geo status",
                 ),
                 (Some(_), _) => {}
@@ -168,13 +170,14 @@ impl WaitForNodes {
         })
     }
 
+    /// Waits until the reachable members use `files`, and returns the status at that time.
     async fn until_used(
         &self,
         client: &Client,
         revision: Revision,
         files: &[PlaceFileLine],
         output: Output,
-    ) -> Result<()> {
+    ) -> Result<PlaceDataReply> {
         let timeout = Duration::from_millis(parse_ms(&self.timeout).unwrap_or_default());
         let (began, params) = (Instant::now(), ReadParams::default());
         loop {
@@ -187,7 +190,7 @@ impl WaitForNodes {
                 if served.as_ref().is_some_and(|reply| !reply.done) {
                     print_wait(served.as_ref(), output);
                 }
-                return check_served(served.as_ref());
+                return check_served(served.as_ref()).map(|()| now);
             }
             if began.elapsed() > timeout {
                 super::status::print_status(&now, output);
@@ -196,6 +199,18 @@ impl WaitForNodes {
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+}
+
+/// Prints which nodes use the files after a rollout.
+fn print_coverage(status: &PlaceDataReply, output: Output) {
+    match other_data_warning(status) {
+        Some(warning) => {
+            output.line("the reachable members use the GeoIP data");
+            output.paragraph(Tone::Warn, &warning);
+        }
+        None if status.unreachable.is_empty() => output.line("all nodes use the GeoIP data"),
+        None => output.line("the reachable nodes use the GeoIP data"),
     }
 }
 

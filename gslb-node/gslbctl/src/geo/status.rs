@@ -27,12 +27,16 @@ impl Status {
 
 pub(super) fn print_status(reply: &PlaceDataReply, o: Output) {
     let active = describe_rollout(&reply.active);
-    if reply.nodes.iter().any(|node| node.places.lacks_rollout) {
+    let other_data = other_data_warning(reply);
+    if other_data.is_some() || reply.nodes.iter().any(|node| node.places.lacks_rollout) {
         o.paragraph(Tone::Warn, &format!("rolled out, but not in use on every node: {active}"));
     } else if reply.unreachable.is_empty() {
         o.line(&format!("all nodes use {active}"));
     } else {
         o.line(&format!("the reachable nodes use {active}"));
+    }
+    if let Some(warning) = other_data {
+        o.paragraph(Tone::Warn, &warning);
     }
     if !reply.unreachable.is_empty() {
         o.paragraph(
@@ -44,7 +48,7 @@ pub(super) fn print_status(reply: &PlaceDataReply, o: Output) {
         o.paragraph(Tone::Warn, &format!("being rolled out: {}", describe_rollout(next)));
     }
     o.line("");
-    let mut table = Table::new(&["NODE", "PLACE DATA", "ROLLOUT"]);
+    let mut table = Table::new(&["NODE", "GEOIP DATA", "ROLLOUT"]);
     for node in reply.nodes.iter().filter(|node| !reply.unreachable.contains(&node.node)) {
         let rollout = match (&reply.next, &node.places.refused) {
             (_, Some(reason)) => reason.as_str(),
@@ -56,6 +60,30 @@ pub(super) fn print_status(reply: &PlaceDataReply, o: Output) {
         table.row(&[&node.node, &node.places.label, &rollout]);
     }
     o.table(&table);
+}
+
+/// Returns a warning that names the observers whose GeoIP data differs from the rollout that the members use.
+///
+/// Observers do not receive the rollout's state, so they cannot report that they lack it.
+pub(super) fn other_data_warning(reply: &PlaceDataReply) -> Option<String> {
+    // The reply lists the members first.
+    let (member, others) = reply.nodes.split_first()?;
+    if reply.active.files.is_empty() || member.places.lacks_rollout {
+        return None;
+    }
+    let differing: Vec<&str> = others
+        .iter()
+        .filter(|node| !node.places.lacks_rollout && node.places.id != member.places.id)
+        .filter(|node| !reply.unreachable.contains(&node.node))
+        .map(|node| node.node.as_str())
+        .collect();
+    (!differing.is_empty()).then(|| {
+        format!(
+            "other GeoIP data is in use on {}: an observer needs [place] from = \"feed\", and time to \
+             download the files",
+            differing.join(", ")
+        )
+    })
 }
 
 fn describe_rollout(rollout: &RolloutLine) -> String {
