@@ -196,7 +196,8 @@ impl Cluster {
         let proposed = self.core.runtime.spawn(async move {
             let reply = match &proposal.command {
                 Command::PutConfig(put) if is_large(&put.config) && core.may_stage(&proposal) => {
-                    core.propose_in_chunks(put.clone(), origin, within).await
+                    core.propose_in_chunks(put.clone(), proposal.details.clone(), origin, within)
+                        .await
                 }
                 _ => core.propose(proposal, origin, within).await,
             };

@@ -55,14 +55,15 @@ impl State {
     /// Converts a staged configuration or a rollback into the change that it stands for. Returns `None` for all other
     /// commands.
     pub fn resolved(&self, proposal: &Proposal) -> Result<Option<Proposal>, Reply> {
-        Ok(match &proposal.command {
+        let resolved = match &proposal.command {
             // Do not convert a proposal that has a precondition or a safety override. Staged configurations and
             // rollbacks support neither, so such a proposal is refused when it is applied.
             _ if proposal.expect.is_some() || proposal.override_safety.is_some() => None,
             Command::PutStaged(put) => Some(Command::PutConfig(self.resolve_staged(put)?).into()),
             Command::Revert(revert) => Some(self.resolve_revert(revert)?),
             _ => None,
-        })
+        };
+        Ok(resolved.map(|resolved| Proposal { details: proposal.details.clone(), ..resolved }))
     }
 
     /// Returns the state that a command would produce, without modifying this state.

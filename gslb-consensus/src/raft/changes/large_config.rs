@@ -25,7 +25,9 @@ use crate::raft::errors::{ProposeError, ReadError};
 use gslb_model::Config;
 use gslb_model::limits::CHUNK_BYTES_MAX;
 use gslb_state::command::{PutConfig, StageChunk};
-use gslb_state::{ChunkBytes, ChunkedConfig, Command, Proposal, RefusalCode, Reply, State};
+use gslb_state::{
+    ApplyDetails, ChunkBytes, ChunkedConfig, Command, Proposal, RefusalCode, Reply, State,
+};
 
 /// Maximum number of chunks that are being committed at once. The limit is low enough that a follower can catch up on
 /// all of these chunks with one message.
@@ -44,6 +46,7 @@ impl Core {
     pub(crate) async fn propose_in_chunks(
         self: &Arc<Self>,
         put: PutConfig,
+        details: ApplyDetails,
         origin: Origin,
         within: Duration,
     ) -> Result<Reply, ProposeError> {
@@ -61,7 +64,7 @@ impl Core {
             if let Some(reply) = state.sessions.cached_reply(origin.client, origin.seq) {
                 return Ok(reply.clone());
             }
-            let cut = match self.try_and_cut(&state, &put).await? {
+            let cut = match self.try_and_cut(&state, &put, &details).await? {
                 Ok(cut) => cut,
                 Err(refused) => return Ok(refused),
             };
@@ -75,8 +78,9 @@ impl Core {
             if let Some(refused) = self.stage(chunks, within).await? {
                 return Ok(refused);
             }
-            let command = Command::PutStaged(cut.put);
-            last = self.propose(command, origin.clone(), within.max(FINAL_COMMAND_TIMEOUT)).await;
+            let proposal =
+                Proposal { details: details.clone(), ..Command::PutStaged(cut.put).into() };
+            last = self.propose(proposal, origin.clone(), within.max(FINAL_COMMAND_TIMEOUT)).await;
             if !is_not_staged(&last) {
                 break;
             }
@@ -90,11 +94,13 @@ impl Core {
         &self,
         state: &Arc<State>,
         put: &PutConfig,
+        details: &ApplyDetails,
     ) -> Result<Result<ChunkedConfig, Reply>, ProposeError> {
         let (state, put, gate) = (Arc::clone(state), put.clone(), self.gate.clone());
+        let details = details.clone();
         let work = move || {
             if let Some(gate) = gate {
-                gate(&state, &Command::PutConfig(put.clone()).into())?;
+                gate(&state, &Proposal { details, ..Command::PutConfig(put.clone()).into() })?;
             }
             Ok(state.chunk_config(&put))
         };

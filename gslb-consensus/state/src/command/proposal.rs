@@ -3,13 +3,15 @@
 use super::Command;
 use super::change::Sender;
 use super::codec::{UnknownFormat, append, with_command};
-use crate::{Generation, Reply, Revision, State};
+use crate::{ApplyDetails, Generation, Reply, Revision, State};
 use serde::{Deserialize, Serialize};
 
 /// Kind numbers of a proposal's two optional conditions: the precondition and the safety override. In the log, they
 /// precede the command.
 const EXPECT: u16 = 11;
 const OVERRIDE_SAFETY: u16 = 82;
+/// Kind number of the details of a configuration change, which also precede the command.
+const DETAILS: u16 = 202;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposal {
@@ -20,6 +22,8 @@ pub struct Proposal {
     pub expect: Option<LastChange>,
     /// The admin's reason for making the change although a drill or a safety rule forbids it.
     pub override_safety: Option<String>,
+    /// Data that is committed together with a new configuration. Empty for all other commands.
+    pub details: ApplyDetails,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,7 +49,7 @@ impl std::fmt::Display for LastChange {
 
 impl From<Command> for Proposal {
     fn from(command: Command) -> Self {
-        Self { command, expect: None, override_safety: None }
+        Self { command, expect: None, override_safety: None, details: ApplyDetails::default() }
     }
 }
 
@@ -80,7 +84,11 @@ impl Proposal {
     /// Returns a short description, worded as the given format generation requires. Replicated texts must be identical
     /// on all members.
     pub(crate) fn summary_in(&self, generation: Generation) -> String {
-        let change = self.command.summary_in(generation);
+        let mut change = self.command.summary_in(generation);
+        let flags = self.details.flags();
+        if !flags.is_empty() {
+            change = format!("{change}, with {}", flags.join(" "));
+        }
         if self.override_safety.is_some() { overriding(generation, &change) } else { change }
     }
 
@@ -130,7 +138,14 @@ impl Proposal {
     pub(crate) fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         self.check_override(state.generation)?;
         self.check_precondition(state)?;
+        let before = matches!(self.command, Command::PutConfig(_)).then(|| state.clone());
+        if before.is_none() && !self.details.is_empty() {
+            refuse!(Invalid, "these options are only for changes of the configuration");
+        }
         let id = self.command.change().apply(state, by)?;
+        if let Some(before) = before.filter(|_| state.generation >= Generation::FIFTEENTH) {
+            self.details.apply(&before, state, by)?;
+        }
         if let (Command::StartDrill(_), Some(id), Some(_)) =
             (&self.command, id, &self.override_safety)
         {
@@ -193,6 +208,10 @@ impl Proposal {
     }
 
     pub(crate) fn kind(&self) -> u16 {
+        if self.details.is_empty() { self.kind_after_details() } else { DETAILS }
+    }
+
+    fn kind_after_details(&self) -> u16 {
         if self.override_safety.is_some() { OVERRIDE_SAFETY } else { self.compared_kind() }
     }
 
@@ -200,9 +219,14 @@ impl Proposal {
         if self.expect.is_some() { EXPECT } else { self.command.kind() }
     }
 
-    /// Appends the encoded proposal, except for its leading kind number. The safety override and the precondition come
-    /// first if they are set, each followed by the kind number of the next item. The command body comes last.
+    /// Appends the encoded proposal, except for its leading kind number. The details, the safety override and the
+    /// precondition come first if they are set, each followed by the kind number of the next item. The command body
+    /// comes last.
     pub(crate) fn append_to(&self, mut bytes: Vec<u8>) -> Vec<u8> {
+        if !self.details.is_empty() {
+            bytes = append(&self.details, bytes);
+            bytes.extend(self.kind_after_details().to_le_bytes());
+        }
         if let Some(reason) = &self.override_safety {
             bytes = append(reason, bytes);
             bytes.extend(self.compared_kind().to_le_bytes());
@@ -217,6 +241,10 @@ impl Proposal {
     /// Decodes a proposal written by [`Self::append_to`].
     pub(crate) fn read(mut kind: u16, mut body: &[u8]) -> Result<Self, UnknownFormat> {
         let (mut override_safety, mut expect) = (None, None);
+        let mut details = ApplyDetails::default();
+        if kind == DETAILS {
+            (details, kind, body) = with_command(body)?;
+        }
         if kind == OVERRIDE_SAFETY {
             let reason: String;
             (reason, kind, body) = with_command(body)?;
@@ -227,7 +255,7 @@ impl Proposal {
             (seen, kind, body) = with_command(body)?;
             expect = Some(seen);
         }
-        Ok(Self { command: Command::read(kind, body)?, expect, override_safety })
+        Ok(Self { command: Command::read(kind, body)?, expect, override_safety, details })
     }
 }
 

@@ -8,6 +8,7 @@ pub(crate) mod layout_1;
 pub(crate) mod staging;
 
 mod chunker;
+mod details;
 mod difference;
 mod prepared;
 mod put_config;
@@ -20,6 +21,7 @@ mod staging_tests;
 
 pub(crate) use changed_objects::ChangedObject;
 pub use chunk::{ChunkBytes, ChunkName};
+pub use details::ApplyDetails;
 pub use prepared::{PreparedConfig, Replacement};
 pub use put_config::PutConfig;
 pub use put_staged::PutStaged;

@@ -140,6 +140,6 @@ impl State {
         if reason.len() > REASON_LEN_MAX {
             refuse!(Invalid, "a reason has at most {REASON_LEN_MAX} bytes");
         }
-        Ok(Proposal { command, expect: None, override_safety: overrules.then_some(reason) })
+        Ok(Proposal { override_safety: overrules.then_some(reason), ..Proposal::from(command) })
     }
 }

@@ -33,6 +33,6 @@ impl ClearRequest {
         let expect = parse_expect(self.expect.as_ref())?;
         let override_safety = self.override_safety.then(|| self.reason.clone());
         let command = Command::ClearOverride(ClearOverride { target, reason: self.reason });
-        Ok(Proposal { command, expect, override_safety })
+        Ok(Proposal { expect, override_safety, ..Proposal::from(command) })
     }
 }

@@ -81,7 +81,7 @@ impl OverrideRequest {
         let override_safety = self.override_safety.then(|| self.reason.clone());
         let (kind, reason) = (self.kind.into(), self.reason);
         let command = Command::SetOverride(SetOverride { target, kind, reason, for_ms });
-        Ok(Proposal { command, expect, override_safety })
+        Ok(Proposal { expect, override_safety, ..Proposal::from(command) })
     }
 }
 

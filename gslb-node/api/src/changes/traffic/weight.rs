@@ -38,6 +38,6 @@ impl WeightRequest {
         // Older members and observers do not support traffic dials.
         let dial = context.state.generation >= Generation::THIRTEENTH;
         let command = Command::SetWeight(SetWeight { region, pool, weight, reason, dial });
-        Ok(Proposal { command, expect, override_safety })
+        Ok(Proposal { expect, override_safety, ..Proposal::from(command) })
     }
 }

@@ -1,0 +1,55 @@
+//! Data that is committed together with a new configuration, in the same log entry.
+
+use crate::command::change::Sender;
+use crate::{Reply, State};
+use serde::{Deserialize, Serialize};
+
+/// The options of an `apply`, and the results of the checks that ran before it was proposed. Any value other than the
+/// default requires format generation 15.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApplyDetails {
+    // FIELD guard
+
+    // FIELD probe
+
+    // FIELD hosts
+
+    // FIELD rollback
+}
+
+impl ApplyDetails {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Applies the details to `state`, which already has the new configuration. `before` is the state before the
+    /// change. From format generation 15 on, runs for every configuration change, even if the details are empty.
+    pub(crate) fn apply(
+        &self,
+        before: &State,
+        state: &mut State,
+        by: Sender<'_>,
+    ) -> Result<(), Reply> {
+        // HOOK hosts
+
+        // HOOK probe
+
+        // HOOK guard
+
+        // HOOK rollback
+
+        Ok(())
+    }
+
+    /// Returns the flags that the audit trail adds to the summary of the change, such as `--no-probe`.
+    pub(crate) fn flags(&self) -> Vec<String> {
+        let mut flags = Vec::new();
+        // FLAG guard
+
+        // FLAG probe
+
+        // FLAG rollback
+
+        flags
+    }
+}
