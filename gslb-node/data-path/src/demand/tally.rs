@@ -1,5 +1,6 @@
 //! Demand by name and client location. It has no client addresses, so it can be sent to other nodes.
 
+use super::query_rates::QueryRates;
 use super::sample::Sample;
 use geo::{Place, PlaceTable};
 use serde::{Deserialize, Serialize};
@@ -121,6 +122,13 @@ impl Tally {
         let all = steered.chain(self.statics.iter().copied());
         all.for_each(|(name, queries)| *names.entry(name).or_default() += queries);
         names
+    }
+
+    /// Returns the queries per second by name and type.
+    pub fn query_rates(&self) -> QueryRates {
+        let mut rates = QueryRates::default();
+        self.by_name().into_iter().for_each(|(name, rate)| rates.add(name, None, rate));
+        rates
     }
 
     /// Returns each entry of the tally as a name key, a client location and its queries per second.
