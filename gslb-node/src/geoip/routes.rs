@@ -128,17 +128,20 @@ pub(crate) async fn place_data(
     let began = Instant::now();
     refresh_reports(&reports.context).await;
     let (state, read) = reports.context.read(params.consistency).await?;
-    let (members, observers) =
+    let (mut members, observers) =
         known_nodes(&reports, &state, &reports.context.cluster.status()).await;
-    // List a member as unreachable unless it responded during this request. A stopped member otherwise counts as
-    // reachable for a few seconds, and its last report may predate a rollout.
+    // A stopped member counts as reachable for a few seconds, and its last report may predate a rollout. Trust only
+    // the reports that arrived during this request. A member that is still loading a rollout may be too busy to
+    // respond in time, so keep its report, which makes `--wait` continue.
     let waited_ms = began.elapsed().as_millis();
-    let silent = members
-        .iter()
-        .filter(|member| member.heard_ms_ago.is_none_or(|ms| u128::from(ms) > waited_ms));
-    let silent = silent.chain(observers.iter().filter(|observer| !observer.heard));
-    let unreachable = silent.map(|status| status.node.name.clone()).collect();
+    for member in &mut members {
+        let has_responded = member.heard_ms_ago.is_some_and(|ms| u128::from(ms) <= waited_ms);
+        let is_loading = member.report.as_ref().is_some_and(|report| report.places.lacks_rollout);
+        member.heard &= has_responded || is_loading;
+    }
     let nodes = [members, observers].concat();
+    let silent = nodes.iter().filter(|status| !status.heard);
+    let unreachable = silent.map(|status| status.node.name.clone()).collect();
     let node = |report: &gslb_api::NodeReport| NodePlaces {
         node: report.name.clone(),
         places: report.places.clone(),

@@ -203,6 +203,7 @@ fn rollout_activates_everywhere_and_rolls_back() {
         let ids = status["nodes"].as_array().unwrap().iter().map(|node| node["id"].to_string());
         ids.collect()
     };
+    assert_eq!(editions(&cluster).len(), 2, "an unreachable node must not be listed in `nodes`");
     let london = Query::new("near.shop.example.", "A").subnet(LONDON);
     cluster.wait_for_answer(&[0, 1], &london, steers_to(0));
     cluster.nodes[2].start();

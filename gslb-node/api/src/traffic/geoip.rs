@@ -39,7 +39,7 @@ pub struct PlaceDataReply {
     pub before: Option<Vec<PlaceFileLine>>,
     /// The GeoIP data of each node that has reported.
     pub nodes: Vec<NodePlaces>,
-    /// The names of the nodes that did not reply. Their entries in `nodes`, if any, come from earlier reports.
+    /// The names of the nodes that did not reply. They are not listed in `nodes`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreachable: Vec<String>,
 }

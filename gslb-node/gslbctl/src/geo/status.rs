@@ -49,7 +49,7 @@ pub(super) fn print_status(reply: &PlaceDataReply, o: Output) {
     }
     o.line("");
     let mut table = Table::new(&["NODE", "GEOIP DATA", "ROLLOUT"]);
-    for node in reply.nodes.iter().filter(|node| !reply.unreachable.contains(&node.node)) {
+    for node in &reply.nodes {
         let rollout = match (&reply.next, &node.places.refused) {
             (_, Some(reason)) => reason.as_str(),
             (None, None) if node.places.lacks_rollout => "loading",
@@ -74,7 +74,6 @@ pub(super) fn other_data_warning(reply: &PlaceDataReply) -> Option<String> {
     let differing: Vec<&str> = others
         .iter()
         .filter(|node| !node.places.lacks_rollout && node.places.id != member.places.id)
-        .filter(|node| !reply.unreachable.contains(&node.node))
         .map(|node| node.node.as_str())
         .collect();
     (!differing.is_empty()).then(|| {
