@@ -10,9 +10,9 @@ use gslb_state::Revision;
 use std::fmt;
 
 /// The recovery advice for a committed change that the nodes do not serve.
-pub(crate) const ROLLBACK_ADVICE: &str = "If it kills a node twice, that node restarts without it and gslbctl status \
-    reports this. To go back: gslbctl undo for a traffic file, gslbctl dnssec disable ZONE --force for keys, \
-    gslbctl geo rollback for GeoIP files";
+pub(crate) const ROLLBACK_ADVICE: &str = "It stays in effect, and gslbctl status shows why a node is behind. Roll it \
+    back only if status reports that the change stopped a node: gslbctl undo for a traffic file, gslbctl dnssec \
+    disable ZONE --force for keys, gslbctl geo rollback for GeoIP files";
 
 /// The result type of `gslbctl` commands.
 pub type Result<T, E = CtlError> = std::result::Result<T, E>;
