@@ -191,6 +191,9 @@ impl State {
                     sent.summary_in(self.generation),
                     proposal.summary_in(self.generation)
                 ),
+                (_, Command::RollOutPlaces(roll_out)) => roll_out
+                    .cancellation(before)
+                    .unwrap_or_else(|| proposal.summary_in(self.generation)),
                 _ => proposal.summary_in(self.generation),
             },
             reason: sent.reason().to_owned(),

@@ -12,8 +12,10 @@ pub struct UsePlaces {
 }
 
 impl Change for UsePlaces {
-    fn summary(&self, _: Generation) -> String {
-        "answer by the new place data".to_owned()
+    fn summary(&self, generation: Generation) -> String {
+        let is_new = generation >= Generation::FIFTEENTH;
+        if is_new { "activate the new GeoIP data" } else { "answer by the new place data" }
+            .to_owned()
     }
 
     fn before_and_after(&self, _: &State, _: &State) -> (String, String) {

@@ -15,8 +15,9 @@ pub struct RollOutPlaces {
 }
 
 impl Change for RollOutPlaces {
-    fn summary(&self, _: Generation) -> String {
-        format!("roll out place data: {}", names(&self.files))
+    fn summary(&self, generation: Generation) -> String {
+        let data = if generation >= Generation::FIFTEENTH { "GeoIP data" } else { "place data" };
+        format!("roll out {data}: {}", names(&self.files))
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
@@ -42,6 +43,20 @@ impl Change for RollOutPlaces {
 }
 
 impl RollOutPlaces {
+    /// Returns the audit summary if this command only cancels the pending rollout of `before`. Returns `None` before
+    /// format generation 15, because older members record such a command as a rollout.
+    pub(crate) fn cancellation(&self, before: &State) -> Option<String> {
+        let pending = before.places.next.as_ref()?;
+        (before.generation >= Generation::FIFTEENTH && before.places.active.files == self.files)
+            .then(|| {
+                format!(
+                    "cancel the rollout of {} and keep {}",
+                    names(&pending.files),
+                    names(&self.files)
+                )
+            })
+    }
+
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
         let files = before.places.active.files.clone();
         Some(Command::RollOutPlaces(Self { files, reason: String::new() }))
@@ -54,6 +69,25 @@ mod tests {
     use crate::bench::Bench;
     use crate::geoip::UsePlaces;
     use crate::{RefusalCode, State};
+
+    #[test]
+    fn cancelled_rollout_is_audited_as_cancellation() {
+        let file = GeoIpFileInfo { sha256: [1; 32], bytes: 1, name: "city.mmdb".to_owned() };
+        let roll_out =
+            |files| Command::RollOutPlaces(RollOutPlaces { files, reason: String::new() });
+        for (generation, expected) in [
+            (Generation::FOURTEENTH, "roll out place data: the files of each node"),
+            (
+                Generation::FIFTEENTH,
+                "cancel the rollout of city.mmdb and keep the files of each node",
+            ),
+        ] {
+            let mut bench = Bench::empty(generation);
+            bench.done(roll_out(vec![file.clone()]));
+            bench.done(roll_out(Vec::new()));
+            assert_eq!(bench.state.audit.at(bench.state.revision()).unwrap().change, expected);
+        }
+    }
 
     #[test]
     fn geoip_rollout_activates_after_load_and_rolls_back() {
