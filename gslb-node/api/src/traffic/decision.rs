@@ -84,6 +84,9 @@ pub struct ExplainedRegion {
     pub weight: u16,
     /// Whether enough of the region's endpoints are up.
     pub up: bool,
+    /// Whether an operator or a drill has drained all endpoints of the region.
+    #[serde(default)]
+    pub drained: bool,
     /// The region's share of the answers to this client, from 0 to 1.
     pub share: f64,
     /// Whether traffic has failed over from the region. If the policy requires manual failback, the region waits for an

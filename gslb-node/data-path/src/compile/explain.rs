@@ -378,6 +378,8 @@ fn regions(state: &State, view: &PoolView, chosen: &Chosen<'_>) -> Vec<Explained
             id: region.id.to_string(),
             weight: status.weight,
             up: status.up,
+            drained: here()
+                .all(|e| state.endpoint_state(&view.pool, e).0 == EndpointState::Drained),
             share: shares.get(&n).copied().unwrap_or(0.0),
             left: status.awaits_failback,
             drill: state.drill_on(&view.pool.id, &region.id).map(|drill| drill.id),

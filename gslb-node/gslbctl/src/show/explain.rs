@@ -182,7 +182,8 @@ pub(crate) fn describe_location(place: &Place) -> String {
 /// Formats the heading of a step: its number, its filter and the resulting order of regions.
 fn heading(position: usize, step: &StepReasons, decision: &Explanation) -> String {
     let tiers = decision.steps.get(position).map(|s| s.tiers.as_slice()).unwrap_or_default();
-    let order = tiers.iter().map(|tier| tier.join(" = ")).collect::<Vec<_>>().join(" > ");
+    // Regions of one rank share the traffic by weight, so "=" would wrongly suggest equal shares.
+    let order = tiers.iter().map(|tier| tier.join(" + ")).collect::<Vec<_>>().join(" > ");
     format!("{} {}: {order}", position + 1, step.filter)
 }
 
@@ -217,6 +218,7 @@ fn shares(regions: &[ExplainedRegion], rtype: &str, max_answers: u8) -> Table {
         let state = match region.up {
             true if fails => Cell::new(Tone::Bad, "failing"),
             true => Cell::new(Tone::Good, "up"),
+            false if region.drained => Cell::new(Tone::Warn, "drained"),
             false => Cell::new(Tone::Bad, "down"),
         };
         table.row(&[&region.id, &share, &region.weight, &state]);
@@ -284,6 +286,7 @@ mod tests {
             id: "fra".to_owned(),
             weight: 100,
             up: true,
+            drained: false,
             share: 1.0,
             left: false,
             drill: None,
@@ -298,5 +301,18 @@ mod tests {
         };
         assert_eq!(printed(2).matches("2 of 3 at a time").count(), 3, "{}", printed(2));
         assert_eq!(printed(3).matches("yes").count(), 3, "{}", printed(3));
+    }
+
+    #[test]
+    fn drained_region_is_not_shown_as_down() {
+        let printed = |drained: bool| {
+            let region = serde_json::json!({
+                "id": "fra", "weight": 100, "up": false, "drained": drained, "share": 0.0, "endpoints": [],
+            });
+            let (output, page) = Output::on_page(None);
+            output.table(&shares(&[serde_json::from_value(region).unwrap()], "A", 0));
+            page.take().split_whitespace().last().unwrap().to_owned()
+        };
+        assert_eq!([printed(true), printed(false)], ["drained", "down"]);
     }
 }
