@@ -10,6 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl State {
+    /// Returns the name and the entry of a safety rule, or `None` if the rule is not set.
+    pub fn rule(&self, rule: &Rule) -> Option<(&String, &SafetyRule)> {
+        self.rules.iter().find(|(_, entry)| entry.rule == *rule)
+    }
+
     /// Refuses a command that violates a safety rule, or worsens a violation that existed in the state `before`.
     ///
     /// Only commands from operators and schedules are checked, never health reports.
@@ -73,9 +78,9 @@ impl State {
             Rule::SitesNeverTogether(sites) => {
                 self.too_few_sites(before, sites, sites.len().saturating_sub(1))
             }
-            // Skip `MaxRemoval` here, because the state has no data on queries. The node that handles the request
-            // checks it.
-            Rule::MaxRemoval => None,
+            // These rules depend on queries and probes, which are not in the state. The node that handles the request
+            // checks them.
+            Rule::MaxRemoval | Rule::ProtectAnswers | Rule::ProbeFirst => None,
             Rule::Freeze(freeze) => freeze.is_active_at(self.time_ms).then(|| {
                 worded!(
                     self.generation,

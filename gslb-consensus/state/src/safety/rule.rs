@@ -27,6 +27,12 @@ pub enum Rule {
     SitesAtLeast(u16, BTreeSet<String>),
     /// At most one of these anycast sites may be unannounced.
     SitesNeverTogether(BTreeSet<String>),
+    // The following variants require format generation 15.
+    /// A configuration needs confirmation if it breaks answers in use. A zone transfer or catalog that would remove most
+    /// answers in use or most zones is held.
+    ProtectAnswers,
+    /// A configuration is refused if it leaves a working name with only endpoints that fail their probes.
+    ProbeFirst,
 }
 
 /// A period in which changes are frozen.
@@ -48,7 +54,7 @@ pub struct SafetyRule {
 /// Syntax hint for parse errors.
 const EXPECTED: &str = "expected `at-least N of REGION,REGION`, `never-together REGION,REGION`, \
      `at-least N of sites SITE,SITE`, `never-together sites SITE,SITE`, `max-weight-step N`, `max-weight-step N of REGION,REGION`, `max-removal`, \
-     `freeze fri 16:00-mon 06:00 [+01:00]` or `freeze FROM/UNTIL`";
+     `protect-answers`, `probe-first`, `freeze fri 16:00-mon 06:00 [+01:00]` or `freeze FROM/UNTIL`";
 
 impl Freeze {
     pub fn is_active_at(self, at_ms: u64) -> bool {
@@ -68,6 +74,8 @@ impl Rule {
             | Self::WeightStep(_, regions) => regions.iter(),
             Self::Freeze(_)
             | Self::MaxRemoval
+            | Self::ProtectAnswers
+            | Self::ProbeFirst
             | Self::SitesAtLeast(..)
             | Self::SitesNeverTogether(_) => none.iter(),
         }
@@ -102,6 +110,8 @@ impl fmt::Display for Rule {
                 write!(f, "max-weight-step {max_step} of {}", list(regions))
             }
             Self::MaxRemoval => f.write_str("max-removal"),
+            Self::ProtectAnswers => f.write_str("protect-answers"),
+            Self::ProbeFirst => f.write_str("probe-first"),
             Self::SitesAtLeast(count, sites) => {
                 write!(f, "at-least {count} of sites {}", list_sites(sites))
             }
@@ -158,6 +168,8 @@ impl FromStr for Rule {
             }
             "freeze" => parse_freeze(rest).map(Self::Freeze),
             "max-removal" if rest.is_empty() => Ok(Self::MaxRemoval),
+            "protect-answers" if rest.is_empty() => Ok(Self::ProtectAnswers),
+            "probe-first" if rest.is_empty() => Ok(Self::ProbeFirst),
             _ => Err(EXPECTED.to_owned()),
         }
     }

@@ -80,6 +80,7 @@ impl InLog for SetRule {
         match &self.rule {
             Some(Rule::MaxRemoval) => 112,
             Some(Rule::SitesAtLeast(..) | Rule::SitesNeverTogether(_)) => 141,
+            Some(Rule::ProtectAnswers | Rule::ProbeFirst) => 203,
             _ => 89,
         }
     }
