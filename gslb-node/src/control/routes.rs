@@ -3,7 +3,7 @@
 use super::Control;
 use super::changes::{drill, make, plan, routes, safety_rule};
 use super::cluster::{access, joining, nodes};
-use super::config::{apply, history};
+use super::config::{apply, export, history};
 use super::state::{ControlSlot, Starting};
 use super::status::{endpoints, explain, overview, ready, wait};
 use crate::capacity::Capacity;
@@ -40,7 +40,7 @@ const JOIN_BODY_MAX: usize = 8 << 10;
 /// authenticated by a token or by the `Peer` that [`super::serve_tls`] adds.
 pub(crate) fn operator_routes(control: Control) -> Router {
     let large = Router::new()
-        .route("/v1/config", get(apply::export).put(apply::apply))
+        .route("/v1/config", get(export::export).put(apply::apply))
         .layer(from_fn_with_state(control.clone(), assign_change_id))
         .layer(DefaultBodyLimit::max(DOCUMENT_BYTES_MAX));
     let files = Router::new()

@@ -101,7 +101,7 @@ fn documentation(source: &str, function: &str) -> Option<String> {
     Some(above.split(|line| line.is_empty()).next().unwrap_or_default().join(" "))
 }
 
-/// Returns the operator routes as tuples of path, method and handler, such as `apply::export`.
+/// Returns the operator routes as tuples of path, method and handler, such as `apply::sums`.
 pub(crate) fn routes() -> Vec<(String, String, String)> {
     let source =
         std::fs::read_to_string(tree::root().join(DAEMON).join("control/routes.rs")).unwrap();

@@ -1,8 +1,8 @@
 //! API handlers that list, compare and undo recent changes.
 
-use super::apply;
-use super::apply::{Replacement, parse_expect, replace};
 use super::diff::diff;
+use super::replace::{Replacement, replace};
+use super::revision::{parse_expect, parse_revision};
 use crate::context::budget::run_low_priority;
 use crate::context::text::format_span;
 use crate::context::{ApiError, Context, Operator, Params, Principal, Result, now_ms};
@@ -153,7 +153,7 @@ async fn latest_state(context: &Context) -> Result<Arc<State>> {
 }
 
 fn revision(text: &str, state: &State) -> Result<Revision> {
-    let parsed = apply::parse_revision(text, state);
+    let parsed = parse_revision(text, state);
     parsed.map_err(|expected| ApiError::bad_request(format!("{text:?}: {expected}")))
 }
 

@@ -2,13 +2,17 @@
 //! is compared with the current configuration, and then previewed or proposed to the cluster.
 //!
 //! ```text
-//! traffic file -> apply -> diff, removal, dynamic_records, taken_back -> preview, or a proposal
-//! history: undo, restore --^
+//! traffic file -> apply ---> replace -> diff, removal, dynamic_records, taken_back -> preview, or a proposal
+//! history: undo, restore ----^
 //! ```
 
 pub(crate) mod apply;
 mod diff;
 mod dynamic_records;
+pub(crate) mod export;
 pub(crate) mod history;
+mod notes;
 mod removal;
+pub(crate) mod replace;
+pub(crate) mod revision;
 mod taken_back;

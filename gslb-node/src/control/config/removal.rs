@@ -1,13 +1,14 @@
 //! Finds the names that a new configuration would remove, and their query rates.
 
-use crate::context::ApiError;
+use super::replace::Candidate;
+use crate::context::{ApiError, Result};
 use crate::control::changes::Changes;
-use gslb_api::{Removal, RemovedName, ServingPart};
+use gslb_api::{ConfigApplied, ConfigParams, Removal, RemovedName, ServingPart};
 use gslb_data_path::compile::Steered;
 use gslb_model::zone::Records;
 use gslb_model::{Config, DnsName, differing};
 use gslb_state::safety::Rule;
-use gslb_state::{Command, Proposal, RefusalCode, SafetyRule, State};
+use gslb_state::{RefusalCode, SafetyRule, State};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -16,10 +17,10 @@ use tokio::task::spawn_blocking;
 const LISTED_MAX: usize = 100;
 
 impl Changes {
-    /// Returns whether a proposal rolls back a configuration that has crashed this node. The node never served that
+    /// Returns whether a change rolls back a configuration that has crashed this node. The node never served that
     /// configuration, so removing its names is harmless.
-    pub(crate) fn ends_fallback(&self, proposal: &Proposal) -> bool {
-        matches!(proposal.command, Command::Revert(_))
+    fn ends_fallback(&self, candidate: &Candidate) -> bool {
+        candidate.is_revert()
             && self.context.pending.borrow().failed.contains(&ServingPart::Configuration)
     }
 
@@ -40,15 +41,56 @@ impl Changes {
     }
 }
 
-/// Returns the name and definition of the removal rule, or `None` if it is not set. This safety rule requires
-/// confirmation before names in use are removed.
-pub(crate) fn max_removal(state: &State) -> Option<(&String, &SafetyRule)> {
-    state.rules.iter().find(|(_, entry)| entry.rule == Rule::MaxRemoval)
+/// Refuses a change that removes names in use without confirmation.
+pub(super) async fn check(
+    changes: &Changes,
+    candidate: &Candidate,
+    params: &ConfigParams,
+) -> Result<()> {
+    let Some((name, rule)) = enforced_rule(changes, candidate, params) else { return Ok(()) };
+    match changes.removal(&candidate.before, &candidate.put.config).await {
+        Some(removal) if removal.is_significant() => Err(refused_removal(name, rule, &removal)),
+        _ => Ok(()),
+    }
+}
+
+/// Adds the removed names to a preview, and predicts their refusal.
+pub(super) async fn preview(
+    changes: &Changes,
+    candidate: &Candidate,
+    params: &ConfigParams,
+    reply: &mut ConfigApplied,
+) {
+    let Some(removal) = changes.removal(&candidate.before, &candidate.put.config).await else {
+        return;
+    };
+    if let Some((name, _)) =
+        enforced_rule(changes, candidate, params).filter(|_| removal.is_significant())
+    {
+        let reason = format!(
+            "safety rule {name} refuses this in scripts, unless they confirm it: --confirm-removal {}",
+            removal.names
+        );
+        reply.notes.push(reason.clone());
+        reply.refused.get_or_insert(reason);
+    }
+    reply.removal = Some(removal);
+}
+
+/// Returns the safety rule that protects names in use from removal. Returns `None` if the rule is not set, the caller
+/// confirmed the removal or overrides the safety rules, or the change rolls back a configuration that crashed this node.
+fn enforced_rule<'c>(
+    changes: &Changes,
+    candidate: &'c Candidate,
+    params: &ConfigParams,
+) -> Option<(&'c String, &'c SafetyRule)> {
+    let is_exempt = params.confirmed || params.override_safety || changes.ends_fallback(candidate);
+    candidate.before.rule(&Rule::MaxRemoval).filter(|_| !is_exempt)
 }
 
 /// Builds the refusal for a violation of the removal rule. Query rates are not in the replicated state, so the node
 /// that receives the request enforces this rule.
-pub(crate) fn refused_removal(name: &str, rule: &SafetyRule, removal: &Removal) -> ApiError {
+fn refused_removal(name: &str, rule: &SafetyRule, removal: &Removal) -> ApiError {
     let message = format!(
         "safety rule {name} (by {}: {}): {removal}\nIf this is intended, add --confirm-removal {}, \
          or run gslbctl on a terminal and confirm",

@@ -1,0 +1,38 @@
+//! API handler that exports the configuration as a traffic file.
+
+use super::dynamic_records;
+use super::notes::runtime_notes;
+use crate::context::consistency::config_revision;
+use crate::context::{Context, Params, Result};
+use axum::http::HeaderName;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::IntoResponse;
+use gslb_api::{EXPORT_HEADER_PREFIX, ReadParams};
+use gslb_model::document;
+use std::fmt::Write as _;
+use std::sync::Arc;
+
+/// Response header with the revision of the last configuration change. Clients pass its value as `expect`.
+const CONFIG_REVISION: HeaderName = HeaderName::from_static("gslb-config");
+
+/// `GET /v1/config`: returns the configuration as a traffic file. Runtime weights appear as comments at the top.
+pub(crate) async fn export(
+    context: Arc<Context>,
+    Params(params): Params<ReadParams>,
+) -> Result<impl IntoResponse> {
+    let (state, _) = context.read(params.consistency).await?;
+    let at = config_revision(&state);
+    let mut text = format!("{EXPORT_HEADER_PREFIX}{at}\n");
+    for note in runtime_notes(&state, &state.config)
+        .into_iter()
+        .chain(dynamic_records::export_comments(&state))
+    {
+        let _ = writeln!(text, "# {note}");
+    }
+    let mut redacted = (*state.config).clone();
+    document::hide(&mut redacted);
+    text.push_str(&document::write(&redacted));
+    let headers =
+        [(CONTENT_TYPE, "application/toml".to_owned()), (CONFIG_REVISION, at.to_string())];
+    Ok((headers, text))
+}

@@ -1,0 +1,51 @@
+//! Notes on a new configuration: problems that already exist, and runtime settings that stay or end.
+
+use gslb_model::document::ToleratedErrors;
+use gslb_model::{Config, Fault, Faults, RegionId};
+use gslb_state::{RuntimeWeight, State};
+
+/// Turns diagnostics that the current configuration also has into notes, so that an existing problem does not block
+/// unrelated changes. Fails if any diagnostic is new.
+pub(super) fn existing_problem_notes(
+    diagnostics: Vec<Fault>,
+    current: &Config,
+) -> Result<Vec<String>, Faults> {
+    if diagnostics.is_empty() {
+        return Ok(Vec::new());
+    }
+    let existing = ToleratedErrors::from_config(current);
+    let (known, new): (Vec<Fault>, _) =
+        diagnostics.into_iter().partition(|diagnostic| existing.contains(diagnostic));
+    let note = |Fault { path, message, .. }: &Fault| format!("{path}: {message}");
+    Faults(new).or(known.iter().map(note).collect())
+}
+
+/// Returns a note for each runtime weight that states whether the weight stays in effect under the configuration
+/// `next`. Also returns a note for each override that `next` ends.
+pub(super) fn runtime_notes(state: &State, next: &Config) -> Vec<String> {
+    let note = |region: &RegionId, runtime: &RuntimeWeight, pool: String| {
+        let flag = if pool.is_empty() { String::new() } else { format!(" --pool {pool}") };
+        let scope = if pool.is_empty() { String::new() } else { format!(" in pool {pool}") };
+        let RuntimeWeight { weight, actor, .. } = runtime;
+        match next.regions.get(region).map(|region| region.weight) {
+            Some(declared) if declared == runtime.declared => format!(
+                "region {region}{scope} has the runtime weight {weight} (by {actor}) instead of the declared \
+                 {declared}; to clear it: gslbctl set-weight {region} --clear{flag}"
+            ),
+            Some(declared) => format!(
+                "the runtime weight {weight} of region {region}{scope} ends: the file now declares {declared}"
+            ),
+            None => format!(
+                "the runtime weight {weight} of region {region}{scope} ends, because the region is removed"
+            ),
+        }
+    };
+    let regions = state.weights.regions.iter().map(|(r, w)| note(r, w, String::new()));
+    let pools = state.weights.pools.iter().map(|((p, r), w)| note(r, w, p.to_string()));
+    let lost = state.overrides.iter().filter(|(target, _)| !target.exists(next));
+    let lost = lost.map(|(target, set)| {
+        let (kind, owner, reason) = (set.kind, &set.owner, &set.reason);
+        format!("the {kind} on {target} (by {owner}: {reason}) ends, because {target} is no longer declared")
+    });
+    regions.chain(pools).chain(lost).collect()
+}

@@ -1,0 +1,73 @@
+//! Checks a new configuration, commits it, and describes the result.
+
+use super::Candidate;
+use super::reply::{Description, base_reply, consequences, diff_reply};
+use crate::context::{Operator, Result};
+use crate::control::changes::make::propose;
+use crate::control::changes::summaries::OMITTED;
+use crate::control::changes::{Changes, Turn};
+use crate::control::config::removal;
+use axum::Json;
+use gslb_api::{ConfigApplied, ConfigParams};
+
+/// Runs the checks that precede a commit, and then commits the configuration. A check can refuse the change, add notes,
+/// and fill in `candidate.proposal.details`.
+pub(super) async fn check_and_commit(
+    changes: &Changes,
+    operator: Operator,
+    mut candidate: Candidate,
+    params: &ConfigParams,
+    turn: Option<Turn>,
+) -> Result<Json<ConfigApplied>> {
+    let principal = &operator.principal;
+    candidate.before.authorize(&principal.name, &principal.grant, &candidate.proposal)?;
+    // CHECK rollback
+
+    removal::check(changes, &candidate, params).await?;
+
+    // Checks that wait for the network run after the turn has ended, so that they delay no other request.
+    drop(turn);
+
+    // CHECK hosts
+
+    // CHECK probe
+
+    commit(changes, operator, candidate, params).await
+}
+
+/// Commits a configuration, and then builds the reply that describes it.
+async fn commit(
+    changes: &Changes,
+    operator: Operator,
+    Candidate { before, proposal, put, notes }: Candidate,
+    params: &ConfigParams,
+) -> Result<Json<ConfigApplied>> {
+    let actor = operator.principal.name.clone();
+    let committed = match propose(changes, proposal, operator).await {
+        Err(error) if !error.is_safety_refusal() => return Err(error),
+        committed => committed,
+    };
+    // Always compare the old and the new configuration, without a timeout. Without the comparison, the reply would have
+    // an empty list of changes and would wrongly suggest that nothing changed.
+    let compared = diff_reply(&before, &put, params, notes).await;
+    let mut reply = match (committed, compared) {
+        (Ok((revision, _)), Ok(reply)) => ConfigApplied { revision, ..reply },
+        (Ok((revision, _)), Err(_)) => {
+            let omitted = Description { notes: vec![OMITTED.into()], ..Description::default() };
+            let reply = base_reply(&before, params, omitted);
+            return Ok(Json(ConfigApplied { revision, ..reply }));
+        }
+        // Ignore the refusal by a safety rule if the configuration changes nothing.
+        (Err(_), Ok(reply)) if reply.changes.is_empty() => reply,
+        (Err(refusal), _) => return Err(refusal),
+    };
+    match changes
+        .summaries
+        .compute(consequences(&before, &put, &actor, params, &reply.changes))
+        .await
+    {
+        Some(consequences) => consequences.add_to(&mut reply),
+        None => reply.notes.push(OMITTED.to_owned()),
+    }
+    Ok(Json(reply))
+}
