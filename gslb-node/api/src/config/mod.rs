@@ -1,14 +1,16 @@
 //! JSON types for applying, previewing and undoing configuration changes.
 //!
 //! A client sends a traffic `file`. A `plan` previews the effect of a change, including the names that it removes
-//! (`removal`). Applied changes appear in the `history`.
+//! (`removal`) and the answers that it changes (`answer_changes`). Applied changes appear in the `history`.
 
+mod answer_changes;
 mod file;
 mod history;
 mod plan;
 mod removal;
 mod rule;
 
+pub use answer_changes::*;
 pub use file::*;
 pub use history::*;
 pub use plan::*;

@@ -68,7 +68,7 @@ impl fmt::Display for Removal {
 const LISTED_MAX: usize = 5;
 
 /// Formats a query rate with a precision that suits its size.
-fn format_rate(queries: f64) -> String {
+pub(super) fn format_rate(queries: f64) -> String {
     match queries {
         10.0.. => format!("{queries:.0}"),
         0.1.. => format!("{queries:.1}"),
