@@ -10,10 +10,12 @@ mod host_names;
 mod names;
 mod pool_weights;
 mod region_records;
+mod risks;
 mod same_endpoints;
 mod since;
 mod unmonitored_limits;
 mod whole;
 
+pub use risks::risks;
 pub use since::{required_generation, unsupported_by};
 pub use whole::{check, check_new, check_next, warnings};

@@ -25,8 +25,6 @@ pub(super) async fn preview(
     let mut reply = describe(changes, operator, &candidate, params).await?;
     // PREVIEW rollback
 
-    // PREVIEW hold
-
     // PREVIEW answers
 
     removal::preview(changes, &candidate, params, &mut reply).await;

@@ -9,6 +9,8 @@ use crate::control::config::dynamic_records::record_notes;
 use crate::control::config::notes::runtime_notes;
 use crate::control::config::taken_back::reverted_changes;
 use gslb_api::{ConfigApplied, ConfigParams, ObjectChange, StayingNames, TakenBack};
+use gslb_model::check::risks;
+use gslb_model::error::lines;
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, State};
 use std::collections::BTreeSet;
@@ -49,7 +51,8 @@ pub(super) fn consequences(
     }
 }
 
-/// Builds the first part of a reply: the objects that a configuration changes, and notes on runtime settings.
+/// Builds the first part of a reply: the objects that a configuration changes, its risks, and notes on runtime
+/// settings.
 pub(super) async fn diff_reply(
     before: &Arc<State>,
     put: &PutConfig,
@@ -58,7 +61,8 @@ pub(super) async fn diff_reply(
 ) -> Result<ConfigApplied> {
     let (state, next) = (Arc::clone(before), Arc::clone(&put.config));
     let work = move || {
-        let notes = [runtime_notes(&state, &next), record_notes(&state, &next)].concat();
+        let risks = lines(&risks(&state.config, &next));
+        let notes = [risks, runtime_notes(&state, &next), record_notes(&state, &next)].concat();
         (diff(&state.config, &next), notes)
     };
     let failed = "cannot compare the configurations";

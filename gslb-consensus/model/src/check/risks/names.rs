@@ -1,0 +1,119 @@
+//! Finds risky changes to steered names.
+
+use super::pools::{has_failover, lost_protection};
+use crate::config::Config;
+use crate::differing::differing;
+use crate::document::units::format_ms;
+use crate::error::Fault;
+use crate::filter::Filter;
+use crate::id::PoolId;
+use crate::traffic::all_down::AllDown;
+use crate::traffic::steered::SteeredName;
+use std::collections::BTreeMap;
+
+/// The shortest TTL that is reported for a name that fails over, in seconds.
+const LONG_TTL_S: u32 = 3_600;
+
+/// The steered names that move from one pool to another, by old and new pool.
+type Moves<'c> = BTreeMap<(&'c PoolId, &'c PoolId), Vec<&'c SteeredName>>;
+
+/// Returns the risks of the names that change. With `checks_all_ttls`, also checks the TTLs of the other names.
+pub(super) fn risks(old: &Config, new: &Config, checks_all_ttls: bool) -> Vec<Fault> {
+    let changed = differing(&old.names, &new.names);
+    let (mut moves, mut risks) = (Moves::new(), Vec::new());
+    for name in &changed {
+        let (Some(was), Some(name)) = (old.names.get(*name), new.names.get(*name)) else {
+            continue;
+        };
+        if was.pool != name.pool {
+            moves.entry((&was.pool, &name.pool)).or_default().push(name);
+        }
+        risks.extend(lost_policy((old, was), (new, name)));
+    }
+    let candidates = if checks_all_ttls { new.names.keys().collect() } else { changed };
+    let candidates = candidates.into_iter().filter_map(|name| new.names.get(name));
+    risks.extend(candidates.filter_map(|name| long_ttl(old, new, name)));
+    [swapped_pools(&moves), weaker_pools(old, new, &moves), risks].concat()
+}
+
+fn risk(name: &SteeredName, message: String) -> Fault {
+    Fault::new(format!("names[{}]", name.name), message)
+}
+
+/// Formats the first of `names`, and the number of the others.
+fn first_and_more(names: &[&SteeredName]) -> String {
+    match names {
+        [] => String::new(),
+        [only] => only.name.to_string(),
+        [first, others @ ..] => format!("{} (and {} more)", first.name, others.len()),
+    }
+}
+
+/// Reports each pair of pools between which names move in both directions.
+fn swapped_pools(moves: &Moves<'_>) -> Vec<Fault> {
+    let mut risks = Vec::new();
+    for (&(from, to), names) in moves.iter().filter(|((from, to), _)| from < to) {
+        let (Some(first), Some(others)) = (names.first(), moves.get(&(to, from))) else { continue };
+        let (names, others) = (first_and_more(names), first_and_more(others));
+        let message = format!(
+            "{names} and {others} swap their pools {from} and {to}, so the clients of each name reach the servers of \
+             the other"
+        );
+        risks.push(risk(first, message));
+    }
+    risks
+}
+
+/// Reports the names that move to a pool with less protection against failures.
+fn weaker_pools(old: &Config, new: &Config, moves: &Moves<'_>) -> Vec<Fault> {
+    let mut risks = Vec::new();
+    for (&(from, to), names) in moves {
+        let (Some(first), Some(was), Some(pool)) =
+            (names.first(), old.pools.get(from), new.pools.get(to))
+        else {
+            continue;
+        };
+        let names = first_and_more(names);
+        for loss in lost_protection((old, was), (new, pool)) {
+            risks.push(risk(first, format!("{names} moves from pool {from} to {to} and {loss}")));
+        }
+    }
+    risks
+}
+
+/// Reports a name that loses a policy which prefers some regions to others.
+fn lost_policy(
+    (old, was): (&Config, &SteeredName),
+    (new, name): (&Config, &SteeredName),
+) -> Option<Fault> {
+    let policy = old.policies.get(was.policy.as_ref().filter(|_| name.policy.is_none())?)?;
+    let has_preference = policy.filters.iter().any(|filter| *filter != Filter::Weighted);
+    (has_preference && new.pools.get(&name.pool)?.regions().len() > 1).then(|| {
+        let id = &policy.id;
+        risk(name, format!("the name loses its policy {id}, so its clients are spread over all regions by weight"))
+    })
+}
+
+/// Reports a name that fails over and has a long TTL, unless the name already failed over with a TTL at least as long.
+fn long_ttl(old: &Config, new: &Config, name: &SteeredName) -> Option<Fault> {
+    let is_known = |was: &SteeredName| was.ttl >= name.ttl && fails_over(old, was);
+    let is_introduced = name.ttl >= LONG_TTL_S
+        && fails_over(new, name)
+        && !old.names.get(&name.name).is_some_and(|was| is_known(was));
+    is_introduced.then(|| {
+        let (ttl, duration) = (name.ttl, format_ms(u64::from(name.ttl) * 1_000));
+        let message = format!(
+            "the name fails over, but with a TTL of {ttl} resolvers keep a failed endpoint for up to {duration}"
+        );
+        risk(name, message)
+    })
+}
+
+/// Returns whether a name is set up to move its clients away from a failed endpoint.
+fn fails_over(config: &Config, name: &SteeredName) -> bool {
+    let policy = name.policy.as_ref().and_then(|id| config.policies.get(id));
+    config.pools.get(&name.pool).is_some_and(|pool| has_failover(pool))
+        || policy.is_some_and(|policy| {
+            policy.failover().is_some() || matches!(policy.all_down, AllDown::Fallback(_))
+        })
+}

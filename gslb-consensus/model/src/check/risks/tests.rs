@@ -1,0 +1,172 @@
+use super::*;
+use crate::document;
+
+const FILE: &str = r#"
+[[regions]]
+id = "fra"
+weight = 70
+[[regions]]
+id = "iad"
+weight = 30
+[[monitors]]
+id = "ping"
+kind = "icmp"
+interval = "10s"
+[[monitors]]
+id = "lazy"
+kind = "icmp"
+interval = "5m"
+[[pools]]
+id = "web"
+monitor = "ping" # web
+endpoints = [
+  { id = "w1", region = "fra", address = "192.0.2.1" },
+  { id = "w2", region = "iad", address = "192.0.2.2" },
+]
+[[pools]]
+id = "api"
+monitor = "ping" # api
+endpoints = [
+  { id = "a1", region = "fra", address = "198.51.100.1" },
+  { id = "a2", region = "iad", address = "198.51.100.2" },
+]
+[[pools]]
+id = "plain"
+endpoints = [{ id = "p1", region = "fra", address = "203.0.113.1" }]
+[[policies]]
+id = "order"
+filters = [{ kind = "failover", order = ["fra", "iad"] }]
+[[zones]]
+name = "x.example"
+records = """
+@ 60 SOA ns1 h 1 60 60 60 60
+@ 60 NS ns1
+ns1 60 A 192.0.2.53
+"""
+[[names]]
+name = "www.x.example"
+pool = "web"
+policy = "order"
+ttl = 31
+[[names]]
+name = "api.x.example"
+pool = "api"
+ttl = 32
+[[names]]
+name = "plain.x.example"
+pool = "plain"
+ttl = 33
+"#;
+
+/// Reads `FILE` after replacing each of the given texts.
+fn edited(edits: &[(&str, &str)]) -> Config {
+    let text = edits.iter().fold(FILE.to_owned(), |text, (from, to)| {
+        assert!(text.contains(from), "{from}");
+        text.replace(from, to)
+    });
+    document::read(&text, None, &|_| Err(String::new())).unwrap_or_else(|errors| panic!("{errors}"))
+}
+
+fn warnings(old: &Config, new: &Config) -> Vec<String> {
+    risks(old, new).iter().map(Fault::to_string).collect()
+}
+
+/// Asserts that the edits cause one warning for each of the `expected` beginnings, and that a later change does not
+/// repeat these warnings.
+fn assert_warns(edits: &[(&str, &str)], expected: &[&str]) {
+    let new = edited(edits);
+    let found = warnings(&edited(&[]), &new);
+    let matches = found.iter().zip(expected).all(|(found, start)| found.starts_with(start));
+    assert!(matches && found.len() == expected.len(), "{edits:?}: {found:#?}");
+    let later = [("\"w2\"", "\"w3\""), ("\"a1\"", "\"a3\""), ("ttl = ", "ttl_min = 5\nttl = ")];
+    assert_eq!(warnings(&new, &edited(&[edits, &later[..]].concat())), [""; 0], "{edits:?}");
+}
+
+#[test]
+fn pool_that_loses_protection_is_reported() {
+    let monitor = "monitor = \"ping\" # web";
+    assert_warns(&[(monitor, "")], &["pools[web]: the pool loses its monitor ping"]);
+    assert_warns(
+        &[(monitor, "monitor = \"lazy\"")],
+        &["pools[web]: the pool gets the monitor lazy, which takes up to"],
+    );
+    assert_warns(
+        &[("\"a2\", region = \"iad\"", "\"a2\", region = \"fra\"")],
+        &["pools[api]: the pool shrinks from 2 regions to region fra alone"],
+    );
+}
+
+#[test]
+fn only_the_last_weight_is_reported() {
+    let (fra, iad) = (("weight = 70", "weight = 0"), ("weight = 30", "weight = 0"));
+    assert_warns(&[fra], &[]);
+    assert_warns(&[fra, iad], &["pools[api]: every region", "pools[web]: every region"]);
+    assert_warns(&[("# web", "\nweights = { fra = 0, iad = 0 }")], &["pools[web]: every region"]);
+}
+
+#[test]
+fn slower_monitor_is_reported_from_one_minute_and_three_times() {
+    // Three probes that time out add 9 s to the interval.
+    let slower =
+        |from: &str, to: &str| warnings(&edited(&[("10s", from)]), &edited(&[("10s", to)])).len();
+    assert_eq!([slower("10s", "50s"), slower("10s", "51s")], [0, 1]);
+    assert_eq!([slower("21s", "80s"), slower("21s", "81s")], [0, 1]);
+    assert_warns(&[("10s", "10m")], &["monitors[ping]: the monitor takes up to"]);
+}
+
+#[test]
+fn long_ttl_is_reported_only_with_failover() {
+    assert_warns(&[("ttl = 32", "ttl = 3599")], &[]);
+    assert_warns(&[("ttl = 32", "ttl = 3600")], &["names[api.x.example.]: the name fails over"]);
+    assert_warns(&[("ttl = 33", "ttl = 86400")], &[]);
+    let long = ("ttl = 32", "ttl = 7200");
+    assert_eq!(warnings(&edited(&[long]), &edited(&[("ttl = 32", "ttl = 3600")])), [""; 0]);
+    let unmonitored = edited(&[long, ("monitor = \"ping\" # api", "")]);
+    for old in [unmonitored, Config::default()] {
+        assert_eq!(warnings(&old, &edited(&[long])).len(), 1);
+    }
+}
+
+#[test]
+fn swaps_are_reported_once() {
+    let to_api = ("pool = \"web\"\npolicy", "pool = \"api\"\npolicy");
+    assert_warns(&[to_api], &[]);
+    assert_warns(
+        &[to_api, ("pool = \"api\"\nttl", "pool = \"web\"\nttl")],
+        &["names[api.x.example.]: api.x.example. and www.x.example. swap their pools api and web"],
+    );
+    let addresses = [
+        ("address = \"192.0.2.", "address = \"other"),
+        ("198.51.100.", "192.0.2."),
+        ("other", "198.51.100."),
+    ];
+    assert_warns(&addresses, &["pools[web]: pools api and web swap their addresses"]);
+}
+
+#[test]
+fn name_that_loses_protection_is_reported() {
+    let moves = "names[api.x.example.]: api.x.example. moves from pool api to plain and";
+    assert_warns(
+        &[("pool = \"api\"", "pool = \"plain\"")],
+        &[&format!("{moves} loses its monitor"), &format!("{moves} shrinks")],
+    );
+    assert_warns(
+        &[("policy = \"order\"\n", "")],
+        &["names[www.x.example.]: the name loses its policy order"],
+    );
+}
+
+#[test]
+fn ordinary_changes_are_not_reported() {
+    assert_eq!(warnings(&Config::default(), &edited(&[])), [""; 0]);
+    for edit in [
+        ("\"web\"", "\"shop\""),
+        ("\"ping\"", "\"echo\""),
+        ("198.51.100.", "203.0.113.1"),
+        ("ttl = 31", "ttl = 300"),
+        ("10s", "30s"),
+        ("id = \"plain\"", "id = \"plain\"\nmonitor = \"lazy\""),
+    ] {
+        assert_warns(&[edit], &[]);
+    }
+}
