@@ -6,7 +6,7 @@ use crate::read::{Read, print_staleness};
 use crate::values::canonical;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, RemoveRuleRequest, RuleRequest, RulesReply};
+use gslb_api::{ChangeRequest, DefaultRulesRequest, RemoveRuleRequest, RuleRequest, RulesReply};
 use gslb_state::safety::Rule;
 use jiff::Timestamp;
 
@@ -14,6 +14,7 @@ commands! {
     /// Manage safety rules, which refuse dangerous changes.
     pub enum RuleCommand {
         Add(Add),
+        AddDefaults(AddDefaults),
         List(List),
         Remove(Remove),
     }
@@ -35,6 +36,11 @@ A rule is one of:
   max-removal                    an apply may not remove names that receive
                                  queries, or more than 30 % of the names and
                                  more than 10, unless confirmed at a terminal
+  protect-answers                an apply may not break other answers that
+                                 receive queries, unless confirmed; transfers
+                                 that remove most zones or answers are held
+  probe-first                    an apply may not leave a working name with only
+                                 endpoints that fail their probes
   freeze DAY HH:MM-DAY HH:MM [+HH:MM]
                                  no changes in this part of the week (UTC, or at
                                  this offset)
@@ -70,6 +76,30 @@ impl Add {
         let rule =
             RuleRequest { name: self.name, rule, reason: self.reason, expect: self.expect.expect };
         session.set(&ChangeRequest::Rule(rule), self.preview, "").await
+    }
+}
+
+/// Add the safety rules that every new cluster has.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Adds those of max-removal, protect-answers and probe-first that the cluster lacks. Without these rules, \
+the same checks only warn. See `gslbctl rule add --help` for what each rule refuses.
+
+Examples:
+  gslbctl rule add-defaults --plan
+  gslbctl rule add-defaults --reason \"CHG-12\"")]
+pub struct AddDefaults {
+    /// Reason, shown to users whose changes the rules refuse.
+    #[arg(long, default_value = "", hide_default_value = true)]
+    reason: String,
+    #[command(flatten)]
+    preview: Preview,
+}
+
+impl AddDefaults {
+    async fn run(self, session: &Session) -> Result<()> {
+        let defaults = DefaultRulesRequest { reason: self.reason };
+        session.set(&ChangeRequest::DefaultRules(defaults), self.preview, "").await
     }
 }
 

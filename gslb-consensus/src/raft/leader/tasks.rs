@@ -12,7 +12,7 @@ use crate::raft::core::{Core, Metrics};
 use crate::raft::types::Raft;
 use gslb_state::anycast::{Condition, ReportAnnouncer};
 use gslb_state::command::{ExpireProbingNode, PassTime, PutNode, SetSite};
-use gslb_state::safety::{Rule, SetRule};
+use gslb_state::safety::SetRules;
 use gslb_state::{Command, Generation, NodeRecord, Reply, State};
 
 /// Interval between runs of the background tasks. A change of the state or the status triggers a run immediately.
@@ -120,7 +120,7 @@ impl Core {
         };
         if due {
             let actor = self.actor();
-            // Add the default safety rule before recording the first node. Once a cluster has nodes, it counts as
+            // Add the default safety rules before recording the first node. Once a cluster has nodes, it counts as
             // started and its rules are left unchanged.
             if state.nodes.is_empty() && !self.add_default_rules(&state, &actor).await {
                 return;
@@ -133,17 +133,11 @@ impl Core {
         }
     }
 
-    /// Adds the default safety rule to a new cluster. The rule keeps scripts from removing names that clients still
-    /// use.
+    /// Adds the default safety rules to a new cluster. The leader raises the format generation first, because the
+    /// command requires it.
     async fn add_default_rules(self: &Arc<Self>, state: &State, actor: &str) -> bool {
-        let rule = Rule::MaxRemoval;
-        let name = rule.to_string();
-        if state.rules.contains_key(&name) {
-            return true;
-        }
-        let reason = "every new cluster begins with it".to_owned();
-        let set = SetRule { name, rule: Some(rule), reason };
-        self.propose_internal(Command::SetRule(set), actor).await
+        let set = SetRules::missing_defaults(state, "every new cluster begins with it");
+        set.rules.is_empty() || self.propose_internal(Command::SetRules(set), actor).await
     }
 
     /// Records this node's site if it differs from the state and all members support the command.

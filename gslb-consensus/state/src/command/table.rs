@@ -181,6 +181,7 @@ commands! {
     // Deleted audit records cannot be restored.
     200 = SetAuditRetention(audit_retention::SetAuditRetention): ADMINISTRATION cluster final reason;
     201 = ForceLatency(latency::ForceLatency): ADMINISTRATION cluster final reason;
+    204 = SetRules(safety::SetRules): ADMINISTRATION cluster undo reason;
 }
 
 impl Command {

@@ -36,6 +36,11 @@ impl Inverses {
         self.iter().find(|entry| entry.revision == revision)
     }
 
+    /// Removes the inverses whose commands do not exist in `generation`.
+    pub(crate) fn retain_known_in(&mut self, generation: Generation) {
+        self.0.retain(|entry| entry.command().is_ok_and(|undo| undo.generation() <= generation));
+    }
+
     /// Adds an inverse. Inverses of DNS updates have a separate limit, because these updates can be very frequent. They
     /// never evict the inverses of operators' changes.
     fn push(&mut self, inverse: Inverse) {

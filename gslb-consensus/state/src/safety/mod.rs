@@ -14,6 +14,7 @@
 pub mod rule;
 pub mod week;
 
+mod default_rules;
 mod judge;
 mod remaining;
 mod set_rule;
@@ -26,6 +27,7 @@ mod remaining_tests;
 #[cfg(test)]
 mod tests;
 
+pub use default_rules::SetRules;
 pub use remaining::{Family, Remaining};
 pub use rule::{Freeze, Rule, SafetyRule};
 pub use set_rule::SetRule;

@@ -65,12 +65,17 @@ impl Change for SetRule {
 
 impl SetRule {
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
+        Some(Command::SetRule(self.reversed(before)))
+    }
+
+    /// Returns the command that restores the rule as it is in `before`.
+    pub(super) fn reversed(&self, before: &State) -> Self {
         let previous = before.rules.get(&self.name);
         let (rule, reason) = (
             previous.map(|previous| previous.rule.clone()),
             previous.map_or("undo", |previous| &previous.reason),
         );
-        Some(Command::SetRule(Self { name: self.name.clone(), rule, reason: reason.to_owned() }))
+        Self { name: self.name.clone(), rule, reason: reason.to_owned() }
     }
 }
 

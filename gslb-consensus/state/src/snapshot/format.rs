@@ -20,6 +20,7 @@ use crate::audit_retention::AuditRetention;
 use crate::command::codec::append;
 use crate::dnssec::SignedZone;
 use crate::history::AppliedConfigs;
+use crate::safety::Rule;
 use crate::traffic::weights::Dials;
 use crate::{Generation, State, UnknownFormat};
 use gslb_model::DnsName;
@@ -155,13 +156,15 @@ impl State {
 
     /// Lowers the state from format generation 15 to 14 if it uses no field that requires snapshot format 13. A backup
     /// of the state is then readable by the older release b4a7068. The leader raises the generation again after a
-    /// restore.
+    /// restore. Changes whose undo requires generation 15 can no longer be undone.
     #[must_use]
     pub fn in_previous_format_if_lossless(mut self) -> Self {
         if self.generation == Generation::FIFTEENTH
             && self.audit_retention == AuditRetention::default()
+            && [Rule::ProtectAnswers, Rule::ProbeFirst].iter().all(|rule| self.rule(rule).is_none())
         {
             self.generation = Generation::FOURTEENTH;
+            Arc::make_mut(&mut self.inverses).retain_known_in(Generation::FOURTEENTH);
         }
         self
     }

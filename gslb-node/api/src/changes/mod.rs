@@ -24,7 +24,7 @@ pub use dnssec::rollover::{RolloverRequest, RolloverStep};
 pub use dnssec::sign_zone::{ImportedKey, SignZoneRequest};
 pub use dnssec::zone_signing::ZoneSigningRequest;
 pub use drills::drill::DrillRequest;
-pub use drills::rule::{RemoveRuleRequest, RuleRequest};
+pub use drills::rule::{DefaultRulesRequest, RemoveRuleRequest, RuleRequest};
 pub use drills::schedule::{RemoveScheduleRequest, ScheduleRequest};
 pub use drills::stop_drill::StopRequest;
 pub use traffic::accept::AcceptRequest;
@@ -151,6 +151,9 @@ changes! {
         /// Removes a safety rule.
         #[at(DELETE, "/v1/rules/{name}")]
         RemoveRule(RemoveRuleRequest),
+        /// Adds the safety rules that every new cluster has.
+        #[at(POST, "/v1/default-rules")]
+        DefaultRules(DefaultRulesRequest),
         /// Assigns a role to a user, or changes the user's role.
         #[at(PUT, "/v1/users/{name}")]
         User(UserRequest),

@@ -1,7 +1,7 @@
-//! Sets or removes a safety rule.
+//! Sets or removes a safety rule, or adds the default rules.
 
 use crate::changes::{RequestContext, Result, parse_expect, parse_field};
-use gslb_state::safety::SetRule;
+use gslb_state::safety::{SetRule, SetRules};
 use gslb_state::{Command, Proposal};
 use serde::{Deserialize, Serialize};
 
@@ -49,5 +49,21 @@ impl RemoveRuleRequest {
         let Self { name, reason, expect } = self;
         let set = Command::SetRule(SetRule { name, rule: None, reason });
         Ok(Proposal { expect: parse_expect(expect.as_ref())?, ..set.into() })
+    }
+}
+
+/// A request to add the safety rules that every new cluster has. Existing rules stay unchanged.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DefaultRulesRequest {
+    /// The reason for the change, recorded in the audit trail and shown to users whose changes a rule refuses.
+    #[serde(default)]
+    pub reason: String,
+}
+
+impl DefaultRulesRequest {
+    pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Command> {
+        let reason = if self.reason.trim().is_empty() { "default rule" } else { &self.reason };
+        Ok(Command::SetRules(SetRules::missing_defaults(context.state, reason)))
     }
 }
