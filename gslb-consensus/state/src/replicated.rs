@@ -5,6 +5,7 @@ use crate::audit_retention::AuditRetention;
 use crate::dnssec::SignedZones;
 use crate::geoip::GeoIpRollouts;
 use crate::history::{AppliedConfigs, Inverses};
+use crate::hosts::PreviousTargets;
 use crate::latency::Latency;
 use crate::records::DynamicRecords;
 use crate::secondaries::{Secondaries, TransferDigests};
@@ -97,6 +98,9 @@ pub struct State {
     /// Resolved addresses of endpoints that are configured by host name.
     #[serde(skip)]
     pub hosts: Arc<Hosts>,
+    /// Endpoints that follow their previous target until their new host name resolves.
+    #[serde(skip)]
+    pub previous_targets: Arc<PreviousTargets>,
     /// Percentage of backend servers that are up behind each load balancer endpoint. Endpoints that are not listed have
     /// 100 %.
     #[serde(skip)]

@@ -155,7 +155,8 @@ pub(crate) fn peer_routes(slot: ControlSlot) -> Router {
         )
         .route(
             hosts::peers::PEER_PATH,
-            get(async |own: Arc<HostNames>| hosts::peers::encode_lookups(&own)),
+            get(async |own: Arc<HostNames>| hosts::peers::encode_lookups(&own))
+                .post(hosts::peers::look_up_for_peer),
         )
         .route(&format!("{}{{sha256}}", geoip::routes::PEER_PATH), get(geoip::routes::piece))
         .route(

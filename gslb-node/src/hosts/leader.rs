@@ -1,45 +1,100 @@
 //! The leader task that collects the nodes' lookup results and commits the addresses of host names.
 
+use super::lookup::NamesInUse;
 use super::peers::collect_lookups;
-use super::{HostNames, LookupResult, foreign_names, merge_lookups};
+use super::{HostNames, LookupResult, merge_lookups};
 use crate::context::Context;
 use gslb_model::DnsName;
-use gslb_state::Command;
 use gslb_state::hosts::PutHosts;
+use gslb_state::{Command, Generation, State};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{Instant, timeout};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The first poll interval after a change that adds a name without addresses. It doubles up to `POLL_INTERVAL`.
+const FIRST_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How long the nodes keep resolving a name that is no longer in use, so that an `undo` finds current addresses.
+const UNUSED_RETENTION: Duration = Duration::from_secs(3600);
 
 pub(crate) async fn commit_addresses(context: &Context, own: &HostNames) {
-    let mut names: (Option<Arc<_>>, BTreeSet<DnsName>) = (None, BTreeSet::new());
+    let (mut in_use, mut unused) = (NamesInUse::default(), UnusedNames::default());
+    let (mut states, mut interval) = (context.cluster.watch(), POLL_INTERVAL);
     loop {
-        sleep(POLL_INTERVAL).await;
+        // Without a change, the timeout is the poll interval.
+        let _ = timeout(interval, in_use.changed(&mut states)).await;
+        interval = POLL_INTERVAL.min(interval * 2);
         let state = context.cluster.state();
-        if names.0.as_ref().is_none_or(|known| !Arc::ptr_eq(known, &state.config)) {
-            names = (Some(Arc::clone(&state.config)), foreign_names(&state.config));
+        if in_use.update(&state) && in_use.names.iter().any(|name| !state.resolves(name)) {
+            interval = FIRST_POLL_INTERVAL;
         }
-        let names = &names.1;
-        if names.is_empty() && state.hosts.is_empty() {
+        if in_use.names.is_empty() && state.hosts.is_empty() {
             continue;
         }
         let reports = collect_lookups(context, own).await;
+        let expired = unused.expired(&state, &in_use.names);
+        let names: BTreeSet<&DnsName> = in_use.names.iter().chain(state.hosts.keys()).collect();
         let mut hosts: BTreeMap<DnsName, Option<Vec<_>>> = BTreeMap::new();
         for name in names {
             let found: Vec<&LookupResult> =
                 reports.iter().filter_map(|report| report.get(name)).collect();
             let before = state.hosts.get(name);
             let now = merge_lookups(before, &found, state.nodes.len());
+            let now = now.filter(|_| !expired.contains(name));
             if now.as_ref() != before {
                 hosts.insert(name.clone(), now);
             }
         }
-        let unused = state.hosts.keys().filter(|name| !names.contains(*name));
-        hosts.extend(unused.map(|name| (name.clone(), None)));
         if !hosts.is_empty() {
             context.propose_as_leader(Command::PutHosts(PutHosts { hosts })).await;
         }
+    }
+}
+
+/// The names that have committed addresses but are not in use, with the time at which this leader noticed that.
+#[derive(Default)]
+struct UnusedNames(BTreeMap<DnsName, Instant>);
+
+impl UnusedNames {
+    /// Returns the unused names whose addresses must be removed.
+    fn expired(&mut self, state: &State, in_use: &BTreeSet<DnsName>) -> BTreeSet<DnsName> {
+        let unused = state.hosts.keys().filter(|name| !in_use.contains(*name));
+        let since = |name: &DnsName| self.0.get(name).copied().unwrap_or_else(Instant::now);
+        self.0 = unused.map(|name| (name.clone(), since(name))).collect();
+        // Older members do not look up unused names, so the addresses would become stale.
+        let retains = |name: &DnsName, since: &Instant| {
+            state.generation >= Generation::FIFTEENTH
+                && state.resolves(name)
+                && since.elapsed() < UNUSED_RETENTION
+        };
+        let expired = self.0.iter().filter(|(name, since)| !retains(name, since));
+        expired.map(|(name, _)| name.clone()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_state::Hosts;
+    use std::sync::Arc;
+
+    #[tokio::test(start_paused = true)]
+    async fn unused_name_is_retained_for_undo() {
+        let [used, old, gone]: [DnsName; 3] =
+            ["used.example", "old.example", "gone.example"].map(|name| name.parse().unwrap());
+        let one = vec![[192, 0, 2, 1].into()];
+        let hosts =
+            Hosts::from([(used.clone(), one.clone()), (old.clone(), one), (gone.clone(), vec![])]);
+        let state =
+            State { hosts: Arc::new(hosts), generation: Generation::NEWEST, ..State::default() };
+        let (in_use, mut unused) = (BTreeSet::from([used]), UnusedNames::default());
+        let (only_gone, both) = (BTreeSet::from([gone.clone()]), BTreeSet::from([gone, old]));
+        assert_eq!(unused.expired(&state, &in_use), only_gone);
+        let older = State { generation: Generation::FOURTEENTH, ..state.clone() };
+        assert_eq!(unused.expired(&older, &in_use), both);
+        tokio::time::advance(UNUSED_RETENTION - Duration::from_secs(1)).await;
+        assert_eq!(unused.expired(&state, &in_use), only_gone);
+        tokio::time::advance(Duration::from_secs(1)).await;
+        assert_eq!(unused.expired(&state, &in_use), both);
     }
 }

@@ -1,12 +1,73 @@
-//! The exchange of lookup results between nodes. The leader requests the results from every node.
+//! The exchange of lookup results between nodes. The leader polls every node, and a node that checks a new
+//! configuration requests lookups of its new names.
 
+use super::new_names::{LOOKUP_TIMEOUT, NEW_NAMES_MAX};
+use super::resolver::{Answer, MAX_CONCURRENT_LOOKUPS};
 use super::{HostNames, LookupResult};
 use crate::context::Context;
-use futures::future::join_all;
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::{BoxFuture, join_all};
+use futures::stream::FuturesUnordered;
 use gslb_model::DnsName;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
 
+/// `GET` returns the results of the periodic lookups. `POST` looks up the names in the request.
 pub(crate) const PEER_PATH: &str = "/v1/host-names";
+
+/// Time for a request to travel to another node and back, in addition to the time for its lookups.
+const TRANSIT_TIMEOUT: Duration = Duration::from_millis(400);
+
+/// One node's answers to a request for lookups. Names whose lookups timed out are missing.
+pub(super) type Answers = BTreeMap<DnsName, Answer>;
+
+/// Requests lookups from this node and from every other member that is not silent. Each future returns `None` if its
+/// node does not respond.
+pub(super) fn request_lookups<'r>(
+    context: &'r Context,
+    own: &'r HostNames,
+    names: &'r BTreeSet<DnsName>,
+    within: Duration,
+) -> FuturesUnordered<BoxFuture<'r, Option<Answers>>> {
+    let request = Bytes::from(postcard::to_stdvec(&(within, names)).unwrap_or_default());
+    let requests = FuturesUnordered::new();
+    requests.push(look_up_now(own, names, within).map(Some).boxed());
+    for id in context.other_members().into_iter().filter(|id| !context.heartbeats.is_silent(*id)) {
+        let (peer, request) = (context.cluster.peer(id), request.clone());
+        let answers = async move {
+            let response = timeout(within + TRANSIT_TIMEOUT, peer.post(PEER_PATH, request)).await;
+            let (200, body) = response.ok()?.ok()? else { return None };
+            postcard::from_bytes::<Answers>(&body).ok()
+        };
+        requests.push(answers.boxed());
+    }
+    requests
+}
+
+/// `POST /v1/host-names`: looks up names for another member, which is checking a new configuration.
+pub(crate) async fn look_up_for_peer(own: Arc<HostNames>, request: Bytes) -> Vec<u8> {
+    let (within, names): (Duration, BTreeSet<DnsName>) =
+        postcard::from_bytes(&request).unwrap_or_default();
+    let answers = look_up_now(&own, &names, within.min(LOOKUP_TIMEOUT)).await;
+    postcard::to_stdvec(&answers).unwrap_or_default()
+}
+
+async fn look_up_now(own: &HostNames, names: &BTreeSet<DnsName>, within: Duration) -> Answers {
+    let Some(resolver) = own.resolver.get() else { return Answers::new() };
+    let permits = &Semaphore::new(MAX_CONCURRENT_LOOKUPS);
+    let mut lookups = Vec::new();
+    for name in names.iter().take(NEW_NAMES_MAX) {
+        lookups.push(timeout(within, async move {
+            let _permit = permits.acquire().await;
+            (name.clone(), resolver.look_up(name).await)
+        }));
+    }
+    join_all(lookups).await.into_iter().flatten().collect()
+}
 
 pub(crate) fn encode_lookups(own: &HostNames) -> Vec<u8> {
     postcard::to_stdvec(&own.found()).unwrap_or_default()

@@ -1,12 +1,13 @@
 //! This node's lookup results for the host names of endpoints.
 
+use super::resolver::Resolver;
 use gslb_model::DnsName;
 use gslb_state::Hosts;
 use gslb_sync::IgnorePoison;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -14,7 +15,11 @@ use tokio::time::Instant;
 const ADDRESS_RETENTION: Duration = Duration::from_secs(300);
 
 #[derive(Default)]
-pub struct HostNames(Mutex<BTreeMap<DnsName, LookupState>>);
+pub struct HostNames {
+    lookups: Mutex<BTreeMap<DnsName, LookupState>>,
+    /// Set once the periodic lookups have started. Observers look up no names.
+    pub(super) resolver: OnceLock<Arc<Resolver>>,
+}
 
 #[derive(Default)]
 struct LookupState {
@@ -39,7 +44,7 @@ pub struct LookupResult {
 
 impl HostNames {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<DnsName, LookupState>> {
-        self.0.lock().ignore_poison()
+        self.lookups.lock().ignore_poison()
     }
 
     /// Sets the names to track and drops all others. A new name starts with its committed addresses, so that a freshly

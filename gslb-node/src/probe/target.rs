@@ -93,10 +93,11 @@ pub fn targets(
     state: &State,
     is_assigned: &dyn Fn(&EndpointId, &Monitor) -> bool,
 ) -> BTreeMap<TargetId, Target> {
-    let (config, withheld) = (&state.config, &state.secrets_withheld);
+    let config = &state.config;
     let mut targets = BTreeMap::new();
     for (endpoint, monitor) in monitored(config, is_assigned) {
-        let is_withheld = withheld.contains(&endpoint.id);
+        let endpoint = &*state.followed(endpoint);
+        let is_withheld = state.withholds_secrets(&endpoint.id);
         for leaf in config.leaves(monitor) {
             let bare = (is_withheld && has_secrets(leaf)).then(|| Arc::new(without_secrets(leaf)));
             let leaf = bare.as_ref().unwrap_or(leaf);

@@ -81,14 +81,32 @@ impl Config {
                 found.push((&**pool, endpoint, host.clone()));
             }
             if let Target::Alias(host) = endpoint.probe_target()
-                && pool.monitor.as_ref().and_then(|id| self.monitors.get(id)).is_some_and(
-                    |monitor| self.leaves(monitor).iter().any(|leaf| leaf.check.sends_probes()),
-                )
+                && self.sends_probes(pool)
             {
                 found.push((pool, endpoint, host));
             }
         }
         found
+    }
+
+    /// Returns whether the monitor of a pool sends probes to its endpoints.
+    pub fn sends_probes(&self, pool: &Pool) -> bool {
+        let monitor = pool.monitor.as_ref().and_then(|id| self.monitors.get(id));
+        monitor.is_some_and(|it| self.leaves(it).iter().any(|leaf| leaf.check.sends_probes()))
+    }
+
+    /// Returns the external host names that must be looked up for answers or probes.
+    pub fn foreign_names(&self) -> BTreeSet<DnsName> {
+        let hosts = self.hosts_to_resolve().into_iter();
+        hosts.filter_map(|(_, _, host)| self.foreign_name(&host)).collect()
+    }
+
+    /// Returns the name to look up for a host name, or `None` if the configuration has its addresses.
+    pub fn foreign_name(&self, host: &DnsName) -> Option<DnsName> {
+        match self.host_name(host) {
+            HostName::Foreign(name) => Some(name),
+            HostName::Own(_) => None,
+        }
     }
 
     /// Resolves a host name within the cluster's zones, following CNAME records.

@@ -1,6 +1,7 @@
 //! Data that is committed together with a new configuration, in the same log entry.
 
 use crate::command::change::Sender;
+use crate::hosts::NewHosts;
 use crate::{Reply, State};
 use serde::{Deserialize, Serialize};
 
@@ -11,9 +12,7 @@ pub struct ApplyDetails {
     // FIELD guard
 
     // FIELD probe
-
-    // FIELD hosts
-
+    pub hosts: NewHosts,
     // FIELD rollback
 }
 
@@ -30,7 +29,7 @@ impl ApplyDetails {
         state: &mut State,
         by: Sender<'_>,
     ) -> Result<(), Reply> {
-        // HOOK hosts
+        self.hosts.apply(before, state);
 
         // HOOK probe
 

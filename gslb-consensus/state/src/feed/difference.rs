@@ -6,7 +6,8 @@ use super::sum::Sum;
 use crate::traffic::weights::WeightKey;
 use crate::{Differing, Health, OverrideTarget, SharedMap, SlowStart, State, Weights};
 use gslb_model::zone::Records;
-use gslb_model::{DnsName, EndpointId, PoolId, RegionId};
+use gslb_model::{DnsName, EndpointId, Pool, PoolId, RegionId};
+use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -81,18 +82,33 @@ impl Difference {
 type Emit<'a> = dyn FnMut(Option<Object>, Option<Object>) + 'a;
 
 fn diff_config(old: &State, new: &State, emit: &mut Emit<'_>) {
-    if Arc::ptr_eq(&old.config, &new.config) {
+    if Arc::ptr_eq(&old.config, &new.config)
+        && Arc::ptr_eq(&old.previous_targets, &new.previous_targets)
+    {
         return;
     }
+    let (old_pools, new_pools) = (followed_pools(old), followed_pools(new));
     let (old, new) = (&old.config, &new.config);
     diff_maps(&old.zones, &new.zones, |_, one| Object::Zone(Arc::clone(one)), emit);
     diff_maps(&old.regions, &new.regions, |_, one| Object::Region(Arc::clone(one)), emit);
-    diff_maps(&old.pools, &new.pools, |_, one| Object::Pool(Arc::clone(one)), emit);
+    diff_maps(&old_pools, &new_pools, |_, one| Object::Pool(Arc::clone(one)), emit);
     diff_maps(&old.policies, &new.policies, |_, one| Object::Policy(Arc::clone(one)), emit);
     diff_maps(&old.names, &new.names, |_, one| Object::Name(Arc::clone(one)), emit);
     let places =
         |value: &Arc<Vec<_>>| (!value.is_empty()).then(|| Object::Places(Arc::clone(value)));
     emit(places(&old.places), places(&new.places));
+}
+
+/// Returns the pools with the targets that answers use. Observers receive these pools, so they need no knowledge of
+/// previous targets.
+fn followed_pools(state: &State) -> Cow<'_, BTreeMap<PoolId, Arc<Pool>>> {
+    let pools: &BTreeMap<PoolId, Arc<Pool>> = &state.config.pools;
+    if state.previous_targets.is_empty() {
+        return Cow::Borrowed(pools);
+    }
+    let followed =
+        pools.iter().map(|(id, pool)| (id.clone(), state.followed_pool(pool).into_owned()));
+    Cow::Owned(followed.collect())
 }
 
 /// Emits the changes outside the configuration.

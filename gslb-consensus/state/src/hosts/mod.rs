@@ -3,14 +3,17 @@
 //! The leader combines the nodes' lookup results and logs the changes ([`PutHosts`]). Names in the cluster's own zones
 //! are not stored here, because their addresses come from the configuration.
 
+mod previous;
 mod put_hosts;
 
+pub use previous::{NewHosts, PreviousTarget, PreviousTargets};
 pub use put_hosts::PutHosts;
 
 use crate::State;
+use gslb_model::endpoint::{ProbeAddress, ProbeHost};
 use gslb_model::host_name::HostName;
 use gslb_model::{DnsName, Endpoint, Pool, Target};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -26,10 +29,32 @@ impl State {
         }
     }
 
+    /// Returns whether an external host name has committed addresses.
+    pub fn resolves(&self, name: &DnsName) -> bool {
+        self.hosts.get(name).is_some_and(|addresses| !addresses.is_empty())
+    }
+
+    /// Returns the external host names whose addresses are needed: for answers, for probes, or to switch an endpoint
+    /// from its previous target.
+    pub fn hosts_in_use(&self) -> BTreeSet<DnsName> {
+        let mut names = self.config.foreign_names();
+        for previous in self.previous_targets.values() {
+            names.extend(previous.waits_for.iter().cloned());
+            if let Target::Alias(host) = &previous.target {
+                names.extend(self.config.foreign_name(host));
+            }
+            if let Some(ProbeAddress { address: ProbeHost::Name(host), .. }) = &previous.probe {
+                names.extend(self.config.foreign_name(host));
+            }
+        }
+        names
+    }
+
     /// Returns a pool in which each alias endpoint is replaced by its resolved addresses. An alias without known
     /// addresses is kept, so that its region stays in the pool.
     pub fn with_addresses(&self, pool: &Pool) -> Arc<Pool> {
         let expand = |endpoint: &Endpoint| {
+            let endpoint = &*self.followed(endpoint);
             let Target::Alias(host) = &endpoint.target else { return vec![endpoint.clone()] };
             let addresses = self.addresses_of(host).unwrap_or_default();
             if addresses.is_empty() {

@@ -4,7 +4,7 @@ use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -26,13 +26,21 @@ impl Change for PutHosts {
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
+        // A configuration that was committed after the leader chose the names to remove may use them again.
+        let removes = self.hosts.values().any(Option::is_none);
+        let in_use = match removes && state.generation >= Generation::FIFTEENTH {
+            true => state.hosts_in_use(),
+            false => BTreeSet::new(),
+        };
         let hosts = Arc::make_mut(&mut state.hosts);
         for (name, addresses) in &self.hosts {
             match addresses {
                 Some(addresses) => drop(hosts.insert(name.clone(), addresses.clone())),
+                None if in_use.contains(name) => {}
                 None => drop(hosts.remove(name)),
             }
         }
+        state.release_previous_targets();
         Ok(None)
     }
 }

@@ -12,7 +12,8 @@
 //!            the GeoIP rollouts, the resolved addresses of host names, the servers that load balancers
 //!            have up, the dynamic records, the keys for DNS updates, secondary servers and
 //!            secondary zones; written in generation 14
-//! format 13: the same, followed by the retention of the audit trail
+//! format 13: the same, followed by the retention of the audit trail,
+//!            the previous targets of endpoints
 //! ```
 
 use super::format_3::StateV3;
@@ -100,6 +101,7 @@ impl State {
         // `in_previous_format_if_lossless` must check every field that format 13 adds.
         if format >= FORMAT_13 {
             bytes = append(&self.audit_retention, bytes);
+            bytes = append(&self.previous_targets, bytes);
         }
         bytes
     }
@@ -150,6 +152,7 @@ impl State {
         }
         if format >= FORMAT_13 {
             state.audit_retention = take(body)?;
+            state.previous_targets = take(body)?;
         }
         check_generation(check_no_trailing_bytes(state, body)?)
     }
@@ -162,6 +165,7 @@ impl State {
         if self.generation == Generation::FIFTEENTH
             && self.audit_retention == AuditRetention::default()
             && [Rule::ProtectAnswers, Rule::ProbeFirst].iter().all(|rule| self.rule(rule).is_none())
+            && self.previous_targets.is_empty()
         {
             self.generation = Generation::FOURTEENTH;
             Arc::make_mut(&mut self.inverses).retain_known_in(Generation::FOURTEENTH);

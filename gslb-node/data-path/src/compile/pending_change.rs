@@ -18,6 +18,7 @@ pub fn has_same_structure(one: &State, other: &State) -> bool {
         && Arc::ptr_eq(&one.dynamic_records, &other.dynamic_records)
         && Arc::ptr_eq(&one.secondary_zones, &other.secondary_zones)
         && Arc::ptr_eq(&one.hosts, &other.hosts)
+        && Arc::ptr_eq(&one.previous_targets, &other.previous_targets)
         && Arc::ptr_eq(&one.dnssec, &other.dnssec)
         && Arc::ptr_eq(&one.latency.measured, &other.latency.measured)
         && one.places.active.files == other.places.active.files
@@ -67,6 +68,7 @@ pub fn with_zones_of(latest: &State, active: &State) -> Combined {
         dynamic_records: Arc::clone(&active.dynamic_records),
         secondary_zones: Arc::clone(&active.secondary_zones),
         hosts: Arc::clone(&active.hosts),
+        previous_targets: Arc::clone(&active.previous_targets),
         ..latest.clone()
     };
     if Arc::ptr_eq(&latest.config, &active.config) {

@@ -25,6 +25,7 @@ use crate::context::{Context, Principal};
 use crate::dnssec::Dnssec;
 use crate::features::Features;
 use crate::geoip::Geoip;
+use crate::hosts::HostNames;
 use crate::trial::admission::Admission;
 use gslb_model::document::parts::PartChecksums;
 use std::sync::{Arc, Mutex};
@@ -38,6 +39,7 @@ pub(crate) struct Changes {
     pub(super) capacity: Arc<Capacity>,
     pub(super) dnssec: Arc<Dnssec>,
     pub(super) geoip: Arc<Geoip>,
+    pub(super) host_names: Arc<HostNames>,
     pub(super) summaries: summaries::Summaries,
     /// Lock that lets only one memory-intensive request run at a time.
     large_request_lock: Arc<tokio::sync::Mutex<()>>,
@@ -58,6 +60,7 @@ impl Changes {
             capacity: Arc::clone(&features.capacity),
             dnssec: Arc::clone(&features.dnssec),
             geoip: Arc::clone(&features.geoip),
+            host_names: Arc::clone(&features.host_names),
             summaries: summaries::Summaries::default(),
             large_request_lock: Arc::default(),
             sums: Mutex::default(),

@@ -11,6 +11,7 @@ mod diff;
 mod dynamic_records;
 pub(crate) mod export;
 pub(crate) mod history;
+mod host_names;
 mod notes;
 mod removal;
 pub(crate) mod replace;

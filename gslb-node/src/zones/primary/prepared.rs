@@ -118,6 +118,7 @@ pub(crate) fn transfers_may_differ(old: &State, new: &State) -> bool {
         && Arc::ptr_eq(&old.weights, &new.weights)
         && Arc::ptr_eq(&old.overrides, &new.overrides)
         && Arc::ptr_eq(&old.hosts, &new.hosts)
+        && Arc::ptr_eq(&old.previous_targets, &new.previous_targets)
         && Arc::ptr_eq(&old.latency, &new.latency)
         && Arc::ptr_eq(&old.places, &new.places)
         && Arc::ptr_eq(&old.dnssec, &new.dnssec)

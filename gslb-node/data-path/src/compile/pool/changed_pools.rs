@@ -14,6 +14,7 @@ pub(in crate::compile) fn changed_pools(old: &State, new: &State) -> Option<BTre
     let is_comparable = Arc::ptr_eq(&old.config, &new.config)
         && Arc::ptr_eq(&old.latency.measured, &new.latency.measured)
         && old.hosts == new.hosts
+        && old.previous_targets == new.previous_targets
         && old.drills.running == new.drills.running;
     if !is_comparable {
         return None;

@@ -4,6 +4,7 @@ use crate::steer::classifier::regions_of;
 use crate::steer::{Basis, RegionStatus, Serving};
 use gslb_model::{Endpoint, EndpointId, Pool, Region, Target};
 use gslb_state::{EndpointState, State};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -32,8 +33,10 @@ impl PoolView {
 
     /// Like `new`, but replaces alias endpoints with their addresses if `is_resolved` is set.
     pub fn with_resolution(state: &State, pool: &Arc<Pool>, is_resolved: bool) -> Self {
-        let resolved = is_resolved.then(|| state.with_addresses(pool));
-        let pool = resolved.as_ref().unwrap_or(pool);
+        let pool = &*match is_resolved {
+            true => Cow::Owned(state.with_addresses(pool)),
+            false => state.followed_pool(pool),
+        };
         let with_states = |states| Self { is_resolved, ..Self::with_states(state, pool, states) };
         let view = with_states(state.endpoint_states(pool));
         let last = if view.is_up() { None } else { state.last_good(pool) };

@@ -6,7 +6,7 @@ use crate::context::{Operator, Result};
 use crate::control::changes::make::propose;
 use crate::control::changes::summaries::OMITTED;
 use crate::control::changes::{Changes, Turn};
-use crate::control::config::removal;
+use crate::control::config::{host_names, removal};
 use axum::Json;
 use gslb_api::{ConfigApplied, ConfigParams};
 
@@ -28,7 +28,7 @@ pub(super) async fn check_and_commit(
     // Checks that wait for the network run after the turn has ended, so that they delay no other request.
     drop(turn);
 
-    // CHECK hosts
+    let _lookups = host_names::resolve(changes, &mut candidate, params).await;
 
     // CHECK probe
 

@@ -7,7 +7,8 @@ use crate::context::consistency::config_revision;
 use crate::context::{ApiError, Operator, Result, now_ms};
 use crate::control::changes::safety_rule::freeze_warnings;
 use crate::control::changes::{Changes, Turn, plan};
-use crate::control::config::{dynamic_records, removal};
+use crate::control::config::{dynamic_records, host_names, removal};
+use crate::hosts::Lookups;
 use gslb_api::{ConfigApplied, ConfigParams};
 use gslb_model::moment::format_timestamps;
 use gslb_state::{Proposal, Reply, State};
@@ -32,7 +33,7 @@ pub(super) async fn preview(
     // Checks that wait for the network run after the turn has ended, so that they delay no other request.
     drop(turn);
 
-    // PREVIEW hosts
+    reply.notes.extend(host_names::notes(&candidate, &Lookups::default()));
 
     // PREVIEW probe
 

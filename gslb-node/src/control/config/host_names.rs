@@ -1,0 +1,43 @@
+//! Resolves the new host names of a configuration before the commit, and reports the endpoints that must wait.
+
+use super::replace::Candidate;
+use crate::control::changes::Changes;
+use crate::hosts::warnings::waiting_notes;
+use crate::hosts::{LOOKUP_TIMEOUT, Lookups, resolve_new};
+use gslb_api::ConfigParams;
+use gslb_state::hosts::NewHosts;
+use gslb_state::{Generation, State};
+use std::sync::Arc;
+
+/// Looks up the new host names of a configuration, adds their addresses to the proposal, and adds a note for each name
+/// that does not resolve. A revert never waits for lookups.
+pub(super) async fn resolve(
+    changes: &Changes,
+    candidate: &mut Candidate,
+    params: &ConfigParams,
+) -> Lookups {
+    let (before, next) = (&candidate.before, &candidate.put.config);
+    let lookups = match candidate.is_revert() {
+        true => Lookups::default(),
+        false => {
+            resolve_new(&changes.context, &changes.host_names, before, next, LOOKUP_TIMEOUT).await
+        }
+    };
+    if before.generation >= Generation::FIFTEENTH {
+        let forces_cnames = params.override_safety;
+        candidate.proposal.details.hosts = NewHosts { forces_cnames, ..lookups.details() };
+    }
+    let notes = notes(candidate, &lookups);
+    candidate.notes.extend(notes);
+    lookups
+}
+
+/// Returns a note for each host name that did not resolve, or that an endpoint would wait for.
+pub(super) fn notes(candidate: &Candidate, lookups: &Lookups) -> Vec<String> {
+    let before = &*candidate.before;
+    let mut after = State { config: Arc::clone(&candidate.put.config), ..before.clone() };
+    if before.generation >= Generation::FIFTEENTH {
+        candidate.proposal.details.hosts.apply(before, &mut after);
+    }
+    waiting_notes(&after, lookups)
+}

@@ -1,0 +1,199 @@
+//! Resolves the host names that a new configuration adds, before the configuration is proposed.
+
+use super::peers::{Answers, request_lookups};
+use super::resolver::{Answer, NO_ADDRESSES, NO_SUCH_NAME};
+use super::{HostNames, LookupResult, merge_lookups};
+use crate::context::Context;
+use futures::StreamExt;
+use gslb_model::{Config, DnsName, Endpoint, Pool, PoolId, Target};
+use gslb_state::hosts::NewHosts;
+use gslb_state::{Hosts, State};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// How long a change waits for the lookups of its new host names.
+pub(crate) const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum number of names that are looked up before a change. The nodes resolve the others after the commit.
+pub(super) const NEW_NAMES_MAX: usize = 200;
+
+/// The results of looking up the new host names of a configuration, by external name.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Lookups {
+    /// The addresses of the names that answers or probes need.
+    pub(crate) addresses: Hosts,
+    pub(crate) failures: BTreeMap<DnsName, LookupFailure>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct LookupFailure {
+    pub(crate) reason: String,
+    /// Whether a majority of the members found that the name has no addresses. A timeout is not certain.
+    pub(crate) is_certain: bool,
+}
+
+impl Lookups {
+    /// Returns the host name of an endpoint that did not resolve, if any.
+    pub(crate) fn failure_of(
+        &self,
+        config: &Config,
+        endpoint: &Endpoint,
+    ) -> Option<(&DnsName, &LookupFailure)> {
+        let targets = [endpoint.target.clone(), endpoint.probe_target()];
+        let mut names = targets.iter().filter_map(|target| foreign_name(config, target));
+        names.find_map(|name| self.failures.get_key_value(&name))
+    }
+
+    /// Returns the results in the form in which they are committed with the configuration.
+    pub(crate) fn details(&self) -> NewHosts {
+        let certain = self.failures.iter().filter(|(_, failure)| failure.is_certain);
+        let missing = certain.map(|(name, _)| name.clone()).collect();
+        NewHosts { addresses: self.addresses.clone(), missing, forces_cnames: false }
+    }
+}
+
+/// Has the reachable members look up the host names that `next` adds. Returns at once if there are none, and otherwise
+/// as soon as all names have resolved, all members have responded, or `within` has passed.
+pub(crate) async fn resolve_new(
+    context: &Context,
+    own: &HostNames,
+    before: &State,
+    next: &Config,
+    within: Duration,
+) -> Lookups {
+    let wanted = NewNames::find(before, next);
+    let names = wanted.to_look_up();
+    if names.is_empty() {
+        return Lookups::default();
+    }
+    let (mut pending, members) =
+        (request_lookups(context, own, &names, within), before.nodes.len());
+    let mut reports = Vec::new();
+    while let Some(report) = pending.next().await {
+        reports.extend(report);
+        if wanted.merge(&names, &reports, members).failures.is_empty() {
+            break;
+        }
+    }
+    wanted.merge(&names, &reports, members)
+}
+
+/// The external host names that a configuration adds.
+#[derive(Default)]
+struct NewNames {
+    /// The names whose addresses answers or probes need. Those that serve an existing steered name come first.
+    needed: Vec<DnsName>,
+    /// The targets of unmonitored CNAME endpoints that serve an existing steered name, each with an alias that the
+    /// steered name has had so far, if any.
+    cnames: BTreeMap<DnsName, Option<DnsName>>,
+}
+
+impl NewNames {
+    fn find(before: &State, next: &Config) -> Self {
+        let is_alias = |endpoint: &Endpoint| {
+            matches!(endpoint.target, Target::Alias(_))
+                || matches!(endpoint.probe_target(), Target::Alias(_))
+        };
+        if !next.endpoints().any(|(_, endpoint)| is_alias(endpoint)) {
+            return Self::default();
+        }
+        let old_pool =
+            |name: &DnsName| before.config.pools.get(&before.config.names.get(name)?.pool);
+        let mut replaced: BTreeMap<&PoolId, BTreeMap<&PoolId, &Pool>> = BTreeMap::new();
+        for name in next.names.values() {
+            if let Some(old) = old_pool(&name.name) {
+                replaced.entry(&name.pool).or_default().insert(&old.id, old);
+            }
+        }
+        // A name that is already in use but does not resolve must not slow down unrelated changes.
+        let mut seen = before.hosts_in_use();
+        let mut hosts = next.hosts_to_resolve();
+        hosts.sort_by_key(|(pool, ..)| !replaced.contains_key(&pool.id));
+        let names = hosts.iter().filter_map(|(_, _, host)| next.foreign_name(host));
+        let needed =
+            names.filter(|name| seen.insert(name.clone()) && !before.resolves(name)).collect();
+        let mut cnames = BTreeMap::new();
+        for (id, old_pools) in replaced {
+            let Some(pool) = next.pools.get(id) else { continue };
+            let old_endpoints = old_pools.values().flat_map(|old| &old.endpoints);
+            let old_names: BTreeSet<DnsName> = old_endpoints
+                .filter_map(|old| foreign_name(&before.config, &before.followed(old).target))
+                .collect();
+            let names = pool.endpoints.iter().filter_map(|it| foreign_name(next, &it.target));
+            let is_new = |name: &DnsName| {
+                !(old_names.contains(name) || seen.contains(name) || before.resolves(name))
+            };
+            cnames.extend(names.filter(is_new).map(|name| (name, old_names.first().cloned())));
+        }
+        Self { needed, cnames }
+    }
+
+    fn to_look_up(&self) -> BTreeSet<DnsName> {
+        let cnames = self.cnames.iter().flat_map(|(name, old)| old.iter().chain([name]));
+        self.needed.iter().chain(cnames).take(NEW_NAMES_MAX).cloned().collect()
+    }
+
+    /// Merges the answers of the members for the names that were `requested`.
+    fn merge(&self, requested: &BTreeSet<DnsName>, reports: &[Answers], members: usize) -> Lookups {
+        let mut lookups = Lookups::default();
+        for name in self.needed.iter().filter(|name| requested.contains(*name)) {
+            match merge_answers(name, reports, members) {
+                Ok(addresses) => drop(lookups.addresses.insert(name.clone(), addresses)),
+                Err(failure) => drop(lookups.failures.insert(name.clone(), failure)),
+            }
+        }
+        // Clients resolve a CNAME themselves, so one node that finds an address is proof enough.
+        let is_found = |name: &DnsName| merge_answers(name, reports, 1).is_ok();
+        for (name, old) in &self.cnames {
+            if requested.contains(name)
+                && !is_found(name)
+                && let Err(mut failure) = merge_answers(name, reports, members)
+            {
+                // If the old alias does not resolve either, the clients probably use other resolvers than the nodes.
+                failure.is_certain &= old.as_ref().is_none_or(is_found);
+                lookups.failures.insert(name.clone(), failure);
+            }
+        }
+        lookups
+    }
+}
+
+fn foreign_name(config: &Config, target: &Target) -> Option<DnsName> {
+    match target {
+        Target::Alias(host) => config.foreign_name(host),
+        Target::Address(_) => None,
+    }
+}
+
+/// Returns the addresses of a name, by the same rules as for the periodic lookups.
+fn merge_answers(
+    name: &DnsName,
+    reports: &[Answers],
+    members: usize,
+) -> Result<Vec<std::net::IpAddr>, LookupFailure> {
+    let answers = || reports.iter().filter_map(|report| report.get(name));
+    let result = |answer: &Answer| match answer {
+        Answer::Addresses { addresses, .. } => {
+            Some(LookupResult { now: addresses.clone(), ..LookupResult::default() })
+        }
+        _ => None,
+    };
+    let results: Vec<LookupResult> = answers().filter_map(result).collect();
+    if let Some(addresses) = merge_lookups(None, &results.iter().collect::<Vec<_>>(), members) {
+        return Ok(addresses);
+    }
+    let reason = answers().find_map(|answer| match answer {
+        Answer::Addresses { .. } => None,
+        Answer::NxDomain => Some(NO_SUCH_NAME),
+        Answer::NoData => Some(NO_ADDRESSES),
+        Answer::Failed(reason) => Some(reason.as_str()),
+    });
+    let otherwise = match results.is_empty() {
+        true => "the resolvers did not respond in time",
+        false => "no two nodes got the same address",
+    };
+    let negative = answers().filter(|answer| matches!(answer, Answer::NxDomain | Answer::NoData));
+    Err(LookupFailure {
+        reason: reason.unwrap_or(otherwise).to_owned(),
+        is_certain: negative.count() * 2 > members,
+    })
+}
