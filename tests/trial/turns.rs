@@ -28,9 +28,6 @@ const FLAPPING_EXTRA_TRANSITIONS: usize = 2;
 /// mass-failure brake may revert the first failures, and apply them again when it is released.
 const MASS_FAILURE_TRANSITIONS: usize = 6;
 
-/// The text in a transition's reason that marks it as caused by the mass-failure brake.
-const BRAKE: &str = "the brake";
-
 #[derive(Default)]
 pub(crate) struct Transitions {
     seen: BTreeMap<(u64, String), Transition>,
@@ -41,7 +38,8 @@ pub(crate) struct Transitions {
 struct Transition {
     at_ms: u64,
     up: bool,
-    reason: String,
+    /// Whether the endpoint counts as up only because of the mass-failure brake.
+    is_held: bool,
 }
 
 impl Transitions {
@@ -63,8 +61,8 @@ impl Transitions {
         };
         let known = Transition {
             at_ms: turn["at_ms"].as_u64().unwrap_or(0),
-            up: turn["up"] == true,
-            reason: turn["reason"].as_str().unwrap_or_default().to_owned(),
+            up: turn["up"] == true || turn["failing"] == true,
+            is_held: turn["failing"] == true,
         };
         if self.seen.insert((index, id.to_owned()), known.clone()).is_some() {
             return;
@@ -75,7 +73,7 @@ impl Transitions {
             return;
         }
         board.tally.note(if known.up { "health changed to up" } else { "health changed to down" });
-        if known.reason.contains(BRAKE) {
+        if known.is_held {
             board.tally.note("health changed by the brake");
         }
         let explains = |cause: &Cause| {
@@ -104,7 +102,7 @@ impl Transitions {
                 .filter(|((_, owner), _)| *owner == id)
                 .map(|(_, turn)| turn)
                 .collect();
-            let by_brake = transitions.iter().filter(|turn| turn.reason.contains(BRAKE)).count();
+            let by_brake = transitions.iter().filter(|turn| turn.is_held).count();
             let explained: usize = causes
                 .iter()
                 .filter(|cause| cause.endpoint == endpoint)

@@ -3,7 +3,8 @@
 //! Clients interpret the wording of a node's messages here and nowhere else. Nodes build those messages from the
 //! constants below, which must not change.
 
-use crate::{ErrorBody, ErrorCode, ExplainedEndpoint};
+use crate::{ErrorBody, ErrorCode, ExplainedEndpoint, TurnLine};
+use gslb_state::health::is_brake_reason;
 
 /// The text that follows the name of an expired certificate or secondary zone in a warning.
 pub const HAS_EXPIRED: &str = "has expired";
@@ -38,6 +39,11 @@ pub fn is_failing(endpoint: &ExplainedEndpoint) -> bool {
     endpoint.state.starts_with(FAILING)
 }
 
+/// Returns whether an older node reports an endpoint as up that only the mass-failure brake keeps in the answers.
+pub fn is_held_by_brake(transition: &TurnLine) -> bool {
+    transition.up && is_brake_reason(&transition.reason)
+}
+
 /// Splits a warning into the problem and the `gslbctl` command that it recommends, if any.
 pub fn split_command(warning: &str) -> (&str, Option<String>) {
     match warning.split_once(": gslbctl ") {
@@ -59,6 +65,18 @@ mod tests {
         let command = Some("gslbctl unfreeze".to_owned());
         assert_eq!(split_command("web is frozen: gslbctl unfreeze"), ("web is frozen", command));
         assert_eq!(split_command("fra is down"), ("fra is down", None));
+    }
+
+    #[test]
+    fn reads_released_transition_of_the_brake() {
+        let state = |reason: &str| {
+            let line = serde_json::json!({ "index": 1, "at_ms": 1, "endpoint": "a", "up": true, "ups": 0, "downs": 1,
+                "reason": reason });
+            serde_json::from_value::<TurnLine>(line).unwrap().state().as_str()
+        };
+        assert_eq!(state("health is frozen: too many endpoints failed at once"), "failing");
+        assert_eq!(state("the brake: too much of every region fell at once"), "failing");
+        assert_eq!(state("HTTP 200"), "up");
     }
 
     #[test]

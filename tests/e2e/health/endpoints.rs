@@ -138,7 +138,7 @@ fn failure_of_largest_region_does_not_engage_brake() {
     servers[1].answer_with(500);
     cluster.wait_for_answer(&ALL, &www, steers_to(2));
     let transitions = cluster.operator.json("health --history")["turns"].to_string();
-    assert!(!transitions.contains("the brake"), "{transitions}");
+    assert!(!transitions.contains("failing"), "{transitions}");
 }
 
 /// Returns, for each endpoint, the IDs of the nodes that vote on it.

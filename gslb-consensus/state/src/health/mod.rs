@@ -39,5 +39,5 @@ pub use probing_nodes::ProbingNodes;
 pub use put_server_shares::PutServerShares;
 pub use report_failures::ReportFailures;
 pub use report_health::Report;
-pub use transitions::{HealthTransition, HealthTransitions};
+pub use transitions::{HealthTransition, HealthTransitions, is_brake_reason};
 pub use votes::{Health, HealthTable, ProbingNode, Vote};

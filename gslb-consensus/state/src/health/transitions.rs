@@ -1,11 +1,23 @@
 //! The latest health transitions, each with its reason.
 
 use crate::audit::push_newest;
+use crate::{Generation, State};
 use gslb_model::EndpointId;
 use gslb_model::limits::HEALTH_TRANSITIONS_MAX;
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+
+/// The reason that marks a transition as caused by the mass-failure brake. Stored transitions have no other marker, so
+/// this text and [`OLD_BRAKE_REASON`] are part of the state format and must not change.
+pub(super) const BRAKE_REASON: &str = "health is frozen: too many endpoints failed at once";
+/// The same marker before format generation 13.
+pub(super) const OLD_BRAKE_REASON: &str = "the brake: too much of every region fell at once";
+
+/// Returns whether the reason of a transition is the marker of the mass-failure brake.
+pub fn is_brake_reason(reason: &str) -> bool {
+    reason == BRAKE_REASON || reason == OLD_BRAKE_REASON
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthTransition {
@@ -13,11 +25,19 @@ pub struct HealthTransition {
     pub index: u64,
     pub at_ms: u64,
     pub endpoint: EndpointId,
+    /// The committed health after the transition. See [`Self::is_held`].
     pub up: bool,
     /// Number of up votes and number of down votes from live probing nodes.
     pub votes: (u16, u16),
     /// The reason given by the newest deciding vote, or a note that the mass-failure brake caused the transition.
     pub reason: String,
+}
+
+impl HealthTransition {
+    /// Returns whether the endpoint fails its health checks, and counts as up only because of the mass-failure brake.
+    pub fn is_held(&self) -> bool {
+        self.up && is_brake_reason(&self.reason)
+    }
 }
 
 /// The latest transitions, oldest first.
@@ -33,11 +53,89 @@ impl HealthTransitions {
     pub fn newest(&self) -> impl Iterator<Item = &HealthTransition> {
         self.0.iter().rev().map(AsRef::as_ref)
     }
+
+    /// Returns the endpoints whose newest transition [is held](HealthTransition::is_held).
+    fn held(&self) -> BTreeSet<EndpointId> {
+        let mut held = BTreeSet::new();
+        for transition in &self.0 {
+            if transition.is_held() {
+                held.insert(transition.endpoint.clone());
+            } else {
+                held.remove(&transition.endpoint);
+            }
+        }
+        held
+    }
+}
+
+impl State {
+    /// Records the failures and recoveries among `touched` that leave the committed health unchanged because of the
+    /// mass-failure brake. Records nothing before format generation 15, because older members would diverge.
+    pub(super) fn record_held_transitions(&mut self, touched: &BTreeSet<EndpointId>) {
+        if self.generation < Generation::FIFTEENTH || touched.is_empty() {
+            return;
+        }
+        let (held, config) = (self.health_transitions.held(), Arc::clone(&self.config));
+        if held.is_empty() && self.brakes.pools.is_empty() {
+            return;
+        }
+        for id in touched {
+            let pool = config.endpoint(id).map(|(pool, _)| pool);
+            let monitor = pool.and_then(|pool| config.monitors.get(pool.monitor.as_ref()?));
+            let Some(monitor) = monitor.filter(|_| self.health.is_up(id)) else { continue };
+            // A held endpoint that passes has recovered. Any other endpoint that fails is held from now on.
+            if self.voted_health(id, monitor) == Some(held.contains(id)) {
+                let transition = self.transition(id, true, monitor);
+                Arc::make_mut(&mut self.health_transitions).add(transition);
+            }
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::bench::Bench;
+    use crate::health::verdict_tests::{ALL, traffic};
+
+    /// Returns the transitions of an endpoint as words, oldest first.
+    fn history(bench: &Bench, endpoint: &str) -> Vec<&'static str> {
+        let all = bench.state.health_transitions.0.iter();
+        let own = all.filter(|transition| transition.endpoint.as_str() == endpoint);
+        own.map(|transition| match (transition.is_held(), transition.up) {
+            (true, _) => "held",
+            (false, true) => "up",
+            (false, false) => "down",
+        })
+        .collect()
+    }
+
+    /// Fails two regions and then the third, which engages the mass-failure brake. All endpoints then recover.
+    fn outage_and_recovery(generation: Generation) -> Bench {
+        let mut bench = Bench::new(generation, 1, &traffic("", ""));
+        bench.vote(1, true, &ALL);
+        bench.vote(1, false, &ALL[..4]);
+        bench.vote(1, false, &ALL[4..]);
+        bench.vote(1, false, &ALL);
+        bench.vote(1, true, &ALL);
+        bench
+    }
+
+    #[test]
+    fn held_endpoints_are_up_only_after_they_recover() {
+        let bench = outage_and_recovery(Generation::NEWEST);
+        assert_eq!(history(&bench, "fra-1"), ["up", "down", "held", "up"]);
+        assert_eq!(history(&bench, "sin-1"), ["up", "held", "up"]);
+    }
+
+    #[test]
+    fn older_generations_record_only_changes_of_committed_health() {
+        for generation in [Generation::SECOND, Generation::FOURTEENTH] {
+            let bench = outage_and_recovery(generation);
+            assert_eq!(history(&bench, "fra-1"), ["up", "down", "held"]);
+            assert_eq!(history(&bench, "sin-1"), ["up"]);
+        }
+    }
 
     #[test]
     fn oldest_transitions_are_evicted() {

@@ -1,5 +1,6 @@
 //! The votes of probing nodes and the committed health derived from them.
 
+use super::transitions::{BRAKE_REASON, OLD_BRAKE_REASON};
 use crate::{Generation, HealthTransition, State};
 use gslb_model::{Check, Config, EndpointId, Monitor, Pool, PoolId};
 use serde::{Deserialize, Serialize};
@@ -144,6 +145,7 @@ impl State {
         for (pool, endpoints) in by_pool.into_values() {
             self.recompute_pool_health(pool, endpoints);
         }
+        self.record_held_transitions(touched);
     }
 
     /// Recomputes the committed health of the given endpoints of one pool from their votes.
@@ -207,20 +209,19 @@ impl State {
         self.update_dispute(endpoint);
     }
 
-    fn transition(&self, endpoint: &EndpointId, up: bool, monitor: &Monitor) -> HealthTransition {
+    pub(super) fn transition(
+        &self,
+        endpoint: &EndpointId,
+        up: bool,
+        monitor: &Monitor,
+    ) -> HealthTransition {
         let counted: Vec<(u64, &Vote)> = self.live_votes(endpoint).collect();
         // If the change contradicts the votes, the mass-failure brake caused it.
         let is_against = self.voted_health(endpoint, monitor) == Some(!up);
         let supporting = counted.iter().filter(|(_, vote)| vote.up == up && !is_against);
         let newest = supporting.max_by_key(|(node, vote)| (vote.since_ms, *node));
         let reason = newest.map_or_else(
-            || {
-                worded!(
-                    self.generation,
-                    "health is frozen: too many endpoints failed at once",
-                    "the brake: too much of every region fell at once"
-                )
-            },
+            || worded!(self.generation, "{BRAKE_REASON}", "{OLD_BRAKE_REASON}"),
             |(_, vote)| vote.reason.clone(),
         );
         let count = |up: bool| {

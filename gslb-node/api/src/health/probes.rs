@@ -1,6 +1,6 @@
 //! Probe measurements, health transitions, frozen verdicts and heartbeats.
 
-use crate::{Consistency, ReadLabel, revision};
+use crate::{Consistency, HealthState, ReadLabel, released_text, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
@@ -127,12 +127,27 @@ pub struct TurnLine {
     pub endpoint: String,
     /// Whether the endpoint is up after the transition.
     pub up: bool,
+    /// Whether the endpoint fails its health checks, but the mass-failure brake keeps it in the answers. `up` is then
+    /// false. Older releases omit this field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub failing: bool,
     /// The number of probing nodes that voted up.
     pub ups: u16,
     /// The number of probing nodes that voted down.
     pub downs: u16,
     /// The reason given by the most recent deciding vote.
     pub reason: String,
+}
+
+impl TurnLine {
+    /// Returns the state of the endpoint after the transition: up, failing or down.
+    pub fn state(&self) -> HealthState {
+        match self.up {
+            _ if self.failing || released_text::is_held_by_brake(self) => HealthState::Failing,
+            true => HealthState::Up,
+            false => HealthState::Down,
+        }
+    }
 }
 
 /// The response to `POST /v1/pulses/{endpoint}`.

@@ -5,7 +5,9 @@ use crate::print::{Output, Tone, format_timestamps, utc};
 use crate::read::Read;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{AuditLine, AuditParams, AuditReply, ReadParams, StatusReply, TurnLine, TurnsReply};
+use gslb_api::{
+    AuditLine, AuditParams, AuditReply, HealthState, ReadParams, StatusReply, TurnLine, TurnsReply,
+};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -41,6 +43,8 @@ pub struct Events {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Kind {
     Up,
+    /// The endpoint fails its health checks, but the mass-failure brake keeps it in the answers.
+    Failing,
     Down,
     Change,
     Warning,
@@ -56,7 +60,8 @@ pub(crate) struct Event {
 
 /// Describes how many nodes voted for a health transition, and their reason.
 pub(crate) fn votes(transition: &TurnLine) -> String {
-    let agree = if transition.up { transition.ups } else { transition.downs };
+    let agree =
+        if transition.state() == HealthState::Up { transition.ups } else { transition.downs };
     format!("{agree} of {} nodes: {}", transition.ups + transition.downs, transition.reason)
 }
 
@@ -133,8 +138,12 @@ pub(crate) async fn observe(
     );
     let transitions = transitions?.turns.into_iter().map(|transition| Event {
         at_ms: transition.at_ms,
-        kind: if transition.up { Kind::Up } else { Kind::Down },
-        what: format!("{} is {}", transition.endpoint, if transition.up { "up" } else { "down" }),
+        kind: match transition.state() {
+            HealthState::Up => Kind::Up,
+            HealthState::Failing => Kind::Failing,
+            _ => Kind::Down,
+        },
+        what: format!("{} is {}", transition.endpoint, transition.state()),
         detail: votes(&transition),
     });
     let changes = audit?.entries.into_iter().map(|record| Event {
@@ -167,7 +176,7 @@ fn print_event(event: &Event, time: &str, output: Output) -> Result<()> {
     }
     let tone = match event.kind {
         Kind::Up => Tone::Good,
-        Kind::Down => Tone::Bad,
+        Kind::Failing | Kind::Down => Tone::Bad,
         Kind::Warning => Tone::Warn,
         Kind::Change => Tone::Plain,
     };

@@ -4,7 +4,7 @@ use crate::Result;
 use crate::client::Client;
 use crate::print::{Cell, Output, Table, Tone, utc};
 use crate::read::print_staleness;
-use gslb_api::{ReadParams, TurnsReply};
+use gslb_api::{HealthState, ReadParams, TurnsReply};
 
 /// Prints the committed health transitions, with their votes and reasons.
 pub(super) async fn history(client: &Client, params: ReadParams, output: Output) -> Result<()> {
@@ -14,12 +14,13 @@ pub(super) async fn history(client: &Client, params: ReadParams, output: Output)
         let mut table =
             Table::new(&headings).optional(&["VOTES"]).if_empty("no health transitions");
         for transition in &reply.turns {
-            let (tone, word) = if transition.up { (Tone::Good, "up") } else { (Tone::Bad, "down") };
+            let state = transition.state();
+            let tone = if state == HealthState::Up { Tone::Good } else { Tone::Bad };
             let votes = format!("{} up, {} down", transition.ups, transition.downs);
             table.row(&[
                 &utc(transition.at_ms),
                 &transition.endpoint,
-                &Cell::new(tone, word),
+                &Cell::new(tone, state.as_str()),
                 &votes,
                 &transition.reason,
             ]);

@@ -162,7 +162,7 @@ fn draw_warnings_and_events(frame: &mut Frame<'_>, area: Rect, facts: &ClusterDa
     let event = |event: &crate::show::events::Event| {
         let tone = match event.kind {
             Kind::Up => Color::Green,
-            Kind::Down => Color::Red,
+            Kind::Failing | Kind::Down => Color::Red,
             Kind::Change | Kind::Warning => Color::Reset,
         };
         let time = Span::styled(format!("{}  ", minute(event.at_ms)), DIM);

@@ -11,8 +11,8 @@ use gslb_api::{
 use gslb_state::Revision;
 use std::collections::BTreeSet;
 
-/// The time window, in ms, within which health transitions are merged into one event. Transitions to up are never
-/// merged with transitions to down.
+/// The time window, in ms, within which health transitions are merged into one event. Transitions to different
+/// states are never merged.
 const MERGE_WINDOW_MS: u64 = 3_000;
 /// Maximum number of endpoints that one event lists by name.
 const NAMED_ENDPOINTS_MAX: usize = 3;
@@ -81,8 +81,9 @@ fn change(record: &AuditLine, can_undo: bool) -> EventLine {
 
 /// Converts health transitions to events, merging transitions that happened at about the same time.
 pub(super) fn transitions(lines: &[TurnLine]) -> Vec<EventLine> {
-    let is_together =
-        |a: &TurnLine, b: &TurnLine| a.up == b.up && a.at_ms.abs_diff(b.at_ms) < MERGE_WINDOW_MS;
+    let is_together = |a: &TurnLine, b: &TurnLine| {
+        a.state() == b.state() && a.at_ms.abs_diff(b.at_ms) < MERGE_WINDOW_MS
+    };
     let event = |group: &[TurnLine]| {
         let first = group.first()?;
         let named: Vec<&str> =
@@ -92,10 +93,10 @@ pub(super) fn transitions(lines: &[TurnLine]) -> Vec<EventLine> {
             more => format!(" and {more} more"),
         };
         let verb = if group.len() == 1 { "is" } else { "are" };
-        let (state, mark) = if first.up { ("up", Mark::Up) } else { ("down", Mark::Down) };
+        let state = first.state();
         Some(EventLine {
             at_ms: first.at_ms,
-            mark,
+            mark: Mark::of(state),
             what: format!("{}{more} {verb} {state}", named.join(", ")),
             detail: events::votes(first),
             undo: None,
@@ -115,12 +116,14 @@ mod tests {
             at_ms,
             endpoint: endpoint.to_owned(),
             up,
+            failing: false,
             ups: u16::from(up) * 3,
             downs: u16::from(!up) * 3,
             reason: "connection refused".to_owned(),
         };
         let lines = [
             transition("a", true, 90_000),
+            TurnLine { failing: true, ..transition("a", false, 11_000) },
             transition("a", false, 10_000),
             transition("b", false, 9_000),
             transition("c", false, 9_000),
@@ -128,6 +131,6 @@ mod tests {
             transition("e", false, 1_000),
         ];
         let texts: Vec<String> = transitions(&lines).into_iter().map(|event| event.what).collect();
-        assert_eq!(texts, ["a is up", "a, b, c and 1 more are down", "e is down"]);
+        assert_eq!(texts, ["a is up", "a is failing", "a, b, c and 1 more are down", "e is down"]);
     }
 }
