@@ -32,7 +32,8 @@ groups:
           description: "Too few of the pool's endpoints in this region pass their health checks. The region's clients are sent to other regions."
           runbook: docs/incidents.md
       - alert: GslbNoQuorum
-        expr: "min by (job, cluster) (gslb_raft_quorum_age_seconds) > 15 or max by (job, cluster) (gslb_raft_leader_known) == 0"
+        # Nodes of older releases have no quorum age until they first see a quorum.
+        expr: "min by (job, cluster) (gslb_raft_quorum_age_seconds) > 15 or max by (job, cluster) (gslb_raft_leader_known) == 0 or (count by (job, cluster) (gslb_raft_leader_known) unless count by (job, cluster) (gslb_raft_quorum_age_seconds))"
         for: 30s
         labels:
           severity: critical
@@ -92,7 +93,7 @@ groups:
           severity: warning
         annotations:
           summary: "Region {{ $labels.region }} is shedding part of its traffic"
-          description: "The region's full traffic would exceed its capacity."
+          description: "The region's full traffic would exceed its capacity, or its load balancers exceed their limits."
           runbook: docs/capacity.md
       - alert: GslbHealthFrozen
         expr: "max by (job, cluster, pool) (gslb_health_frozen) == 1"
@@ -163,7 +164,7 @@ groups:
           severity: critical
         annotations:
           summary: "The DNSSEC signatures of node {{ $labels.instance }} expire in {{ $value | humanizeDuration }}"
-          description: "Validating resolvers will then reject the node's answers. Signatures are normally renewed every 3 days. Check the node's log and clock."
+          description: "Validating resolvers will then reject the node's answers. Signatures are normally renewed every 3 days. Check the node's log and clock. At 0 s, the node may lack the cluster key: see `gslbctl status`."
           runbook: docs/dnssec.md
       - alert: GslbSecondaryZoneStale
         expr: 'max by (job, cluster, state) (gslb_secondary_zones{state!="current"}) > 0'

@@ -14,7 +14,9 @@ pub(crate) fn write_capacities(state: &State, out: &mut Exposition<'_>) -> fmt::
     let help = "Declared capacity of a region, in answers per second";
     out.gauges("region_capacity_answers", help, by("region", limits))?;
     let kept = |region: &RegionId| f64::from(state.load_shedding_share(region)) / 1_000.0;
-    let kept = declared().map(|region| (&region.id, kept(&region.id)));
+    let regions = state.config.regions.values();
+    let limited = regions.filter(|region| region.capacity.is_some() || region.limits.is_some());
+    let kept = limited.map(|region| (&region.id, kept(&region.id)));
     let help = "Fraction of its traffic that a region keeps under load shedding; 1 means all";
     out.gauges("region_kept_ratio", help, by("region", kept))
 }
@@ -53,4 +55,36 @@ pub(crate) fn write_balancers(
         out.gauges(&format!("region_{name}"), help, by("region", values))?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::declared;
+    use crate::telemetry::{Metrics, Source};
+    use std::sync::Arc;
+
+    struct Capacities(State);
+
+    impl Source for Capacities {
+        fn read(&self, out: &mut Exposition<'_>) -> fmt::Result {
+            write_capacities(&self.0, out)
+        }
+    }
+
+    #[test]
+    fn region_with_limits_but_no_capacity_reports_load_shedding() {
+        let mut state = declared(
+            r#"
+regions = [{ id = "fra", limits = { connections = 100 } }]
+monitors = [{ id = "m", kind = "haproxy", port = 8404 }]
+pools = [{ id = "web", monitor = "m", endpoints = [{ id = "a", region = "fra", address = "192.0.2.1" }] }]
+"#,
+        );
+        Arc::make_mut(&mut state.load_shedding).insert("fra".parse().unwrap(), 700);
+        let metrics = Metrics::default();
+        metrics.attach(Box::new(Capacities(state)));
+        let text = metrics.encode();
+        assert!(text.contains("gslb_region_kept_ratio{region=\"fra\"} 0.7"), "{text}");
+    }
 }

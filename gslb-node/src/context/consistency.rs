@@ -44,13 +44,10 @@ impl Context {
 /// leader contacts its quorum several times in this period.
 pub(crate) const QUORUM_AGE_MS_MAX: u64 = 8_000;
 
+/// Returns whether this node lacks a recent confirmation of a quorum. Returns true before the first confirmation,
+/// because a restarted node reports the stored leader even if that leader is gone.
 pub(crate) fn has_lost_quorum(raft: &RaftStatus) -> bool {
-    raft.leader.is_none() || raft.quorum_age_ms.is_some_and(|ms| ms > QUORUM_AGE_MS_MAX)
-}
-
-/// Returns whether this node has had recent confirmation of a quorum. Returns false before the first confirmation.
-pub(crate) fn has_recent_quorum(raft: &RaftStatus) -> bool {
-    !has_lost_quorum(raft) && raft.quorum_age_ms.is_some()
+    raft.leader.is_none() || raft.quorum_age_ms.is_none_or(|ms| ms > QUORUM_AGE_MS_MAX)
 }
 
 impl Context {
@@ -62,7 +59,7 @@ impl Context {
             let links = self.heartbeats.link_states(state.nodes.keys().copied());
             links.values().any(|link| link.missed == Some(Miss::Removed))
         };
-        state.has_removed(self.node_id()) || (!has_recent_quorum(&raft) && is_refused())
+        state.has_removed(self.node_id()) || (has_lost_quorum(&raft) && is_refused())
     }
 }
 

@@ -57,10 +57,12 @@ impl Dnssec {
         (served > 0).then_some(served)
     }
 
-    pub(crate) fn write_metrics(&self, out: &mut Exposition<'_>) -> fmt::Result {
+    pub(crate) fn write_metrics(&self, state: &State, out: &mut Exposition<'_>) -> fmt::Result {
         let left = self.keys.report().map(|report| report.ends_in_s as f64);
-        let help =
-            "Time until the first signatures of signed zones expire; they are renewed every 3 days";
+        // A zone without its key has no signatures, and the report does not cover that zone.
+        let left = self.zones_without_key(state).map(|_| 0.0).or(left);
+        let help = "Time until the first signatures of signed zones expire; they are renewed every 3 days. 0 if a zone \
+                    cannot be signed";
         out.gauge("dnssec_signatures_left_seconds", help, left)
     }
 }

@@ -264,6 +264,9 @@ pub(crate) mod tests {
             alarms[0].contains("2 of 3 voters are reachable, so an election is in progress"),
             "{alarms:?}"
         );
+        cluster.raft.quorum_age_ms = None;
+        let alarms = cluster.alarms();
+        assert!(alarms[0].starts_with("no quorum since this node started"), "{alarms:#?}");
         let mut old = TestCluster::new(3);
         old.raft.quorum_age_ms = Some(9_000);
         let alarms = old.alarms();

@@ -1,14 +1,18 @@
 //! Metrics of Raft, replication to observers, and the format generation.
 
+use crate::context::Context;
 use crate::telemetry::{Exposition, by};
 use gslb_consensus::raft::{Cluster, Role};
 use gslb_state::Generation;
 use std::fmt;
 
-pub(crate) fn write_raft(cluster: &Cluster, out: &mut Exposition<'_>) -> fmt::Result {
+pub(crate) fn write_raft(context: &Context, out: &mut Exposition<'_>) -> fmt::Result {
+    let cluster = &context.cluster;
     let status = cluster.status();
     let voters = status.members.iter().filter(|member| member.voter).count();
-    let (has_leader, is_halted) = (status.leader.is_some(), status.halted.is_some());
+    // After a restart, Raft reports the stored leader even if that leader is gone.
+    let has_leader = status.leader.is_some() && status.quorum_age_ms.is_some();
+    let is_halted = status.halted.is_some();
     for (name, help, value) in [
         ("raft_leader", "1 on the leader", f64::from(status.role == Role::Leader)),
         ("raft_leader_known", "1 while a leader is known", has_leader.into()),
@@ -49,7 +53,9 @@ pub(crate) fn write_raft(cluster: &Cluster, out: &mut Exposition<'_>) -> fmt::Re
         out.counter("feed_resyncs", help, feed.resyncs)?;
     }
     let age = status.quorum_age_ms.map(|ms| ms as f64 / 1_000.0);
-    out.gauge("raft_quorum_age_seconds", "Time since this node last saw a quorum", age)
+    let age = age.unwrap_or_else(|| context.started.elapsed().as_secs_f64());
+    let help = "Time since this node last saw a quorum, or since its start if it has seen none";
+    out.gauge("raft_quorum_age_seconds", help, age)
 }
 
 pub(crate) fn write_generation(cluster: &Cluster, out: &mut Exposition<'_>) -> fmt::Result {

@@ -29,6 +29,10 @@ impl Members<'_> {
                     "no quorum for {seconds} s, as seen from this node: {meanwhile}. {advice}"
                 ))
             }
+            None => {
+                let advice = self.recovery_advice(&lost, voters);
+                Some(format!("no quorum since this node started: {meanwhile}. {advice}"))
+            }
             _ if lost.is_empty() => None,
             _ => Some(self.margin(&lost, voters)),
         }

@@ -24,12 +24,12 @@ impl Source for FeatureMetrics {
         dns::metrics::write(&features.dns, out)?;
         self.state(out)?;
         health::metrics::write_probes(&features.probes, out)?;
-        members::metrics::write_raft(&features.context.cluster, out)?;
+        members::metrics::write_raft(&features.context, out)?;
         members::metrics::write_generation(&features.context.cluster, out)?;
         features.geoip.write_metrics(out)?;
         features.backups.write_metrics(out)?;
         features.anycast.write_metrics(out)?;
-        features.dnssec.write_metrics(out)?;
+        features.dnssec.write_metrics(&features.context.cluster.state(), out)?;
         features.zones.write_metrics(out)?;
         let report = features.certificates.borrow().clone();
         certificates::write_metrics(report, out)
