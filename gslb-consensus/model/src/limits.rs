@@ -167,6 +167,14 @@ pub const APPLIED_MAX: usize = 50;
 /// Maximum total size of the rollback data for applied configurations, in bytes. The newest entry is kept regardless of
 /// its size.
 pub const APPLIED_BYTES_MAX: usize = 16 << 20;
+/// Maximum time from a change to a failure that `status` attributes to the change, in ms (10 minutes).
+pub const SUSPECT_ONSET_MS: u64 = 600_000;
+/// Time for which `status` names a change after which answers got worse, in ms (1 h).
+pub const SUSPECT_MS: u64 = 3_600_000;
+/// Maximum number of removed nodes whose addresses are kept, to check the NS records.
+pub const FORMER_NODES_MAX: usize = 100;
+/// Time for which NS records are compared with the addresses of a removed node, in ms (30 days).
+pub const FORMER_NODE_MS: u64 = 30 * 24 * 3_600_000;
 /// Maximum number of changes to weights, overrides, rules, schedules and users that can be undone.
 pub const INVERSES_MAX: usize = 200;
 /// Maximum number of DNS updates that can be undone, counted separately from other changes.

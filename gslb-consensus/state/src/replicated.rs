@@ -7,6 +7,7 @@ use crate::geoip::GeoIpRollouts;
 use crate::history::{AppliedConfigs, Inverses};
 use crate::hosts::PreviousTargets;
 use crate::latency::Latency;
+use crate::nodes::FormerNodes;
 use crate::records::DynamicRecords;
 use crate::secondaries::{Secondaries, TransferDigests};
 use crate::secondary_zones::SecondaryZones;
@@ -119,6 +120,8 @@ pub struct State {
     pub transfer_digests: Arc<TransferDigests>,
     #[serde(skip)]
     pub secondary_zones: Arc<SecondaryZones>,
+    #[serde(skip)]
+    pub former_nodes: Arc<FormerNodes>,
     /// Whether an observer has skipped the large objects of the feed, such as zones. Snapshots do not store this.
     #[serde(skip)]
     pub is_partial: bool,

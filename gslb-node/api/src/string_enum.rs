@@ -110,8 +110,8 @@ mod tests {
         assert_released(
             WarningCode::KNOWN,
             "node, all_down, build_failed, secondary_zone, host_names, parent_ds, \
-             verdicts_frozen, region_out, names_stay, family_out, region_left, tier_short, \
-             capacity, rate_limited, forced_up, anycast, freeze, drill, probes_paused, \
+             verdicts_frozen, suspect_change, region_out, names_stay, family_out, region_left, tier_short, \
+             capacity, rate_limited, forced_up, name_server, anycast, freeze, drill, probes_paused, \
              drill_skipped, override, old_weight, secret_headers, vantage_out, probes_differ, \
              places_missing, places_refused, places_differ, late_build, over_budget, observer, \
              secondary, zone_keys, certificate",

@@ -89,7 +89,12 @@ pub(crate) fn pause_warnings(state: &State, now_ms: u64) -> Vec<String> {
     state.probe_pauses.iter().map(warning).collect()
 }
 
-pub(crate) fn frozen_alarms(state: &State) -> Vec<String> {
+/// Returns a warning for each frozen pool. `suspect` names the recent change after which a pool got worse, together with
+/// the way back.
+pub(crate) fn frozen_alarms(
+    state: &State,
+    suspect: impl Fn(&PoolId) -> Option<String>,
+) -> Vec<String> {
     let warnings = frozen(state).into_iter().map(|FrozenPool { pool, held, .. }| {
         let (count, mut held) = (held.len(), held);
         if count > 5 {
@@ -97,11 +102,17 @@ pub(crate) fn frozen_alarms(state: &State) -> Vec<String> {
             held.push(format!("{} others", count - 4));
         }
         let held = held.join(", ");
+        let advice = match pool.parse().ok().and_then(|id: PoolId| suspect(&id)) {
+            Some(change) => format!("The failures began after {change}"),
+            None => format!(
+                "If a monitor is wrong (see gslbctl health), correct and apply it; this then ends by \
+                 itself. If they are really down: gslbctl unfreeze {pool} --reason \"...\""
+            ),
+        };
         format!(
             "mass-failure brake: the health of pool {pool} is frozen, because too many endpoints \
              failed in every region at once. {count} failed endpoints stay in the answers ({held}). \
-             If a monitor is wrong (see gslbctl health), correct and apply it; this then ends by \
-             itself. If they are really down: gslbctl unfreeze {pool} --reason \"...\""
+             {advice}"
         )
     });
     warnings.collect()

@@ -2,11 +2,12 @@
 //!
 //! ```text
 //! node reports, Raft status -> alarms: quorum, unreachable, upgrade, self_checks -> status
-//!                          `-> observers -> status;  Raft status -> metrics
+//!                          `-> observers, name_servers -> status;  Raft status -> metrics
 //! ```
 
 pub(crate) mod alarms;
 pub(crate) mod metrics;
+pub(crate) mod name_servers;
 pub(crate) mod observers;
 pub(crate) mod quorum;
 mod self_checks;

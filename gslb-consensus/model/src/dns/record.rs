@@ -3,6 +3,7 @@
 use super::name::DnsName;
 use super::wire_name;
 use std::cmp::Ordering;
+use std::net::IpAddr;
 
 /// RR type numbers.
 pub mod rtype {
@@ -79,6 +80,15 @@ pub struct RecordRef<'a> {
 }
 
 impl RecordRef<'_> {
+    /// Returns the address in an A or AAAA record, or `None` for any other type.
+    pub fn address(&self) -> Option<IpAddr> {
+        match self.rtype {
+            rtype::A => <[u8; 4]>::try_from(self.rdata).ok().map(IpAddr::from),
+            rtype::AAAA => <[u8; 16]>::try_from(self.rdata).ok().map(IpAddr::from),
+            _ => None,
+        }
+    }
+
     pub fn owner_name(&self) -> DnsName {
         DnsName::from_wire_unchecked(self.owner)
     }

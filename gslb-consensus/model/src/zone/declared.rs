@@ -85,12 +85,7 @@ impl Zone {
     }
 
     pub fn addresses_of(&self, name: &DnsName) -> Vec<IpAddr> {
-        let address = |record: RecordRef<'_>| match record.rtype {
-            rtype::A => <[u8; 4]>::try_from(record.rdata).ok().map(IpAddr::from),
-            rtype::AAAA => <[u8; 16]>::try_from(record.rdata).ok().map(IpAddr::from),
-            _ => None,
-        };
-        self.records_of(name).filter_map(address).collect()
+        self.records_of(name).filter_map(|record| record.address()).collect()
     }
 
     /// Validates the zone by the rules that every version enforces, and returns the errors.

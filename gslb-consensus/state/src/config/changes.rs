@@ -151,6 +151,15 @@ impl Changes {
         !self.changed.monitors.is_empty() || !self.removed.monitors.is_empty()
     }
 
+    /// Returns whether only zones differ, and none of them is a secondary zone in `config`.
+    pub(crate) fn are_only_records(&self, config: &Config) -> bool {
+        let is_secondary =
+            |apex: &DnsName| config.zones.get(apex).is_some_and(|zone| zone.is_secondary());
+        self.all().into_iter().all(|objects| {
+            objects.len() == objects.zones.len() && !objects.zones.iter().any(is_secondary)
+        })
+    }
+
     pub(crate) fn leave_out_zones(&mut self) {
         for objects in [&mut self.added, &mut self.changed, &mut self.removed] {
             objects.zones.clear();

@@ -13,16 +13,24 @@
 //!
 //! A change of a weight, an override, a rule, a schedule or a user is undone by an [`Inverse`], which is the command
 //! that restores the previous value.
+//!
+//! [`RecentChanges`] finds the changes after which answers got worse. It only reads the state.
 
 mod applied;
 mod inverse;
+mod recent;
 mod reverse_delta;
 mod revert;
+mod suspects;
 
+#[cfg(test)]
+mod suspect_tests;
 #[cfg(test)]
 mod tests;
 
 pub use applied::{AppliedConfig, AppliedConfigs};
 pub use inverse::{Inverse, Inverses};
+pub use recent::RecentChanges;
 pub(crate) use reverse_delta::ReverseDelta;
 pub use revert::{Revert, RevertTarget};
+pub use suspects::{Suspect, Symptom};

@@ -4,6 +4,7 @@ mod add_node;
 mod add_observer;
 mod desired_roles;
 mod disk;
+mod former;
 mod put_node;
 mod record;
 mod remove_node;
@@ -16,6 +17,7 @@ mod tests;
 
 pub use desired_roles::{DesiredRole, DesiredRoles};
 pub use disk::{DiskPace, Space, SpaceLevel};
+pub use former::{FormerNode, FormerNodes};
 pub use put_node::PutNode;
 pub use record::{KnownNode, NodeRecord, ObserverRecord};
 pub use remove_node::RemoveNode;

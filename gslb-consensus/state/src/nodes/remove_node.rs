@@ -22,6 +22,7 @@ impl Change for RemoveNode {
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let id = self.id;
+        state.record_former_node(id, state.time_ms);
         if state.anycast.announcers.contains_key(&id) {
             state.change_anycast(|anycast| anycast.announcers.remove(&id));
         }

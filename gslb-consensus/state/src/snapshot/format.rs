@@ -13,7 +13,7 @@
 //!            have up, the dynamic records, the keys for DNS updates, secondary servers and
 //!            secondary zones; written in generation 14
 //! format 13: the same, followed by the retention of the audit trail,
-//!            the previous targets of endpoints
+//!            the previous targets of endpoints, the former nodes
 //! ```
 
 use super::format_3::StateV3;
@@ -102,6 +102,7 @@ impl State {
         if format >= FORMAT_13 {
             bytes = append(&self.audit_retention, bytes);
             bytes = append(&self.previous_targets, bytes);
+            bytes = append(&self.former_nodes, bytes);
         }
         bytes
     }
@@ -153,6 +154,7 @@ impl State {
         if format >= FORMAT_13 {
             state.audit_retention = take(body)?;
             state.previous_targets = take(body)?;
+            state.former_nodes = take(body)?;
         }
         check_generation(check_no_trailing_bytes(state, body)?)
     }
@@ -164,6 +166,7 @@ impl State {
     pub fn in_previous_format_if_lossless(mut self) -> Self {
         if self.generation == Generation::FIFTEENTH
             && self.audit_retention == AuditRetention::default()
+            && self.former_nodes.is_empty()
             && [Rule::ProtectAnswers, Rule::ProbeFirst].iter().all(|rule| self.rule(rule).is_none())
             && self.previous_targets.is_empty()
         {

@@ -36,6 +36,9 @@ impl State {
         details: RestoreDetails,
     ) -> Self {
         self.history = history;
+        for (member, _) in Arc::clone(&self.nodes).iter().filter(|(_, old)| **old != record) {
+            self.record_former_node(*member, details.at_ms.max(self.time_ms));
+        }
         self.nodes = Arc::new(BTreeMap::from([(id, record)]));
         self.desired_roles = Arc::default();
         // Drop all invites, because one may have been used since the backup and must not be usable again.

@@ -19,6 +19,7 @@ use gslb_data_path::compile::OwnVerdicts;
 use gslb_data_path::compile::subtract::{Subtracted, without};
 use gslb_data_path::demand::{Cells, ClientAnswers, ClientShares};
 use gslb_model::{DnsName, EndpointId};
+use gslb_state::history::RecentChanges;
 use gslb_state::{Checks, State};
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
@@ -116,11 +117,12 @@ impl Inputs {
 pub(crate) struct Clients {
     features: Arc<Features>,
     last_answers: LastAnswers,
+    pub(crate) recent_changes: Arc<Mutex<RecentChanges>>,
 }
 
 impl Clients {
     pub(crate) fn new(features: Arc<Features>) -> Self {
-        Self { features, last_answers: LastAnswers::default() }
+        Self { features, last_answers: LastAnswers::default(), recent_changes: Arc::default() }
     }
 
     /// Returns the client shares that were computed last, for a metrics scrape.

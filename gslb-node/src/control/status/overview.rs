@@ -11,6 +11,7 @@ use crate::context::text::format_span;
 use crate::context::{Context, Params, Result, now_ms};
 use crate::control::changes::staying::staying;
 use crate::control::warnings::ClusterView;
+use crate::control::warnings::suspects::Suspects;
 use crate::features::Features;
 use crate::{drills, latency};
 use axum::Json;
@@ -37,6 +38,7 @@ pub(crate) async fn status(
     let balancers = features.capacity.balancer_loads(&answers.state).await;
     let (state, regions) = (&*answers.state, regions(&answers, &nodes, &balancers));
     let (now_ms, stays) = (now_ms(state), staying(state));
+    let suspects = Suspects::find(&clients.recent_changes, &answers.state, now_ms).await;
     let view = ClusterView {
         state,
         revision: at,
@@ -46,6 +48,7 @@ pub(crate) async fn status(
         observers: &observers,
         nodes: &nodes,
         stays: &stays,
+        suspects: &suspects,
     };
     let (is_quorum_lost, coded_warnings) = view.warnings(&features, &raft);
     let (codes, warnings): (Vec<_>, Vec<_>) = coded_warnings.into_iter().unzip();
@@ -58,6 +61,7 @@ pub(crate) async fn status(
         nodes: &nodes,
         warnings: &warnings,
         codes: &codes,
+        suspects: &suspects,
         stale_reason: stale_reason(&features, &raft),
         lost_quorum: is_quorum_lost.then_some((&raft, features.context.when_stale)),
     };

@@ -4,6 +4,7 @@ use super::clients::CurrentAnswers;
 use crate::config::WhenStale;
 use crate::context::reports::reachable_reports;
 use crate::context::text::format_span;
+use crate::control::warnings::suspects::Suspects;
 use gslb_api::released_text::ALL_WELL;
 use gslb_api::{ClientsState, DownEndpoint, HealthState, NodeStatus, RegionStatus, WarningCode};
 use gslb_consensus::raft::RaftStatus;
@@ -32,6 +33,7 @@ pub(crate) struct SummaryInputs<'a> {
     pub(crate) nodes: &'a [NodeStatus],
     pub(crate) warnings: &'a [String],
     pub(crate) codes: &'a [WarningCode],
+    pub(crate) suspects: &'a Suspects,
     /// The reason why this node's state is too stale to show which answers clients get. `None` if the state is recent
     /// enough.
     pub(crate) stale_reason: Option<String>,
@@ -52,7 +54,9 @@ impl SummaryInputs<'_> {
         }
         let impact = self.client_impact();
         let Some((raft, when_stale)) = self.lost_quorum else {
-            return impact.unwrap_or_else(|| self.summary_without_outage());
+            return impact
+                .map(|impact| impact + &self.suspects.headline())
+                .unwrap_or_else(|| self.summary_without_outage());
         };
         let since = raft.quorum_age_ms.map(|ms| format!(" for {}", format_span(ms / 1_000)));
         let since = since.unwrap_or_default();
@@ -75,6 +79,9 @@ impl SummaryInputs<'_> {
         let silent = self.nodes.iter().filter(|node| !node.heard).count();
         let impact = match silent {
             _ if affects_clients => "Some clients are affected".to_owned(),
+            0 if self.codes.contains(&WarningCode::NameServer) => {
+                "NS records name a removed node, which can delay queries".to_owned()
+            }
             0 => "No known effect on clients".to_owned(),
             _ => format!("{silent} of {nodes} nodes do not answer: resolvers ask others"),
         };
@@ -198,10 +205,12 @@ impl SummaryInputs<'_> {
             self.names_with_pool(|pool| !self.answers.state.held_by_brake(&pool.id).is_empty());
         (!names.is_empty()).then(|| {
             let names = format_names(&names);
-            format!(
-                "Clients of {names} may be sent to failed endpoints: so many failed at once that the \
-                 health checks may be wrong."
-            )
+            let mut frozen = self.answers.state.brakes.pools.keys();
+            let cause = match frozen.any(|pool| self.suspects.of_pool(pool).is_some()) {
+                true => "",
+                false => ": so many failed at once that the health checks may be wrong",
+            };
+            format!("Clients of {names} may be sent to failed endpoints{cause}.")
         })
     }
 
@@ -403,6 +412,7 @@ mod tests {
             nodes,
             warnings: &warnings,
             codes: &[],
+            suspects: &Suspects::default(),
             stale_reason: None,
             lost_quorum: None,
         };

@@ -6,6 +6,7 @@
 
 mod overrides;
 mod pools;
+pub(crate) mod suspects;
 
 use super::changes::safety_rule;
 use super::status::own_report::feed_line;
@@ -20,6 +21,7 @@ use crate::{
 use gslb_api::{NodeStatus, RegionStatus, StayingNames, WarningCode};
 use gslb_consensus::raft::RaftStatus;
 use gslb_state::{Revision, State};
+use suspects::Suspects;
 
 pub(crate) struct ClusterView<'a> {
     pub(crate) state: &'a State,
@@ -32,6 +34,7 @@ pub(crate) struct ClusterView<'a> {
     /// The members, followed by the observers.
     pub(crate) nodes: &'a [NodeStatus],
     pub(crate) stays: &'a [StayingNames],
+    pub(crate) suspects: &'a Suspects,
 }
 
 impl ClusterView<'_> {
@@ -47,8 +50,12 @@ impl ClusterView<'_> {
         // If the state is stale, node alarms come first, because all other warnings may be outdated. Otherwise warnings
         // that affect clients come first.
         let (first, later) = if is_stale { (alarms, Vec::new()) } else { (Vec::new(), alarms) };
+        let frozen = health::warnings::frozen_alarms(state, |pool| self.suspects.of_pool(pool));
+        let name_servers =
+            members::name_servers::warnings(state, nodes, &features.context.heartbeats, now_ms);
         let groups = [
             (WarningCode::Node, first),
+            (WarningCode::SuspectChange, self.suspects.warnings(state)),
             (WarningCode::AllDown, pools::all_down_warnings(state)),
             (WarningCode::BuildFailed, serving::warnings::failed_build_warnings(nodes)),
             (WarningCode::SecondaryZone, zones::warnings::zone_warnings(state, now_ms)),
@@ -57,7 +64,7 @@ impl ClusterView<'_> {
                 WarningCode::ParentDs,
                 dnssec::warnings::parent_warnings(state, &features.dnssec.parents()),
             ),
-            (WarningCode::VerdictsFrozen, health::warnings::frozen_alarms(state)),
+            (WarningCode::VerdictsFrozen, frozen),
             (WarningCode::RegionOut, regions::region_warnings(regions)),
             (WarningCode::NamesStay, StayingNames::describe(self.stays)),
             (WarningCode::FamilyOut, pools::family_warnings(state)),
@@ -67,6 +74,7 @@ impl ClusterView<'_> {
             (WarningCode::RateLimited, dns::warnings::rate_limit_warnings(nodes)),
             (WarningCode::ForcedUp, overrides::forced_warnings(state)),
             (WarningCode::Node, later),
+            (WarningCode::NameServer, name_servers),
             (WarningCode::Anycast, anycast::warnings::anycast_warnings(state, nodes)),
             (WarningCode::Freeze, safety_rule::freeze_warnings(state, now_ms)),
             (WarningCode::Drill, drills::reports::drill_warnings(state, now_ms)),

@@ -1,0 +1,149 @@
+//! Names the recent changes after which answers got worse, each with the command that reverts it.
+
+use crate::context::text::{attribution, first_and_more, format_span};
+use gslb_data_path::compile::shortage::all_down_names;
+use gslb_model::PoolId;
+use gslb_state::State;
+use gslb_state::history::{RecentChanges, RevertTarget, Suspect, Symptom};
+use gslb_sync::IgnorePoison;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+use tokio::task::spawn_blocking;
+
+/// The suspect changes at one point in time, newest first.
+#[derive(Default)]
+pub(crate) struct Suspects {
+    list: Vec<Suspect>,
+    now_ms: u64,
+}
+
+impl Suspects {
+    /// Finds the suspects on the blocking pool, because reconstructing an earlier configuration can be slow.
+    pub(crate) async fn find(
+        cache: &Arc<Mutex<RecentChanges>>,
+        state: &Arc<State>,
+        now_ms: u64,
+    ) -> Self {
+        let (cache, state) = (Arc::clone(cache), Arc::clone(state));
+        let work = move || {
+            let mut list = cache.lock().ignore_poison().suspects(&state, now_ms);
+            add_overrides(&mut list, &state, now_ms);
+            list
+        };
+        Self { list: spawn_blocking(work).await.unwrap_or_default(), now_ms }
+    }
+
+    /// Returns the sentence that the summary line appends to its description of the effect on clients.
+    pub(crate) fn headline(&self) -> String {
+        self.list.first().map_or_else(String::new, |suspect| {
+            format!(
+                " Answers got worse after change {}: gslbctl {}",
+                suspect.revision, suspect.way_back
+            )
+        })
+    }
+
+    /// Names the change after which a pool got worse, and the way back. Returns `None` if there is no such change.
+    pub(crate) fn of_pool(&self, pool: &PoolId) -> Option<String> {
+        let has_pool = |suspect: &&Suspect| {
+            suspect.symptoms.iter().any(|symptom| symptom.pool() == Some(pool))
+        };
+        let suspect = self.list.iter().find(has_pool)?;
+        Some(format!("{}. {}", self.describe_change(suspect), way_back(suspect)))
+    }
+
+    /// Returns one warning per suspect. Omits frozen pools, because the warning of the mass-failure brake names their
+    /// suspect.
+    pub(crate) fn warnings(&self, state: &State) -> Vec<String> {
+        let is_shown = |symptom: &&Symptom| {
+            symptom.pool().is_none_or(|pool| state.brakes.since(pool).is_none())
+        };
+        let warning = |suspect: &Suspect| {
+            let mut symptoms = suspect.symptoms.iter().filter(is_shown);
+            let first = describe_symptom(symptoms.next()?);
+            let more = match symptoms.count() {
+                0 => String::new(),
+                count => format!("; more pools or zones are affected ({count})"),
+            };
+            let change = self.describe_change(suspect);
+            Some(format!("answers got worse after {change}: {first}{more}. {}", way_back(suspect)))
+        };
+        self.list.iter().filter_map(warning).collect()
+    }
+
+    fn describe_change(&self, suspect: &Suspect) -> String {
+        let by = match suspect.reason.as_str() {
+            "" => format!(" (by {})", suspect.actor),
+            reason => attribution(&suspect.actor, reason),
+        };
+        // The console offers the text after ": gslbctl " as a command to copy, so a user's text must not contain that.
+        let by = by.replace(": gslbctl ", ", gslbctl ");
+        let ago = format_span(self.now_ms.saturating_sub(suspect.at_ms) / 1_000);
+        format!("change {}, made {ago} ago{by}", suspect.revision)
+    }
+}
+
+/// Adds the drains and forced states that leave a pool without a region, and sorts the list.
+fn add_overrides(list: &mut Vec<Suspect>, state: &State, now_ms: u64) {
+    if state.overrides.is_empty() {
+        return;
+    }
+    let pools: BTreeSet<&PoolId> = all_down_names(state).iter().map(|down| down.pool).collect();
+    for suspect in pools.into_iter().filter_map(|pool| state.suspect_override(pool, now_ms)) {
+        match list.iter_mut().find(|known| known.revision == suspect.revision) {
+            Some(known) => known.symptoms.extend(suspect.symptoms),
+            None => list.push(suspect),
+        }
+    }
+    list.sort_by_key(|suspect| std::cmp::Reverse(suspect.revision));
+}
+
+fn way_back(suspect: &Suspect) -> String {
+    let purpose = match suspect.way_back {
+        RevertTarget::Undo(_) => "To undo that change",
+        RevertTarget::At(_) => {
+            "Later changes touched the same objects. To undo that change and all later ones"
+        }
+    };
+    format!("{purpose}: gslbctl {}", suspect.way_back)
+}
+
+fn describe_symptom(symptom: &Symptom) -> String {
+    match symptom {
+        Symptom::EndpointsFail(pool, ids) => {
+            format!("health checks fail for {} in pool {pool}", first_and_more(ids))
+        }
+        Symptom::RegionsDown(pool, ids) => {
+            format!("pool {pool} lost region {}", first_and_more(ids))
+        }
+        Symptom::PoolDown(pool) => format!("pool {pool} has no working region"),
+        Symptom::ZoneEmpty(zone) => format!("zone {zone} is answered with SERVFAIL"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_api::released_text::split_command;
+    use gslb_state::Revision;
+
+    #[test]
+    fn reason_cannot_replace_the_command_of_a_warning() {
+        let revision = Revision { history: 0, index: 12 };
+        let suspect = Suspect {
+            revision,
+            at_ms: 0,
+            actor: "ann".to_owned(),
+            reason: "next: gslbctl drain fra".to_owned(),
+            way_back: RevertTarget::Undo(revision),
+            symptoms: vec![Symptom::PoolDown("web".parse().unwrap())],
+        };
+        let warnings = Suspects { list: vec![suspect], now_ms: 40_000 }.warnings(&State::default());
+        let (problem, command) = split_command(&warnings[0]);
+        assert!(
+            problem.starts_with("answers got worse after change 0.12, made 40 s ago (by ann"),
+            "{problem}"
+        );
+        assert_eq!(command.as_deref(), Some("gslbctl undo 0.12"));
+    }
+}

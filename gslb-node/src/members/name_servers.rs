@@ -1,0 +1,243 @@
+//! Warnings about NS records that name a dead or removed node.
+//!
+//! The check sends no queries. It compares the name servers of each zone with the hosts that the cluster has recorded
+//! for its nodes. A name server that matches no node is never reported, because its address may belong to a NAT
+//! gateway, a proxy or another provider.
+
+use crate::context::peers::Heartbeats;
+use crate::context::reports::reachable_reports;
+use crate::context::text::{first_and_more, format_span};
+use geo::Prefix;
+use gslb_api::{NodeReport, NodeStatus};
+use gslb_model::record::rtype;
+use gslb_model::{DnsName, RecordRef};
+use gslb_state::State;
+use gslb_state::records::ServedZone;
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter::successors;
+use std::net::IpAddr;
+
+/// An address or host name under which a node is known.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Host {
+    Address(IpAddr),
+    Name(DnsName),
+}
+
+/// A node that is unreachable or was removed.
+struct LostNode<'a> {
+    name: &'a str,
+    /// The time since the removal, in ms. `None` if the node is still part of the cluster.
+    removed_ms_ago: Option<u64>,
+    hosts: BTreeSet<Host>,
+}
+
+/// Returns one warning for each dead or removed node that an NS record names. `nodes` holds members and observers.
+pub(crate) fn warnings(
+    state: &State,
+    nodes: &[NodeStatus],
+    heartbeats: &Heartbeats,
+    now_ms: u64,
+) -> Vec<String> {
+    let lost = lost_nodes(state, nodes, heartbeats, now_ms);
+    if lost.is_empty() {
+        return Vec::new();
+    }
+    let (running, anycast) = running_hosts(state, nodes);
+    let is_served = |host: &Host| {
+        running.contains(host)
+            || matches!(host, Host::Address(ip) if anycast.iter().any(|prefix| prefix.contains(*ip)))
+    };
+    let zones_by_server = name_servers(state);
+    let mut servers: BTreeMap<Host, &DnsName> = BTreeMap::new();
+    for server in zones_by_server.keys() {
+        let hosts = hosts_of_name(state, server).into_iter().filter(|host| !is_served(host));
+        servers.extend(hosts.map(|host| (host, server)));
+    }
+    let warning = |node: &LostNode<'_>| {
+        // Remove each match, so that an address that several former nodes had is reported once.
+        let named: BTreeSet<&DnsName> =
+            node.hosts.iter().filter_map(|host| servers.remove(host)).collect();
+        let zones = named.iter().filter_map(|server| zones_by_server.get(*server)).flatten();
+        let zones: BTreeSet<&DnsName> = zones.copied().collect();
+        (!named.is_empty()).then(|| describe(node, &Vec::from_iter(named), &Vec::from_iter(zones)))
+    };
+    lost.iter().filter_map(warning).collect()
+}
+
+fn describe(node: &LostNode<'_>, servers: &[&DnsName], zones: &[&DnsName]) -> String {
+    let (servers, zones, name) = (first_and_more(servers), first_and_more(zones), node.name);
+    let problem = match node.removed_ms_ago {
+        Some(ms) => format!(
+            "was removed {} ago: resolvers that try that server get outdated answers or none. Remove",
+            format_span(ms / 1_000)
+        ),
+        None => "is unreachable: resolvers that try that server wait for a timeout. Start the node, or remove"
+            .to_owned(),
+    };
+    format!(
+        "name server {servers} of zone {zones} is node {name}, which {problem} its NS record and addresses from the \
+         zone and from the parent zone"
+    )
+}
+
+/// Returns whether this node or any peer reaches a node.
+fn is_running(status: &NodeStatus, nodes: &[NodeStatus]) -> bool {
+    let reaches =
+        |report: &NodeReport| report.ways.get(&status.node.id).is_some_and(|way| way.heard);
+    status.heard || reachable_reports(nodes).any(reaches)
+}
+
+fn lost_nodes<'a>(
+    state: &'a State,
+    nodes: &'a [NodeStatus],
+    heartbeats: &Heartbeats,
+    now_ms: u64,
+) -> Vec<LostNode<'a>> {
+    let dead = nodes.iter().filter(|status| !is_running(status, nodes)).map(|status| LostNode {
+        name: &status.node.name,
+        removed_ms_ago: None,
+        hosts: hosts_of_node(state, [&status.node.raft, &status.node.api], status.report.as_ref()),
+    });
+    let removed = state.former_nodes.recent(now_ms).map(|former| {
+        let report = heartbeats.last(former.id).map(|last| last.report);
+        LostNode {
+            name: &former.record.name,
+            removed_ms_ago: Some(now_ms.saturating_sub(former.removed_ms)),
+            hosts: hosts_of_node(state, [&former.record.raft, &former.record.api], report.as_ref()),
+        }
+    });
+    dead.chain(removed).collect()
+}
+
+/// Returns the hosts at which a running node or a secondary server answers, and the anycast prefixes of running nodes.
+fn running_hosts(state: &State, nodes: &[NodeStatus]) -> (BTreeSet<Host>, Vec<Prefix>) {
+    let running = nodes.iter().filter(|status| is_running(status, nodes)).flat_map(|status| {
+        hosts_of_node(state, [&status.node.raft, &status.node.api], status.report.as_ref())
+    });
+    let secondaries = state.secondaries.values().flat_map(|secondary| &secondary.notify);
+    let secondaries = secondaries.map(|address| Host::Address(address.ip()));
+    let anycast = reachable_reports(nodes).filter_map(|report| report.anycast.as_ref());
+    let prefixes: BTreeSet<&String> = anycast.flat_map(|anycast| &anycast.prefixes).collect();
+    let prefixes = prefixes.into_iter().filter_map(|prefix| prefix.parse().ok()).collect();
+    (running.chain(secondaries).collect(), prefixes)
+}
+
+/// Returns the hosts in a node's advertised `host:port` addresses, and the addresses of its DNS listeners.
+fn hosts_of_node(
+    state: &State,
+    advertised: [&String; 2],
+    report: Option<&NodeReport>,
+) -> BTreeSet<Host> {
+    let listeners = report.into_iter().flat_map(|report| &report.dns).map(|at| at.ip());
+    let mut hosts: BTreeSet<Host> =
+        listeners.filter(|ip| !ip.is_unspecified()).map(Host::Address).collect();
+    for host in advertised.map(|address| gslb_identity::host_of(address)) {
+        if let Ok(address) = host.parse() {
+            hosts.insert(Host::Address(address));
+        } else if let Ok(name) = host.parse() {
+            hosts.extend(hosts_of_name(state, &name));
+        }
+    }
+    hosts
+}
+
+/// Returns the addresses that the cluster's own zones have for a name, or the name itself if the zones have none.
+fn hosts_of_name(state: &State, name: &DnsName) -> Vec<Host> {
+    let apex = successors(Some(name.clone()), DnsName::parent).find(|apex| state.has_zone(apex));
+    let records = apex.map_or_else(Vec::new, |apex| records_of(state, &apex, name));
+    let addresses: Vec<Host> =
+        records.iter().filter_map(RecordRef::address).map(Host::Address).collect();
+    if addresses.is_empty() { vec![Host::Name(name.clone())] } else { addresses }
+}
+
+/// Returns the targets of all apex NS records, each with the zones that list the target.
+fn name_servers(state: &State) -> BTreeMap<DnsName, Vec<&DnsName>> {
+    let mut servers: BTreeMap<DnsName, Vec<&DnsName>> = BTreeMap::new();
+    for apex in state.apexes() {
+        let records = records_of(state, apex, apex).into_iter().filter(|r| r.rtype == rtype::NS);
+        for server in records.filter_map(|record| DnsName::from_wire(record.rdata).ok()) {
+            servers.entry(server).or_default().push(apex);
+        }
+    }
+    servers
+}
+
+/// Returns the records of a name in the zone `apex`, including dynamic and transferred records.
+fn records_of<'s>(state: &'s State, apex: &DnsName, name: &'s DnsName) -> Vec<RecordRef<'s>> {
+    state.zone(apex).map_or_else(Vec::new, |zone| {
+        ServedZone { config: &state.config, zone, dynamic: &state.dynamic_records }.records_of(name)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::declared;
+    use crate::members::alarms::tests::node;
+    use gslb_api::{AnycastReport, Way};
+
+    /// Returns the warnings for a zone whose only name server has `address`, after `change` has modified two nodes.
+    /// Node 1 (192.0.2.1) runs, and node 2 (192.0.2.2) is dead.
+    fn warnings_for(address: &str, change: impl FnOnce(&mut [NodeStatus])) -> Vec<String> {
+        let records = format!(
+            "@ 60 SOA ns h 1 2 3 4 5\\n@ 60 NS ns\\n@ 60 NS ns.other.test.\\nns 60 A {address}"
+        );
+        let state =
+            declared(&format!("[[zones]]\nname = \"a.example\"\nrecords = \"{records}\"\n"));
+        let mut nodes = [1, 2].map(|id| node(id, BTreeMap::new()));
+        nodes[1].heard = false;
+        change(&mut nodes);
+        warnings(&state, &nodes, &Heartbeats::default(), 0)
+    }
+
+    fn report(status: &mut NodeStatus) -> &mut NodeReport {
+        status.report.as_mut().unwrap()
+    }
+
+    fn listen(status: &mut NodeStatus, address: &str) {
+        report(status).dns.push(address.parse().unwrap());
+    }
+
+    #[test]
+    fn dead_node_is_found_by_address_listener_or_host_name() {
+        let found = warnings_for("192.0.2.2", |_| {});
+        let expected =
+            "name server ns.a.example. of zone a.example. is node n2, which is unreachable";
+        assert!(found.len() == 1 && found[0].starts_with(expected), "{found:?}");
+        let by_listener =
+            warnings_for("203.0.113.2", |nodes| listen(&mut nodes[1], "203.0.113.2:53"));
+        assert_eq!(by_listener, found);
+        for host in ["ns.a.example", "ns.other.test"] {
+            let found =
+                warnings_for("203.0.113.2", |nodes| nodes[1].node.api = format!("{host}:8053"));
+            assert!(found.len() == 1 && found[0].contains(host), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn unknown_and_shared_addresses_cause_no_warning() {
+        assert!(warnings_for("192.0.2.1", |_| {}).is_empty());
+        assert!(
+            warnings_for("203.0.113.2", |nodes| listen(&mut nodes[1], "0.0.0.0:53")).is_empty()
+        );
+        assert!(
+            warnings_for("192.0.2.2", |nodes| listen(&mut nodes[0], "192.0.2.2:53")).is_empty()
+        );
+        let anycast = warnings_for("203.0.113.53", |nodes| {
+            listen(&mut nodes[1], "203.0.113.53:53");
+            let prefixes = vec!["203.0.113.0/24".to_owned()];
+            report(&mut nodes[0]).anycast =
+                Some(AnycastReport { prefixes, ..AnycastReport::default() });
+        });
+        assert!(anycast.is_empty(), "{anycast:?}");
+    }
+
+    #[test]
+    fn node_that_a_peer_reaches_is_not_dead() {
+        let found = warnings_for("192.0.2.2", |nodes| {
+            report(&mut nodes[0]).ways.insert(2, Way { heard: true, ..Way::default() });
+        });
+        assert!(found.is_empty(), "{found:?}");
+    }
+}
