@@ -40,7 +40,7 @@ impl Visitor {
     }
 
     /// Sends a request and follows redirects. Returns the status and the page.
-    fn request(&self, address: &str, more: &[&str]) -> (u16, String) {
+    pub(crate) fn request(&self, address: &str, more: &[&str]) -> (u16, String) {
         let mut curl = Command::new("curl");
         curl.args([
             "--silent",

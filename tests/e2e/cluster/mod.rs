@@ -10,5 +10,6 @@ mod certificates;
 mod joining;
 mod members;
 mod moves;
+mod name_servers;
 mod observers;
 mod rolling_upgrades;

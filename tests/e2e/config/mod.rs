@@ -6,3 +6,4 @@ mod budgets;
 mod changes;
 mod mistaken_apply;
 mod plans;
+mod suspect_changes;

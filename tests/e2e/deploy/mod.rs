@@ -2,6 +2,7 @@
 //!
 //! The tests load each file as shipped into the program that it is written for, and run it against real nodes.
 
+mod alerts;
 mod containers;
 mod monitoring;
 mod package;

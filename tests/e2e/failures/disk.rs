@@ -12,10 +12,10 @@ use std::process::Command;
 
 /// Size of each node's disk, in MiB. The test nodes compact their log below 16 MiB of free space, give up leadership
 /// below 10 MiB, and stop Raft below 5 MiB.
-const DISK_MIB: u32 = 32;
+pub(crate) const DISK_MIB: u32 = 32;
 
 /// Returns the reason why this test cannot mount a file system, or `None` if it can.
-fn mount_error() -> Option<String> {
+pub(crate) fn mount_error() -> Option<String> {
     let probe = ["--mount", "mount", "-t", "tmpfs", "gslb", "/mnt"];
     match Command::new("unshare").args(probe).output() {
         Ok(output) if output.status.success() => None,
@@ -24,7 +24,7 @@ fn mount_error() -> Option<String> {
     }
 }
 
-fn leave_free(cluster: &mut Cluster, node: usize, mib: u64) {
+pub(crate) fn leave_free(cluster: &mut Cluster, node: usize, mib: u64) {
     let disk = cluster.nodes[node].disk();
     let mut ballast = File::options().create(true).append(true).open(disk.join("ballast")).unwrap();
     let block = vec![0_u8; 256 << 10];

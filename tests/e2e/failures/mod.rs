@@ -3,7 +3,7 @@
 //! The tests kill, pause, overload or partition nodes, and check that answers continue and no accepted change is lost.
 
 pub(crate) mod crashes;
-mod disk;
+pub(crate) mod disk;
 mod frozen;
 mod large_changes;
 mod linearizability;

@@ -1,0 +1,218 @@
+//! Provokes the failures for which alerts are shipped. Each function in [`CLUSTERS`] uses one cluster.
+
+use super::recording::{Recording, Scrape, Situation};
+use crate::failures::crashes::Load;
+use crate::failures::disk::{DISK_MIB, leave_free};
+use crate::traffic::{self, www};
+use gslb_slowdown::scaled_count;
+use gslb_test_traffic::TrafficFile;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::endpoint::Endpoint;
+use gslb_tests::injection::Injection;
+use gslb_tests::loopback;
+use gslb_tests::node::Node;
+use std::fs;
+use std::net::UdpSocket;
+
+pub(super) const CLUSTERS: [fn() -> Vec<Situation>; 4] = [members, endpoints, load, one_node];
+
+/// A query for `shop.example. SOA`.
+const QUERY: &[u8] = b"\0\x07\0\0\0\x01\0\0\0\0\0\0\x04shop\x07example\0\0\x06\0\x01";
+
+/// Sends `count` queries to a node without waiting for responses.
+fn send_queries(node: &Node, count: usize) {
+    let socket = UdpSocket::bind((node.address(), 0)).unwrap();
+    for _ in 0..count {
+        socket.send_to(QUERY, node.dns()).unwrap();
+    }
+}
+
+fn restart(node: &mut Node) {
+    node.kill();
+    node.start();
+}
+
+/// Records a healthy cluster of three voters, and then loses the voters one by one.
+fn members() -> Vec<Situation> {
+    let (mut cluster, _servers) = traffic::probed(3);
+    cluster.operator.run("dnssec enable shop.example --reason test --wait", &[]);
+    let mut recording =
+        Recording { start: Some(Scrape::new(&cluster.nodes)), ..Recording::default() };
+    cluster.wait_for_answer(&[0, 1, 2], &www(), traffic::steers_to(0));
+    recording.record("healthy", &[], &cluster.nodes, |_| true);
+
+    let leader = cluster.leader();
+    let (survivor, skewed) = ((leader + 1) % 3, (leader + 2) % 3);
+    cluster.nodes[skewed].clock = Some(cluster.write("clock", "+30").into());
+    restart(&mut cluster.nodes[skewed]);
+    recording.record("wrong clock", &["GslbClockWrong"], &cluster.nodes, |scrape| {
+        scrape.is_set("gslb_clock_apart_seconds")
+    });
+
+    cluster.nodes[skewed].kill();
+    cluster.nodes[leader].kill();
+    let alerts = ["GslbNodeDown", "GslbNoQuorum", "GslbAnswersOutdated"];
+    recording.record_lasting("lost quorum", &alerts, &cluster.nodes, |scrape| {
+        scrape.has("gslb_raft_quorum_age_seconds", |age| age > 15.0)
+    });
+    restart(&mut cluster.nodes[survivor]);
+    recording.record("restart without quorum", &[], &cluster.nodes, |scrape| {
+        scrape.is_set("gslb_stale")
+    });
+    let status = cluster.operator.retry("status", &[]).out;
+    assert!(status.starts_with("No quorum"), "{status}");
+    recording.situations
+}
+
+/// Fails the endpoints of one region and then all endpoints. Afterwards, slows down and fills the node's disk.
+fn endpoints() -> Vec<Situation> {
+    let mut cluster =
+        Cluster::form(&Setup { nodes: 1, disk_mib: Some(DISK_MIB), ..Setup::default() });
+    let (servers, mut recording) = (traffic::servers(), Recording::default());
+    cluster.apply(&traffic::file(&servers));
+    fail_endpoints(&cluster, &servers, &mut recording);
+
+    let log = cluster.directory().join("strace.log");
+    let delay_ms = u32::try_from(scaled_count(300)).unwrap();
+    let slow_disk = Injection::slow_disk(cluster.nodes[0].process().id(), delay_ms, &log);
+    let mut weight = 1;
+    recording.record("slow disk", &["GslbDiskSlow"], &cluster.nodes, |scrape| {
+        weight += 1;
+        cluster.operator.attempt(&format!("set-weight sin {weight} --wait"), &[]);
+        scrape.is_set("gslb_log_slow")
+    });
+    drop(slow_disk);
+
+    leave_free(&mut cluster, 0, 13);
+    recording.record_lasting("low disk space", &["GslbDiskFillsUp"], &cluster.nodes, |scrape| {
+        scrape.is_set("gslb_data_space_level")
+    });
+    leave_free(&mut cluster, 0, 0);
+    let alerts = ["GslbNodeStopped", "GslbNoQuorum", "GslbAnswersOutdated"];
+    recording.record("full disk", &alerts, &cluster.nodes, |scrape| scrape.is_set("gslb_stale"));
+    recording.situations
+}
+
+fn fail_endpoints(cluster: &Cluster, servers: &[Endpoint], recording: &mut Recording) {
+    let nodes = &cluster.nodes;
+    let all_up = |status: &serde_json::Value| status["summary"].to_string().contains("All well");
+    cluster.operator.until("all endpoints to pass", "status", all_up);
+    // HTTP 403 never confirms a failure, so the mass-failure brake engages.
+    servers.iter().for_each(|server| server.answer_with(403));
+    let alerts = ["GslbHealthFrozen", "GslbClientsGetFailing", "GslbRegionDown"];
+    recording.record("frozen health", &alerts, nodes, |scrape| {
+        scrape.is_set("gslb_health_frozen") && !scrape.is_set("gslb_region_up")
+    });
+    cluster.operator.run("unfreeze web --reason test --wait", &[]);
+    let alerts = ["GslbEveryRegionDown", "GslbClientsGetFailing", "GslbRegionDown"];
+    recording
+        .record("all regions down", &alerts, nodes, |scrape| !scrape.is_set("gslb_endpoint_up"));
+    let down =
+        |scrape: &Scrape| scrape.values("gslb_endpoint_up").iter().filter(|up| **up == 0.0).count();
+    servers[1..].iter().for_each(|server| server.answer_with(200));
+    recording.record("one region down", &["GslbRegionDown"], nodes, |scrape| down(scrape) == 2);
+    servers[0].answer_with(200);
+    recording.record("recovered", &[], nodes, |scrape| down(scrape) == 0);
+}
+
+/// Sends more queries than a region, the rate limit and the node can take.
+fn load() -> Vec<Situation> {
+    let (mut cluster, mut recording) = (traffic::cluster(1), Recording::default());
+    cluster.apply(&traffic::file(&[]).replace("id = \"fra\"\n", "id = \"fra\"\ncapacity = 2\n"));
+    recording.start = Some(Scrape::new(&cluster.nodes));
+    let queries = Load::start(&[cluster.nodes[0].dns()]);
+    let alerts = ["GslbRegionNearCapacity", "GslbLoadShedding"];
+    recording.record("overloaded region", &alerts, &cluster.nodes, |scrape| {
+        scrape.has("gslb_region_kept_ratio", |kept| kept < 1.0)
+    });
+    queries.finish();
+    cluster.apply(&traffic::file(&[]));
+
+    recording.start = Some(Scrape::new(&cluster.nodes));
+    cluster.nodes[0].process().signal("STOP");
+    send_queries(&cluster.nodes[0], 50_000);
+    cluster.nodes[0].process().signal("CONT");
+    recording.record("dropped queries", &["GslbAnswersLost"], &cluster.nodes, |scrape| {
+        send_queries(&cluster.nodes[0], 1);
+        scrape.is_set("gslb_dns_receive_drops_total")
+    });
+
+    cluster.nodes[0].restart_with_dns("rate_limit = 20");
+    www().until(cluster.nodes[0].dns(), |_| true);
+    recording.start = Some(Scrape::new(&cluster.nodes));
+    recording.record("rate limit", &["GslbAnswersCut"], &cluster.nodes, |scrape| {
+        send_queries(&cluster.nodes[0], 100);
+        scrape.has("gslb_dns_rate_limited_total", |limited| limited > 100.0)
+    });
+
+    // No query is known to cause a panic. This situation therefore raises the counter in a real scrape, as if the node
+    // had failed before its first scrape.
+    recording.record("panic", &["GslbQueryFailed"], &cluster.nodes, |_| true);
+    let panicked = recording.situations.last_mut().unwrap();
+    for ((metric, _), value) in &mut panicked.scrape.samples {
+        *value += f64::from(metric == "gslb_dns_panics_total");
+    }
+    panicked.earlier = panicked.scrape.clone();
+
+    build_large_change(&mut cluster, &mut recording);
+    recording.situations
+}
+
+/// Records a node that is still building the signed version of a large zone.
+fn build_large_change(cluster: &mut Cluster, recording: &mut Recording) {
+    let generate = "$GENERATE 1-30000 host$ 300 A 192.0.2.80\nwww-static";
+    cluster.apply(&traffic::file(&[]).replace("www-static", generate));
+    let mut commands = ["dnssec enable", "dnssec disable --force"].into_iter().cycle();
+    recording.record("change not served", &["GslbChangeNotServed"], &cluster.nodes, |scrape| {
+        if !scrape.is_behind() {
+            cluster
+                .operator
+                .attempt(commands.next().unwrap(), &["shop.example", "--reason", "test"]);
+        }
+        scrape.is_behind()
+    });
+}
+
+/// Accumulates problems in the data, files and clock of one node.
+fn one_node() -> Vec<Situation> {
+    let mut cluster = Cluster::form(&Setup { nodes: 1, dns_port: 53, ..Setup::default() });
+    let mut recording = Recording::default();
+    let mut file = TrafficFile::extending(traffic::file(&[]));
+    file.zone("copy.example").strings("primaries", [format!("{}:5300", loopback::fresh())]);
+    cluster.apply(&file.finish());
+    recording.record_lasting("dead primary", &["GslbSecondaryZoneStale"], &cluster.nodes, |_| true);
+    cluster.operator.run("dnssec enable shop.example --reason test --wait", &[]);
+    cluster.operator.run("drain sin --permanent --reason test --wait", &[]);
+
+    cluster.nodes[0].write_config(&[cluster.write("broken.mmdb", "not a database").into()]);
+    restart(&mut cluster.nodes[0]);
+    recording.record_lasting(
+        "broken GeoIP file",
+        &["GslbPlaceDataRejected"],
+        &cluster.nodes,
+        |scrape| scrape.is_set("gslb_place_data_stuck"),
+    );
+
+    let (address, router) = (cluster.nodes[0].address(), loopback::fresh());
+    cluster.nodes[0].restart_with(|text| {
+        let router = format!("[[anycast.routers]]\naddress = \"{router}\"\nas = 65000\n");
+        format!("{text}\n[anycast]\naddresses = [\"{address}\"]\nas = 65010\n{router}")
+    });
+    let alerts = ["GslbAnycastWithdrawn", "GslbAnycastSessionDown"];
+    recording.record_lasting("dead router", &alerts, &cluster.nodes, |scrape| {
+        scrape.has("gslb_anycast_announced", |announced| announced == 0.0)
+    });
+
+    fs::remove_file(cluster.nodes[0].directory.join("cluster.key")).unwrap();
+    restart(&mut cluster.nodes[0]);
+    recording.lasting.insert("GslbClientsGetFailing");
+    recording.record_lasting("lost cluster key", &["GslbSignaturesEnd"], &cluster.nodes, |_| true);
+
+    let left_s = Scrape::new(&cluster.nodes).values("gslb_certificate_left_seconds");
+    let days = left_s.into_iter().fold(f64::MAX, f64::min) / 86_400.0 - 10.0;
+    cluster.nodes[0].clock = Some(cluster.write("clock", format!("+{days:.0}d")).into());
+    restart(&mut cluster.nodes[0]);
+    let alerts = ["GslbCertificateExpires", "GslbOverrideForgotten"];
+    recording.record("years later", &alerts, &cluster.nodes, |_| true);
+    recording.situations
+}
