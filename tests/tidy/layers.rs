@@ -13,6 +13,7 @@ const DATA_PATH: &[Row] = &[
     ("compile", &["wire", "steer"]),
     ("demand", &["wire", "steer", "compile"]),
     ("answer", &["wire", "steer", "compile", "demand"]),
+    ("compare", &["wire", "steer", "compile", "demand"]),
 ];
 
 const NODE: &[Row] = &[

@@ -4,12 +4,15 @@
 //! state --[steer: chooses the region for each client]--> compile --> Published
 //! packet --[wire]--> answer: look up name, client class and row, then copy a pre-encoded body --> packet
 //! demand: samples queries and predicts the load per region after a change
+//! compare: finds the answers that a change would alter or lose
 //! ```
 //!
 //! The whole crate is pure: it uses no clock, socket, file, thread or random source. The modules are layered in the
-//! order `wire`, `steer`, `compile`, `demand`, `answer`. Each module may use only the modules before it.
+//! order `wire`, `steer`, `compile`, `demand`, then `answer` and `compare`. Each module may use only the modules before
+//! it.
 
 pub mod answer;
+pub mod compare;
 pub mod compile;
 pub mod demand;
 pub mod protobuf;

@@ -36,9 +36,19 @@ impl State {
 
     /// Like `with_secondary_zones`, but as if `config` had been applied.
     pub fn with_secondary_zones_of(&self, config: Arc<Config>) -> Arc<Config> {
-        let mut next = Self { config, ..self.clone() };
+        self.with_config(config).with_secondary_zones()
+    }
+
+    /// Returns a state that answers queries as if `config` had been applied. Unlike a dry run, this checks and records
+    /// nothing.
+    pub fn with_config(&self, config: Arc<Config>) -> Self {
+        let mut next = Self { config: Arc::clone(&config), ..self.clone() };
         next.reconcile_secondary_zones(&self.config);
-        next.with_secondary_zones()
+        Arc::make_mut(&mut next.weights).reconcile(&config);
+        if config.pools != self.config.pools || config.monitors != self.config.monitors {
+            Arc::make_mut(&mut next.health).reconcile(&self.config, &config);
+        }
+        next
     }
 
     /// Returns a state that serves only the zone `apex`. The node compiles this state as a test, to check the cost of a

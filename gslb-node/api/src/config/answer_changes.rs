@@ -106,6 +106,12 @@ impl fmt::Display for AnswerChange {
                 let percent = share * 100.0;
                 write!(f, "about {percent:.0} % of the {typed}answers of {name} {plural}{rest}")?;
             }
+            (AnswerEffect::Changed, Some(share)) if share <= 0.0 => {
+                write!(
+                    f,
+                    "{typed}answers of {name} {plural}{rest} in regions without recent clients"
+                )?;
+            }
             (AnswerEffect::Changed, _) => {
                 write!(f, "some {typed}answers of {name} {plural}{rest}")?
             }
@@ -143,8 +149,6 @@ pub struct AnswerChanges {
     pub removed_in_use: usize,
     /// The queries per second for all lost answers, including those of removed names.
     pub lost_queries: f64,
-    /// The number of changes that give clients other records or none. Added records and TTLs do not count.
-    pub moved: usize,
 }
 
 impl AnswerChanges {
@@ -166,7 +170,7 @@ impl AnswerChanges {
             _ => worst.iter().fold(0.0, |sum, change| sum + change.queries),
         };
         let total = self.lost_in_use;
-        Self { worst, total, lost_in_use: total, removed_in_use: 0, lost_queries, moved: total }
+        Self { worst, total, lost_in_use: total, removed_in_use: 0, lost_queries }
     }
 
     /// Returns the changes to show to a person, and a line that counts the other changes, if there are any.
@@ -247,7 +251,6 @@ mod tests {
             lost_in_use: 1,
             removed_in_use: 1,
             lost_queries: 7.0,
-            moved: 3,
         };
         let losses = changes.losses_in_use();
         assert_eq!((losses.worst, losses.total, losses.lost_queries), (vec![lost], 1, 2.0));

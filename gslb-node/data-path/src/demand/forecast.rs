@@ -1,11 +1,12 @@
 //! Forecasts the queries per second of each region before and after a change, and which clients would move.
 
+use super::cells::Loads;
 use super::projector::Projector;
 use super::shift::Shift;
 use super::tally::Tally;
 use gslb_api::Forecast;
 use gslb_state::State;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 /// Forecasts how the measured demand moves when the state changes from `now` to `after`.
 pub fn forecast(tally: &Tally, now: &State, after: &State) -> Forecast {
@@ -31,6 +32,19 @@ pub fn forecast(tally: &Tally, now: &State, after: &State) -> Forecast {
         regions: shift.regions,
         moved,
     }
+}
+
+/// Returns the load that each steered name puts on the regions in `state`, by the statistics key of the name.
+pub(crate) fn region_loads_by_name(tally: &Tally, state: &State) -> HashMap<u64, Loads> {
+    let (mut projector, mut names) = (Projector::new(state), HashMap::<u64, Loads>::new());
+    for (name, location, rate) in tally.lines() {
+        let Some(shares) = projector.shares(name, location) else { continue };
+        let loads = names.entry(name).or_default();
+        for (region, share) in shares.iter() {
+            *loads.entry(region.clone()).or_default() += share * rate;
+        }
+    }
+    names
 }
 
 #[cfg(test)]

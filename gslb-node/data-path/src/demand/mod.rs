@@ -37,6 +37,7 @@ pub use clients::{ClientAnswers, ClientShares};
 pub use decider::Shares;
 pub use flows::{Flows, flows};
 pub use forecast::forecast;
+pub(crate) use forecast::region_loads_by_name;
 pub use geoip_diff::geoip_diff;
 pub use moved::{Moved, moved};
 pub use projector::Projector;

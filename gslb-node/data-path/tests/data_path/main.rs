@@ -10,6 +10,7 @@
 mod all_down;
 mod ask;
 mod changes;
+mod compared_answers;
 mod conformance;
 mod edns;
 mod filters;

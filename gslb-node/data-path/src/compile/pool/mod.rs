@@ -4,7 +4,7 @@
 //! that is cut off. `changed_pools` and `name_index` find the names that a change affects, and `declared_names`
 //! rebuilds their tables. `shares` and `shortage` summarise the result for reports.
 
-mod changed_pools;
+pub(super) mod changed_pools;
 pub(super) mod declared_names;
 mod name_index;
 pub mod pool_view;

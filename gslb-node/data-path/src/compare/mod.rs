@@ -1,0 +1,115 @@
+//! Compares the possible answers of two states, by name and type.
+//!
+//! ```text
+//! two states --[affected: changed names]--> names --[answers, steered: resolve in each state]--> old and new answers
+//!                    ^                                                                                |
+//!                    '--[pointers: aliases and targets that lead to them]-- findings <--[judge, data]-'
+//!                                                                              |
+//!                                                        query rates --[report]--> AnswerChanges
+//! ```
+//!
+//! The comparison reads the states directly and compiles nothing. `view` applies the same lookup rules as the compiler,
+//! and a property test checks the results against the answer engine. Unlike the engine, the comparison follows aliases
+//! from one of the cluster's zones into another, as a resolver does. Names outside these zones are assumed to work.
+
+mod affected;
+mod answers;
+mod data;
+mod judge;
+mod pointers;
+mod report;
+mod steered;
+mod targets;
+mod view;
+
+#[cfg(test)]
+mod tests;
+
+pub use report::ZoneUsage;
+pub use targets::is_lost;
+
+use affected::Affected;
+use gslb_model::DnsName;
+use gslb_state::State;
+use judge::{Finding, Judge};
+use pointers::Pointers;
+use std::collections::{BTreeMap, BTreeSet};
+use view::View;
+
+/// The differences between the answers of two states, without query rates.
+#[derive(Clone, Debug, Default)]
+pub struct Comparison {
+    findings: BTreeMap<DnsName, Vec<Finding>>,
+    removed_names: Vec<(DnsName, DnsName)>,
+}
+
+/// The changes for which the comparison looks for aliases. The search reads every record, because no index leads from
+/// a target to its aliases.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Follow {
+    Losses,
+    AllChanges,
+}
+
+/// Compares the answers of two states, and finds every loss.
+///
+/// The result omits names that only inherit a harmless change from the target of their alias. A harmless change
+/// therefore reads no zones other than the changed ones.
+pub fn compare_answers(old: &State, new: &State) -> Comparison {
+    compare(old, new, Follow::Losses)
+}
+
+/// Like [`compare_answers`], but also finds the names that inherit a harmless change through an alias.
+pub fn compare_all_answers(old: &State, new: &State) -> Comparison {
+    compare(old, new, Follow::AllChanges)
+}
+
+fn compare(old: &State, new: &State, follow: Follow) -> Comparison {
+    let (old, new) = (View::new(old), View::new(new));
+    let Affected { names, subtrees } = Affected::find(&old, &new);
+    let is_removed = |name: &&DnsName| !new.declares(name) && old.declares(name);
+    let with_apex = |name: &DnsName| Some((old.apex_of(name)?, name.clone()));
+    let removed_names = names.iter().filter(is_removed).filter_map(with_apex).collect();
+    let mut comparison = Comparison { findings: BTreeMap::new(), removed_names };
+    let (mut judge, mut pointers) = (Judge::new(&old, &new), None);
+    let (mut next, mut changed, mut judged) = (names, subtrees, BTreeSet::new());
+    // Each round goes one alias further away from the changed names.
+    for _ in 0..=answers::CHAIN_MAX {
+        for name in &next {
+            let findings = judge.name(name);
+            if findings.iter().any(|one| follow == Follow::AllChanges || one.effect.is_loss()) {
+                changed.insert(name.clone());
+            }
+            if !findings.is_empty() {
+                comparison.findings.insert(name.clone(), findings);
+            }
+        }
+        if changed.is_empty() {
+            break;
+        }
+        judged.append(&mut next);
+        next = pointers.get_or_insert_with(|| Pointers::new(new.state)).leading_to(&changed);
+        next.retain(|name| !judged.contains(name));
+        changed.clear();
+    }
+    comparison
+}
+
+impl Comparison {
+    /// Returns whether all answers stay the same.
+    pub fn is_empty(&self) -> bool {
+        self.findings.is_empty() && self.removed_names.is_empty()
+    }
+
+    /// Returns whether any name or answer is lost, whether or not it is in use.
+    pub fn has_losses(&self) -> bool {
+        !self.removed_names.is_empty()
+            || self.findings.values().flatten().any(|finding| finding.effect.is_loss())
+    }
+
+    /// Returns the names that had records or were steered and now have neither, as pairs of zone apex and name. Such a
+    /// name is listed even if a wildcard now matches it. Dynamic records do not count.
+    pub fn removed_names(&self) -> &[(DnsName, DnsName)] {
+        &self.removed_names
+    }
+}

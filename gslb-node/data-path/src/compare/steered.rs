@@ -1,0 +1,150 @@
+//! The possible answers of steered names, derived from their pool, policy and fallback.
+
+use super::data::{Data, Values};
+use crate::compile::pool_view::{Kind, PoolView};
+use crate::compile::{AnswerSource, Outcome};
+use crate::steer::Basis;
+use gslb_api::AnswerEffect;
+use gslb_model::record::rtype;
+use gslb_model::{
+    AllDown, DnsName, EndpointId, Fallback, Filter, PolicyId, PoolId, RegionId, SteeredName, Target,
+};
+use gslb_state::{EndpointState, State};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::net::IpAddr;
+use std::rc::Rc;
+
+/// The answers of all names with the same pool and policy.
+#[derive(Debug, Default)]
+pub(super) struct SteeredAnswers {
+    /// The A, AAAA and CNAME data. A type without endpoints has no entry.
+    pub(super) by_type: BTreeMap<u16, Rc<Data>>,
+    pub(super) hosts: Hosts,
+}
+
+/// The host names without addresses, among those that the nodes resolve for an answer.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Hosts {
+    /// The names that no node has looked up yet.
+    pub(super) pending: BTreeSet<DnsName>,
+    /// The names that are known to have no address.
+    pub(super) missing: BTreeSet<DnsName>,
+}
+
+/// A pool, a policy, and whether aliases are resolved to addresses.
+type Key = (PoolId, Option<PolicyId>, bool);
+
+/// Computes the answers once for each pool and policy, because many names may share a large pool.
+#[derive(Default)]
+pub(super) struct SteeredCache {
+    answers: RefCell<HashMap<Key, Rc<SteeredAnswers>>>,
+    /// Whether each pool has alias endpoints.
+    has_aliases: RefCell<HashMap<PoolId, bool>>,
+}
+
+impl SteeredCache {
+    pub(super) fn get(&self, state: &State, name: &SteeredName) -> Option<Rc<SteeredAnswers>> {
+        let pool = state.config.pools.get(&name.pool)?;
+        let mut pools = self.has_aliases.borrow_mut();
+        let has_aliases =
+            *pools.entry(pool.id.clone()).or_insert_with(|| pool.families(None).alias);
+        let is_resolved = has_aliases && state.config.resolves_aliases(&name.name, pool);
+        let key = (name.pool.clone(), name.policy.clone(), is_resolved);
+        let mut known = self.answers.borrow_mut();
+        if let Some(answers) = known.get(&key) {
+            return Some(Rc::clone(answers));
+        }
+        let source = AnswerSource::for_name(state, name)?;
+        let answers = Rc::new(SteeredAnswers::new(state, &source, is_resolved));
+        known.insert(key, Rc::clone(&answers));
+        Some(answers)
+    }
+}
+
+impl SteeredAnswers {
+    fn new(state: &State, source: &AnswerSource, is_resolved: bool) -> Self {
+        let mut answers = Self::default();
+        for endpoint in source.view.pool.endpoints.iter().filter(|_| is_resolved) {
+            let Target::Alias(host) = &endpoint.target else { continue };
+            match state.addresses_of(host) {
+                None => answers.hosts.pending.insert(host.clone()),
+                Some(_) => answers.hosts.missing.insert(host.clone()),
+            };
+        }
+        let kinds = [(rtype::A, Kind::V4), (rtype::AAAA, Kind::V6), (rtype::CNAME, Kind::Alias)];
+        for (record_type, kind) in kinds {
+            let own = values(source.view.pool.endpoints.iter().map(|e| &e.target), kind);
+            if !(own.is_empty() || (kind == Kind::Alias && is_resolved)) {
+                answers.by_type.insert(record_type, Rc::new(data(source, kind, own)));
+            }
+        }
+        answers
+    }
+}
+
+/// Returns the data for one kind of endpoint. `all` has the records of all such endpoints of the pool.
+fn data(source: &AnswerSource, kind: Kind, mut all: Values) -> Data {
+    let policy = source.policy.as_deref();
+    let fixed = |addresses: &[IpAddr]| {
+        let targets: Vec<Target> = addresses.iter().copied().map(Target::Address).collect();
+        values(targets.iter(), kind)
+    };
+    if let Some(AllDown::Fallback(Fallback::Addresses(addresses))) = policy.map(|p| &p.all_down) {
+        all.extend(fixed(addresses));
+    }
+    if let Some(fallback) = &source.fallback {
+        all.extend(values(fallback.pool.endpoints.iter().map(|e| &e.target), kind));
+    }
+    let (mut served, mut outage) = match source.outcome().0 {
+        Outcome::Regions(decider) => (by_region(decider.view, kind), None),
+        Outcome::Addresses(addresses) => ([(None, fixed(addresses))].into(), None),
+        Outcome::Nodata => (BTreeMap::new(), Some(AnswerEffect::Empty)),
+        Outcome::Servfail => (BTreeMap::new(), Some(AnswerEffect::Servfail)),
+    };
+    served.retain(|_, values| !values.is_empty());
+    // During an outage, keep the pool's own records, so that a change to them is still found.
+    if served.is_empty() {
+        served = by_region(&source.view, kind);
+        outage.get_or_insert(AnswerEffect::Empty);
+    }
+    let is_subnet = |filter: &Filter| matches!(filter, Filter::Subnet(_));
+    let is_split = policy.is_some_and(|policy| policy.filters.iter().any(is_subnet));
+    Data { served, all, outage, is_split }
+}
+
+/// Returns the records of the regions that a policy can choose now. These are the regions in the best health, and among
+/// them those with a weight above 0.
+fn by_region(view: &PoolView, kind: Kind) -> BTreeMap<Option<RegionId>, Values> {
+    let states = view.pool.endpoints.iter().zip(&view.states);
+    let up: HashSet<&EndpointId> =
+        states.filter(|(_, state)| **state == EndpointState::Up).map(|(e, _)| &e.id).collect();
+    let mut ranked = Vec::new();
+    for (index, (region, status)) in view.regions.iter().zip(&view.status).enumerate() {
+        let basis = match (status.up, status.servable) {
+            (true, _) => Basis::Up,
+            (false, true) => Basis::AllSick,
+            (false, false) => Basis::AllOut,
+        };
+        let endpoints = view.served_endpoints(index, basis, kind);
+        let is_family_down = status.up && !endpoints.iter().any(|e| up.contains(&e.id));
+        let records = values(endpoints.iter().map(|e| &e.target), kind);
+        if !records.is_empty() {
+            ranked.push(((basis, is_family_down, status.weight == 0), &region.id, records));
+        }
+    }
+    let best = ranked.iter().map(|(rank, ..)| *rank).min();
+    let chosen = ranked.into_iter().filter(|(rank, ..)| Some(*rank) == best);
+    chosen.map(|(_, region, records)| (Some(region.clone()), records)).collect()
+}
+
+/// Returns the RDATA of the targets of one kind.
+fn values<'t>(targets: impl Iterator<Item = &'t Target>, kind: Kind) -> Values {
+    let rdata = |target: &Target| match (target, kind) {
+        (Target::Address(IpAddr::V4(v4)), Kind::V4) => Some(v4.octets().to_vec()),
+        (Target::Address(IpAddr::V6(v6)), Kind::V6) => Some(v6.octets().to_vec()),
+        (Target::Alias(host), Kind::Alias) => Some(host.wire().to_vec()),
+        _ => None,
+    };
+    targets.filter_map(rdata).collect()
+}

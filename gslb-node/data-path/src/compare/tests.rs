@@ -1,0 +1,260 @@
+//! Tests of the comparison with mistakes and harmless changes.
+
+use super::answers::CHAIN_MAX;
+use super::pointers::REDIRECTED_MAX;
+use super::*;
+use crate::compile::Steered;
+use crate::demand::{QueryRates, Sample, Tally};
+use crate::tests::{TWO_REGIONS, sampled_a_query, state, with_override};
+use gslb_api::{AnswerChanges, AnswerEffect};
+use gslb_model::record::rtype;
+use gslb_model::zone::type_number;
+use gslb_state::OverrideKind;
+use gslb_state::secondary_zones::SecondaryZone;
+use std::sync::Arc;
+
+const FILE: &str = r#"
+regions = [{ id = "fra" }, { id = "iad" }]
+policies = [{ id = "strict", all_down = "servfail" }]
+names = [
+    { name = "www.s", pool = "web", policy = "strict" },
+    { name = "cdn.s", pool = "cdn" },
+]
+[[pools]]
+id = "web"
+endpoints = [
+    { id = "f4", region = "fra", address = "192.0.2.1" },
+    { id = "i4", region = "iad", address = "192.0.2.2" },
+    { id = "f6", region = "fra", address = "2001:db8::1" },
+    { id = "i6", region = "iad", address = "2001:db8::2" },
+]
+[[pools]]
+id = "cdn"
+endpoints = [{ id = "c", region = "fra", alias = "edge.s" }]
+[[zones]]
+name = "s"
+records = """
+@ 60 SOA ns1 host 1 3600 600 86400 60
+@ 60 NS ns1
+@ 60 MX 10 mail
+ns1 60 A 192.0.2.53
+mail 60 A 192.0.2.25
+edge 60 A 192.0.2.30
+api 60 A 192.0.2.40
+shop 60 CNAME www
+out 60 CNAME cdn.example.net.
+*.apps 60 A 192.0.2.50
+old 60 DNAME g.example.
+;more
+"""
+"#;
+
+/// The queries of all tests, each at one query per second.
+const QUERIED: &str = "www.s A, www.s AAAA, cdn.s A, s MX, api.s A, shop.s A, out.s A, \
+    *.apps.s A, a.apps.s A, *.eu.apps.s A, ns1.old.s A";
+
+fn name(text: &str) -> DnsName {
+    text.parse().unwrap()
+}
+
+fn rates() -> QueryRates {
+    let line = |query: &str| {
+        let (owner, type_name) = query.split_once(' ').unwrap();
+        (name(owner), type_number(type_name).unwrap(), 1.0)
+    };
+    QUERIED.split(", ").map(line).collect()
+}
+
+/// Returns the state of `FILE` after replacing texts in it.
+fn edited(edits: &[(&str, &str)]) -> State {
+    let replace = |file: String, (from, to): &(&str, &str)| {
+        assert!(file.contains(from), "{from}");
+        file.replace(from, to)
+    };
+    state(&edits.iter().fold(FILE.to_owned(), replace))
+}
+
+fn lines(changes: &AnswerChanges) -> String {
+    changes.to_string().replace(" (1.0 queries/s)", "").replace('\n', "; ")
+}
+
+#[test]
+fn mistakes_are_losses_in_use() {
+    let (old, mut wrong) = (state(FILE), Vec::new());
+    for (from, to, expected) in [
+        ("2001:db8::", "192.0.2.1", "AAAA of www.s becomes empty"),
+        ("@ 60 MX 10 mail", "", "MX of s becomes empty"),
+        ("MX 10 mail", "MX 10 mial", "MX of s points to a missing target: mial.s"),
+        ("mail 60 A 192.0.2.25", "mail 60 TXT x", "MX of s points to a missing target: mail.s"),
+        ("CNAME www", "CNAME wwww", "shop.s points to a missing target: wwww.s"),
+        ("CNAME www", "CNAME x.g.example.", "shop.s points to a missing target: x.g.example"),
+        ("example.net.", "example.net", "out.s points to a missing target: cdn.example.net.s"),
+        ("edge 60 A 192.0.2.30", "", "cdn.s points to a missing target: edge.s"),
+        ("api 60 A 192.0.2.40", "api 60 CNAME b\nb 60 CNAME api", "api.s ends in a CNAME loop"),
+        ("out 60 CNAME cdn.example.net.", "out 60 TXT x", "A, AAAA of out.s become empty"),
+        (";more", "a.apps 60 TXT x", "A of a.apps.s is hidden by the new records at a.apps.s"),
+        (";more", "_x.a.apps 60 TXT x", "a.apps.s is hidden by the new records at _x.a.apps.s"),
+        (
+            ";more",
+            "*.eu.apps 60 TXT x",
+            "A of *.eu.apps.s is hidden by the new records at *.eu.apps.s",
+        ),
+        (
+            ";more",
+            "a.apps 60 NS ns.example.net.",
+            "a.apps.s is hidden by the delegation of a.apps.s",
+        ),
+        ("192.0.2.40", "10.0.0.40", "api.s gets a private address: 10.0.0.40"),
+        ("192.0.2.30", "127.0.0.1", "cdn.s gets a private address: 127.0.0.1"),
+        ("2001:db8::2", "fd00::2", "AAAA of www.s gets a private address: fd00::2"),
+        ("DNAME g.example.", "DNAME api", "ns1.old.s points to a missing target: ns1.api.s"),
+    ] {
+        let comparison = compare_answers(&old, &edited(&[(from, to)]));
+        let found = lines(&comparison.with_rates(&rates()).losses_in_use());
+        if found != expected || !comparison.has_losses() {
+            wrong.push(format!("{to}: {found}"));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn harmless_changes_lose_nothing_in_use() {
+    let (old, mut wrong) = (state(FILE), Vec::new());
+    let steer_api = ("names = [", "names = [{ name = \"api.s\", pool = \"web\" },");
+    for (edits, expected) in [
+        (&[("192.0.2.40", "192.0.2.41")][..], "all answers of api.s get other addresses"),
+        (&[("api 60", "api 300")], "api.s gets another TTL: 300 s instead of 60 s"),
+        (&[(";more", "api 60 A 192.0.2.41")], "api.s gets new addresses"),
+        (&[(";more", "new 60 A 10.0.0.1")], "new.s is added"),
+        (&[(";more", "_dmarc.apps 60 TXT x")], "TXT of _dmarc.apps.s gets new records"),
+        (&[(";more", "new 60 CNAME gone")], "new.s points to a missing target: gone.s"),
+        (&[("api 60 A 192.0.2.40", "api 60 CNAME edge")], "get other addresses from edge.s"),
+        (&[("api 60 A 192.0.2.40", "api 60 CNAME a.example.net.")], "from a.example.net"),
+        (&[("CNAME cdn.example.net.", "A 192.0.2.9")], "all answers of out.s get other addresses"),
+        (&[("api 60 A 192.0.2.40", ""), steer_api], "AAAA of api.s gets new addresses"),
+        (&[("mail", "mx")], "mail.s is removed (no recent queries)"),
+        (&[("MX 10 mail", "MX 0 .")], "all MX answers of s get other records"),
+        (&[("192.0.2.30", "192.0.2.31")], "all answers of cdn.s get other addresses"),
+        (&[("host 1 ", "host 2 ")], ""),
+    ] {
+        let changes = compare_all_answers(&old, &edited(edits)).with_rates(&rates());
+        let is_described =
+            lines(&changes).contains(expected) && changes.is_empty() == expected.is_empty();
+        if changes.lost_in_use + changes.removed_in_use > 0 || !is_described {
+            wrong.push(format!("{edits:?}: {}", lines(&changes)));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn removed_names_are_marked_but_their_aliases_are_not() {
+    let new = edited(&[(r#"{ name = "www.s", pool = "web", policy = "strict" },"#, "")]);
+    let comparison = compare_answers(&state(FILE), &new);
+    assert_eq!(comparison.removed_names(), [(name("s"), name("www.s"))]);
+    let changes = comparison.with_rates(&rates());
+    assert_eq!((changes.removed_in_use, changes.lost_in_use, changes.lost_queries), (1, 1, 3.0));
+    assert_eq!(lines(&changes.losses_in_use()), "shop.s points to a missing target: www.s");
+    assert!(is_lost(&new, &name("shop.s"), None, &AnswerEffect::TargetMissing));
+    assert!(!is_lost(&state(FILE), &name("shop.s"), None, &AnswerEffect::TargetMissing));
+}
+
+#[test]
+fn existing_problems_do_not_count() {
+    let broken = [("CNAME www", "CNAME gone"), ("MX 10 mail", "MX 10 gone")];
+    let still = [("60 CNAME www", "90 CNAME gone"), ("MX 10 mail", "MX 20 gone")];
+    assert!(!compare_answers(&edited(&broken), &edited(&still)).has_losses());
+    assert!(!compare_answers(&edited(&broken), &state(FILE)).has_losses());
+}
+
+#[test]
+fn steered_answers_follow_weights_overrides_and_policies() {
+    let compared =
+        |old: &State, new: &State| lines(&compare_answers(old, new).with_rates(&rates()));
+    let unused = (
+        "192.0.2.2\"",
+        "192.0.2.2\" }, { id = \"x\", region = \"iad\", address = \"192.0.2.3\", weight = 0",
+    );
+    assert_eq!(
+        compared(&state(FILE), &edited(&[unused])),
+        "A of www.s gets other standby addresses"
+    );
+    let swapped = edited(&[("2.1\"", "2.0\""), ("2.2\"", "2.1\""), ("2.0\"", "2.2\"")]);
+    assert_eq!(compared(&state(FILE), &swapped), "all A answers of www.s get other addresses");
+    let drained = with_override(&state(FILE), "iad", OverrideKind::Drain);
+    let renumbered = State { config: edited(&[("2.2\"", "2.9\"")]).config, ..drained.clone() };
+    assert_eq!(compared(&drained, &renumbered), "A of www.s gets other standby addresses");
+    // Only the drained region is left, so the policy answers with SERVFAIL.
+    let moved = edited(&[("region = \"fra\", address", "region = \"iad\", address")]);
+    let found = compared(&drained, &State { config: moved.config, ..drained.clone() });
+    assert_eq!(
+        found,
+        "www.s fails with SERVFAIL (2.0 queries/s); shop.s fails with SERVFAIL at www.s"
+    );
+}
+
+#[test]
+fn share_follows_recent_clients() {
+    let (old, new) = (state(TWO_REGIONS), state(&TWO_REGIONS.replace("192.0.2.3", "192.0.2.4")));
+    let empty = Arc::new(geo::PlaceTable::empty());
+    let geoip = crate::compile::Compiler::new(1).patched_geoip(&old, &empty).unwrap();
+    let key = Steered::key_of(name("near.g.example").wire());
+    let clients = ["10.1.0.1", "10.1.0.2", "10.1.0.3", "10.2.0.1"];
+    let mut sample = Sample::default();
+    sample.add(1, 4, &clients.map(|client| sampled_a_query(key, client)));
+    let changes = compare_answers(&old, &new).with_demand(&Tally::new(&sample, &geoip), &old);
+    let text = changes.to_string();
+    assert!(text.starts_with("about 25 % of the answers of near.g.example get other"), "{text}");
+    assert!(text.contains("some answers of rule.g.example get other addresses"), "{text}");
+}
+
+#[test]
+fn transfer_is_counted_by_answers_in_use() {
+    let apex = name("s");
+    let transferred = |source: Option<State>| {
+        let zone = source.map(|source| Arc::clone(&source.config.zones[&apex]));
+        let mut state = state(FILE);
+        let secondary = SecondaryZone { zone, ..SecondaryZone::default() };
+        state.secondary_zones = Arc::new([(apex.clone(), secondary)].into_iter().collect());
+        state
+    };
+    let old = transferred(Some(state(FILE)));
+    let usage = |new: &State| {
+        let usage = compare_answers(&old, new).zone_usage(&old, &apex, &rates());
+        (usage.lost, usage.in_use)
+    };
+    let fewer = edited(&[("api 60 A 192.0.2.40", ""), ("@ 60 MX 10 mail", "")]);
+    assert_eq!(usage(&transferred(Some(fewer))), (2, 8));
+    let (lost, in_use) = usage(&transferred(None));
+    assert!(lost >= 8 && lost == in_use, "an expired zone loses {lost} of {in_use}");
+    assert!(!compare_answers(&transferred(None), &old).has_losses());
+}
+
+#[test]
+fn chain_beyond_limit_counts_as_loop() {
+    let is_lost = |aliases: usize| {
+        let links: Vec<String> =
+            (1..aliases).map(|n| format!("c{n} 60 CNAME c{}", n + 1)).collect();
+        let records = format!("api 60 CNAME c1\n{}\nc{aliases} 60 A 192.0.2.1", links.join("\n"));
+        compare_answers(&state(FILE), &edited(&[("api 60 A 192.0.2.40", &records)])).has_losses()
+    };
+    assert_eq!([CHAIN_MAX, CHAIN_MAX + 1].map(is_lost), [false, true]);
+}
+
+#[test]
+fn redirected_and_listed_names_are_limited() {
+    for count in [REDIRECTED_MAX, REDIRECTED_MAX + 1] {
+        let hosts = |data: &str| {
+            let records = format!("$GENERATE 1-{count} h$.many 60 {data}\nto 60 DNAME many");
+            edited(&[(";more", &records)])
+        };
+        let comparison = compare_answers(&hosts("A 192.0.2.1"), &hosts("AAAA 2001:db8::1"));
+        let redirected = comparison.findings.keys().filter(|owner| owner.is_in(&name("to.s")));
+        assert_eq!(redirected.count(), REDIRECTED_MAX);
+        let last: QueryRates = [(name("h999.many.s"), rtype::A, 1.0)].into_iter().collect();
+        let changes = comparison.with_rates(&last);
+        assert_eq!((changes.worst.len(), changes.total), (AnswerChanges::LISTED_MAX, 2 * count));
+        assert_eq!(changes.worst[0].name, "h999.many.s.");
+    }
+}
