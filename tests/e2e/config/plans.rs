@@ -107,6 +107,12 @@ fn file_preview_shows_changes_and_forecast() {
     {
         assert!(output.contains(part), "{part}: {output}");
     }
+    // Renumbering a region keeps its clients there, but gives them other addresses.
+    let renumbered = file.replace(&format!("\"{}\"", REGIONS[0].v4()), "\"198.51.100.77\"");
+    let renumber = format!("apply --plan -f {}", cluster.write("renumbered.toml", &renumbered));
+    let output = cluster.operator.run(&renumber, &[]).out;
+    assert!(output.contains("answers of near.shop.example get other addresses ("), "{output}");
+    assert!(output.contains("~ about ") && !output.contains("no client would move"), "{output}");
     assert_eq!(cluster.operator.json("status")["config"], now, "a plan changes nothing");
 
     cluster.apply(&other);

@@ -1,6 +1,6 @@
 //! Types for uploading and reading the declared configuration.
 
-use crate::{PlanReply, Removal, StayingNames, revision};
+use crate::{AnswerChanges, PlanReply, Removal, StayingNames, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -79,6 +79,9 @@ pub struct ConfigApplied {
     /// Dry runs only: the names that would no longer be answered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removal: Option<Removal>,
+    /// Dry runs only: the answers that would change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answers: Option<AnswerChanges>,
     /// Dry runs only: the reason why the change would be refused. A change freeze is reported only in `notes`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,

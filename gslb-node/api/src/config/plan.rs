@@ -1,6 +1,6 @@
 //! The preview of a change, with a forecast of the queries per second by region.
 
-use crate::StayingNames;
+use crate::{AnswerChanges, StayingNames};
 use gslb_model::RegionId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
@@ -50,6 +50,10 @@ pub struct PlanReply {
     /// The number of observers that reported their queries within the last hour, but not within the last ten minutes.
     #[serde(default)]
     pub missing_observers: usize,
+    /// The answers that would change although no client moves to another region, for example after the drain of one
+    /// endpoint. The preview of a configuration has its own field `answers` instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answers: Option<AnswerChanges>,
 }
 
 /// A forecast of how a change would redistribute queries.

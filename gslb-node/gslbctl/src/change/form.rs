@@ -135,6 +135,9 @@ impl ChangeForm {
         match () {
             () if is_refused => format!("{title}: this would be refused."),
             () if all <= 0.0 => format!("{title}: no recent queries, so the effect is unknown."),
+            () if plan.answers.is_some() => {
+                format!("{title}: clients stay in their regions, but some answers change.")
+            }
             () if moved / all < 0.005 => format!("{title}: no clients would move."),
             () => format!("{title}: {:.0} % of all clients would move.", 100.0 * moved / all),
         }

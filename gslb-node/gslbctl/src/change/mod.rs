@@ -15,7 +15,7 @@ mod routes;
 mod wait;
 
 pub(crate) use form::{ACTIONS, ChangeForm, RAMPS, TIMES, quoted};
-pub(crate) use plan::print as print_plan;
+pub(crate) use plan::{print as print_plan, print_answers};
 pub(crate) use routes::route;
 pub(crate) use wait::Wait;
 pub(crate) use wait::{check_served, print as print_wait, retry_until};
@@ -125,7 +125,7 @@ impl Session {
 
     pub(crate) async fn plan(&self, change: &ChangeRequest) -> Result<()> {
         let reply: PlanReply = self.client()?.plan(change).await?;
-        self.output.show(&reply, |o| print_plan(&reply, o))?;
+        self.output.show(&reply, |o| print_plan(&reply, None, o))?;
         if reply.refused.is_some() { Err(CtlError::AlreadyReported) } else { Ok(()) }
     }
 }

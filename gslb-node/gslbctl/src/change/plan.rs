@@ -1,14 +1,15 @@
 //! Prints the preview of a change: the query rate of each region before and after, and the clients that would move.
 
 use crate::print::{Cell, Output, Table, Tone, format_timestamps, span};
-use gslb_api::{Forecast, PlanReply, RegionLoad, Settings};
+use gslb_api::{AnswerChanges, AnswerEffect, Forecast, PlanReply, RegionLoad, Settings};
 use gslb_model::RegionId;
 use std::collections::BTreeMap;
 
 /// Maximum number of countries that are listed by name. The remaining countries are summed up.
 const COUNTRIES_MAX: usize = 6;
 
-pub(crate) fn print(reply: &PlanReply, o: Output) {
+/// Prints a plan. `answers` are the changes to answers that the caller has printed, if it has compared them.
+pub(crate) fn print(reply: &PlanReply, answers: Option<&AnswerChanges>, o: Output) {
     let headline = format!("plan: {}; nothing was changed", reply.change);
     o.paragraph(Tone::Strong, &headline);
     reply.notes.iter().for_each(|note| o.paragraph(Tone::Plain, &format!("note: {note}")));
@@ -17,12 +18,15 @@ pub(crate) fn print(reply: &PlanReply, o: Output) {
         o.line(&format!("  after: {}", format_timestamps(after)));
         return;
     }
+    if let (None, Some(own)) = (answers, &reply.answers) {
+        print_answers(own, o);
+    }
     let forecast = &reply.forecast;
     if forecast.queries > 0.0 {
         o.line("");
         o.table(&regions(forecast, &reply.capacities));
         o.line("");
-        o.paragraph(Tone::Plain, &moved(forecast));
+        o.paragraph(Tone::Plain, &movement(forecast, answers.or(reply.answers.as_ref())));
         let over = |(region, load): (&RegionId, &RegionLoad)| {
             reply.capacities.get(region).is_some_and(|capacity| load.after > *capacity)
         };
@@ -46,6 +50,36 @@ pub(crate) fn print(reply: &PlanReply, o: Output) {
         o.paragraph(Tone::Warn, &format!("! {} {warning}", reply.missing_observers));
     }
     o.paragraph(Tone::Faint, &describe_basis(reply));
+}
+
+/// Prints the answers that a change affects, worst first.
+pub(crate) fn print_answers(answers: &AnswerChanges, o: Output) {
+    if answers.is_empty() {
+        return;
+    }
+    o.line("answers:");
+    let (shown, more) = answers.shown();
+    for change in shown {
+        let (tone, mark) = match change.effect.is_loss() || change.effect == AnswerEffect::Dangling
+        {
+            true if change.is_loss_in_use() => (Tone::Bad, '!'),
+            true => (Tone::Warn, '-'),
+            false => (Tone::Plain, '~'),
+        };
+        o.styled_line(tone, &format!("  {mark} {change}"));
+    }
+    if let Some(more) = more {
+        o.line(&format!("  {more}"));
+    }
+}
+
+/// Describes the clients that would move. Clients that stay in their region may still get other answers.
+fn movement(forecast: &Forecast, answers: Option<&AnswerChanges>) -> String {
+    let has_other_answers = answers.is_some_and(|answers| !answers.is_empty());
+    if has_other_answers && forecast.moved.values().all(|queries| *queries <= 0.0) {
+        return "clients stay in their regions, but the answers listed above change".to_owned();
+    }
+    moved(forecast)
 }
 
 pub(crate) fn regions(forecast: &Forecast, capacities: &BTreeMap<RegionId, f64>) -> Table {
@@ -168,7 +202,9 @@ mod tests {
              C5 5.0 %, 3 others 15.0 %"
         );
         let still = Forecast { moved: BTreeMap::new(), ..forecast() };
-        assert_eq!(moved(&still), "no client would move");
+        assert_eq!(movement(&still, Some(&AnswerChanges::default())), "no client would move");
+        let changed = AnswerChanges { total: 1, ..AnswerChanges::default() };
+        assert!(movement(&still, Some(&changed)).ends_with("the answers listed above change"));
         assert_eq!([0.004, 9.99, 10.0, 99.96].map(rate), ["0.00/s", "9.99/s", "10.0/s", "100/s"]);
     }
 }

@@ -1,7 +1,7 @@
 //! Sends a configuration to the cluster, from a traffic file or from the history.
 
 use super::traffic_file::TrafficFile;
-use crate::change::{Wait, print_plan};
+use crate::change::{Wait, print_answers, print_plan};
 use crate::client::Client;
 use crate::confirm;
 use crate::print::{Output, Tone, format_timestamps, utc};
@@ -154,6 +154,9 @@ fn describe_reverted(changes: &[TakenBack]) -> Option<String> {
 fn print_result(applied: &ConfigApplied, output: Output) {
     print_changes(&applied.changes, output);
     output.line(&summary(applied));
+    if let Some(answers) = &applied.answers {
+        print_answers(answers, output);
+    }
     if let Some(removal) = applied.removal.as_ref().filter(|removal| removal.is_significant()) {
         output.styled_line(Tone::Warn, &removal.to_string());
     }
@@ -163,7 +166,7 @@ fn print_result(applied: &ConfigApplied, output: Output) {
     applied.notes.iter().for_each(|note| output.line(&format!("note: {note}")));
     if let Some(plan) = &applied.plan {
         output.line("");
-        print_plan(plan, output);
+        print_plan(plan, applied.answers.as_ref(), output);
     }
 }
 

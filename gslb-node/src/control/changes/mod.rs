@@ -7,6 +7,7 @@
 //! ```
 
 mod already_removed;
+pub(crate) mod answers;
 pub(crate) mod drill;
 pub(crate) mod effect;
 pub(crate) mod make;

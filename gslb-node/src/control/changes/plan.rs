@@ -14,6 +14,7 @@ use crate::context::{Body, Context, Principal, Result, now_ms};
 use crate::trial::admission::Purpose;
 use axum::{Extension, Json};
 use gslb_api::{ChangeRequest, PlanReply, Settings, StayingNames};
+use gslb_data_path::compare::compare_all_answers;
 use gslb_data_path::demand::{self, Cells, capacities};
 use gslb_state::{Command, Proposal, State};
 use std::sync::Arc;
@@ -94,10 +95,15 @@ pub(crate) async fn forecast(changes: &Changes, proposal: Proposal) -> Result<Pl
         let cells = if measured.queries() > 0.0 { measured } else { Cells::uniform(&now) };
         let (_, failing) = failing_after([&now, &after], &cells);
         notes.extend(failing.map(|failing| format!("after this change, {failing}")));
+        let forecast = demand::forecast(&demand_report.tally, &now, &after);
+        // Clients can get other addresses without changing their region.
+        let answers = (forecast.moved.is_empty() && Arc::ptr_eq(&now.config, &after.config))
+            .then(|| compare_all_answers(&now, &after).with_demand(&demand_report.tally, &now));
         Ok(PlanReply {
             change: proposal.summary(),
             revision: now.revision(),
-            forecast: demand::forecast(&demand_report.tally, &now, &after),
+            forecast,
+            answers: answers.filter(|answers| !answers.is_empty()),
             settings: None,
             capacities: capacities(&after),
             nodes: demand_report.nodes,

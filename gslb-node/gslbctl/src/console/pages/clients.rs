@@ -1,10 +1,10 @@
-//! The data that the preview of a change displays: the countries whose clients would move to another region, and each
-//! region's load before and after the change.
+//! The data that the preview of a change displays: the answers that change, the countries whose clients would move to
+//! another region, and each region's load before and after the change.
 
 use crate::console::widgets::bar;
 use crate::console::widgets::figures::{difference, rate};
 use geo::Country;
-use gslb_api::{PlanReply, RegionLoad};
+use gslb_api::{AnswerChange, AnswerChanges, PlanReply, RegionLoad};
 use gslb_model::RegionId;
 use std::collections::BTreeMap;
 
@@ -75,4 +75,27 @@ pub(in crate::console) fn before_and_after(plan: &PlanReply) -> Vec<BeforeAndAft
         }
     };
     plan.forecast.regions.iter().map(row).collect()
+}
+
+/// One line in the list of answers that a change affects.
+pub(in crate::console) struct AnswerLine {
+    /// The CSS class that colours the line.
+    pub(in crate::console) class: &'static str,
+    pub(in crate::console) text: String,
+}
+
+/// Returns the lines that describe the changed answers, worst first.
+pub(in crate::console) fn answer_lines(plan: &PlanReply) -> Vec<AnswerLine> {
+    let Some((shown, more)) = plan.answers.as_ref().map(AnswerChanges::shown) else {
+        return Vec::new();
+    };
+    let line = |change: &AnswerChange| {
+        let class = match change.effect.is_loss() {
+            true if change.is_loss_in_use() => "t-down",
+            true => "t-warn",
+            false => "",
+        };
+        AnswerLine { class, text: change.to_string() }
+    };
+    shown.iter().map(line).chain(more.map(|text| AnswerLine { class: "dim", text })).collect()
 }

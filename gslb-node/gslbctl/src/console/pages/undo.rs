@@ -28,10 +28,11 @@ pub(in crate::console) async fn preview(
     let params = ConfigParams { dry_run: true, plan: true, ..ConfigParams::default() };
     let path = format!("/v1/history/{revision}/undo");
     let preview: ConfigApplied = console.client.post_params(&path, &params).await?;
+    let plan = PlanReply { answers: preview.answers, ..preview.plan.unwrap_or_default() };
     render(&UndoPage {
         frame: Frame { console: &console, page: "overview", status: &status },
         notes: preview.notes,
-        plan: preview.plan.unwrap_or_default(),
+        plan,
         revision,
     })
 }

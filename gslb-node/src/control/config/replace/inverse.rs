@@ -4,6 +4,7 @@ use super::preview::add_refusal_notes;
 use super::reply::{Description, base_reply};
 use crate::context::budget::run_low_priority;
 use crate::context::{Operator, Result};
+use crate::control::changes::answers::compare_for_preview;
 use crate::control::changes::effect::affected_region;
 use crate::control::changes::make::propose;
 use crate::control::changes::staying::staying_after;
@@ -40,7 +41,8 @@ pub(super) async fn undo_change(
         lines: vec![format!("- {old}"), format!("+ {new}")],
     };
     let (state, region) = (Arc::clone(&before), affected_region(&before, &inverse.command));
-    let find_stays = move || staying_after(&state, &after, region.as_ref());
+    let next = after.clone();
+    let find_stays = move || staying_after(&state, &next, region.as_ref());
     if !(params.dry_run || params.plan) {
         let (revision, _) = propose(changes, proposal, operator).await?;
         let stays = changes.summaries.compute(find_stays).await;
@@ -53,6 +55,7 @@ pub(super) async fn undo_change(
     let stays = run_low_priority("cannot preview the change", find_stays).await?;
     let description = Description { changes: vec![change], notes: Vec::new(), stays };
     let mut reply = base_reply(&before, params, description);
+    reply.answers = Some(compare_for_preview(changes, &before, after).await?.1);
     if params.plan {
         reply.plan = Some(plan::forecast(changes, inverse).await?);
     }

@@ -5,6 +5,7 @@ use super::reply::{consequences, diff_reply};
 use crate::context::budget::run_low_priority;
 use crate::context::consistency::config_revision;
 use crate::context::{ApiError, Operator, Result, now_ms};
+use crate::control::changes::answers::compare_for_preview;
 use crate::control::changes::safety_rule::freeze_warnings;
 use crate::control::changes::{Changes, Turn, plan};
 use crate::control::config::{dynamic_records, host_names, removal};
@@ -26,7 +27,8 @@ pub(super) async fn preview(
     let mut reply = describe(changes, operator, &candidate, params).await?;
     // PREVIEW rollback
 
-    // PREVIEW answers
+    let after = candidate.before.with_config(Arc::clone(&candidate.put.config));
+    reply.answers = Some(compare_for_preview(changes, &candidate.before, after).await?.1);
 
     removal::preview(changes, &candidate, params, &mut reply).await;
 

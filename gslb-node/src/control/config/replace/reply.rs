@@ -95,6 +95,7 @@ pub(super) fn base_reply(
         stays,
         plan: None,
         removal: None,
+        answers: None,
         refused: None,
         takes_back: Vec::new(),
         compared: None,
