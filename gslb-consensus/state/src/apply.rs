@@ -2,7 +2,7 @@
 
 use super::audit::AuditEntry;
 use super::command::change::Sender;
-use super::{Command, Envelope, PreparedConfig, Proposal, RefusalCode, Reply, State};
+use super::{Command, Envelope, Generation, PreparedConfig, Proposal, RefusalCode, Reply, State};
 use std::sync::Arc;
 
 impl State {
@@ -185,6 +185,9 @@ impl State {
             actor: envelope.actor.clone(),
             role,
             change: match (&sent.command, &proposal.command) {
+                (_, Command::PutConfig(put)) if self.generation >= Generation::FIFTEENTH => {
+                    proposal.with_flags(put.summary_of_changes(self), self.generation)
+                }
                 (Command::Revert(_), Command::PutConfig(_)) => proposal.summary_in(self.generation),
                 (Command::Revert(_), _) => format!(
                     "{}: {}",

@@ -84,7 +84,11 @@ impl Proposal {
     /// Returns a short description, worded as the given format generation requires. Replicated texts must be identical
     /// on all members.
     pub(crate) fn summary_in(&self, generation: Generation) -> String {
-        let mut change = self.command.summary_in(generation);
+        self.with_flags(self.command.summary_in(generation), generation)
+    }
+
+    /// Appends the flags of this proposal to the description of its command.
+    pub(crate) fn with_flags(&self, mut change: String, generation: Generation) -> String {
         let flags = self.details.flags();
         if !flags.is_empty() {
             change = format!("{change}, with {}", flags.join(" "));

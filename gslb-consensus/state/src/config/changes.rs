@@ -16,6 +16,16 @@ pub(crate) struct Objects {
     pub(crate) places: bool,
 }
 
+/// The objects of one kind in a set.
+pub(crate) struct Kind {
+    /// The singular and the plural name of the kind.
+    pub(crate) one: &'static str,
+    pub(crate) many: &'static str,
+    pub(crate) count: usize,
+    /// The keys of the first objects.
+    pub(crate) keys: Vec<String>,
+}
+
 /// Invokes a macro once for each kind of keyed object.
 macro_rules! each_kind {
     ($each:ident) => {
@@ -38,6 +48,28 @@ impl Objects {
         }
         each_kind!(add);
         count
+    }
+
+    /// Groups the keyed objects by kind, with at most `keys_max` keys for each kind.
+    pub(crate) fn by_kind(&self, keys_max: usize) -> [Kind; 6] {
+        macro_rules! kind {
+            ($one:literal, $kind:ident) => {
+                Kind {
+                    one: $one,
+                    many: stringify!($kind),
+                    count: self.$kind.len(),
+                    keys: self.$kind.iter().take(keys_max).map(ToString::to_string).collect(),
+                }
+            };
+        }
+        [
+            kind!("zone", zones),
+            kind!("region", regions),
+            kind!("monitor", monitors),
+            kind!("pool", pools),
+            kind!("policy", policies),
+            kind!("name", names),
+        ]
     }
 
     /// Returns a configuration that contains only these objects of `config`.

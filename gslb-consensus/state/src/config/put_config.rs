@@ -8,7 +8,7 @@ use crate::audit::cluster_action;
 use crate::command::change::{Change, InLog, Scope, Sender};
 use crate::command::codec::{append, from_bytes};
 use crate::command::proposal::overriding;
-use crate::history::RevertTarget;
+use crate::history::{AppliedConfig, RevertTarget};
 use crate::{Generation, OverrideTarget, RefusalCode, Reply, Revision, State, UnknownFormat};
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_model::{Config, check};
@@ -76,7 +76,7 @@ impl InLog for PutConfig {
 impl Change for PutConfig {
     fn summary(&self, generation: Generation) -> String {
         let Config { zones, regions, pools, policies, names, .. } = &*self.config;
-        let action = self.past.map_or_else(|| "apply".to_owned(), |past| past.to_string());
+        let action = self.action();
         let uses_singular = generation >= Generation::THIRTEENTH;
         let count = |(count, one, many): (usize, &str, &str)| match count {
             1 if uses_singular => format!("1 {one}"),
@@ -118,6 +118,18 @@ impl Change for PutConfig {
 }
 
 impl PutConfig {
+    fn action(&self) -> String {
+        self.past.map_or_else(|| "apply".to_owned(), |past| past.to_string())
+    }
+
+    /// Describes what this command has changed, for the audit trail. `after` is the state right after the command.
+    pub(crate) fn summary_of_changes(&self, after: &State) -> String {
+        let applied = after.applied.at(after.revision());
+        let changes = applied.map_or_else(|| "no changes".to_owned(), AppliedConfig::summary);
+        let change = format!("{}: {changes}", self.action());
+        if self.overrules { overriding(after.generation, &change) } else { change }
+    }
+
     pub(crate) fn scope(&self, state: &State) -> Scope {
         Scope::Objects(changed_objects(&state.config, &self.config))
     }

@@ -1,6 +1,6 @@
 //! The history of applied configurations.
 
-use super::reverse_delta::{ReverseDelta, UndoRecord};
+use super::reverse_delta::{ReverseDelta, UndoRecord, unpack_summary};
 use super::revert::RevertTarget;
 use crate::command::PutConfig;
 use crate::config::changes::Objects;
@@ -26,6 +26,11 @@ pub struct AppliedConfig {
 }
 
 impl AppliedConfig {
+    /// Describes in one line what this configuration changed.
+    pub fn summary(&self) -> String {
+        unpack_summary(&self.back).unwrap_or_default()
+    }
+
     /// Describes the overrides and runtime weights that this configuration removed.
     pub fn ended(&self) -> Vec<String> {
         self.undo_record().map(|record| record.ended.describe()).unwrap_or_default()

@@ -21,6 +21,7 @@ mod inverse;
 mod recent;
 mod reverse_delta;
 mod revert;
+mod summary;
 mod suspects;
 
 #[cfg(test)]

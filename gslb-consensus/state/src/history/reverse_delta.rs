@@ -1,10 +1,11 @@
 //! The reverse delta, which turns a configuration back into its predecessor.
 
+use super::summary::summarize;
 use crate::command::codec::append;
 use crate::config::changes::Changes;
 use crate::config::delta;
 use crate::traffic::weights::WeightKey;
-use crate::{ChunkBytes, Override, OverrideTarget, RuntimeWeight, State, Weights};
+use crate::{ChunkBytes, Generation, Override, OverrideTarget, RuntimeWeight, State, Weights};
 use gslb_model::Config;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -26,6 +27,7 @@ pub(crate) struct ReverseDelta {
     pub(super) changes: Changes,
     packed_changes: Vec<u8>,
     delta: ChunkBytes,
+    summary: String,
 }
 
 impl ReverseDelta {
@@ -33,14 +35,28 @@ impl ReverseDelta {
         let changes = Changes::new(old, new);
         let delta = delta::delta(&changes.changed.extract_from(new), &changes.old_objects(old));
         let packed_changes = append(&changes, Vec::new());
-        Self { changes, packed_changes, delta: delta.as_slice().into() }
+        let summary = summarize(&changes, Some((old, new)));
+        Self { changes, packed_changes, delta: delta.as_slice().into(), summary }
     }
 
-    /// Returns the encoded [`UndoRecord`] that reverts `after` to `before`.
+    /// Returns the encoded [`UndoRecord`] that reverts `after` to `before`. From format generation 15 on, the summary of
+    /// the change follows the record. Older versions ignore these trailing bytes.
     pub(super) fn pack(&self, before: &State, after: &State) -> ChunkBytes {
         let rest = (DroppedSettings::new(before, after), &self.delta);
-        append(&rest, self.packed_changes.clone()).as_slice().into()
+        let mut bytes = append(&rest, self.packed_changes.clone());
+        if after.generation >= Generation::FIFTEENTH {
+            bytes = append(&self.summary, bytes);
+        }
+        bytes.as_slice().into()
     }
+}
+
+/// Reads the summary from the result of [`ReverseDelta::pack`], without copying the delta. For a record without a
+/// summary, lists the changed objects.
+pub(super) fn unpack_summary(bytes: &ChunkBytes) -> Option<String> {
+    let ((changes, _, _), rest): ((Changes, DroppedSettings, &[u8]), _) =
+        postcard::take_from_bytes(bytes.as_slice()).ok()?;
+    Some(postcard::from_bytes(rest).unwrap_or_else(|_| summarize(&changes, None)))
 }
 
 /// The overrides and runtime weights that a new configuration dropped, because it changed or removed their targets.

@@ -12,7 +12,7 @@ use gslb_model::digest::{hex, sha256};
 use gslb_model::limits::APPLIED_MAX;
 use gslb_model::{Check, Config};
 
-const SHOP: &str = r#"
+pub(super) const SHOP: &str = r#"
 regions = [{ id = "fra" }, { id = "iad" }]
 names = [{ name = "www.shop.example", pool = "web" }]
 places = [{ prefix = "10.0.0.0/8", country = "DE" }]
@@ -32,7 +32,7 @@ endpoints = [
 "#;
 
 /// Another team's traffic file, which the tests apply as if by mistake.
-const OTHER: &str = r#"
+pub(super) const OTHER: &str = r#"
 regions = [{ id = "iad", weight = 7 }]
 [[zones]]
 name = "mail.example"
@@ -130,7 +130,7 @@ fn undo_restores_config_overrides_and_weights() {
     assert_eq!(bench.state.weights.dials, before.weights.dials);
     let trail: Vec<&str> =
         bench.state.audit.entries.iter().rev().take(5).map(|entry| entry.change.as_str()).collect();
-    assert!(trail[0].starts_with("undo 0.7: now 1 zone, 2 regions"), "{trail:?}");
+    assert!(trail[0].starts_with("undo 0.7: removed zone mail.example.; "), "{trail:?}");
     assert!(trail.contains(&"drain region fra is back in effect"), "{trail:?}");
     assert!(trail.contains(&"weight 30 of region iad in pool web is back in effect"), "{trail:?}");
     assert_eq!(bench.state.audit.verify(), Ok(()));

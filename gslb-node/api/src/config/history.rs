@@ -57,6 +57,9 @@ pub struct AppliedLine {
     pub reason: String,
     /// The command that made the change: `apply`, `undo REVISION` or `apply --from-revision REVISION`.
     pub command: String,
+    /// What changed, in one line. Older nodes omit this field.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub summary: String,
     /// The number of added objects.
     pub added: u32,
     /// The number of changed objects.

@@ -80,13 +80,18 @@ fn print_history(reply: &HistoryReply, output: Output) {
     print_staleness(output, reply.revision, &reply.read);
 }
 
+/// Describes a configuration change: its command, its undo if any, and the changed objects.
+pub(super) fn describe(line: &AppliedLine) -> String {
+    let undone = line.undone.as_ref().map_or_else(String::new, |by| format!(", undone at {by}"));
+    let colon = if line.summary.is_empty() { "" } else { ": " };
+    format!("{}{undone}{colon}{}", line.command, line.summary)
+}
+
 fn table(applied: &[AppliedLine], changes: &[ChangeLine], now_ms: u64) -> Table {
     let mut table = Table::new(&["REVISION", "WHEN", "WHO", "WHAT", "CHANGED", "WHY"]);
     let applied = applied.iter().map(|line| {
-        let description = match &line.undone {
-            Some(by) => Cell::new(Tone::Faint, format!("{}, undone at {by}", line.command)),
-            None => line.command.as_str().into(),
-        };
+        let tone = if line.undone.is_some() { Tone::Faint } else { Tone::Plain };
+        let description = Cell::new(tone, describe(line));
         let changed = format!("+{} ~{} -{}", line.added, line.changed, line.removed);
         (line.revision, line.at_ms, &line.actor, description, changed, &line.reason)
     });
@@ -120,6 +125,7 @@ mod tests {
             actor: "ann".into(),
             reason: "CHG-7".into(),
             command: "apply".into(),
+            summary: "removed pool web".into(),
             added: 2,
             changed: 0,
             removed: 16,
@@ -130,6 +136,7 @@ mod tests {
             at_ms: 120_000,
             command: "undo 1.42".into(),
             reason: String::new(),
+            summary: String::new(),
             added: 16,
             removed: 2,
             undone: None,
@@ -143,10 +150,10 @@ mod tests {
             reason: "CHG-6".into(),
         };
         let expected = "\
-REVISION  WHEN      WHO  WHAT                   CHANGED    WHY
-1.43      just now  ann  undo 1.42              +16 ~0 -2
-1.42      1m ago    ann  apply, undone at 1.43  +2 ~0 -16  CHG-7
-1.41      2m ago    bob  set-weight fra 20                 CHG-6
+REVISION  WHEN      WHO  WHAT                                     CHANGED    WHY
+1.43      just now  ann  undo 1.42                                +16 ~0 -2
+1.42      1m ago    ann  apply, undone at 1.43: removed pool web  +2 ~0 -16  CHG-7
+1.41      2m ago    bob  set-weight fra 20                                   CHG-6
 ";
         assert_eq!(table(&[undo, line], &[weight], 120_000).render(false), expected);
     }

@@ -50,6 +50,7 @@ fn applied_line(state: &State, applied: &AppliedConfig) -> AppliedLine {
         actor: applied.actor.clone(),
         reason: applied.reason.clone(),
         command: applied.past.map_or_else(|| "apply".to_owned(), |past| past.to_string()),
+        summary: applied.summary(),
         added: applied.added,
         changed: applied.changed,
         removed: applied.removed,

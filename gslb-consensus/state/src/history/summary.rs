@@ -1,0 +1,206 @@
+//! Describes a configuration change in one line, for the history and the audit trail.
+//!
+//! The line is part of the replicated state from format generation 15 on. It contains no settings of monitors, because
+//! those may be secret.
+
+use crate::config::changes::{Changes, Kind};
+use gslb_model::zone::{Zone, type_mnemonic};
+use gslb_model::{Config, DnsName, Endpoint, Pool, Region, SteeredName, differing};
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+/// Maximum number of objects that a summary lists one by one, and of details for one object.
+const LISTED_MAX: usize = 3;
+
+const SOA: u16 = 6;
+
+/// Returns a line such as `removed name old.shop.example.; changed region fra (weight 100 -> 50)`. Without the old and
+/// the new configuration, the line has no details in parentheses.
+pub(super) fn summarize(changes: &Changes, configs: Option<(&Config, &Config)>) -> String {
+    let total: usize = changes.all().into_iter().map(|objects| objects.len()).sum();
+    let groups = [
+        ("removed", &changes.removed, None),
+        ("changed", &changes.changed, configs.filter(|_| total <= LISTED_MAX)),
+        ("added", &changes.added, None),
+    ];
+    let clauses = groups.into_iter().filter_map(|(verb, objects, configs)| {
+        let mut items = Vec::new();
+        for Kind { one, many, count, keys } in objects.by_kind(LISTED_MAX) {
+            match keys.first() {
+                Some(first) if count > 1 && total > LISTED_MAX => {
+                    items.push(format!("{count} {many} ({first}, ...)"));
+                }
+                _ => items.extend(keys.iter().map(|key| format!("{one} {key}"))),
+            }
+        }
+        if let Some((old, new)) = configs {
+            let details = details(&objects.extract_from(old), &objects.extract_from(new));
+            for (item, details) in items.iter_mut().zip(details) {
+                item.push_str(&in_parentheses(&details));
+            }
+        }
+        items.extend(objects.places.then(|| "places".to_owned()));
+        (!items.is_empty()).then(|| format!("{verb} {}", items.join(", ")))
+    });
+    clauses.collect::<Vec<_>>().join("; ")
+}
+
+/// Returns the details of each object, in the order of `Objects::by_kind`. Both configurations have the same keys.
+fn details(old: &Config, new: &Config) -> Vec<Vec<String>> {
+    let mut all = Vec::new();
+    all.extend(old.zones.values().zip(new.zones.values()).map(|(a, b)| zone(a, b)));
+    all.extend(old.regions.values().zip(new.regions.values()).map(|(a, b)| region(a, b)));
+    all.extend(old.monitors.keys().map(|_| Vec::new()));
+    all.extend(old.pools.values().zip(new.pools.values()).map(|(a, b)| pool(a, b)));
+    all.extend(old.policies.keys().map(|_| Vec::new()));
+    all.extend(old.names.values().zip(new.names.values()).map(|(a, b)| name(a, b)));
+    all
+}
+
+fn in_parentheses(details: &[String]) -> String {
+    let listed: Vec<&str> = details.iter().take(LISTED_MAX).map(String::as_str).collect();
+    let more = if details.len() > LISTED_MAX { ", ..." } else { "" };
+    if listed.is_empty() { String::new() } else { format!(" ({}{more})", listed.join(", ")) }
+}
+
+/// Returns `LABEL OLD -> NEW`, or `None` if the values are equal.
+fn setting<T: Display + PartialEq>(label: &str, old: Option<T>, new: Option<T>) -> Option<String> {
+    let text = |value: &Option<T>| value.as_ref().map_or_else(|| "none".to_owned(), T::to_string);
+    (old != new).then(|| format!("{label} {} -> {}", text(&old), text(&new)))
+}
+
+/// Names the first RRsets that differ. Mentions the SOA record only if no other record differs.
+fn zone(old: &Zone, new: &Zone) -> Vec<String> {
+    if old.is_secondary() || new.is_secondary() {
+        return vec!["primaries".to_owned()];
+    }
+    let mut rrsets: Vec<String> = Vec::new();
+    let (old_records, new_records) = (&old.records, &new.records);
+    let records = old_records.missing_in(new_records).chain(new_records.missing_in(old_records));
+    for record in records.filter(|record| record.rtype != SOA) {
+        let owner = relative(&record.owner_name(), &new.name);
+        let rrset = format!("{owner} {}", type_mnemonic(record.rtype));
+        if !rrsets.contains(&rrset) {
+            rrsets.push(rrset);
+        }
+        if rrsets.len() > LISTED_MAX {
+            break;
+        }
+    }
+    if rrsets.is_empty() { vec!["@ SOA".to_owned()] } else { rrsets }
+}
+
+/// Formats an owner name as in a zone file.
+fn relative(owner: &DnsName, apex: &DnsName) -> String {
+    if owner == apex {
+        return "@".to_owned();
+    }
+    let owner = owner.to_string();
+    owner.strip_suffix(&format!(".{apex}")).unwrap_or(&owner).to_owned()
+}
+
+fn region(old: &Region, new: &Region) -> Vec<String> {
+    let details = [
+        setting("weight", Some(old.weight), Some(new.weight)),
+        setting("capacity", old.capacity, new.capacity),
+        setting("bias", Some(old.bias), Some(new.bias)),
+        (old.location != new.location).then(|| "location".to_owned()),
+    ];
+    details.into_iter().flatten().collect()
+}
+
+fn pool(old: &Pool, new: &Pool) -> Vec<String> {
+    fn by_id(pool: &Pool) -> BTreeMap<&str, &Endpoint> {
+        pool.endpoints.iter().map(|endpoint| (endpoint.id.as_str(), endpoint)).collect()
+    }
+    let settings = [
+        setting("monitor", old.monitor.as_ref(), new.monitor.as_ref()),
+        setting("min_healthy", Some(old.min_healthy), Some(new.min_healthy)),
+        (old.weights != new.weights).then(|| "weights".to_owned()),
+    ];
+    let (before, after) = (by_id(old), by_id(new));
+    let endpoint = |id: &str| match (before.get(id), after.get(id)) {
+        (Some(a), Some(b)) => setting(id, Some(&a.target), Some(&b.target))
+            .unwrap_or_else(|| format!("endpoint {id}")),
+        (Some(_), None) => format!("{id} removed"),
+        (None, _) => format!("{id} added"),
+    };
+    let ids = differing(&before, &after).into_iter().take(LISTED_MAX + 1);
+    settings.into_iter().flatten().chain(ids.copied().map(endpoint)).collect()
+}
+
+fn name(old: &SteeredName, new: &SteeredName) -> Vec<String> {
+    let details = [
+        setting("pool", Some(&old.pool), Some(&new.pool)),
+        setting("policy", old.policy.as_ref(), new.policy.as_ref()),
+        setting("ttl", Some(old.ttl), Some(new.ttl)),
+        (old.records != new.records).then(|| "records".to_owned()),
+    ];
+    details.into_iter().flatten().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{OTHER, SHOP};
+    use super::*;
+    use crate::bench::{Bench, read};
+    use crate::{Generation, State};
+
+    fn summary(new: &str) -> String {
+        let (old, new) = (read(SHOP), read(new));
+        summarize(&Changes::new(&old, &new), Some((&old, &new)))
+    }
+
+    #[test]
+    fn small_change_names_objects_and_values() {
+        for (from, to, expected) in [
+            ("192.0.2.1\"", "192.0.2.9\"", "changed pool web (f1 192.0.2.1 -> 192.0.2.9)"),
+            ("\"f1\"", "\"f2\"", "changed pool web (f1 removed, f2 added)"),
+            ("\"fra\" }", "\"fra\", weight = 5 }", "changed region fra (weight 100 -> 5)"),
+            ("192.0.2.53", "192.0.2.54", "changed zone shop.example. (ns1 A)"),
+            ("hostmaster 10", "hostmaster 11", "changed zone shop.example. (@ SOA)"),
+            ("\"DE\"", "\"FR\"", "changed places"),
+            ("www.", "api.", "removed name www.shop.example.; added name api.shop.example."),
+        ] {
+            assert_eq!(summary(&SHOP.replace(from, to)), expected);
+        }
+    }
+
+    #[test]
+    fn details_and_objects_are_limited() {
+        let with_records = |count: usize| {
+            let records: String = (0..count).map(|n| format!("h{n} 60 A 192.0.2.7\n")).collect();
+            summary(&SHOP.replace("ns1 60 A", &format!("{records}ns1 60 A")))
+        };
+        assert_eq!(with_records(LISTED_MAX), "changed zone shop.example. (h0 A, h1 A, h2 A)");
+        assert!(with_records(LISTED_MAX + 1).ends_with("(h0 A, h1 A, h2 A, ...)"));
+        let with_regions = |count: usize| {
+            let regions: String = (0..count).map(|n| format!("{{ id = \"r{n}\" }}, ")).collect();
+            summary(&SHOP.replace("regions = [", &format!("regions = [{regions}")))
+        };
+        assert_eq!(with_regions(LISTED_MAX), "added region r0, region r1, region r2");
+        assert_eq!(with_regions(LISTED_MAX + 1), "added 4 regions (r0, ...)");
+        let expected = "removed zone shop.example., region fra, pool web, name www.shop.example.; \
+                        changed region iad, places; added zone mail.example.";
+        assert_eq!(summary(OTHER), expected);
+    }
+
+    #[test]
+    fn replicated_texts_have_the_summary_from_generation_15_on() {
+        let totals = "apply: now 1 zone, 2 regions, 1 pool, 0 policies, 1 name";
+        let detailed = "changed zone shop.example. (ns1 A)";
+        for (generation, in_history, in_audit) in [
+            (Generation::FOURTEENTH, "changed zone shop.example.", totals.to_owned()),
+            (Generation::FIFTEENTH, detailed, format!("apply: {detailed}")),
+        ] {
+            let mut bench = Bench::new(generation, 1, SHOP);
+            bench.put(&SHOP.replace("2.53", "2.54"));
+            assert_eq!(bench.last_audit_entry().change, in_audit);
+            let state = State::decode(&bench.state.encode()).unwrap();
+            assert_eq!(state.applied.iter().last().unwrap().summary(), in_history);
+        }
+        let mut bench = Bench::new(Generation::FIFTEENTH, 1, SHOP);
+        bench.put(SHOP);
+        assert_eq!(bench.last_audit_entry().change, "apply: no changes");
+    }
+}
