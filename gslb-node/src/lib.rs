@@ -38,6 +38,7 @@ mod members;
 pub mod node;
 pub mod probe;
 pub mod query_log;
+mod rollback;
 mod serving;
 pub mod telemetry;
 mod trial;

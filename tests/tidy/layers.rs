@@ -32,6 +32,7 @@ const NODE: &[Row] = &[
     ("health", &["config", "context", "probe", "telemetry"]),
     ("hosts", &["config", "context"]),
     ("query_log", &["config", "context"]),
+    ("rollback", &["context", "telemetry"]),
     ("tsig", &["context"]),
     ("dns", &["config", "context", "query_log", "telemetry"]),
     ("dnssec", &["certificates", "compiling", "config", "context", "telemetry", "tsig"]),
@@ -88,6 +89,7 @@ const NODE: &[Row] = &[
             "latency",
             "members",
             "query_log",
+            "rollback",
             "serving",
             "telemetry",
             "trial",
@@ -99,7 +101,7 @@ const NODE: &[Row] = &[
         "leader",
         &[
             "anycast", "capacity", "context", "dnssec", "drills", "features", "geoip", "hosts",
-            "latency", "zones",
+            "latency", "rollback", "zones",
         ],
     ),
     (

@@ -162,6 +162,10 @@ pub const STAGED_BYTES_MAX: usize = 256 << 20;
 pub const STAGED_MS: u64 = 600_000;
 /// Maximum size of a configuration assembled from chunks, in bytes.
 pub const CONFIG_BYTES_MAX: usize = 512 << 20;
+/// Minimum time until an automatic rollback, in ms. If `10ms` is mistyped for `10m`, it is refused.
+pub const ROLLBACK_MS_MIN: u64 = 1_000;
+/// Maximum time until an automatic rollback, in ms (72 h).
+pub const ROLLBACK_MS_MAX: u64 = 72 * 3_600_000;
 /// Maximum number of applied configurations kept in the configuration history, each with its rollback data.
 pub const APPLIED_MAX: usize = 50;
 /// Maximum total size of the rollback data for applied configurations, in bytes. The newest entry is kept regardless of

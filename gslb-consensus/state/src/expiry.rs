@@ -30,6 +30,7 @@ impl State {
             .chain(self.drills.next_ms())
             .chain(self.next_slow_start_step_ms())
             .chain(self.next_release_ms())
+            .chain(self.next_rollback_ms())
             .min()
     }
 

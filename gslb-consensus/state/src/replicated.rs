@@ -4,7 +4,7 @@ use crate::anycast::{Anycast, SiteDrills};
 use crate::audit_retention::AuditRetention;
 use crate::dnssec::SignedZones;
 use crate::geoip::GeoIpRollouts;
-use crate::history::{AppliedConfigs, Inverses};
+use crate::history::{AppliedConfigs, Inverses, PendingRollback};
 use crate::hosts::PreviousTargets;
 use crate::latency::Latency;
 use crate::nodes::FormerNodes;
@@ -76,6 +76,9 @@ pub struct State {
     /// Commands that undo the most recent changes other than configurations.
     #[serde(skip)]
     pub inverses: Arc<Inverses>,
+    /// The configuration change that is rolled back unless it is confirmed.
+    #[serde(skip)]
+    pub pending_rollback: Option<Arc<PendingRollback>>,
     #[serde(skip)]
     pub anycast: Arc<Anycast>,
     #[serde(skip)]

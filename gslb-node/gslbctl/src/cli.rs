@@ -4,7 +4,7 @@ use crate::access::{UserCommand, tokens, whoami};
 use crate::anycast::AnycastCommand;
 use crate::cluster::ClusterCommand;
 use crate::compare::Compare;
-use crate::config::{TrafficCommand, apply, export, history, undo};
+use crate::config::{TrafficCommand, apply, export, history, rollback, undo};
 use crate::console::OpenConsole;
 use crate::dnssec::DnssecCommand;
 use crate::doctor::Doctor;
@@ -75,6 +75,7 @@ commands! {
         #[command(subcommand)]
         Node(NodeCommand),
         Apply(apply::Apply),
+        Confirm(rollback::Confirm),
         Undo(undo::Undo),
         History(history::History),
         Export(export::Export),

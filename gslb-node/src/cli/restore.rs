@@ -23,6 +23,7 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
     let (backup, lost) = reseal_secrets(file.backup.clone(), &identity, &args)?;
     let about = backup.about.clone();
     let saved: Vec<String> = backup.state.nodes.values().map(|node| node.name.clone()).collect();
+    let unconfirmed = backup.state.pending_rollback.as_ref().map(|pending| pending.revision);
     let record = NodeRecord {
         name: identity.name.clone(),
         raft: config.raft.advertise.clone(),
@@ -83,6 +84,7 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         print_lost_headers(&lost.headers, o);
         print_lost_keys(&lost.zones, &lost.keys, o);
         print_missing_geoip(&missing_geoip, o);
+        print_cancelled_rollback(unconfirmed, o);
         print_next_steps(&others, done.new_cluster, o);
     })
 }
@@ -120,6 +122,16 @@ fn print_missing_geoip(files: &[String], o: Output) {
              data, and clients may get other answers, until you run gslbctl geo rollout with these or \
              newer files.",
             files.join(", ")
+        );
+        o.paragraph(Tone::Warn, &warning);
+    }
+}
+
+fn print_cancelled_rollback(unconfirmed: Option<gslb_state::Revision>, o: Output) {
+    if let Some(revision) = unconfirmed {
+        let warning = format!(
+            "warning: the apply of {revision} was not confirmed yet when the backup was saved. It stays in effect, \
+             and its automatic rollback is cancelled. To go back: gslbctl undo {revision}"
         );
         o.paragraph(Tone::Warn, &warning);
     }

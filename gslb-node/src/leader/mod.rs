@@ -8,7 +8,7 @@ use crate::context::Context;
 use crate::context::reports::Reports;
 use crate::drills::leader::Supervisor;
 use crate::features::Features;
-use crate::{anycast, capacity, dnssec, drills, geoip, hosts, latency, zones};
+use crate::{anycast, capacity, dnssec, drills, geoip, hosts, latency, rollback, zones};
 use gslb_consensus::raft::Role;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,6 +29,7 @@ pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>) {
         until_leading(context, true).await;
         tokio::select! {
             () = until_leading(context, false) => {}
+            () = rollback::lead(context) => return,
             () = drills::leader::watch(&supervisor) => return,
             () = hosts::leader::commit_addresses(context, host_names) => return,
             () = latency::leader::run(latency, &reports, admission) => return,

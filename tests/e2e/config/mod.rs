@@ -6,4 +6,5 @@ mod budgets;
 mod changes;
 mod mistaken_apply;
 mod plans;
+mod rollback;
 mod suspect_changes;

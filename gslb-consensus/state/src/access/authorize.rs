@@ -51,7 +51,8 @@ impl State {
         {
             return self.authorize(actor, grant, &resolved);
         }
-        let needed = if proposal.overrides_safety() { Role::Admin } else { command.rules().role };
+        let needs_admin = proposal.has_safety_override() || self.confirms_override(command);
+        let needed = if needs_admin { Role::Admin } else { command.rules().role };
         if grant.role < needed {
             refuse!(
                 Forbidden,

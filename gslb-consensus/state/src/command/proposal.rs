@@ -1,8 +1,8 @@
 //! A proposed command, with its precondition and its override of safety rules.
 
-use super::Command;
-use super::change::Sender;
+use super::change::{Change, Sender};
 use super::codec::{UnknownFormat, append, with_command};
+use super::{Command, PutConfig};
 use crate::{ApplyDetails, Generation, Reply, Revision, State};
 use serde::{Deserialize, Serialize};
 
@@ -102,6 +102,11 @@ impl Proposal {
 
     /// Returns whether the proposal bypasses the checks for drills, safety rules and capacities.
     pub fn overrides_safety(&self) -> bool {
+        self.is_rollback() || self.has_safety_override()
+    }
+
+    /// Returns whether the sender passed `--override-safety`, which requires the admin role.
+    pub(crate) fn has_safety_override(&self) -> bool {
         self.override_safety.is_some()
             || match &self.command {
                 Command::PutConfig(put) => put.overrules,
@@ -142,20 +147,37 @@ impl Proposal {
     pub(crate) fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         self.check_override(state.generation)?;
         self.check_precondition(state)?;
-        let before = matches!(self.command, Command::PutConfig(_)).then(|| state.clone());
-        if before.is_none() && !self.details.is_empty() {
-            refuse!(Invalid, "these options are only for changes of the configuration");
-        }
-        let id = self.command.change().apply(state, by)?;
-        if let Some(before) = before.filter(|_| state.generation >= Generation::FIFTEENTH) {
-            self.details.apply(&before, state, by)?;
-        }
+        let id = match &self.command {
+            Command::PutConfig(put) => self.apply_config(put, state, by).map(|()| None)?,
+            _ if self.details.is_empty() => self.command.change().apply(state, by)?,
+            _ => refuse!(Invalid, "these options are only for changes of the configuration"),
+        };
         if let (Command::StartDrill(_), Some(id), Some(_)) =
             (&self.command, id, &self.override_safety)
         {
             state.mark_safety_override(id);
         }
         Ok(id)
+    }
+
+    /// Applies a configuration together with the details of this proposal.
+    fn apply_config(
+        &self,
+        put: &PutConfig,
+        state: &mut State,
+        by: Sender<'_>,
+    ) -> Result<(), Reply> {
+        if state.generation < Generation::FIFTEENTH {
+            return put.apply(state, by).map(drop);
+        }
+        state.check_rollback(self)?;
+        let before = state.clone();
+        if self.is_rollback() {
+            state.keep_weights_under(&put.config);
+        }
+        put.apply(state, by)?;
+        state.update_rollback(&before, put, self.details.rollback, by.name);
+        self.details.apply(&before, state, by)
     }
 
     /// Refuses a safety override that has no reason, or that is set on a command without safety checks.

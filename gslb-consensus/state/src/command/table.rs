@@ -5,8 +5,8 @@ use super::change::{Change, InLog, Rules, Scope};
 use super::codec::UnknownFormat;
 use crate::{
     Generation, NodeRecord, ObserverRecord, Report, Revert, State, access, anycast,
-    audit_retention, config, dnssec, drill, generation, geoip, health, hosts, joining, latency,
-    nodes, records, safety, secondaries, secondary_zones, traffic, tsig,
+    audit_retention, config, dnssec, drill, generation, geoip, health, history, hosts, joining,
+    latency, nodes, records, safety, secondaries, secondary_zones, traffic, tsig,
 };
 
 /// Generates the `Command` enum, its codec and its dispatch. Each command has one line of the form `number =
@@ -182,6 +182,8 @@ commands! {
     200 = SetAuditRetention(audit_retention::SetAuditRetention): ADMINISTRATION cluster final reason;
     201 = ForceLatency(latency::ForceLatency): ADMINISTRATION cluster final reason;
     204 = SetRules(safety::SetRules): ADMINISTRATION cluster undo reason;
+    // A confirmation changes no answer, so a freeze does not block it.
+    216 = ConfirmConfig(history::ConfirmConfig): OPERATING own final reason;
 }
 
 impl Command {

@@ -1,6 +1,7 @@
 //! Data that is committed together with a new configuration, in the same log entry.
 
 use crate::command::change::Sender;
+use crate::history::Rollback;
 use crate::hosts::NewHosts;
 use crate::{Reply, State};
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,8 @@ pub struct ApplyDetails {
 
     // FIELD probe
     pub hosts: NewHosts,
-    // FIELD rollback
+    /// The deadline for confirming the change, or the unconfirmed change that this change rolls back.
+    pub rollback: Option<Rollback>,
 }
 
 impl ApplyDetails {
@@ -35,8 +37,6 @@ impl ApplyDetails {
 
         // HOOK guard
 
-        // HOOK rollback
-
         Ok(())
     }
 
@@ -47,7 +47,7 @@ impl ApplyDetails {
 
         // FLAG probe
 
-        // FLAG rollback
+        flags.extend(self.rollback.and_then(Rollback::flag));
 
         flags
     }

@@ -97,13 +97,16 @@ impl AppliedConfigs {
     }
 
     /// Adds an entry and evicts the oldest entries beyond the limits. The new entry is always kept, so that the last
-    /// apply can be undone.
-    fn push(&mut self, applied: AppliedConfig) {
+    /// apply can be undone. So are the entries from `unconfirmed` on, which its rollback needs.
+    fn push(&mut self, applied: AppliedConfig, unconfirmed: Option<Revision>) {
         self.entries.push_back(Arc::new(applied));
         let mut bytes: usize = self.iter().map(|entry| entry.back.as_slice().len()).sum();
         while self.entries.len() > APPLIED_MAX
             || (bytes > APPLIED_BYTES_MAX && self.entries.len() > 1)
         {
+            if self.entries.front().map(|oldest| oldest.revision) == unconfirmed {
+                return;
+            }
             let Some(oldest) = self.entries.pop_front() else { return };
             bytes -= oldest.back.as_slice().len();
             self.since = oldest.revision;
@@ -148,7 +151,7 @@ impl State {
         if history.entries.is_empty() {
             history.since = Revision { history: self.history, index: before.config_index };
         }
-        history.push(applied);
+        history.push(applied, self.pending_rollback.as_ref().map(|pending| pending.revision));
     }
 
     pub fn config_at(&self, revision: Revision) -> Result<Config, String> {
@@ -213,7 +216,7 @@ mod tests {
 
     /// Adds an entry of `bytes` bytes. Returns the retained log indexes and the oldest index that can be reconstructed.
     fn push(history: &mut AppliedConfigs, index: u64, bytes: usize) -> (Vec<u64>, u64) {
-        history.push(AppliedConfig {
+        let applied = AppliedConfig {
             revision: Revision { history: 0, index },
             at_ms: 0,
             actor: String::new(),
@@ -223,7 +226,8 @@ mod tests {
             changed: 0,
             removed: 0,
             back: vec![0; bytes].as_slice().into(),
-        });
+        };
+        history.push(applied, None);
         (history.iter().map(|entry| entry.revision.index).collect(), history.since.index)
     }
 

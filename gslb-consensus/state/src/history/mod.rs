@@ -12,7 +12,7 @@
 //! file. No changes are recorded before format generation 13, because older members do not record them.
 //!
 //! A change of a weight, an override, a rule, a schedule or a user is undone by an [`Inverse`], which is the command
-//! that restores the previous value.
+//! that restores the previous value. `rollback` undoes a configuration that was not confirmed in time.
 //!
 //! [`RecentChanges`] finds the changes after which answers got worse. It only reads the state.
 
@@ -21,6 +21,7 @@ mod inverse;
 mod recent;
 mod reverse_delta;
 mod revert;
+mod rollback;
 mod summary;
 mod suspects;
 
@@ -34,4 +35,5 @@ pub use inverse::{Inverse, Inverses};
 pub use recent::RecentChanges;
 pub(crate) use reverse_delta::ReverseDelta;
 pub use revert::{Revert, RevertTarget};
+pub use rollback::{ConfirmConfig, PendingRollback, Rollback};
 pub use suspects::{Suspect, Symptom};

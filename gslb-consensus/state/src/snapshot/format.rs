@@ -12,7 +12,7 @@
 //!            the GeoIP rollouts, the resolved addresses of host names, the servers that load balancers
 //!            have up, the dynamic records, the keys for DNS updates, secondary servers and
 //!            secondary zones; written in generation 14
-//! format 13: the same, followed by the retention of the audit trail,
+//! format 13: the same, followed by the retention of the audit trail, the pending rollback,
 //!            the previous targets of endpoints, the former nodes
 //! ```
 
@@ -101,6 +101,7 @@ impl State {
         // `in_previous_format_if_lossless` must check every field that format 13 adds.
         if format >= FORMAT_13 {
             bytes = append(&self.audit_retention, bytes);
+            bytes = append(&self.pending_rollback, bytes);
             bytes = append(&self.previous_targets, bytes);
             bytes = append(&self.former_nodes, bytes);
         }
@@ -153,6 +154,7 @@ impl State {
         }
         if format >= FORMAT_13 {
             state.audit_retention = take(body)?;
+            state.pending_rollback = take(body)?;
             state.previous_targets = take(body)?;
             state.former_nodes = take(body)?;
         }
@@ -166,6 +168,7 @@ impl State {
     pub fn in_previous_format_if_lossless(mut self) -> Self {
         if self.generation == Generation::FIFTEENTH
             && self.audit_retention == AuditRetention::default()
+            && self.pending_rollback.is_none()
             && self.former_nodes.is_empty()
             && [Rule::ProtectAnswers, Rule::ProbeFirst].iter().all(|rule| self.rule(rule).is_none())
             && self.previous_targets.is_empty()

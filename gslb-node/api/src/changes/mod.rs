@@ -29,6 +29,7 @@ pub use drills::schedule::{RemoveScheduleRequest, ScheduleRequest};
 pub use drills::stop_drill::StopRequest;
 pub use traffic::accept::AcceptRequest;
 pub use traffic::clear::ClearRequest;
+pub use traffic::confirm::ConfirmRequest;
 pub use traffic::geoip::PlaceDataRequest;
 pub use traffic::hold_latency::HoldLatencyRequest;
 pub use traffic::override_request::{OverrideRequest, OverrideWord};
@@ -97,6 +98,9 @@ changes! {
         /// Ends a drain or a forced state.
         #[at(DELETE, "/v1/overrides/{target}")]
         Clear(ClearRequest),
+        /// Keeps a configuration that would otherwise be rolled back automatically.
+        #[at(POST, "/v1/history/{revision}/confirm")]
+        Confirm(ConfirmRequest),
         /// Fails back to a recovered region.
         #[at(POST, "/v1/regions/{region}/resume")]
         Resume(ResumeRequest),

@@ -2,7 +2,7 @@
 
 use crate::{
     BalancerLoad, ClientsNow, DownEndpoint, DrillReport, HealthState, MeasuredLatency, NodeLine,
-    NodeReport, OverrideLine, ReadLabel, StayingNames, revision,
+    NodeReport, OverrideLine, ReadLabel, RollbackLine, StayingNames, revision,
 };
 use gslb_state::{Generation, Revision};
 use serde::{Deserialize, Serialize};
@@ -47,6 +47,9 @@ pub struct StatusReply {
     pub down: Vec<DownEndpoint>,
     /// All active overrides.
     pub overrides: Vec<OverrideLine>,
+    /// The configuration change that is rolled back unless it is confirmed. Absent if there is none, and on observers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<RollbackLine>,
     /// All running drills.
     #[serde(default)]
     pub drills: Vec<DrillReport>,
@@ -183,6 +186,7 @@ string_enum! {
         NameServer = "name_server",
         Anycast = "anycast",
         Freeze = "freeze",
+        RollbackOverdue = "rollback_overdue",
         Drill = "drill",
         ProbesPaused = "probes_paused",
         DrillSkipped = "drill_skipped",

@@ -1,6 +1,6 @@
 //! Types for uploading and reading the declared configuration.
 
-use crate::{AnswerChanges, PlanReply, Removal, StayingNames, revision};
+use crate::{AnswerChanges, PlanReply, Removal, RollbackLine, StayingNames, revision};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -33,6 +33,9 @@ pub struct ConfigParams {
     /// Confirms that the caller has reviewed the names that the file removes, and accepts their removal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub confirmed: bool,
+    /// Rolls the change back unless it is confirmed within this time, such as `10m`. Not available for an undo.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback_after: Option<String>,
     /// Indicates that the document is the current configuration with only one zone added or replaced. Such a request
     /// cannot approve endpoints for a monitor's secret headers, and is refused if it would do so.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -85,6 +88,9 @@ pub struct ConfigApplied {
     /// Dry runs only: the reason why the change would be refused. A change freeze is reported only in `notes`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
+    /// The automatic rollback of this change. Absent unless `rollback_after` was set and the configuration changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<RollbackLine>,
     /// The changes that other users made after the file was exported, and that the file reverts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub takes_back: Vec<TakenBack>,

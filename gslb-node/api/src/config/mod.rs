@@ -8,6 +8,7 @@ mod file;
 mod history;
 mod plan;
 mod removal;
+mod rollback;
 mod rule;
 
 pub use answer_changes::*;
@@ -15,4 +16,5 @@ pub use file::*;
 pub use history::*;
 pub use plan::*;
 pub use removal::*;
+pub use rollback::*;
 pub use rule::*;

@@ -3,6 +3,7 @@
 use super::send::{SendArgs, Source};
 use super::traffic_file::TrafficFile;
 use crate::client::Client;
+use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{EXPORT_HEADER_PREFIX, ReadParams};
@@ -19,6 +20,7 @@ Examples:
   gslbctl apply -f traffic.toml --dry-run
   gslbctl apply -f traffic.toml --wait
   gslbctl apply -f traffic.toml --expect 0.42  only if unchanged since 0.42
+  gslbctl apply -f traffic.toml --rollback-after 10m
   gslbctl apply --zone shop.example -f shop.toml
   gslbctl apply --from-revision 0.42 --plan    preview going back to 0.42
 
@@ -37,13 +39,17 @@ pub struct Apply {
     /// Refuse unless the configuration last changed at this revision (see `status`).
     #[arg(long, value_name = "REV")]
     expect: Option<String>,
+    /// Undo the change after this time, unless `gslbctl confirm` follows.
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    rollback_after: Option<String>,
     #[command(flatten)]
     sending: SendArgs,
 }
 
 impl Apply {
     /// Runs the command. Without `--zone`, the file is read and validated before any node is contacted.
-    pub(crate) async fn run(self, session: &Session) -> Result<()> {
+    pub(crate) async fn run(mut self, session: &Session) -> Result<()> {
+        self.sending.rollback_after = self.rollback_after;
         let mut expect = self.expect;
         let source = match (&self.file, self.from_revision) {
             (_, Some(revision)) => Source::At(revision),

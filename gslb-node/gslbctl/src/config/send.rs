@@ -1,5 +1,6 @@
 //! Sends a configuration to the cluster, from a traffic file or from the history.
 
+use super::rollback::{explain_unsupported, print_pending};
 use super::traffic_file::TrafficFile;
 use crate::change::{Wait, print_answers, print_plan};
 use crate::client::Client;
@@ -24,6 +25,15 @@ pub(super) enum Source {
 impl Source {
     /// Sends the configuration, or previews it if `params` requests a dry run.
     async fn send(&self, client: &Client, params: &ConfigParams) -> Result<ConfigApplied> {
+        match self.request(client, params).await {
+            Err(error) if params.rollback_after.is_some() => {
+                Err(explain_unsupported(client, error).await)
+            }
+            reply => reply,
+        }
+    }
+
+    async fn request(&self, client: &Client, params: &ConfigParams) -> Result<ConfigApplied> {
         let path = match self {
             Self::File(file) => return file.send(client, params).await,
             Self::At(revision) => format!("/v1/history/{revision}/restore"),
@@ -59,6 +69,9 @@ pub(super) struct SendArgs {
     reason: String,
     #[command(flatten)]
     wait: Wait,
+    /// The value of `apply --rollback-after`.
+    #[arg(skip)]
+    pub(super) rollback_after: Option<String>,
 }
 
 impl SendArgs {
@@ -72,7 +85,7 @@ impl SendArgs {
         one_zone: bool,
     ) -> Result<()> {
         let (client, output) = (session.client()?, session.output);
-        let Self { dry_run, plan, yes, confirm_removal, override_safety, reason, wait } = self;
+        let Self { dry_run, plan, yes, confirm_removal, override_safety, reason, wait, .. } = self;
         let dry_run = dry_run || plan;
         let mut params = ConfigParams {
             expect,
@@ -81,6 +94,7 @@ impl SendArgs {
             reason,
             override_safety,
             one_zone,
+            rollback_after: self.rollback_after,
             ..ConfigParams::default()
         };
         // On a terminal, treat a dry run as confirmed, because the real command would prompt for confirmation.
@@ -164,6 +178,9 @@ fn print_result(applied: &ConfigApplied, output: Output) {
         output.styled_line(Tone::Warn, &reverted);
     }
     applied.notes.iter().for_each(|note| output.line(&format!("note: {note}")));
+    if let Some(rollback) = &applied.rollback {
+        print_pending(rollback, rollback.since_ms, output);
+    }
     if let Some(plan) = &applied.plan {
         output.line("");
         print_plan(plan, applied.answers.as_ref(), output);

@@ -2,6 +2,8 @@
 
 use super::serve::Console;
 use crate::CtlError;
+use crate::config::rollback::time_left;
+use crate::print::utc;
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
@@ -17,6 +19,13 @@ pub(super) struct Frame<'s> {
 }
 
 impl Frame<'_> {
+    /// Describes when the unconfirmed change is rolled back. Returns an empty string if there is no such change.
+    pub(super) fn rollback_time(&self) -> String {
+        self.status.rollback.as_ref().map_or_else(String::new, |rollback| {
+            format!("{} ({})", time_left(rollback, self.status.now_ms), utc(rollback.deadline_ms))
+        })
+    }
+
     /// Returns the current revision and the number of nodes that serve it, as text.
     pub(super) fn agreed(&self) -> String {
         let StatusReply { revision, nodes, .. } = self.status;

@@ -91,6 +91,7 @@ pub(super) fn pages() -> Router<Arc<Console>> {
         .route("/nodes", get(nodes::nodes))
         .route("/audit", get(audit::audit))
         .route("/undo/{revision}", get(undo::preview).post(undo::undo))
+        .route("/confirm/{revision}", post(undo::confirm))
         .route("/live", get(live::live))
         .fallback(async || Failure::new(StatusCode::NOT_FOUND, "there is no such page"))
 }

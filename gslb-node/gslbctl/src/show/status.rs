@@ -3,6 +3,7 @@
 use super::status_check::CheckResult;
 use super::status_tables::{LIST_ROWS_MAX, balancers, down, nodes, regions};
 use super::watch::Watch;
+use crate::config::rollback::print_pending;
 use crate::latency::status as latency;
 use crate::print::{Output, Tone, count, plural};
 use crate::read::{Read, print_staleness};
@@ -76,6 +77,10 @@ fn print_status(reply: &StatusReply, o: Output) {
     }
     if let Some(gain) = reply.latency.as_ref().and_then(latency::gain) {
         o.paragraph(Tone::Faint, &format!("Latency: {gain} (gslbctl latency status)."));
+    }
+    if let Some(rollback) = &reply.rollback {
+        o.line("");
+        print_pending(rollback, reply.now_ms, o);
     }
     print_warnings(reply, o);
     if !reply.down.is_empty() {

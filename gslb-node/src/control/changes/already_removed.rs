@@ -89,6 +89,8 @@ async fn already_removed_note(
         Command::SetTsigKey(set) if set.key.is_none() => None,
         Command::SetSecondary(set) if set.secondary.is_none() => None,
         Command::SetRule(set) if set.rule.is_none() => None,
+        // A confirmation removes the pending rollback.
+        Command::ConfirmConfig(_) => None,
         Command::SetSchedule(set) if set.plan.is_none() => None,
         // Treat a record update with conditions as a removal. Only removals set a condition, namely that the records
         // exist.
@@ -99,9 +101,13 @@ async fn already_removed_note(
     let is_removal = |entry: &AuditEntry| {
         entry.describes(&summary) || (expired.is_some() && entry.removal() == expired)
     };
-    find_newest(&changes.audit.trail, &state.audit, is_removal)
-        .await
-        .map(|entry| removal_note(&entry))
+    let entry = find_newest(&changes.audit.trail, &state.audit, is_removal).await?;
+    Some(match proposal.command {
+        Command::ConfirmConfig(_) => {
+            format!("{} confirmed the change at revision {}", entry.actor, entry.revision())
+        }
+        _ => removal_note(&entry),
+    })
 }
 
 /// Returns a note if a command tries to end something that is not active: an override, a probe pause, a drill or the

@@ -85,7 +85,10 @@ pub(crate) async fn forecast(changes: &Changes, proposal: Proposal) -> Result<Pl
         quorum_refusal(&changes.context).or(overload.map(|error| error.message().to_owned()));
     let mut notes = make::notes(&now, &proposal.command);
     notes.extend(freeze_warnings(&now, now_ms(&now)));
-    let now = now.without_freezes();
+    let mut now = now.without_freezes();
+    if proposal.must_await_confirmation() {
+        now.pending_rollback = None;
+    }
     let work = move || {
         now.check_something_moves(&proposal)?;
         let after = state_after(&now, &proposal)?;

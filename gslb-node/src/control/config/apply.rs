@@ -31,6 +31,10 @@ pub(crate) async fn apply(
     let no_files = |name: &str| {
         Err(format!("the node cannot read {name}: use gslbctl apply, which sends the file along"))
     };
+    if changes.context.cluster.state().pending_rollback.is_some() {
+        // This node may not have applied the confirmation yet. Without a quorum, the change fails later anyway.
+        let _ = changes.context.cluster.linearizable().await;
+    }
     let turn = changes.turn(&operator.principal).await;
     let (before, geoip_table) = (changes.context.cluster.state(), changes.geoip.table());
     // While secret monitor headers are withheld from some endpoints, a caller with rights to the whole configuration

@@ -8,7 +8,7 @@ use super::clients::Clients;
 use super::traffic_metrics;
 use crate::features::Features;
 use crate::telemetry::{Exposition, Source, by};
-use crate::{capacity, certificates, dns, drills, health, members};
+use crate::{capacity, certificates, dns, drills, health, members, rollback};
 use gslb_clock as clock;
 use gslb_data_path::answer::Staleness;
 
@@ -80,6 +80,7 @@ impl FeatureMetrics {
         let kinds = kinds.map(|kind| (kind.to_string().replace(' ', "_"), count_kind(kind) as f64));
         out.gauges("overrides", "Active overrides, by kind", by("kind", kinds))?;
         drills::write_metrics(&state, out)?;
+        rollback::write_metrics(&state, out)?;
         let now_ms = clock::unix_ms().max(state.time_ms);
         let forgotten = state.overrides.values().filter(|set| set.is_forgotten(now_ms)).count();
         let help = "Overrides without an expiry time that are older than 72 h";

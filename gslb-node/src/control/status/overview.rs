@@ -15,7 +15,9 @@ use crate::control::warnings::suspects::Suspects;
 use crate::features::Features;
 use crate::{drills, latency};
 use axum::Json;
-use gslb_api::{ClientsNow, ClientsState, ReadParams, StatusReply, WeightLine, WeightsReply};
+use gslb_api::{
+    ClientsNow, ClientsState, ReadParams, RollbackLine, StatusReply, WeightLine, WeightsReply,
+};
 use gslb_consensus::raft::RaftStatus;
 use gslb_model::RegionId;
 use gslb_state::RuntimeWeight;
@@ -85,6 +87,7 @@ pub(crate) async fn status(
         regions,
         down,
         overrides: override_lines(state),
+        rollback: RollbackLine::from_state(state),
         drills: drills::reports::running(state),
         latency: (!state.latency.measured.is_empty())
             .then(|| latency::routes::summarize(&state.latency.measured)),

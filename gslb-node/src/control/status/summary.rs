@@ -6,7 +6,9 @@ use crate::context::reports::reachable_reports;
 use crate::context::text::format_span;
 use crate::control::warnings::suspects::Suspects;
 use gslb_api::released_text::ALL_WELL;
-use gslb_api::{ClientsState, DownEndpoint, HealthState, NodeStatus, RegionStatus, WarningCode};
+use gslb_api::{
+    ClientsState, DownEndpoint, HealthState, NodeStatus, RegionStatus, RollbackLine, WarningCode,
+};
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::compile::shortage::all_down_names;
 use gslb_data_path::demand::{Moved, moved};
@@ -48,7 +50,15 @@ fn set_by(set: &gslb_state::Override) -> String {
 
 impl SummaryInputs<'_> {
     /// Returns the summary line: the impact on clients if there is any, and otherwise the number of warnings.
+    /// The deadline of a pending rollback follows.
     pub(crate) fn summary(&self) -> String {
+        match RollbackLine::from_state(&self.answers.state) {
+            Some(rollback) => format!("{} {}", self.condition(), rollback.describe()),
+            None => self.condition(),
+        }
+    }
+
+    fn condition(&self) -> String {
         if let Some(reason) = &self.stale_reason {
             return reason.clone();
         }

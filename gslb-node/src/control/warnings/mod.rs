@@ -15,8 +15,8 @@ use crate::context::consistency::has_lost_quorum;
 use crate::features::Features;
 use crate::members::Members;
 use crate::{
-    anycast, capacity, certificates, dns, dnssec, drills, geoip, health, hosts, members, serving,
-    trial, zones,
+    anycast, capacity, certificates, dns, dnssec, drills, geoip, health, hosts, members, rollback,
+    serving, trial, zones,
 };
 use gslb_api::{NodeStatus, RegionStatus, StayingNames, WarningCode};
 use gslb_consensus::raft::RaftStatus;
@@ -76,6 +76,7 @@ impl ClusterView<'_> {
             (WarningCode::Node, later),
             (WarningCode::NameServer, name_servers),
             (WarningCode::Anycast, anycast::warnings::anycast_warnings(state, nodes)),
+            (WarningCode::RollbackOverdue, rollback::overdue_warnings(state, now_ms)),
             (WarningCode::Freeze, safety_rule::freeze_warnings(state, now_ms)),
             (WarningCode::Drill, drills::reports::drill_warnings(state, now_ms)),
             (WarningCode::ProbesPaused, health::warnings::pause_warnings(state, now_ms)),

@@ -1,9 +1,10 @@
-//! Requests that move traffic: weights, overrides, failback, GeoIP data and latency tables.
+//! Requests that move traffic: weights, overrides, failback, confirmations, GeoIP data and latency tables.
 //!
 //! Each file validates the fields of a request and converts them into a command for the replicated state.
 
 pub(super) mod accept;
 pub(super) mod clear;
+pub(super) mod confirm;
 pub(super) mod geoip;
 pub(super) mod hold_latency;
 pub(super) mod override_request;

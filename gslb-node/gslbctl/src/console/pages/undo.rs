@@ -1,4 +1,4 @@
-//! The undo page: previews and reverts one change.
+//! The undo page: previews and reverts one change. Also confirms a change that would be rolled back.
 
 use super::clients;
 use crate::console::frame::{Frame, Page, ReasonForm, render, status};
@@ -7,7 +7,7 @@ use askama::Template;
 use axum::Form;
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Redirect};
-use gslb_api::{ConfigApplied, ConfigParams, PlanReply};
+use gslb_api::{Applied, ChangeRequest, ConfigApplied, ConfigParams, ConfirmRequest, PlanReply};
 use std::sync::Arc;
 
 #[derive(Template)]
@@ -46,4 +46,14 @@ pub(in crate::console) async fn undo(
     let path = format!("/v1/history/{revision}/undo");
     let done: ConfigApplied = console.client.post_params(&path, &params).await?;
     Ok(Redirect::to(&format!("/?done={}", done.revision)).into_response())
+}
+
+/// Handles `POST /confirm/{revision}`: cancels the automatic rollback of a change.
+pub(in crate::console) async fn confirm(
+    State(console): State<Arc<Console>>,
+    Path(revision): Path<String>,
+) -> Page {
+    let confirm = ConfirmRequest { revision, reason: String::new() };
+    let _: Applied = console.client.change(&ChangeRequest::Confirm(confirm)).await?;
+    Ok(Redirect::to("/").into_response())
 }

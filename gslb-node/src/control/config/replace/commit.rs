@@ -1,14 +1,14 @@
 //! Checks a new configuration, commits it, and describes the result.
 
-use super::Candidate;
 use super::reply::{Description, base_reply, consequences, diff_reply};
+use super::{Candidate, rollback};
 use crate::context::{Operator, Result};
 use crate::control::changes::make::propose;
 use crate::control::changes::summaries::OMITTED;
 use crate::control::changes::{Changes, Turn};
 use crate::control::config::{host_names, removal};
 use axum::Json;
-use gslb_api::{ConfigApplied, ConfigParams};
+use gslb_api::{ConfigApplied, ConfigParams, RollbackLine};
 
 /// Runs the checks that precede a commit, and then commits the configuration. A check can refuse the change, add notes,
 /// and fill in `candidate.proposal.details`.
@@ -21,7 +21,7 @@ pub(super) async fn check_and_commit(
 ) -> Result<Json<ConfigApplied>> {
     let principal = &operator.principal;
     candidate.before.authorize(&principal.name, &principal.grant, &candidate.proposal)?;
-    // CHECK rollback
+    rollback::check(&candidate, &operator)?;
 
     removal::check(changes, &candidate, params).await?;
 
@@ -32,7 +32,10 @@ pub(super) async fn check_and_commit(
 
     // CHECK probe
 
-    commit(changes, operator, candidate, params).await
+    let earlier = RollbackLine::from_state(&candidate.before);
+    let Json(mut reply) = commit(changes, operator, candidate, params).await?;
+    rollback::report(&changes.context, earlier, params, &mut reply).await;
+    Ok(Json(reply))
 }
 
 /// Commits a configuration, and then builds the reply that describes it.

@@ -10,6 +10,7 @@ mod commit;
 mod inverse;
 mod preview;
 mod reply;
+mod rollback;
 
 use crate::context::{Operator, Result};
 use crate::control::changes::{Changes, Turn};
@@ -54,10 +55,14 @@ impl Candidate {
 pub(super) async fn replace(
     changes: &Changes,
     operator: Operator,
-    Replacement { before, proposal, mut notes }: Replacement,
+    Replacement { before, mut proposal, mut notes }: Replacement,
     params: &ConfigParams,
     turn: Option<Turn>,
 ) -> Result<Json<ConfigApplied>> {
+    proposal.details.rollback = rollback::requested(&before, &proposal, params)?;
+    // The names that a rollback removes need no confirmation.
+    let confirmed = params.confirmed || proposal.is_rollback();
+    let params = &ConfigParams { confirmed, ..params.clone() };
     let (state, unresolved) = (Arc::clone(&before), proposal.clone());
     // Rolling back to an old revision is slow, so use the blocking pool.
     let resolved = spawn_blocking(move || state.resolved(&unresolved)).await;
@@ -67,7 +72,8 @@ pub(super) async fn replace(
         return undo_change(changes, operator, undo, params).await;
     };
     notes.extend(withheld_notes(&before, &put, &operator.principal.grant));
-    let candidate = Candidate { before, proposal, put, notes };
+    let mut candidate = Candidate { before, proposal, put, notes };
+    rollback::keep_weights(&mut candidate);
     if params.dry_run || params.plan {
         preview::preview(changes, &operator, candidate, params, turn).await.map(Json)
     } else {

@@ -1,7 +1,7 @@
 //! Previews a new configuration, and predicts whether it would be refused.
 
-use super::Candidate;
 use super::reply::{consequences, diff_reply};
+use super::{Candidate, rollback};
 use crate::context::budget::run_low_priority;
 use crate::context::consistency::config_revision;
 use crate::context::{ApiError, Operator, Result, now_ms};
@@ -20,12 +20,13 @@ use std::sync::Arc;
 pub(super) async fn preview(
     changes: &Changes,
     operator: &Operator,
-    candidate: Candidate,
+    mut candidate: Candidate,
     params: &ConfigParams,
     turn: Option<Turn>,
 ) -> Result<ConfigApplied> {
+    let refusal = rollback::assume_confirmed(&mut candidate);
     let mut reply = describe(changes, operator, &candidate, params).await?;
-    // PREVIEW rollback
+    rollback::preview(&candidate.proposal, refusal, &mut reply);
 
     let after = candidate.before.with_config(Arc::clone(&candidate.put.config));
     reply.answers = Some(compare_for_preview(changes, &candidate.before, after).await?.1);

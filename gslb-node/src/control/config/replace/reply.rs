@@ -97,6 +97,7 @@ pub(super) fn base_reply(
         removal: None,
         answers: None,
         refused: None,
+        rollback: None,
         takes_back: Vec::new(),
         compared: None,
     }

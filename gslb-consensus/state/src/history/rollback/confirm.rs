@@ -1,0 +1,111 @@
+//! Confirms a configuration change, which cancels its automatic rollback.
+
+use crate::command::change::{Change, Scope, Sender, describe_both};
+use crate::config::changed_objects::{ChangedObject, changed_objects};
+use crate::{Command, Generation, Reply, Revision, State};
+use gslb_model::limits::REASON_LEN_MAX;
+use gslb_model::{Config, DnsName, RegionId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// Keeps a change that was applied with `--rollback-after`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConfirmConfig {
+    pub revision: Revision,
+    pub reason: String,
+}
+
+impl Change for ConfirmConfig {
+    fn summary(&self, _: Generation) -> String {
+        format!("confirm {}", self.revision)
+    }
+
+    fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
+        describe_both(before, after, State::describe_rollback)
+    }
+
+    fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
+        if self.reason.len() > REASON_LEN_MAX {
+            refuse!(Invalid, "a reason has at most {REASON_LEN_MAX} bytes");
+        }
+        let revision = self.revision;
+        if state.pending_rollback.take_if(|pending| pending.revision == revision).is_some() {
+            return Ok(None);
+        }
+        if let Some(undo) = state.applied.undone_by(revision) {
+            let (at, actor) = (undo.revision, &undo.actor);
+            refuse!(
+                Conflict,
+                "{revision} was rolled back at {at} by {actor}. To apply it again: gslbctl undo {at}"
+            );
+        }
+        let hint = match &state.pending_rollback {
+            Some(pending) => format!("the unconfirmed change is {}", pending.revision),
+            None => "no rollback is pending".to_owned(),
+        };
+        refuse!(NotFound, "{revision} does not wait for confirmation: {hint}")
+    }
+}
+
+impl ConfirmConfig {
+    /// Returns the scope of the confirmed change. The scope is empty if `apply` refuses the command anyway.
+    pub(crate) fn scope(&self, state: &State) -> Scope {
+        Scope::Objects(self.rights(state).map(Rights::objects).unwrap_or_default())
+    }
+
+    fn rights<'s>(&self, state: &'s State) -> Option<&'s Rights> {
+        let pending = state.pending_rollback.as_deref();
+        pending.filter(|pending| pending.revision == self.revision).map(|pending| &pending.rights)
+    }
+}
+
+impl State {
+    /// Returns whether a command confirms a change that only an admin could apply.
+    pub(crate) fn confirms_override(&self, command: &Command) -> bool {
+        let Command::ConfirmConfig(confirm) = command else { return false };
+        confirm.rights(self).is_some_and(|rights| rights.overrode_safety)
+    }
+}
+
+/// The rights that a configuration change required. Its confirmation requires the same rights.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Rights {
+    zones: BTreeSet<DnsName>,
+    regions: BTreeSet<RegionId>,
+    /// The path of a changed object that belongs to no zone or region, if any.
+    other: Option<String>,
+    overrode_safety: bool,
+}
+
+impl Rights {
+    pub(super) fn new(old: &Config, new: &Config, overrode_safety: bool) -> Self {
+        let mut rights = Self { overrode_safety, ..Self::default() };
+        for object in changed_objects(old, new) {
+            match object {
+                ChangedObject::Zone(zone) | ChangedObject::Name(_, Some(zone)) => {
+                    rights.zones.insert(zone);
+                }
+                ChangedObject::Region(region) => {
+                    rights.regions.insert(region);
+                }
+                ChangedObject::Endpoints(_, regions) => rights.regions.extend(regions),
+                ChangedObject::Name(_, None) | ChangedObject::Other(_) => {
+                    rights.other.get_or_insert_with(|| object.path());
+                }
+            }
+        }
+        rights
+    }
+
+    fn objects(&self) -> Vec<ChangedObject> {
+        let zones = self.zones.iter().cloned().map(ChangedObject::Zone);
+        let regions = self.regions.iter().cloned().map(ChangedObject::Region);
+        self.other
+            .clone()
+            .map(ChangedObject::Other)
+            .into_iter()
+            .chain(zones)
+            .chain(regions)
+            .collect()
+    }
+}

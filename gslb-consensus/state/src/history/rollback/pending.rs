@@ -1,0 +1,148 @@
+//! Starts and ends the wait for the confirmation of a configuration.
+
+use super::confirm::Rights;
+use crate::audit::cluster_action;
+use crate::command::PutConfig;
+use crate::command::change::or_none;
+use crate::{Command, Proposal, Reply, Revision, State};
+use gslb_model::EndpointId;
+use gslb_model::document::units::format_ms;
+use gslb_model::limits::{ROLLBACK_MS_MAX, ROLLBACK_MS_MIN};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The part that a configuration change plays in an automatic rollback.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Rollback {
+    /// The change is rolled back unless it is confirmed within this many ms.
+    After(u64),
+    /// The change rolls back the unconfirmed change of this revision. No safety rule, capacity or budget applies.
+    Now(Revision),
+}
+
+impl Rollback {
+    /// Returns the flag that the audit trail shows, if any.
+    pub(crate) fn flag(self) -> Option<String> {
+        match self {
+            Self::After(ms) => Some(format!("--rollback-after {}", format_ms(ms))),
+            Self::Now(_) => None,
+        }
+    }
+}
+
+/// A configuration change that is rolled back unless it is confirmed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PendingRollback {
+    pub revision: Revision,
+    /// The user who applied the change.
+    pub actor: String,
+    /// The time of the change and of its rollback, in cluster time (ms since 1970).
+    pub since_ms: u64,
+    pub deadline_ms: u64,
+    pub(super) rights: Rights,
+    /// The endpoints that received no secret headers before the change. The rollback must not approve them.
+    pub(super) secrets_withheld: Arc<BTreeSet<EndpointId>>,
+}
+
+impl Proposal {
+    /// Returns whether this proposal rolls back a change that waits for confirmation.
+    pub fn is_rollback(&self) -> bool {
+        matches!(self.details.rollback, Some(Rollback::Now(_)))
+    }
+
+    /// Returns whether this proposal cannot be applied while another change waits for confirmation.
+    pub fn must_await_confirmation(&self) -> bool {
+        matches!(&self.command, Command::PutConfig(put) if put.past.is_none())
+            || matches!(self.details.rollback, Some(Rollback::After(_)))
+    }
+}
+
+impl State {
+    /// Refuses a proposal that conflicts with the change that waits for confirmation, or has an invalid deadline.
+    pub fn check_rollback(&self, proposal: &Proposal) -> Result<(), Reply> {
+        let pending = self.pending_rollback.as_deref();
+        match proposal.details.rollback {
+            Some(Rollback::After(ms)) if !(ROLLBACK_MS_MIN..=ROLLBACK_MS_MAX).contains(&ms) => {
+                let [min, given] = [ROLLBACK_MS_MIN, ms].map(format_ms);
+                let hours = ROLLBACK_MS_MAX / 3_600_000;
+                refuse!(Invalid, "--rollback-after takes {min} to {hours}h, not {given}");
+            }
+            Some(Rollback::Now(revision)) if pending.is_none_or(|p| p.revision != revision) => {
+                refuse!(
+                    Conflict,
+                    "{revision} was just confirmed or rolled back: see gslbctl history"
+                );
+            }
+            _ => {}
+        }
+        match pending.filter(|_| proposal.must_await_confirmation()) {
+            Some(PendingRollback { revision, actor, deadline_ms, .. }) => refuse!(
+                Conflict,
+                "the apply of {revision} (by {actor}) is rolled back at {deadline_ms} ms unless it is confirmed. \
+                 First keep it (gslbctl confirm {revision}) or undo it (gslbctl undo {revision})"
+            ),
+            None => Ok(()),
+        }
+    }
+
+    /// Updates the pending rollback after `put` was applied. `before` is the state before that command.
+    pub(crate) fn update_rollback(
+        &mut self,
+        before: &Self,
+        put: &PutConfig,
+        rollback: Option<Rollback>,
+        actor: &str,
+    ) {
+        match rollback {
+            Some(Rollback::Now(_)) => self.finish_rollback(),
+            _ if Arc::ptr_eq(&before.config, &self.config) => {}
+            Some(Rollback::After(ms)) => {
+                self.pending_rollback = Some(Arc::new(PendingRollback {
+                    revision: self.revision(),
+                    actor: actor.to_owned(),
+                    since_ms: self.time_ms,
+                    deadline_ms: self.time_ms.saturating_add(ms),
+                    rights: Rights::new(&before.config, &self.config, put.overrules),
+                    secrets_withheld: Arc::clone(&before.secrets_withheld),
+                }));
+            }
+            None if self.has_replaced_pending_change(before) => {
+                self.cancel_rollback("the change was replaced");
+            }
+            None => {}
+        }
+    }
+
+    /// Returns whether an object of the unconfirmed change differs from its version in `before`.
+    fn has_replaced_pending_change(&self, before: &Self) -> bool {
+        let pending = self.pending_rollback.as_ref();
+        let applied = pending.and_then(|pending| self.applied.at(pending.revision));
+        applied.and_then(|applied| applied.undo_record().ok()).is_some_and(|back| {
+            let mut groups = back.changes.all().into_iter();
+            groups.any(|objects| objects.differing(&before.config, &self.config).first().is_some())
+        })
+    }
+
+    /// Drops the pending rollback, if any, and adds the reason to the audit trail.
+    pub(crate) fn cancel_rollback(&mut self, reason: &str) {
+        let before = self.describe_rollback();
+        if let Some(pending) = self.pending_rollback.take() {
+            let change = format!("the rollback of {} is cancelled: {reason}", pending.revision);
+            self.audit_action(cluster_action(change, before));
+        }
+    }
+
+    /// Describes the pending rollback for the audit trail.
+    pub(super) fn describe_rollback(&self) -> String {
+        or_none(self.pending_rollback.as_ref().map(|pending| {
+            format!("rollback of {} at {} ms", pending.revision, pending.deadline_ms)
+        }))
+    }
+
+    /// Returns the deadline of the pending rollback, unless cluster time has reached it.
+    pub(crate) fn next_rollback_ms(&self) -> Option<u64> {
+        let deadline_ms = self.pending_rollback.as_ref()?.deadline_ms;
+        (deadline_ms > self.time_ms).then_some(deadline_ms)
+    }
+}

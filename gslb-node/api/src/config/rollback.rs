@@ -1,0 +1,38 @@
+//! The automatic rollback of a configuration that is not confirmed.
+
+use crate::revision;
+use gslb_model::moment::utc;
+use gslb_state::{Revision, State};
+use serde::{Deserialize, Serialize};
+
+/// A configuration change that is rolled back unless it is confirmed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RollbackLine {
+    /// The revision of the change. Pass this value to `confirm` or `undo`.
+    #[serde(with = "revision")]
+    pub revision: Revision,
+    /// The user who applied the change.
+    pub actor: String,
+    /// The time of the change, in ms since 1970.
+    pub since_ms: u64,
+    /// The time of the rollback, in ms since 1970.
+    pub deadline_ms: u64,
+}
+
+impl RollbackLine {
+    /// Returns the pending rollback of a state, if any.
+    pub fn from_state(state: &State) -> Option<Self> {
+        state.pending_rollback.as_ref().map(|pending| Self {
+            revision: pending.revision,
+            actor: pending.actor.clone(),
+            since_ms: pending.since_ms,
+            deadline_ms: pending.deadline_ms,
+        })
+    }
+
+    /// Returns a sentence with the revision and the deadline.
+    pub fn describe(&self) -> String {
+        let (revision, deadline) = (self.revision, utc(self.deadline_ms));
+        format!("Automatic rollback of {revision} at {deadline} unless it is confirmed.")
+    }
+}

@@ -1,0 +1,68 @@
+//! The `gslbctl confirm` command, and the output for a pending automatic rollback.
+
+use crate::change::SettingArgs;
+use crate::client::Client;
+use crate::print::{Output, Tone, span, utc};
+use crate::{CtlError, Result, Session};
+use clap::Args;
+use gslb_api::{ChangeRequest, ConfirmRequest, ErrorBody, ErrorCode, RollbackLine};
+use gslb_state::Generation;
+
+/// Keep a change that was applied with --rollback-after.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Cancels the automatic rollback. Needs the same rights as the apply, and works during a freeze. Fails \
+if the change has already been rolled back. `gslbctl status` shows the revision and the deadline.
+
+Examples:
+  gslbctl apply -f traffic.toml --rollback-after 10m
+  gslbctl confirm 0.57")]
+pub struct Confirm {
+    /// Revision of the apply.
+    revision: String,
+    #[command(flatten)]
+    setting: SettingArgs,
+}
+
+impl Confirm {
+    pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        let SettingArgs { reason, preview } = self.setting;
+        let change = ChangeRequest::Confirm(ConfirmRequest { revision: self.revision, reason });
+        match session.set(&change, preview, "").await {
+            Err(error) => Err(explain_unsupported(&session.client()?, error).await),
+            done => done,
+        }
+    }
+}
+
+/// Returns a clear error if a node rejected a request because the cluster is too old for automatic rollbacks. Returns
+/// any other error unchanged.
+pub(super) async fn explain_unsupported(client: &Client, error: CtlError) -> CtlError {
+    let is_rejected = matches!(&error, CtlError::Refused { body, .. }
+        if matches!(body.code, ErrorCode::BadRequest | ErrorCode::NotFound));
+    if is_rejected && client.status().await.is_ok_and(|now| now.generation < Generation::FIFTEENTH)
+    {
+        let message = "automatic rollbacks need a newer version on every node; nothing was changed";
+        let body = ErrorBody::new(ErrorCode::UpgradeUnfinished, message);
+        return CtlError::Refused { status: 409, body };
+    }
+    error
+}
+
+/// Describes the time until a rollback, such as `in 9m 58s`.
+pub(crate) fn time_left(rollback: &RollbackLine, now_ms: u64) -> String {
+    match rollback.deadline_ms.saturating_sub(now_ms) {
+        0 => "as soon as possible".to_owned(),
+        ms => format!("in {}", span(ms)),
+    }
+}
+
+/// Prints the deadline of a pending rollback, and the commands that end the wait.
+pub(crate) fn print_pending(rollback: &RollbackLine, now_ms: u64, output: Output) {
+    let RollbackLine { revision, actor, .. } = rollback;
+    let (left, deadline) = (time_left(rollback, now_ms), utc(rollback.deadline_ms));
+    let text = format!("the apply of {revision} (by {actor}) is rolled back {left} ({deadline})");
+    output.paragraph(Tone::Warn, &text);
+    output.line(&format!("  to keep it:      gslbctl confirm {revision}"));
+    output.line(&format!("  to go back now:  gslbctl undo {revision}"));
+}

@@ -1,0 +1,85 @@
+//! Automatic rollbacks of unconfirmed configurations: the leader's task, the warning and the metric.
+
+use crate::context::{ApiError, Context, Result, now_ms};
+use crate::telemetry::Exposition;
+use gslb_consensus::raft::Origin;
+use gslb_model::moment::utc;
+use gslb_state::State;
+use std::fmt;
+use std::time::Duration;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+/// Delay before the leader retries a rollback that failed.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Time after the deadline at which `status` warns that the rollback has not been committed, in ms.
+const OVERDUE_MS: u64 = 10_000;
+
+/// Proposes the rollback of each change whose deadline has passed in cluster time. Returns when the node stops.
+pub(crate) async fn lead(context: &Context) {
+    let mut states = context.cluster.watch();
+    loop {
+        if states.wait_for(|state| state.is_rollback_due()).await.is_err() {
+            return;
+        }
+        if let Err(error) = roll_back(context).await {
+            tracing::warn!(reason = error.message(), "cannot roll back an unconfirmed change");
+            sleep(RETRY_DELAY).await;
+        }
+    }
+}
+
+async fn roll_back(context: &Context) -> Result<()> {
+    let state = context.cluster.state();
+    let due = spawn_blocking(move || state.due_rollback()).await.map_err(ApiError::internal)?;
+    let Some(proposal) = due else { return Ok(()) };
+    let change = proposal.summary();
+    let (revision, _) = context.commit(proposal, Origin::new("leader")).await?;
+    tracing::warn!(change, %revision, "rolled back a change that was not confirmed in time");
+    Ok(())
+}
+
+/// Returns a warning if a rollback is overdue. A rollback that is not due yet is no warning, so that a pipeline can run
+/// `status --check` before it confirms the change.
+pub(crate) fn overdue_warnings(state: &State, now_ms: u64) -> Vec<String> {
+    let pending = state.pending_rollback.iter();
+    let overdue = pending.filter(|pending| now_ms.saturating_sub(pending.deadline_ms) > OVERDUE_MS);
+    let warnings = overdue.map(|pending| {
+        let (revision, deadline) = (pending.revision, utc(pending.deadline_ms));
+        format!(
+            "the rollback of {revision} was due at {deadline} and is not committed yet. It needs a quorum, and the \
+             leader logs any other cause. To retry it now: gslbctl undo {revision}"
+        )
+    });
+    warnings.collect()
+}
+
+pub(crate) fn write_metrics(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
+    let pending = state.pending_rollback.as_ref();
+    let left = pending.map(|pending| (pending.deadline_ms as f64 - now_ms(state) as f64) / 1_000.0);
+    let help =
+        "Time until an unconfirmed configuration is rolled back; negative if that is overdue";
+    out.gauge("rollback_left_seconds", help, left)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::{TRAFFIC, declared};
+    use gslb_state::command::PutConfig;
+    use gslb_state::history::Rollback;
+    use gslb_state::{Command, Generation, Proposal};
+
+    #[test]
+    fn only_an_overdue_rollback_is_a_warning() {
+        let put = PutConfig::new(declared(TRAFFIC).config);
+        let mut proposal = Proposal::from(Command::PutConfig(put));
+        proposal.details.rollback = Some(Rollback::After(60_000));
+        let state = State { generation: Generation::NEWEST, ..State::default() };
+        let state = state.dry_run(proposal).unwrap();
+        assert!(overdue_warnings(&state, 60_000 + OVERDUE_MS).is_empty());
+        let warnings = overdue_warnings(&state, 60_000 + OVERDUE_MS + 1);
+        assert!(warnings[0].ends_with(": gslbctl undo 0.1"), "{warnings:?}");
+    }
+}
