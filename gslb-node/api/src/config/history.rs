@@ -26,6 +26,13 @@ pub struct HistoryReply {
     pub changes: Vec<ChangeLine>,
 }
 
+impl HistoryReply {
+    /// Returns the change that `POST /v1/history/newest/undo` reverts: the newest apply that is still in effect.
+    pub fn newest_in_effect(&self) -> Option<&AppliedLine> {
+        self.applied.iter().find(|line| line.undone.is_none() && !line.command.starts_with("undo "))
+    }
+}
+
 /// A change to a weight, override, rule, schedule or user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeLine {

@@ -55,7 +55,7 @@ pub(super) struct SendArgs {
     /// Preview the effect on current traffic; change nothing.
     #[arg(long, conflicts_with = "wait")]
     plan: bool,
-    /// Do not ask before removing names or zones; the safety rule `max-removal` still applies.
+    /// Do not ask for confirmation; the safety rule `max-removal` still applies.
     #[arg(long, short)]
     yes: bool,
     /// Confirm that exactly this many names are removed, as shown in the preview; satisfies `max-removal`.
@@ -75,6 +75,11 @@ pub(super) struct SendArgs {
 }
 
 impl SendArgs {
+    /// Returns whether the command changes something, runs on a terminal, and lacks `--yes`.
+    pub(super) fn is_attended(&self) -> bool {
+        !(self.dry_run || self.plan || self.yes) && confirm::is_interactive()
+    }
+
     /// Sends a configuration and prints the result. On a terminal, first prompts for confirmation if the configuration
     /// would remove many names or revert changes by other users.
     pub(super) async fn send(
