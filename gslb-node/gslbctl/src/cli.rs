@@ -4,7 +4,7 @@ use crate::access::{UserCommand, tokens, whoami};
 use crate::anycast::AnycastCommand;
 use crate::cluster::ClusterCommand;
 use crate::compare::Compare;
-use crate::config::{TrafficCommand, apply, export, history, rollback, undo};
+use crate::config::{TrafficCommand, apply, export, history, rollback, undo, validate};
 use crate::console::OpenConsole;
 use crate::dnssec::DnssecCommand;
 use crate::doctor::Doctor;
@@ -76,6 +76,7 @@ commands! {
         Node(NodeCommand),
         Apply(apply::Apply),
         Confirm(rollback::Confirm),
+        Validate(validate::Validate),
         Undo(undo::Undo),
         History(history::History),
         Export(export::Export),

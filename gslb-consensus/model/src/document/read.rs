@@ -80,6 +80,16 @@ pub fn read_one_zone(
     Ok(document)
 }
 
+/// Adds a file and line to diagnostics about `config`, which was read from the document `text`.
+pub fn locate(text: &str, file: Option<&str>, config: &Config, found: Vec<Fault>) -> Vec<Fault> {
+    if found.is_empty() {
+        return found;
+    }
+    let parser = DocumentParser::new(text, file);
+    let table = parser.parse();
+    ErrorLocator::new(config, text, file, &table, &[]).locate(found)
+}
+
 /// The committed configuration that supplies the objects missing from a partial document.
 #[derive(Clone, Copy)]
 enum Base<'a> {

@@ -9,6 +9,7 @@ mod send;
 mod traffic_file;
 pub mod traffic_parts;
 pub(crate) mod undo;
+pub(crate) mod validate;
 
 pub(crate) use traffic_file::read_config;
 

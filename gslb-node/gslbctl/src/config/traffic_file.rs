@@ -9,7 +9,7 @@ use gslb_model::document::input::decode_text;
 use gslb_model::document::{self, Document, write_portable};
 use gslb_model::error::{is_summary_line, lines};
 use gslb_model::limits::DOCUMENT_BYTES_MAX;
-use gslb_model::{Config, DnsName, Fault};
+use gslb_model::{Config, DnsName, Fault, Faults};
 use std::collections::HashSet;
 use std::io::ErrorKind;
 use std::path::Path;
@@ -39,34 +39,12 @@ impl TrafficFile {
     /// Reads and validates a traffic file and the files that it refers to. For a single-zone file, `zone` holds the
     /// current configuration and the name of the zone to replace.
     pub(super) fn read(file: &Path, zone: Option<(&Config, &DnsName)>) -> Result<Self> {
-        let (shown, bytes) = if file == Path::new("-") {
-            ("standard input".to_owned(), read_stream(std::io::stdin(), ENCODED_BYTES_MAX))
-        } else {
-            (file.display().to_string(), read_file(file, ENCODED_BYTES_MAX))
-        };
-        let text = bytes.map(decode_text).map_err(|error| {
-            let reason = match error.kind() {
-                ErrorKind::FileTooLarge => {
-                    format!("it is larger than the limit of {} MiB", DOCUMENT_BYTES_MAX >> 20)
-                }
-                _ => error.to_string(),
-            };
-            CtlError::Usage(format!("cannot read {shown}: {reason}"))
-        })?;
-        let text = unwrap_json_export(&text).unwrap_or(text);
+        let shown = shown_name(file);
+        let text = read_text(file)
+            .map_err(|reason| CtlError::Usage(format!("cannot read {shown}: {reason}")))?;
         let exported = text.lines().find_map(|line| line.strip_prefix(EXPORT_HEADER_PREFIX));
         let exported = exported.map(|revision| revision.trim().to_owned());
-        let dir = file.parent().unwrap_or(Path::new(""));
-        let source = |name: &str| {
-            read_file(&dir.join(name), NAMED_FILE_BYTES_MAX).map_err(|error| error.to_string())
-        };
-        let read = match zone {
-            Some((current, zone)) => {
-                document::read_one_zone(&text, Some(&shown), &source, current, zone)
-            }
-            None => document::read_new(&text, Some(&shown), &source),
-        };
-        match read {
+        match parse(file, &text, zone) {
             // An empty file usually comes from a broken pipe or a wrong file name, and applying it would remove every
             // name.
             Ok(document) if document.config == Config::default() => Err(CtlError::Usage(format!(
@@ -145,6 +123,44 @@ impl TrafficFile {
             return None;
         }
         differing_parts(&self.config, &client.get("/v1/config/sums", &()).await.ok()?)
+    }
+}
+
+/// Returns the name of a traffic file in messages.
+pub(super) fn shown_name(file: &Path) -> String {
+    if file == Path::new("-") { "standard input".to_owned() } else { file.display().to_string() }
+}
+
+/// Reads and decodes a traffic file, or standard input for `-`. The error is the reason for the failure.
+pub(super) fn read_text(file: &Path) -> Result<String, String> {
+    let bytes = match file == Path::new("-") {
+        true => read_stream(std::io::stdin(), ENCODED_BYTES_MAX),
+        false => read_file(file, ENCODED_BYTES_MAX),
+    };
+    let text = bytes.map(decode_text).map_err(|error| match error.kind() {
+        ErrorKind::FileTooLarge => {
+            format!("it is larger than the limit of {} MiB", DOCUMENT_BYTES_MAX >> 20)
+        }
+        _ => error.to_string(),
+    })?;
+    Ok(unwrap_json_export(&text).unwrap_or(text))
+}
+
+/// Parses and checks the text of a traffic file. The files that it refers to are relative to `file`.
+pub(super) fn parse(
+    file: &Path,
+    text: &str,
+    zone: Option<(&Config, &DnsName)>,
+) -> Result<Document, Faults> {
+    let (shown, dir) = (shown_name(file), file.parent().unwrap_or(Path::new("")));
+    let source = |name: &str| {
+        read_file(&dir.join(name), NAMED_FILE_BYTES_MAX).map_err(|error| error.to_string())
+    };
+    match zone {
+        Some((current, zone)) => {
+            document::read_one_zone(text, Some(&shown), &source, current, zone)
+        }
+        None => document::read_new(text, Some(&shown), &source),
     }
 }
 

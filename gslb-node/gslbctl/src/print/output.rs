@@ -155,6 +155,12 @@ impl Output {
         }
     }
 
+    /// Prints a line about a position in a file to standard error. The line has no prefix or colour, so that editors
+    /// can parse it.
+    pub fn diagnostic(self, text: &str) {
+        let _ = writeln!(std::io::stderr().lock(), "{}", sanitize(text, &[]));
+    }
+
     /// Prints an error to standard error.
     pub fn error(self, error: &CtlError) {
         if matches!(error, CtlError::AlreadyReported | CtlError::ChildExited(_)) {

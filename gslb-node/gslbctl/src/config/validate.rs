@@ -1,0 +1,238 @@
+//! The `gslbctl validate` command.
+
+use super::traffic_file::{parse, read_config, read_text, shown_name};
+use crate::print::{Output, plural};
+use crate::{CtlError, Result, Session};
+use clap::Args;
+use gslb_model::document::{self, Document, ToleratedErrors};
+use gslb_model::error::lines;
+use gslb_model::{Config, DnsName, Fault, check};
+use serde::Serialize;
+use std::path::{Path, PathBuf};
+
+/// Check traffic files without a cluster.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Runs the checks of apply that need no cluster, on the traffic file and the files that it refers to. \
+It needs no context or credentials, and sends nothing. Each problem is one line on standard error that \
+starts with FILE:LINE.
+
+Examples:
+  gslbctl validate -f traffic.toml
+  gslbctl validate --strict -f prod.toml staging.toml
+  gslbctl validate -f traffic.toml --against exported.toml
+  gslbctl validate -f shop.toml --zone shop.example --against traffic.toml
+
+Exit codes: 0 valid, 2 invalid or unreadable.")]
+pub struct Validate {
+    /// The traffic files, each checked on its own; `-` reads standard input.
+    #[arg(short, long = "file", value_name = "FILE", required = true, num_args = 1..)]
+    files: Vec<PathBuf>,
+    /// The traffic file that is in effect. Its own problems are only warnings, and risky changes are reported.
+    #[arg(long, value_name = "FILE")]
+    against: Option<PathBuf>,
+    /// The file contains only this zone and its names; everything else comes from --against.
+    #[arg(long, requires = "against")]
+    zone: Option<String>,
+    /// Fail on warnings, too.
+    #[arg(long)]
+    strict: bool,
+}
+
+/// The problems in the checked files.
+#[derive(Debug, Default, Serialize)]
+struct Diagnostics {
+    errors: Vec<Fault>,
+    warnings: Vec<Fault>,
+}
+
+/// The output of `--json`.
+#[derive(Debug, Serialize)]
+struct Report {
+    valid: bool,
+    #[serde(flatten)]
+    found: Diagnostics,
+}
+
+impl Validate {
+    pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        let report = self.report()?;
+        session.output.show(&report, |output| self.print(&report, output))?;
+        if report.valid {
+            return Ok(());
+        }
+        Err(CtlError::ChildExited(CtlError::InvalidConfig(report.found.errors).exit_code()))
+    }
+
+    fn report(&self) -> Result<Report> {
+        let current = self.against.as_deref().map(read_config).transpose()?.unwrap_or_default();
+        let apex = |zone: &String| {
+            let apex = zone.trim().parse::<DnsName>();
+            apex.map_err(|reason| CtlError::Usage(format!("zone {zone}: {reason}")))
+        };
+        let zone = self.zone.as_ref().map(apex).transpose()?;
+        let mut found = Diagnostics::default();
+        for file in &self.files {
+            let Diagnostics { errors, warnings } = check_file(file, &current, zone.as_ref());
+            found.errors.extend(errors.into_iter().map(|error| with_path(error, file)));
+            found.warnings.extend(warnings.into_iter().map(|warning| with_path(warning, file)));
+        }
+        let valid = found.errors.is_empty() && (!self.strict || found.warnings.is_empty());
+        Ok(Report { valid, found })
+    }
+
+    fn print(&self, report: &Report, output: Output) {
+        let Diagnostics { errors, warnings } = &report.found;
+        let labelled = |warning: &Fault| match warning.path.as_str() {
+            "" => Fault { path: "warning".to_owned(), ..warning.clone() },
+            path => Fault { path: format!("warning: {path}"), ..warning.clone() },
+        };
+        let labelled: Vec<Fault> = warnings.iter().map(labelled).collect();
+        lines(errors).iter().chain(&lines(&labelled)).for_each(|line| output.diagnostic(line));
+        let warnings = plural(warnings.len(), "warning");
+        if !report.valid {
+            return output.diagnostic(&format!("{}, {warnings}", plural(errors.len(), "error")));
+        }
+        let subject = match self.files.as_slice() {
+            [file] => format!("{} is", shown_name(file)),
+            files => format!("{} are", plural(files.len(), "file")),
+        };
+        output.line(&match labelled.is_empty() {
+            true => format!("{subject} valid"),
+            false => format!("{subject} valid, with {warnings}"),
+        });
+    }
+}
+
+/// Checks a file as `apply` would on a cluster with the configuration `current`.
+fn check_file(file: &Path, current: &Config, zone: Option<&DnsName>) -> Diagnostics {
+    let failed = |errors| Diagnostics { errors, warnings: Vec::new() };
+    let text = match read_text(file) {
+        Ok(text) => text,
+        Err(reason) => return failed(vec![Fault::new("", format!("cannot be read: {reason}"))]),
+    };
+    let Document { config, strict_errors, mut warnings } =
+        match parse(file, &text, zone.map(|zone| (current, zone))) {
+            Ok(document) => document,
+            Err(errors) => return failed(errors.0),
+        };
+    if config == Config::default() {
+        return failed(vec![Fault::new("", "declares nothing, so it would remove everything")]);
+    }
+    let existing = ToleratedErrors::from_config(current);
+    let (known, errors): (Vec<Fault>, _) =
+        strict_errors.into_iter().partition(|error| existing.contains(error));
+    warnings.extend(known);
+    let risks = check::risks(current, &config);
+    warnings.extend(document::locate(&text, Some(&shown_name(file)), &config, risks));
+    Diagnostics { errors, warnings }
+}
+
+/// Gives a diagnostic a file name that an editor can open from the working directory. The parser names a zone file as
+/// the traffic file does, relative to the directory of the traffic file.
+fn with_path(diagnostic: Fault, traffic_file: &Path) -> Fault {
+    let shown = shown_name(traffic_file);
+    let file = match (diagnostic.file, traffic_file.parent()) {
+        (Some(name), Some(dir)) if name != shown => dir.join(name).display().to_string(),
+        _ => shown,
+    };
+    Fault { file: Some(file), ..diagnostic }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tempfile::TempDir;
+
+    const TRAFFIC: &str = r#"zones = [{ name = "a.example", file = "a.zone" }]
+regions = [{ id = "fra" }, { id = "iad" }]
+monitors = [{ id = "ping", kind = "icmp" }]
+names = [{ name = "www.a.example", pool = "web" }]
+[[pools]]
+id = "web"
+monitor = "ping"
+endpoints = [
+  { id = "f1", region = "fra", address = "192.0.2.1" },
+  { id = "i1", region = "iad", address = "192.0.2.2" },
+]
+"#;
+    const ZONE: &str =
+        "@ 300 SOA ns host 1 7200 900 1209600 60\n@ 300 NS ns\nns 300 A 192.0.2.53\n";
+
+    /// Returns a command that checks `traffic`, in a directory that also has `a.zone` and `old.toml`.
+    fn command(traffic: &str, zone: &str) -> (TempDir, Validate) {
+        let dir = tempfile::tempdir().unwrap();
+        for (name, text) in [("new.toml", traffic), ("a.zone", zone), ("old.toml", TRAFFIC)] {
+            std::fs::write(dir.path().join(name), text).unwrap();
+        }
+        let files = vec![dir.path().join("new.toml")];
+        (dir, Validate { files, against: None, zone: None, strict: false })
+    }
+
+    fn positions(dir: &TempDir, found: &[Fault]) -> Vec<String> {
+        let position = |it: &Fault| {
+            let file = Path::new(it.file.as_ref().unwrap()).strip_prefix(dir.path()).unwrap();
+            format!("{}:{}", file.display(), it.line.unwrap_or(0))
+        };
+        found.iter().map(position).collect()
+    }
+
+    #[test]
+    fn errors_have_a_path_and_a_line() {
+        let unknown_country =
+            format!("{TRAFFIC}[[places]]\nprefix = \"10.0.0.0/8\"\ncountry = \"UK\"\n");
+        for (traffic, zone, expected) in [
+            (TRAFFIC.to_owned(), ZONE.to_owned(), &[][..]),
+            (TRAFFIC.replace("192.0.2.2", "192.0.2.256"), ZONE.to_owned(), &["new.toml:10"]),
+            (TRAFFIC.replace("pool = \"web", "pool = \"wep"), ZONE.to_owned(), &["new.toml:4"]),
+            (TRAFFIC.to_owned(), format!("{ZONE}x 300 A 1.2.3\n"), &["a.zone:4"]),
+            (unknown_country, ZONE.to_owned(), &["new.toml:14"]),
+            ("# nothing\n".to_owned(), ZONE.to_owned(), &["new.toml:0"]),
+        ] {
+            let (dir, command) = command(&traffic, &zone);
+            let report = command.report().unwrap();
+            assert_eq!(positions(&dir, &report.found.errors), expected, "{report:?}");
+            assert_eq!(report.valid, expected.is_empty());
+        }
+    }
+
+    #[test]
+    fn every_file_is_checked() {
+        let (dir, mut command) = command("regions = 3\n", ZONE);
+        command.files.extend(["old.toml", "gone.toml"].map(|name| dir.path().join(name)));
+        let errors = command.report().unwrap().found.errors;
+        assert_eq!(positions(&dir, &errors), ["new.toml:1", "gone.toml:0"]);
+    }
+
+    #[test]
+    fn risky_change_is_a_warning_unless_strict() {
+        let (dir, mut command) = command(&TRAFFIC.replace("monitor = \"ping\"\n", ""), ZONE);
+        command.against = Some(dir.path().join("old.toml"));
+        let report = command.report().unwrap();
+        assert!(report.valid, "{report:?}");
+        assert_eq!(positions(&dir, &report.found.warnings), ["new.toml:5"], "{report:?}");
+        command.strict = true;
+        assert!(!command.report().unwrap().valid);
+    }
+
+    #[test]
+    fn existing_problem_is_a_warning() {
+        let text = format!("{TRAFFIC}[[places]]\nprefix = \"10.0.0.0/8\"\ncountry = \"UK\"\n");
+        let (dir, mut command) = command(&text, ZONE);
+        command.against = Some(dir.path().join("new.toml"));
+        let report = command.report().unwrap();
+        assert!(report.valid, "{report:?}");
+        assert_eq!(positions(&dir, &report.found.warnings), ["new.toml:14"]);
+    }
+
+    #[test]
+    fn file_of_one_zone_uses_the_pools_of_the_other_file() {
+        let text = "zones = [{ name = \"a.example\", file = \"a.zone\" }]\n\
+                    names = [{ name = \"app.a.example\", pool = \"web\" }]\n";
+        let (dir, mut command) = command(text, ZONE);
+        assert!(!command.report().unwrap().valid);
+        command.against = Some(dir.path().join("old.toml"));
+        command.zone = Some("a.example".to_owned());
+        assert!(command.report().unwrap().valid);
+    }
+}
