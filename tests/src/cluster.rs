@@ -85,6 +85,17 @@ impl Cluster {
         cluster
     }
 
+    /// Forms a cluster whose nodes look up host names at `resolver`.
+    pub fn with_resolver(names: &[&str], resolver: std::net::SocketAddr) -> Self {
+        let mut cluster = Self::init(names, &Setup::default());
+        let line = format!("[dns]\nresolvers = [\"{resolver}\"]\n");
+        for node in &cluster.nodes {
+            node.edit_config(|text| text.replacen("[dns]\n", &line, 1));
+        }
+        cluster.start();
+        cluster
+    }
+
     /// Creates the directories of a cluster with `gslbctl cluster init`, without starting any node.
     pub fn init(names: &[impl AsRef<str>], setup: &Setup) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory can be created");

@@ -197,3 +197,95 @@ fn merge_answers(
         is_certain: negative.count() * 2 > members,
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::probe::parse_config;
+    use std::sync::Arc;
+
+    /// Returns a configuration whose only name has a pool of these host names, with or without a monitor.
+    fn config(labels: &[impl AsRef<str>], is_probed: bool) -> Arc<Config> {
+        let endpoint = |(n, label): (usize, &str)| {
+            format!("{{ id = \"e{n}\", region = \"fra\", alias = \"{label}.example.net\" }}")
+        };
+        let endpoints: Vec<String> =
+            labels.iter().map(AsRef::as_ref).enumerate().map(endpoint).collect();
+        let monitor = if is_probed { "monitor = \"m\"," } else { "" };
+        parse_config(&format!(
+            "regions = [{{ id = \"fra\" }}]\nmonitors = [{{ id = \"m\", kind = \"icmp\" }}]\n\
+             names = [{{ name = \"www.a.example\", pool = \"web\" }}]\n\
+             pools = [{{ id = \"web\", {monitor} endpoints = [{}] }}]\n",
+            endpoints.join(", ")
+        ))
+    }
+
+    fn host(label: &str) -> DnsName {
+        format!("{label}.example.net").parse().unwrap()
+    }
+
+    fn address(last: u8) -> Answer {
+        Answer::Addresses { addresses: [[192, 0, 2, last].into()].into(), ttl: Duration::ZERO }
+    }
+
+    fn blue_to_green(is_probed: bool) -> NewNames {
+        let before = State { config: config(&["blue"], is_probed), ..State::default() };
+        NewNames::find(&before, &config(&["green"], is_probed))
+    }
+
+    #[test]
+    fn only_new_names_are_looked_up() {
+        assert_eq!(blue_to_green(true).to_look_up(), [host("green")].into());
+        assert_eq!(blue_to_green(false).to_look_up(), [host("blue"), host("green")].into());
+        for is_probed in [false, true] {
+            let same = State { config: config(&["blue"], is_probed), ..State::default() };
+            assert!(NewNames::find(&same, &same.config).to_look_up().is_empty());
+        }
+        let first = NewNames::find(&State::default(), &config(&["blue"], false));
+        assert!(first.to_look_up().is_empty(), "a new name with a CNAME needs no lookup");
+    }
+
+    #[test]
+    fn number_of_lookups_is_limited() {
+        for count in [NEW_NAMES_MAX, NEW_NAMES_MAX + 1] {
+            let labels: Vec<String> = (0..count).map(|n| format!("h{n}")).collect();
+            let names = NewNames::find(&State::default(), &config(&labels, true));
+            let requested = names.to_look_up();
+            assert_eq!(requested.len(), NEW_NAMES_MAX);
+            assert_eq!(names.merge(&requested, &[], 1).failures.len(), NEW_NAMES_MAX);
+        }
+    }
+
+    #[test]
+    fn failure_is_certain_only_with_a_majority() {
+        let timeout = || Answer::Failed("timeout".to_owned());
+        for (answers, expected) in [
+            (vec![address(1), address(1), Answer::NxDomain], None),
+            (vec![Answer::NxDomain, Answer::NoData, address(1)], Some((NO_SUCH_NAME, true))),
+            (vec![Answer::NxDomain, timeout()], Some((NO_SUCH_NAME, false))),
+            (vec![timeout(), timeout(), timeout()], Some(("timeout", false))),
+            (vec![address(1), address(2)], Some(("no two nodes got the same address", false))),
+            (vec![], Some(("the resolvers did not respond in time", false))),
+        ] {
+            let reports: Vec<Answers> =
+                answers.into_iter().map(|answer| [(host("green"), answer)].into()).collect();
+            let failure = merge_answers(&host("green"), &reports, 3).err();
+            assert_eq!(failure.as_ref().map(|it| (it.reason.as_str(), it.is_certain)), expected);
+        }
+    }
+
+    #[test]
+    fn cname_is_missing_only_if_the_old_one_resolves() {
+        let names = blue_to_green(false);
+        for (blue, green, is_missing) in [
+            (address(1), Answer::NxDomain, true),
+            (Answer::NxDomain, Answer::NxDomain, false),
+            (address(1), address(2), false),
+        ] {
+            let report = Answers::from([(host("blue"), blue), (host("green"), green)]);
+            let details = names.merge(&names.to_look_up(), &[report], 1).details();
+            assert_eq!(details.missing.contains(&host("green")), is_missing);
+            assert!(details.addresses.is_empty());
+        }
+    }
+}

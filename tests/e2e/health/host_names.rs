@@ -12,6 +12,10 @@ use std::net::{IpAddr, SocketAddr};
 /// Returns the cloud provider's zone, with the given records for its load balancer.
 fn provider(serial: u32, records: &[String]) -> String {
     let records: String = records.iter().map(|record| format!("lb.fra 1 {record}\n")).collect();
+    provider_zone(serial, &records)
+}
+
+fn provider_zone(serial: u32, records: &str) -> String {
     let mut file = TrafficFile::default();
     file.zone("cloud.example").records(format!(
         "@ 300 SOA ns host {serial} 7200 900 86400 1\n@ 300 NS ns\nns 300 A 192.0.2.53\n{records}"
@@ -53,13 +57,7 @@ fn alias_endpoint_follows_its_host_name() {
     let elsewhere = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let (old, new) = (loopback::fresh(), loopback::fresh());
     elsewhere.apply(&provider(1, &[format!("A {old}")]));
-    let mut cluster = Cluster::init(&["n1", "n2", "n3"], &Setup::default());
-    let resolver = elsewhere.nodes[0].dns();
-    for node in &cluster.nodes {
-        let line = format!("[dns]\nresolvers = [\"{resolver}\"]\n");
-        node.edit_config(|text| text.replacen("[dns]\n", &line, 1));
-    }
-    cluster.start();
+    let cluster = Cluster::with_resolver(&["n1", "n2", "n3"], elsewhere.nodes[0].dns());
     let balancer = Endpoint::start(old);
     let iad = Endpoint::start(loopback::fresh());
     cluster.apply(&shop(balancer.address().port(), iad.address()));
@@ -106,4 +104,69 @@ fn alias_endpoint_follows_its_host_name() {
     wait::until_true("the probes to report NXDOMAIN", || {
         cluster.operator.run("health", &[]).out.contains("does not exist (NXDOMAIN)")
     });
+}
+
+#[test]
+fn changed_host_name_is_served_only_once_it_resolves() {
+    let elsewhere = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    let [blue, green, late] = [(); 3].map(|()| loopback::fresh());
+    let records = format!("lb.fra 1 A {blue}\ngreen.fra 1 A {green}\n");
+    elsewhere.apply(&provider_zone(1, &records));
+    let mut cluster = Cluster::with_resolver(&["n1", "n2", "n3"], elsewhere.nodes[0].dns());
+    let upstream = [cluster.nodes[0].raft()];
+    let observer = cluster.add_observer("o1", &Setup::default(), &upstream, &[]);
+    let balancer = Endpoint::start(blue);
+    let port = balancer.address().port();
+    let others = [green, late].map(|ip| Endpoint::start_at((ip, port).into()));
+    let iad = Endpoint::start(loopback::fresh());
+    let file = |label: &str| {
+        let text = shop(port, iad.address());
+        cluster.write("next.toml", text.replace("lb.fra.cloud", &format!("{label}.fra.cloud")))
+    };
+    let operator = &cluster.operator;
+    let (apex, app) = (Query::new("shop.example.", "A"), Query::new("app.shop.example.", "A"));
+    let assert_serves = |address: IpAddr, label: &str| {
+        for node in cluster.nodes.iter().chain([&observer]) {
+            for query in [&apex, &app] {
+                assert_eq!(query.ask(node.dns()).data(), [address.to_string()], "{}", node.name);
+            }
+            let cname = Query::new("www.shop.example.", "A").ask(node.dns()).data();
+            assert_eq!(cname, [format!("{label}.fra.cloud.example.")], "{}", node.name);
+        }
+    };
+    operator.run("apply --wait -f", &[&file("lb")]);
+    operator.run("dnssec enable shop.example --wait --reason test", &[]);
+    apex.until(observer.dns(), gives(blue));
+    assert_serves(blue, "lb");
+
+    // The new addresses are served when `--wait` returns, and so are the old ones after an undo.
+    operator.run("apply --wait -f", &[&file("green")]);
+    assert_serves(green, "green");
+    operator.run("undo --wait", &[]);
+    assert_serves(blue, "lb");
+
+    // With a name that does not exist, the endpoints follow the old name and its health.
+    let reply = operator.run("apply --wait --no-probe -f", &[&file("late")]);
+    let warning = "until the name resolves, the endpoint follows lb.fra.cloud.example.";
+    assert!(format!("{}{}", reply.out, reply.err).contains(warning), "{reply:?}");
+    assert_serves(blue, "lb");
+    operator.wait_for("status", warning);
+    let signed = apex.clone().dnssec().ask(observer.dns());
+    assert!(signed.answers.iter().any(|record| record.contains(" RRSIG ")), "{signed:?}");
+    balancer.answer_with(503);
+    app.until(observer.dns(), gives("198.51.100.2".parse().unwrap()));
+    balancer.answer_with(200);
+    app.until(observer.dns(), gives(blue));
+
+    elsewhere.apply(&provider_zone(2, &format!("{records}late.fra 1 A {late}\n")));
+    for node in cluster.nodes.iter().chain([&observer]) {
+        wait::until_true("the new name to be served", || {
+            let answer = apex.ask(node.dns());
+            assert!(gives(blue)(&answer) || gives(late)(&answer), "{answer:?}");
+            gives(late)(&answer)
+        });
+    }
+    assert_serves(late, "late");
+    wait::until_true("the new name to be probed", || others[1].requests() > 0);
+    assert!(!operator.run("status", &[]).out.contains("the endpoint follows"));
 }

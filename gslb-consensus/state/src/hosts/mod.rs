@@ -1,9 +1,12 @@
 //! The resolved addresses of endpoint host names, which all nodes use for answers and probes.
 //!
 //! The leader combines the nodes' lookup results and logs the changes ([`PutHosts`]). Names in the cluster's own zones
-//! are not stored here, because their addresses come from the configuration.
+//! are not stored here, because their addresses come from the configuration. The addresses of new names are committed
+//! with the configuration ([`NewHosts`]), and an endpoint whose new name has none keeps its [`PreviousTarget`].
 
 mod previous;
+#[cfg(test)]
+mod previous_tests;
 mod put_hosts;
 
 pub use previous::{NewHosts, PreviousTarget, PreviousTargets};

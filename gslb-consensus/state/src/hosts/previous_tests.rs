@@ -1,0 +1,168 @@
+//! Tests that an endpoint follows its previous target until its new host name resolves.
+
+use super::{NewHosts, PutHosts};
+use crate::bench::{Bench, put};
+use crate::feed::Serving;
+use crate::{ApplyDetails, Command, Generation, Proposal, State};
+use gslb_model::DnsName;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A file in which the apex answers with the addresses of `blue.example.net`.
+const APEX: &str = r#"
+regions = [{ id = "fra" }]
+monitors = [{ id = "m", kind = "tcp", port = 80 }]
+names = [{ name = "a.example", pool = "lb" }]
+pools = [{ id = "lb", endpoints = [{ id = "f1", region = "fra", alias = "blue.example.net" }] }]
+[[zones]]
+name = "a.example"
+records = """
+@ 60 SOA ns1 host 1 2 3 4 5
+@ 60 NS ns1
+ns1 60 A 192.0.2.53
+out 60 CNAME blue.example.net.
+"""
+"#;
+
+fn host(label: &str) -> DnsName {
+    format!("{label}.example.net").parse().unwrap()
+}
+
+/// Commits the address `192.0.2.LAST` for a host name.
+fn resolve(bench: &mut Bench, label: &str, last: u8) {
+    let hosts = BTreeMap::from([(host(label), Some(vec![[192, 0, 2, last].into()]))]);
+    bench.done(Command::PutHosts(PutHosts { hosts }));
+}
+
+fn serving_blue(text: &str) -> Bench {
+    let mut bench = Bench::new(Generation::NEWEST, 1, text);
+    resolve(&mut bench, "blue", 1);
+    bench
+}
+
+fn put_with(bench: &mut Bench, text: &str, hosts: NewHosts) {
+    let details = ApplyDetails { hosts, ..ApplyDetails::default() };
+    bench.done(Proposal { details, ..put(text).into() });
+}
+
+/// Returns the first target of the first pool with its host name resolved, which must be the same on an observer.
+fn served(bench: &Bench) -> String {
+    let target = |state: &State| {
+        let pool = state.config.pools.values().next().unwrap();
+        state.with_addresses(pool).endpoints[0].target.to_string()
+    };
+    assert_eq!(target(&bench.state), target(Serving::from_state(&bench.state).state()));
+    target(&bench.state)
+}
+
+#[test]
+fn addresses_take_effect_with_the_configuration() {
+    let mut bench = serving_blue(APEX);
+    let addresses = BTreeMap::from([(host("green"), vec![[192, 0, 2, 2].into()])]);
+    put_with(
+        &mut bench,
+        &APEX.replace("blue", "green"),
+        NewHosts { addresses, ..NewHosts::default() },
+    );
+    assert_eq!(served(&bench), "192.0.2.2");
+    assert!(bench.state.previous_targets.is_empty());
+}
+
+#[test]
+fn old_name_is_followed_until_the_new_one_resolves() {
+    let mut bench = serving_blue(APEX);
+    for typo in ["grene", "grene", "gren"] {
+        bench.put(&APEX.replace("blue", typo));
+        assert_eq!(served(&bench), "192.0.2.1");
+        assert_eq!(bench.state.hosts_in_use(), [host("blue"), host(typo)].into());
+    }
+    let removal = BTreeMap::from([(host("blue"), None)]);
+    bench.done(Command::PutHosts(PutHosts { hosts: removal }));
+    assert_eq!(served(&bench), "192.0.2.1", "a name in use must keep its addresses");
+    resolve(&mut bench, "blue", 7);
+    assert_eq!(served(&bench), "192.0.2.7");
+    assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
+    let backup = bench.state.clone().in_previous_format_if_lossless();
+    assert_eq!(backup.generation, Generation::FIFTEENTH);
+    resolve(&mut bench, "gren", 2);
+    assert_eq!(served(&bench), "192.0.2.2");
+    assert_eq!(bench.state.hosts_in_use(), [host("gren")].into());
+}
+
+#[test]
+fn going_back_ends_the_wait() {
+    let mut bench = serving_blue(APEX);
+    bench.put(&APEX.replace("blue", "grene"));
+    bench.put(APEX);
+    assert!(bench.state.previous_targets.is_empty());
+    assert_eq!(served(&bench), "192.0.2.1");
+}
+
+#[test]
+fn other_ways_to_change_the_name_keep_the_old_target() {
+    let typo = APEX.replace("blue", "grene");
+    let own_cname = APEX.replace("alias = \"blue.example.net\"", "alias = \"out.a.example\"");
+    let address = APEX.replace("alias = \"blue.example.net\"", "address = \"192.0.2.1\"");
+    for (old, new) in [
+        (APEX, typo.replace("f1", "f2")),
+        (APEX, typo.replace("f1", "f2").replace("\"lb\"", "\"lb2\"")),
+        (own_cname.as_str(), own_cname.replace("blue", "grene")),
+        (address.as_str(), typo.clone()),
+    ] {
+        let mut bench = serving_blue(old);
+        bench.put(&new);
+        assert_eq!(served(&bench), "192.0.2.1", "{new}");
+        resolve(&mut bench, "grene", 2);
+        assert_eq!(served(&bench), "192.0.2.2", "{new}");
+    }
+}
+
+#[test]
+fn old_name_without_addresses_is_not_followed() {
+    let mut bench = Bench::new(Generation::NEWEST, 1, APEX);
+    bench.put(&APEX.replace("blue", "green"));
+    assert!(bench.state.previous_targets.is_empty());
+}
+
+#[test]
+fn unmonitored_cname_waits_only_for_a_missing_name() {
+    let text = APEX.replace("{ name = \"a.example\"", "{ name = \"www.a.example\"");
+    let mut bench = Bench::new(Generation::NEWEST, 1, &text);
+    let cname = |bench: &Bench| {
+        bench.state.followed_pool(&bench.state.config.pools["lb"]).endpoints[0].target.to_string()
+    };
+    bench.put(&text.replace("blue", "green"));
+    assert_eq!(cname(&bench), "green.example.net.");
+    let typo = text.replace("blue", "grene");
+    put_with(
+        &mut bench,
+        &typo,
+        NewHosts { missing: [host("grene")].into(), ..NewHosts::default() },
+    );
+    bench.put(&typo.replace("port = 80", "port = 81"));
+    assert_eq!(cname(&bench), "green.example.net.");
+    put_with(&mut bench, &typo, NewHosts { forces_cnames: true, ..NewHosts::default() });
+    assert_eq!(cname(&bench), "grene.example.net.");
+}
+
+#[test]
+fn votes_and_withheld_secrets_belong_to_the_followed_target() {
+    let text = APEX.replace("{ id = \"lb\",", "{ id = \"lb\", monitor = \"m\",");
+    let (mut bench, id) = (serving_blue(&text), "f1".parse().unwrap());
+    bench.state.secrets_withheld = Arc::new(["f1".parse().unwrap()].into());
+    bench.put(&text.replace("blue", "green"));
+    assert!(bench.state.withholds_secrets(&id), "only the new name was approved");
+    bench.vote(1, true, &["f1"]);
+    assert!(bench.state.health.votes.contains_key(&id));
+    resolve(&mut bench, "green", 2);
+    assert!(!bench.state.withholds_secrets(&id));
+    assert!(!bench.state.health.votes.contains_key(&id));
+}
+
+#[test]
+fn older_generations_switch_at_once() {
+    let mut bench = Bench::new(Generation::FOURTEENTH, 1, APEX);
+    resolve(&mut bench, "blue", 1);
+    bench.put(&APEX.replace("blue", "green"));
+    assert_eq!(served(&bench), "green.example.net.");
+}
