@@ -18,6 +18,8 @@ pub struct Endpoint {
 #[derive(Debug)]
 struct Shared {
     status: AtomicU16,
+    /// The only path that exists. `None` if every path exists.
+    path: Mutex<Option<&'static str>>,
     requests: AtomicU64,
     failed: Mutex<Vec<Instant>>,
     ended: AtomicBool,
@@ -34,6 +36,7 @@ impl Endpoint {
         let address = listener.local_addr().expect("a bound socket has an address");
         let shared = Arc::new(Shared {
             status: AtomicU16::new(200),
+            path: Mutex::default(),
             requests: AtomicU64::new(0),
             failed: Mutex::default(),
             ended: AtomicBool::new(false),
@@ -60,6 +63,11 @@ impl Endpoint {
         self.shared.status.store(status, Ordering::Relaxed);
     }
 
+    /// Makes the server respond with status 404 to requests for any other path.
+    pub fn serve_only(&self, path: &'static str) {
+        *self.shared.path.lock().ignore_poison() = Some(path);
+    }
+
     /// Returns the times at which the server closed a connection without responding.
     pub fn failed_at(&self) -> Vec<Instant> {
         self.shared.failed.lock().ignore_poison().clone()
@@ -73,12 +81,15 @@ impl Endpoint {
 impl Shared {
     fn answer(&self, stream: &TcpStream) {
         let _ = stream.set_read_timeout(Some(scaled(Duration::from_secs(5))));
-        let mut lines = BufReader::new(stream).lines();
-        if !lines.by_ref().map_while(Result::ok).any(|line| line.is_empty()) {
+        let mut lines = BufReader::new(stream).lines().map_while(Result::ok);
+        let Some(request) = lines.next() else { return };
+        if !(request.is_empty() || lines.any(|line| line.is_empty())) {
             return;
         }
         self.requests.fetch_add(1, Ordering::Relaxed);
-        let status = self.status.load(Ordering::Relaxed);
+        let only = *self.path.lock().ignore_poison();
+        let exists = only.is_none() || request.split(' ').nth(1) == only;
+        let status = if exists { self.status.load(Ordering::Relaxed) } else { 404 };
         if status != 0 {
             let head = format!("HTTP/1.1 {status} Test\r\ncontent-length: 0\r\n");
             let _ =

@@ -5,6 +5,7 @@
 mod budgets;
 mod changes;
 mod mistaken_apply;
+mod mistakes;
 mod plans;
 mod rollback;
 mod suspect_changes;
