@@ -45,6 +45,11 @@ impl State {
         let mut next = Self { config: Arc::clone(&config), ..self.clone() };
         next.reconcile_secondary_zones(&self.config);
         Arc::make_mut(&mut next.weights).reconcile(&config);
+        if !self.previous_targets.is_empty() {
+            let target = |config: &Config, id: &_| Some(config.endpoint(id)?.1.target.clone());
+            let previous = Arc::make_mut(&mut next.previous_targets);
+            previous.retain(|id, _| target(&self.config, id) == target(&config, id));
+        }
         if config.pools != self.config.pools || config.monitors != self.config.monitors {
             Arc::make_mut(&mut next.health).reconcile(&self.config, &config);
         }
