@@ -166,6 +166,15 @@ groups:
           summary: "The DNSSEC signatures of node {{ $labels.instance }} expire in {{ $value | humanizeDuration }}"
           description: "Validating resolvers will then reject the node's answers. Signatures are normally renewed every 3 days. Check the node's log and clock. At 0 s, the node may lack the cluster key: see `gslbctl status`."
           runbook: docs/dnssec.md
+      - alert: GslbTransferHeld
+        expr: "max by (job, cluster) (gslb_transfers_held) > 0"
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} zone transfers are held"
+          description: "A primary sent a version that would remove most zones or answers in use. Clients get the previous version, without any updates. Repair the zone at its primary, or run the `gslbctl zone accept` command that `gslbctl status` prints."
+          runbook: docs/zone-transfers.md
       - alert: GslbSecondaryZoneStale
         expr: 'max by (job, cluster, state) (gslb_secondary_zones{state!="current"}) > 0'
         for: 10m

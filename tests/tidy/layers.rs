@@ -47,7 +47,7 @@ const NODE: &[Row] = &[
     ("drills", &["capacity", "context", "serving", "telemetry"]),
     ("latency", &["compiling", "context", "fallback", "geoip", "trial"]),
     ("members", &["config", "context", "serving", "telemetry"]),
-    ("zones", &["context", "geoip", "probe", "serving", "telemetry", "trial", "tsig"]),
+    ("zones", &["capacity", "context", "geoip", "probe", "serving", "telemetry", "trial", "tsig"]),
     // These modules combine all features.
     (
         "features",

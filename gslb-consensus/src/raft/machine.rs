@@ -108,6 +108,7 @@ impl StateMachine {
             Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_) => usize::MAX,
             Command::PutMeasured(_) => usize::MAX,
             Command::PutTransfer(put) if !put.chunks.is_empty() => usize::MAX,
+            Command::HoldTransfer(_) | Command::AcceptTransfer(_) => usize::MAX,
             _ => proposal.0.len(),
         };
         let prepared = match &envelope.proposal.command {

@@ -100,6 +100,7 @@ impl State {
             Command::PutStaged(put) => self.release_chunks(&put.chunks),
             Command::PutMeasured(put) => self.release_chunks(&put.chunks),
             Command::PutTransfer(put) => self.release_chunks(&put.chunks),
+            Command::HoldTransfer(hold) => self.release_chunks(&hold.transfer.chunks),
             _ => {}
         }
         Arc::make_mut(&mut self.sessions).store(

@@ -36,7 +36,7 @@ pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>) {
             () = capacity::leader::load_shedding::watch(capacity) => return,
             () = anycast::leader::record_observers(context) => return,
             () = geoip::leader::run(&reports) => return,
-            () = zones::secondary::leader::run(zones) => return,
+            () = zones::secondary::leader::run(zones, capacity) => return,
             () = zones::primary::serials::run(zones) => return,
             () = capacity::leader::server_shares::reconcile(capacity) => return,
             () = dnssec::leader::run(dnssec, &reports, passes_trial) => return,

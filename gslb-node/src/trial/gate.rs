@@ -25,6 +25,9 @@ impl Trials {
             Command::PutTransfer(put) => {
                 self.check_transfer(state, state.dry_run(proposal)?, &put.zone)
             }
+            Command::AcceptTransfer(accept) => {
+                self.check_transfer(state, state.dry_run(proposal)?, &accept.zone)
+            }
             Command::Retransfer(again) if proposal.overrides_safety() => {
                 state.dry_run(proposal)?;
                 self.transfers.force_next(&again.zone);

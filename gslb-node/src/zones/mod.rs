@@ -69,6 +69,9 @@ impl Zones {
         let zones = by("state", [("current", current), ("stale", stale), ("empty", empty)]);
         let help = "Secondary zones: current, stale (refreshes fail) or empty (not transferred, or expired)";
         out.gauges("secondary_zones", help, zones)?;
+        let help =
+            "Zone transfers that are held because they would remove most zones or answers in use";
+        out.gauge("transfers_held", help, state.held_transfers().count() as f64)?;
         let help = "Addresses of secondary servers that do not answer the NOTIFY of this node";
         out.gauge("secondaries_silent", help, self.silent().len() as f64)
     }

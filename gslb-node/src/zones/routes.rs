@@ -4,7 +4,7 @@ use super::{SENT_PATH, Zones};
 use crate::context::{Context, Params, Result};
 use axum::Json;
 use gslb_api::{
-    PrimaryLine, ReadParams, RecordLine, RecordsReply, SecondariesReply, SecondaryLine,
+    HeldLine, PrimaryLine, ReadParams, RecordLine, RecordsReply, SecondariesReply, SecondaryLine,
     TransferLine, ZoneLine, ZonesReply,
 };
 use gslb_model::DnsName;
@@ -49,6 +49,11 @@ fn primary(state: &State, apex: &DnsName) -> Option<PrimaryLine> {
         transferred_ms: (known.transferred_ms > 0).then_some(known.transferred_ms),
         failure: known.failure.clone(),
         expires_ms: known.failure.as_ref().and(known.expires_ms()),
+        held: known.held.as_ref().map(|held| HeldLine {
+            serial: held.serial(),
+            since_ms: held.since_ms,
+            removes: held.loss.description.clone(),
+        }),
     })
 }
 

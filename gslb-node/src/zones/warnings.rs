@@ -1,14 +1,19 @@
-//! Warnings about secondary zones that cannot be refreshed, and about secondary servers that may be out of date.
+//! Warnings about secondary zones that cannot be refreshed, about harmful transfers, and about secondary servers that
+//! may be out of date.
 
 use super::Zones;
-use crate::context::text::format_span;
+use crate::context::text::{first_and_more, format_span};
 use gslb_api::released_text::HAS_EXPIRED;
 use gslb_model::DnsName;
 use gslb_state::State;
-use gslb_state::secondary_zones::SecondaryZone;
+use gslb_state::safety::Rule;
+use gslb_state::secondary_zones::{SecondaryZone, accept_command};
 
 /// Maximum number of zones that are listed. One failing primary may affect thousands of zones.
 const ZONES_LISTED_MAX: usize = 5;
+
+/// How long `status` reports a harmful transfer that was served, in ms.
+const LOSS_REPORTED_MS: u64 = 15 * 60_000;
 
 pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {
     let mut all: Vec<&(DnsName, SecondaryZone)> = state.secondary_zones.iter().collect();
@@ -28,6 +33,11 @@ pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {
         let reason = zone.failure.as_ref().map_or_else(String::new, |reason| format!(": {reason}"));
         format!("secondary zone {apex} {problem}{effect}{reason}")
     };
+    listed(&all, warning)
+}
+
+/// Formats a warning for each of the first zones, and one for all others.
+fn listed<T>(all: &[T], warning: impl Fn(&T) -> String) -> Vec<String> {
     let mut warnings: Vec<String> = all.iter().take(ZONES_LISTED_MAX).map(warning).collect();
     if all.len() > ZONES_LISTED_MAX {
         warnings.push(format!(
@@ -36,6 +46,42 @@ pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {
         ));
     }
     warnings
+}
+
+pub(crate) fn held_warnings(state: &State) -> Vec<String> {
+    let all: Vec<_> = state.held_transfers().collect();
+    listed(&all, |(apex, held)| {
+        let (serial, loss) = (held.serial(), &held.loss.description);
+        format!(
+            "serial {serial} of {apex} is held, because it would remove {loss}. Repair the zone at its primary, or \
+             accept the loss: {}",
+            accept_command(apex, serial)
+        )
+    })
+}
+
+/// Returns the headline of `status` for held transfers, or `None` if no transfer is held.
+pub(crate) fn held_summary(state: &State) -> Option<String> {
+    let apexes: Vec<&DnsName> = state.held_transfers().map(|(apex, _)| apex).collect();
+    (!apexes.is_empty()).then(|| {
+        let zones = first_and_more(&apexes);
+        format!("A harmful transfer of {zones} is held: clients get the previous version, without any updates.")
+    })
+}
+
+/// Returns warnings about recent harmful transfers that no safety rule has held.
+pub(crate) fn loss_warnings(state: &State, now_ms: u64) -> Vec<String> {
+    let zones = state.secondary_zones.iter();
+    let mut all: Vec<_> =
+        zones.filter_map(|(apex, zone)| Some((apex, zone.served_loss.as_deref()?))).collect();
+    all.retain(|(_, loss)| now_ms.saturating_sub(loss.at_ms) < LOSS_REPORTED_MS);
+    let advice = match state.rule(&Rule::ProtectAnswers) {
+        Some(_) => "",
+        None => ". To hold such transfers: gslbctl rule add-defaults",
+    };
+    listed(&all, |(apex, loss)| {
+        format!("serial {} of {apex} has removed {}{advice}", loss.serial, loss.description)
+    })
 }
 
 pub(crate) fn secondary_warnings(zones: &Zones, state: &State) -> Vec<String> {

@@ -4,6 +4,7 @@
 
 mod cookies;
 mod floods;
+mod held_transfers;
 mod listeners;
 mod many_updates;
 mod query_logs;

@@ -395,7 +395,13 @@ impl Core {
 
 /// Returns whether the leader must build the result of a command in a dry run before proposing the command.
 fn needs_trial(command: &Command) -> bool {
-    matches!(command, Command::PutConfig(_) | Command::PutStaged(_) | Command::Revert(_))
+    matches!(
+        command,
+        Command::PutConfig(_)
+            | Command::PutStaged(_)
+            | Command::Revert(_)
+            | Command::AcceptTransfer(_)
+    )
 }
 
 /// Returns the error for a command whose outcome is unknown, with the reason from the last attempt.

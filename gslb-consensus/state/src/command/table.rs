@@ -178,6 +178,10 @@ commands! {
     192 = PutTransfer(secondary_zones::PutTransfer): REPORT cluster final silent;
     193 = NoteRefresh(secondary_zones::NoteRefresh): REPORT cluster final silent;
     194 = Retransfer(secondary_zones::Retransfer): OPERATING own final reason;
+    205 = HoldTransfer(secondary_zones::HoldTransfer): REPORT cluster final silent;
+    // The primary has already replaced the previous version, so an acceptance cannot be undone.
+    206 = AcceptTransfer(secondary_zones::AcceptTransfer): OPERATING own final reason;
+    207 = NoteTransferLoss(secondary_zones::NoteTransferLoss): REPORT cluster final silent;
     // Deleted audit records cannot be restored.
     200 = SetAuditRetention(audit_retention::SetAuditRetention): ADMINISTRATION cluster final reason;
     201 = ForceLatency(latency::ForceLatency): ADMINISTRATION cluster final reason;

@@ -10,10 +10,11 @@
 //! ```
 //!
 //! The leader queries the primaries, and only the differences go through the log. Steered names of the traffic file
-//! override the transferred records when the zone is served.
+//! override the transferred records when the zone is served. A harmful transfer is `held` instead of served.
 
 mod catalog;
 mod follow;
+mod held;
 mod note_refresh;
 mod put_transfer;
 mod retransfer;
@@ -23,6 +24,10 @@ mod zone_map;
 #[cfg(test)]
 mod tests;
 
+pub use held::{
+    AcceptTransfer, HeldTransfer, HoldTransfer, NoteTransferLoss, ServedLoss, TransferLoss,
+    accept_command,
+};
 pub use note_refresh::NoteRefresh;
 pub use put_transfer::PutTransfer;
 pub use retransfer::Retransfer;
@@ -40,7 +45,7 @@ pub struct SecondaryZone {
     pub zone: Option<Arc<Zone>>,
     /// Whether the next transfer must be a full transfer (AXFR), regardless of the primary's serial.
     pub needs_full_transfer: bool,
-    /// Log index at which the records or the need for a full transfer last changed.
+    /// Log index at which the served or held records, or the need for a full transfer, last changed.
     pub index: u64,
     /// Time of the last transfer, in ms of cluster time. 0 before the first transfer.
     pub transferred_ms: u64,
@@ -51,6 +56,13 @@ pub struct SecondaryZone {
     pub failure: Option<String>,
     /// The catalog that lists this zone. `None` if the traffic file defines the zone.
     pub member_of: Option<Member>,
+    // Snapshots store the following fields separately, because old snapshot formats lack them.
+    /// A newer version that is not served until an operator accepts it.
+    #[serde(skip)]
+    pub held: Option<Arc<HeldTransfer>>,
+    /// The last harmful transfer that was served without being held.
+    #[serde(skip)]
+    pub served_loss: Option<Arc<ServedLoss>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -34,11 +34,17 @@ impl Change for NoteRefresh {
         known.confirmed_ms = known.confirmed_ms.max(self.confirmed_ms.min(state.time_ms));
         known.failure.clone_from(&self.failure);
         let zones = Arc::make_mut(&mut state.secondary_zones);
+        let mut expired = None;
         if self.failure.is_some() && known.expires_ms().is_some_and(|at| at <= state.time_ms) {
+            expired = Some(known.clone());
+            known.held = None;
             (known.zone, known.needs_full_transfer, known.index) = (None, true, state.index);
             zones.catalogs = Catalogs::Unsettled;
         }
         zones.insert(self.zone.clone(), known);
+        if let Some(previous) = expired {
+            state.audit_end_of_hold(&self.zone, &previous);
+        }
         Ok(None)
     }
 }

@@ -1,6 +1,5 @@
 //! Applies the changes of a zone transfer.
 
-use super::zone_map::Size;
 use super::{SecondaryZone, catalog};
 use crate::command::change::{Change, Sender};
 use crate::config::serials::next_serial;
@@ -23,18 +22,71 @@ pub struct PutTransfer {
     pub rest: ChunkBytes,
 }
 
+/// A transferred version of a zone, with its differences from the previous version.
+pub(super) struct Received {
+    pub(super) zone: Arc<Zone>,
+    removed: Records,
+    added: Records,
+}
+
+impl Received {
+    /// Compares `zone` with the served version in `known`.
+    pub(super) fn new(known: &SecondaryZone, zone: Arc<Zone>) -> Self {
+        let (removed, added) = removed_and_added(known.zone.as_ref(), &zone);
+        Self { zone, removed, added }
+    }
+}
+
+fn removed_and_added(old: Option<&Arc<Zone>>, next: &Zone) -> (Records, Records) {
+    let none = Records::default();
+    let old = old.map_or(&none, |zone| &zone.records);
+    (old.without(&next.records), next.records.without(old))
+}
+
 impl PutTransfer {
     /// Computes the changes from `known` to `next`. Returns the chunks to stage and the command.
     pub fn with_chunks(known: &SecondaryZone, next: &Zone) -> (Vec<ChunkBytes>, Self) {
-        let none = Records::default();
-        let old = known.zone.as_ref().map_or(&none, |zone| &zone.records);
-        let (removed, new) = (old.without(&next.records), next.records.without(old));
+        Self::between(known.index, known.zone.as_ref(), next)
+    }
+
+    /// Like `with_chunks`, but computes the changes for a `HoldTransfer`, which builds on the previously held version.
+    pub fn for_hold(known: &SecondaryZone, next: &Zone) -> (Vec<ChunkBytes>, Self) {
+        Self::between(known.index, known.last_received(), next)
+    }
+
+    fn between(base: u64, old: Option<&Arc<Zone>>, next: &Zone) -> (Vec<ChunkBytes>, Self) {
+        let (removed, new) = removed_and_added(old, next);
         let length = (removed.packed().len() as u64).to_be_bytes();
         let bytes = [&length, removed.packed(), new.packed()].concat();
         let mut chunks: Vec<ChunkBytes> = bytes.chunks(CHUNK_BYTES_MAX).map(Into::into).collect();
         let rest = chunks.pop().unwrap_or_default();
         let names = chunks.iter().map(ChunkBytes::name).collect();
-        (chunks, Self { zone: next.name.clone(), base: known.index, chunks: names, rest })
+        (chunks, Self { zone: next.name.clone(), base, chunks: names, rest })
+    }
+
+    /// Applies the changes to the version that `base` selects, and checks the result. Returns the zone's current entry
+    /// and the new version.
+    pub(super) fn receive(
+        &self,
+        state: &State,
+        base: fn(&SecondaryZone) -> Option<&Arc<Zone>>,
+    ) -> Result<(SecondaryZone, Received), Reply> {
+        let apex = &self.zone;
+        let Some(known) =
+            state.secondary_zones.get(apex).filter(|secondary| secondary.index == self.base)
+        else {
+            refuse!(Conflict, "the zone {apex} was changed during its transfer");
+        };
+        let Some((removed, added)) = self.difference(state) else {
+            refuse!(NotStaged, "chunks of the transfer of {apex} are not staged");
+        };
+        let kept = base(known).map(|zone| zone.records.without(&removed)).unwrap_or_default();
+        let Ok(records) = kept.with(&added) else {
+            refuse!(Limit, "the zone {apex} is too large");
+        };
+        let zone = Zone { name: apex.clone(), records };
+        state.check_transfer(&zone)?;
+        Ok((known.clone(), Received { zone: Arc::new(zone), removed, added }))
     }
 
     /// Decodes the removed records and the added records.
@@ -53,8 +105,7 @@ impl State {
     /// # Errors
     /// Fails if the zone exceeds the size limits, cannot be served or is a broken catalog.
     pub fn check_transfer(&self, zone: &Zone) -> Result<(), Reply> {
-        let Size { records, bytes } = self.secondary_zones.total_with(&zone.name, Some(zone));
-        if records > RECORDS_MAX || bytes > TRANSFER_BYTES_MAX {
+        if self.secondary_zones.total_with(&zone.name, Some(zone)).exceeds_limits() {
             let mib = TRANSFER_BYTES_MAX >> 20;
             refuse!(
                 Limit,
@@ -71,6 +122,38 @@ impl State {
         }
         Ok(())
     }
+
+    /// Returns the state in which `zone` is the served version of its secondary zone. Does not check `zone`.
+    pub fn with_transferred(&self, zone: &Arc<Zone>) -> Self {
+        let mut next = self.clone();
+        if let Some(known) = self.secondary_zones.get(&zone.name) {
+            next.serve_transfer(known.clone(), Received::new(known, Arc::clone(zone)));
+        }
+        next
+    }
+
+    /// Serves a version of a zone and drops the held version. The other fields of the zone's entry come from `entry`.
+    pub(super) fn serve_transfer(&mut self, entry: SecondaryZone, received: Received) {
+        let Received { zone, removed, added } = received;
+        let (apex, theirs) = (zone.name.clone(), zone.soa().map_or(0, |soa| soa.serial));
+        let serial = match self.serials.get(&apex) {
+            Some(own) if removed.is_empty() && added.is_empty() => *own,
+            Some(own) => next_serial(*own, theirs),
+            None => theirs,
+        };
+        // A changed delegation in a configured zone can change which zones a catalog may add.
+        let changes_delegation = entry.member_of.is_none()
+            && removed.iter().chain(added.iter()).any(|record| record.rtype == rtype::NS);
+        let next = SecondaryZone { zone: Some(zone), held: None, index: self.index, ..entry };
+        Arc::make_mut(&mut self.secondary_zones).insert(apex.clone(), next);
+        Arc::make_mut(&mut self.serials).insert(apex.clone(), serial);
+        self.note_cached(&apex, removed.iter().map(|record| record.ttl).max().unwrap_or(0));
+        if self.is_catalog(&apex) {
+            self.reconcile_secondary_zones(&Arc::clone(&self.config));
+        } else if changes_delegation {
+            self.reconcile_delegations(&apex);
+        }
+    }
 }
 
 impl Change for PutTransfer {
@@ -83,48 +166,16 @@ impl Change for PutTransfer {
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        let apex = &self.zone;
-        let Some(known) =
-            state.secondary_zones.get(apex).filter(|secondary| secondary.index == self.base)
-        else {
-            refuse!(Conflict, "the zone {apex} was changed during its transfer");
-        };
-        let Some((removed, new)) = self.difference(state) else {
-            refuse!(NotStaged, "chunks of the transfer of {apex} are not staged");
-        };
-        let kept =
-            known.zone.as_ref().map(|zone| zone.records.without(&removed)).unwrap_or_default();
-        let Ok(records) = kept.with(&new) else {
-            refuse!(Limit, "the zone {apex} is too large");
-        };
-        let zone = Zone { name: apex.clone(), records };
-        state.check_transfer(&zone)?;
-        let theirs = zone.soa().map_or(0, |soa| soa.serial);
-        let serial = match state.serials.get(apex) {
-            Some(own) if removed.is_empty() && new.is_empty() => *own,
-            Some(own) => next_serial(*own, theirs),
-            None => theirs,
-        };
-        // A changed delegation in a configured zone can change which zones a catalog may add.
-        let changes_delegation = known.member_of.is_none()
-            && removed.iter().chain(new.iter()).any(|record| record.rtype == rtype::NS);
-        let next = SecondaryZone {
-            zone: Some(Arc::new(zone)),
+        let (known, received) = self.receive(state, |known| known.zone.as_ref())?;
+        let entry = SecondaryZone {
             needs_full_transfer: false,
-            index: state.index,
             transferred_ms: state.time_ms,
             confirmed_ms: state.time_ms,
             failure: None,
-            member_of: known.member_of.clone(),
+            ..known.clone()
         };
-        Arc::make_mut(&mut state.secondary_zones).insert(apex.clone(), next);
-        Arc::make_mut(&mut state.serials).insert(apex.clone(), serial);
-        state.note_cached(apex, removed.iter().map(|record| record.ttl).max().unwrap_or(0));
-        if state.is_catalog(apex) {
-            state.reconcile_secondary_zones(&Arc::clone(&state.config));
-        } else if changes_delegation {
-            state.reconcile_delegations(apex);
-        }
+        state.serve_transfer(entry, received);
+        state.audit_end_of_hold(&self.zone, &known);
         Ok(None)
     }
 }

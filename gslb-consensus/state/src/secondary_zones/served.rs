@@ -4,6 +4,7 @@ use crate::State;
 use gslb_model::record::rtype;
 use gslb_model::zone::{Records, RecordsBuilder, type_mnemonic};
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Minimum number of records in a large zone. To check the cost of a transfer, the node compiles a small zone
@@ -76,6 +77,35 @@ impl State {
         })
     }
 
+    /// Returns this state with only the secondary zone `apex`, its steered names and their pools. Comparing two such
+    /// states takes no longer in a cluster with many other zones.
+    pub fn with_only_zone(&self, apex: &DnsName) -> Self {
+        let all = &self.config;
+        let mut config = Config { regions: all.regions.clone(), ..Config::default() };
+        config.zones.extend(entry(&all.zones, apex));
+        for name in all.steered_names_in(apex) {
+            config.names.insert(name.name.clone(), Arc::clone(name));
+            let policy = name.policy.as_ref().and_then(|id| entry(&all.policies, id));
+            let fallback = policy.as_ref().and_then(|(_, policy)| policy.all_down.pool());
+            for (id, pool) in
+                [Some(&name.pool), fallback].into_iter().filter_map(|id| entry(&all.pools, id?))
+            {
+                config
+                    .monitors
+                    .extend(pool.monitor.as_ref().and_then(|id| entry(&all.monitors, id)));
+                config.pools.insert(id, pool);
+            }
+            config.policies.extend(policy);
+        }
+        let known = self.secondary_zones.get(apex).map(|known| (apex.clone(), known.clone()));
+        Self {
+            config: Arc::new(config),
+            secondary_zones: Arc::new(known.into_iter().collect()),
+            dynamic_records: Arc::default(),
+            ..self.clone()
+        }
+    }
+
     /// Returns a zone without the records that steered names replace.
     fn under_steered_names(&self, zone: &Arc<Zone>) -> Arc<Zone> {
         let mut replaced = RecordsBuilder::default();
@@ -101,4 +131,8 @@ impl State {
             || [rtype::A, rtype::AAAA, rtype::CNAME].contains(&record_type)
             || name.records.contains_key(&type_mnemonic(record_type))
     }
+}
+
+fn entry<K: Clone + Ord, V>(objects: &BTreeMap<K, Arc<V>>, id: &K) -> Option<(K, Arc<V>)> {
+    objects.get(id).map(|object| (id.clone(), Arc::clone(object)))
 }

@@ -5,21 +5,26 @@ use crate::feed::Serving;
 use crate::{Command, Generation, Grant, Proof, RefusalCode, Role};
 use gslb_model::zone::{read, write};
 
-const FILE: &str = "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\n\
+pub(super) const FILE: &str = "[[regions]]\nid = \"fra\"\n[[pools]]\nid = \"web\"\n\
     endpoints = [{ id = \"f1\", region = \"fra\", address = \"192.0.2.1\" }]\n\
     [[names]]\nname = \"www.a.example\"\npool = \"web\"\n\
     [[zones]]\nname = \"a.example\"\nprimaries = \"192.0.2.53\"\n\
     [[zones]]\nname = \"one.invalid\"\nprimaries = \"192.0.2.53\"\ncatalog = true\n\
     [[zones]]\nname = \"two.invalid\"\nprimaries = \"192.0.2.54\"\ncatalog = true\n";
 
-fn name(text: &str) -> DnsName {
+pub(super) fn name(text: &str) -> DnsName {
     text.parse().unwrap()
 }
 
-/// Stages a transfer from a primary and returns the command that applies it. The zone expires after 100 s.
-fn transfer(bench: &mut Bench, apex: &str, serial: u32, lines: &str) -> Command {
+/// Builds a version of a zone that expires after 100 s.
+pub(super) fn version(apex: &str, serial: u32, lines: &str) -> Zone {
     let text = format!("$TTL 60\n@ SOA ns host {serial} 10 5 100 5\n@ NS invalid.\n{lines}\n");
-    let zone = read::read(&name(apex), &text).unwrap();
+    read::read(&name(apex), &text).unwrap()
+}
+
+/// Stages a transfer from a primary and returns the command that applies it.
+fn transfer(bench: &mut Bench, apex: &str, serial: u32, lines: &str) -> Command {
+    let zone = version(apex, serial, lines);
     let (chunks, put) =
         PutTransfer::with_chunks(bench.state.secondary_zones.get(&name(apex)).unwrap(), &zone);
     for bytes in chunks {
@@ -28,29 +33,29 @@ fn transfer(bench: &mut Bench, apex: &str, serial: u32, lines: &str) -> Command 
     Command::PutTransfer(put)
 }
 
-fn put(bench: &mut Bench, apex: &str, serial: u32, lines: &str) {
+pub(super) fn put(bench: &mut Bench, apex: &str, serial: u32, lines: &str) {
     let put = transfer(bench, apex, serial, lines);
     bench.done(put);
 }
 
-fn served(state: &State, apex: &str) -> String {
+pub(super) fn served(state: &State, apex: &str) -> String {
     write::write(&state.served_config().zones[&name(apex)])
 }
 
-fn fail(bench: &mut Bench, apex: &str) {
+pub(super) fn fail(bench: &mut Bench, apex: &str) {
     let failure = Some("no answer".to_owned());
     bench.done(Command::NoteRefresh(NoteRefresh { zone: name(apex), confirmed_ms: 0, failure }));
 }
 
 /// Lists each member zone with its catalog.
-fn members(bench: &Bench) -> Vec<String> {
+pub(super) fn members(bench: &Bench) -> Vec<String> {
     let describe = |(apex, secondary): &(DnsName, SecondaryZone)| {
         Some(format!("{apex} {}", secondary.member_of.as_ref()?.catalog))
     };
     bench.state.secondary_zones.iter().filter_map(describe).collect()
 }
 
-fn catalog(bench: &mut Bench, apex: &str, lines: &str) {
+pub(super) fn catalog(bench: &mut Bench, apex: &str, lines: &str) {
     put(bench, apex, 1, &format!("version TXT 2\n{lines}"));
 }
 

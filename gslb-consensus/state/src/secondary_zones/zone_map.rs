@@ -2,6 +2,7 @@
 
 use super::SecondaryZone;
 use crate::SharedMap;
+use gslb_model::limits::{RECORDS_MAX, TRANSFER_BYTES_MAX};
 use gslb_model::{DnsName, Zone};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeSet;
@@ -12,6 +13,8 @@ use std::sync::Arc;
 pub struct SecondaryZones {
     by_apex: SharedMap<DnsName, SecondaryZone>,
     total: Size,
+    /// The size of all held versions together.
+    held: Size,
     /// Cached result of the last catalog evaluation. It is neither stored nor compared, and `apply` gives the same
     /// result without it.
     pub(super) catalogs: Catalogs,
@@ -44,6 +47,19 @@ impl Size {
             bytes: zone.records.packed().len(),
         })
     }
+
+    /// Returns this total after `new` has replaced `old`.
+    fn replacing(self, old: Option<&Zone>, new: Option<&Zone>) -> Self {
+        let (old, new) = (Self::from_zone(old), Self::from_zone(new));
+        Self {
+            records: self.records - old.records + new.records,
+            bytes: self.bytes - old.bytes + new.bytes,
+        }
+    }
+
+    pub(super) fn exceeds_limits(self) -> bool {
+        self.records > RECORDS_MAX || self.bytes > TRANSFER_BYTES_MAX
+    }
 }
 
 impl SecondaryZones {
@@ -54,22 +70,25 @@ impl SecondaryZones {
 
     pub(crate) fn insert(&mut self, apex: DnsName, zone: SecondaryZone) {
         self.total = self.total_with(&apex, zone.zone.as_deref());
+        self.held = self.held_with(&apex, zone.held.as_ref().map(|held| &*held.zone));
         self.by_apex.insert(apex, zone);
     }
 
     pub(crate) fn remove(&mut self, apex: &DnsName) {
         self.total = self.total_with(apex, None);
+        self.held = self.held_with(apex, None);
         self.by_apex.remove(apex);
     }
 
     /// Returns the size that all zones would have if `apex` had the records of `zone`.
     pub(super) fn total_with(&self, apex: &DnsName, zone: Option<&Zone>) -> Size {
-        let old = Size::from_zone(self.get(apex).and_then(|known| known.zone.as_deref()));
-        let new = Size::from_zone(zone);
-        Size {
-            records: self.total.records - old.records + new.records,
-            bytes: self.total.bytes - old.bytes + new.bytes,
-        }
+        self.total.replacing(self.get(apex).and_then(|known| known.zone.as_deref()), zone)
+    }
+
+    /// Returns the size that all held versions would have if `zone` were the held version of `apex`.
+    pub(super) fn held_with(&self, apex: &DnsName, zone: Option<&Zone>) -> Size {
+        let old = self.get(apex).and_then(|known| known.held.as_ref());
+        self.held.replacing(old.map(|held| &*held.zone), zone)
     }
 }
 
@@ -106,5 +125,27 @@ impl Serialize for SecondaryZones {
 impl<'de> Deserialize<'de> for SecondaryZones {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Ok(SharedMap::deserialize(deserializer)?.iter().cloned().collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::State;
+    use crate::secondary_zones::tests::version;
+
+    #[test]
+    fn held_versions_have_their_own_size_limit() {
+        let zone = version("a.example.", 1, "");
+        let (records, bytes) = (zone.records.len(), zone.records.packed().len());
+        let has_room = |records, bytes| {
+            let zones = SecondaryZones { held: Size { records, bytes }, ..Default::default() };
+            let state = State { secondary_zones: Arc::new(zones), ..State::default() };
+            assert!(state.check_transfer(&zone).is_ok());
+            state.check_room_to_hold(&zone).is_ok()
+        };
+        assert!(has_room(RECORDS_MAX - records, TRANSFER_BYTES_MAX - bytes));
+        assert!(!has_room(RECORDS_MAX - records + 1, 0));
+        assert!(!has_room(0, TRANSFER_BYTES_MAX - bytes + 1));
     }
 }

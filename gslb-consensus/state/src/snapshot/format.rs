@@ -13,7 +13,7 @@
 //!            have up, the dynamic records, the keys for DNS updates, secondary servers and
 //!            secondary zones; written in generation 14
 //! format 13: the same, followed by the retention of the audit trail, the pending rollback,
-//!            the previous targets of endpoints, the former nodes
+//!            the held zone transfers, the previous targets of endpoints, the former nodes
 //! ```
 
 use super::format_3::StateV3;
@@ -102,6 +102,7 @@ impl State {
         if format >= FORMAT_13 {
             bytes = append(&self.audit_retention, bytes);
             bytes = append(&self.pending_rollback, bytes);
+            bytes = append(&self.stored_holds(), bytes);
             bytes = append(&self.previous_targets, bytes);
             bytes = append(&self.former_nodes, bytes);
         }
@@ -155,6 +156,7 @@ impl State {
         if format >= FORMAT_13 {
             state.audit_retention = take(body)?;
             state.pending_rollback = take(body)?;
+            state.restore_holds(take(body)?);
             state.previous_targets = take(body)?;
             state.former_nodes = take(body)?;
         }
@@ -170,6 +172,7 @@ impl State {
             && self.audit_retention == AuditRetention::default()
             && self.pending_rollback.is_none()
             && self.former_nodes.is_empty()
+            && self.held_transfers().next().is_none()
             && [Rule::ProtectAnswers, Rule::ProbeFirst].iter().all(|rule| self.rule(rule).is_none())
             && self.previous_targets.is_empty()
         {

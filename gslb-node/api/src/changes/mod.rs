@@ -36,6 +36,7 @@ pub use traffic::override_request::{OverrideRequest, OverrideWord};
 pub use traffic::pause_probes::PauseProbesRequest;
 pub use traffic::resume::ResumeRequest;
 pub use traffic::weight::WeightRequest;
+pub use zones::accept_transfer::AcceptTransferRequest;
 pub use zones::record::{RecordRequest, RemoveRecordRequest};
 pub use zones::retransfer::RetransferRequest;
 pub use zones::secondary::{RemoveSecondaryRequest, SecondaryRequest};
@@ -137,6 +138,9 @@ changes! {
         /// Forces a full transfer of a secondary zone, regardless of the primary's serial.
         #[at(POST, "/v1/zones/{zone}/retransfer")]
         Retransfer(RetransferRequest),
+        /// Serves the held version of a secondary zone or catalog.
+        #[at(POST, "/v1/zones/{zone}/accept")]
+        AcceptTransfer(AcceptTransferRequest),
         /// Starts a drill.
         #[own(POST, "/v1/drills")]
         Drill(DrillRequest),

@@ -171,6 +171,8 @@ string_enum! {
         AllDown = "all_down",
         BuildFailed = "build_failed",
         SecondaryZone = "secondary_zone",
+        TransferHeld = "transfer_held",
+        TransferLoss = "transfer_loss",
         HostNames = "host_names",
         ParentDs = "parent_ds",
         VerdictsFrozen = "verdicts_frozen",

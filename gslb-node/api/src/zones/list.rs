@@ -44,4 +44,18 @@ pub struct PrimaryLine {
     pub failure: Option<String>,
     /// The time at which the zone expires if refreshes keep failing, in ms since 1970.
     pub expires_ms: Option<u64>,
+    /// A newer version that is not served until an operator accepts it. Absent if no transfer is held.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held: Option<HeldLine>,
+}
+
+/// A held zone transfer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HeldLine {
+    /// The primary's serial of the held version.
+    pub serial: u32,
+    /// The time at which the hold began, in ms since 1970.
+    pub since_ms: u64,
+    /// A description of the zones or answers that the held version would remove.
+    pub removes: String,
 }

@@ -59,6 +59,7 @@ impl Status {
 fn print_status(reply: &StatusReply, o: Output) {
     let tone = match reply.clients.as_ref().map(|clients| clients.state) {
         Some(ClientsState::Failing) => Tone::Bad,
+        _ if reply.codes.contains(&WarningCode::TransferHeld) => Tone::Bad,
         _ if reply.warnings.is_empty() => Tone::Good,
         _ => Tone::Strong,
     };

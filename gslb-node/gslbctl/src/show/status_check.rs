@@ -13,8 +13,12 @@ use serde::Serialize;
 /// hears from its quorum several times within this period.
 const QUORUM_AGE_MS_MAX: u64 = 8_000;
 /// The warning codes that are critical and should page an operator.
-const CRITICAL: [WarningCode; 3] =
-    [WarningCode::AllDown, WarningCode::VerdictsFrozen, WarningCode::ParentDs];
+const CRITICAL: [WarningCode; 4] = [
+    WarningCode::AllDown,
+    WarningCode::VerdictsFrozen,
+    WarningCode::ParentDs,
+    WarningCode::TransferHeld,
+];
 
 /// The state that the plugin reports. The discriminants are the exit codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

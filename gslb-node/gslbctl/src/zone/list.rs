@@ -57,6 +57,11 @@ fn state(primary: &PrimaryLine) -> String {
         (None, Some(_)) => "expired".to_owned(),
         (_, None) => "not transferred yet".to_owned(),
     };
+    if let Some(held) = &primary.held {
+        let (serial, since) = (held.serial, span(now_ms.saturating_sub(held.since_ms)));
+        state =
+            format!("serial {serial} held for {since}: it would remove {}; {state}", held.removes);
+    }
     if let Some(at_ms) = primary.expires_ms {
         state += &format!("; expires in {}", span(at_ms.saturating_sub(now_ms)));
     }

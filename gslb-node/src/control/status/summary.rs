@@ -5,6 +5,7 @@ use crate::config::WhenStale;
 use crate::context::reports::reachable_reports;
 use crate::context::text::format_span;
 use crate::control::warnings::suspects::Suspects;
+use crate::zones::warnings::held_summary;
 use gslb_api::released_text::ALL_WELL;
 use gslb_api::{
     ClientsState, DownEndpoint, HealthState, NodeStatus, RegionStatus, RollbackLine, WarningCode,
@@ -19,12 +20,13 @@ use std::collections::BTreeSet;
 /// Maximum number of regions that the summary lists by name.
 const LISTED_REGIONS_MAX: usize = 3;
 /// Warnings that affect clients even if no region is out of service.
-const CLIENT_AFFECTING: [WarningCode; 5] = [
+const CLIENT_AFFECTING: [WarningCode; 6] = [
     WarningCode::FamilyOut,
     WarningCode::Capacity,
     WarningCode::ForcedUp,
     WarningCode::ParentDs,
     WarningCode::RateLimited,
+    WarningCode::TransferLoss,
 ];
 
 pub(crate) struct SummaryInputs<'a> {
@@ -78,7 +80,7 @@ impl SummaryInputs<'_> {
 
     fn client_impact(&self) -> Option<String> {
         let causes = [Self::without_key, Self::all_down, Self::frozen, Self::failing, Self::moved];
-        causes.iter().find_map(|cause| cause(self))
+        causes.iter().find_map(|cause| cause(self)).or_else(|| held_summary(&self.answers.state))
     }
 
     /// Returns the summary line for the case that no outage or failover affects clients.

@@ -58,6 +58,8 @@ impl ClusterView<'_> {
             (WarningCode::SuspectChange, self.suspects.warnings(state)),
             (WarningCode::AllDown, pools::all_down_warnings(state)),
             (WarningCode::BuildFailed, serving::warnings::failed_build_warnings(nodes)),
+            (WarningCode::TransferHeld, zones::warnings::held_warnings(state)),
+            (WarningCode::TransferLoss, zones::warnings::loss_warnings(state, now_ms)),
             (WarningCode::SecondaryZone, zones::warnings::zone_warnings(state, now_ms)),
             (WarningCode::HostNames, hosts::warnings::lookup_warnings(&features.host_names, state)),
             (

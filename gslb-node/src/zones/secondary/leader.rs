@@ -1,25 +1,23 @@
 //! Keeps secondary zones up to date, triggered by NOTIFY and by the refresh, retry and expire timers of their SOA
 //! records.
 
-use super::refresh::refresh;
+use super::commit::{Committer, holds_transfers};
+use super::refresh::{Failure, refresh};
+use crate::capacity::Capacity;
 use crate::probe::TlsSettings;
 use crate::trial::admission::Subject;
 use crate::zones::Zones;
 use crate::zones::schedule::Schedule;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use gslb_consensus::raft::Origin;
+use gslb_model::DnsName;
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_model::zone::Soa;
-use gslb_model::{DnsName, Zone};
-use gslb_state::RefusalCode;
-use gslb_state::command::StageChunk;
-use gslb_state::secondary_zones::{NoteRefresh, PutTransfer, SecondaryZone};
-use gslb_state::{Command, Differing, Reply, State};
+use gslb_state::secondary_zones::{NoteRefresh, SecondaryZone};
+use gslb_state::{Command, Differing, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until};
 
 const CONCURRENT_REFRESHES: usize = 16;
@@ -29,8 +27,6 @@ const REFRESH_INTERVAL_MIN: Duration = Duration::from_millis(100);
 const SOA_TIMER_RANGE_S: (u32, u32) = (1, 28 * 86_400);
 /// Maximum retry interval for a zone that has no SOA record yet, in seconds. The interval doubles up to this value.
 const RETRY_MAX_S: u32 = 300;
-/// Timeout for proposing a transfer. It is long because the leader compiles the zone before logging it.
-const PROPOSE_TIMEOUT: Duration = Duration::from_secs(120);
 
 struct Timer {
     due: Instant,
@@ -51,7 +47,8 @@ struct Timers {
     regular: Schedule,
 }
 
-pub(crate) async fn run(zones: &Zones) {
+pub(crate) async fn run(zones: &Zones, capacity: &Capacity) {
+    let committer = Committer::new(zones, capacity);
     let (mut states, tls) = (zones.context.cluster.watch(), TlsSettings::default());
     let (mut timers, mut running) = (Timers::default(), FuturesUnordered::new());
     let mut previous = Arc::<State>::default();
@@ -64,7 +61,7 @@ pub(crate) async fn run(zones: &Zones) {
             && let Some((apex, timer)) = timers.start_due(now)
         {
             let is_urgent = std::mem::take(&mut timer.is_urgent);
-            running.push(refresh_and_commit(zones, apex, timer.confirmed_ms, is_urgent, &tls));
+            running.push(refresh_and_commit(&committer, apex, timer.confirmed_ms, is_urgent, &tls));
         }
         let next = timers.next_due().filter(|_| running.len() < CONCURRENT_REFRESHES);
         tokio::select! {
@@ -104,8 +101,15 @@ impl Timers {
                 (Some(old), Some(new)) if new.needs_full_transfer && old.index != new.index => {
                     self.update(key, Timer::expedite);
                 }
+                // An acceptance invalidates a running refresh, which builds on the previous version.
+                (Some(old), Some(new)) if old.held.is_some() && new.held.is_none() => {
+                    self.update(key, Timer::expedite);
+                }
                 (Some(_), Some(_)) => {}
             }
+        }
+        if holds_transfers(old) && !holds_transfers(new) {
+            new.held_transfers().for_each(|(apex, _)| self.update(apex, Timer::expedite));
         }
         // Retry the failing zones when keys change, because a missing TSIG or DNSSEC key may now exist.
         if !(Arc::ptr_eq(&old.tsig_keys, &new.tsig_keys) && Arc::ptr_eq(&old.dnssec, &new.dnssec)) {
@@ -157,7 +161,9 @@ impl Timer {
 
     /// Schedules the next refresh after a refresh has finished. `confirmed_ms` is `None` if the refresh failed.
     fn reschedule(&mut self, zone: &SecondaryZone, confirmed_ms: Option<u64>, now_ms: u64) {
-        self.failures = if confirmed_ms.is_some() { 0 } else { self.failures + 1 };
+        // A held zone counts as confirmed while a primary answers, even if the refresh fails.
+        let has_failed = confirmed_ms.is_none() || (zone.held.is_some() && zone.failure.is_some());
+        self.failures = if has_failed { self.failures + 1 } else { 0 };
         self.confirmed_ms = confirmed_ms.unwrap_or(self.confirmed_ms);
         if self.running.take().is_some_and(|began| self.due > began) {
             return;
@@ -181,36 +187,44 @@ fn pause_s(soa: Option<Soa>, failures: u32) -> u32 {
 
 /// Refreshes a zone from its primaries, and commits any change of its data or status. `last_ms` is the time at which a
 /// primary last confirmed the zone as current. Returns the zone's name and the time of the new confirmation, which is
-/// `None` on failure.
+/// `None` on failure. A zone with a held transfer is confirmed by any answer of a primary, so that it does not expire.
 async fn refresh_and_commit(
-    zones: &Zones,
+    committer: &Committer<'_>,
     apex: DnsName,
     last_ms: u64,
     is_urgent: bool,
     tls: &TlsSettings,
 ) -> (DnsName, Option<u64>) {
+    let zones = committer.zones;
     let state = zones.context.cluster.state();
     let Some(known) = state.secondary_zones.get(&apex) else { return (apex, None) };
     // Do not fetch a zone that was recently refused as too large, because it would be refused again. A NOTIFY or an
     // operator's request still triggers the fetch.
-    let is_held =
+    let is_too_large =
         !is_urgent && zones.admission.refusals.is_recent(&Subject::Transfer(apex.clone()));
-    let refreshed = match known.failure.clone().filter(|_| is_held) {
-        Some(refusal) => Err(refusal),
+    let refreshed = match known.failure.clone().filter(|_| is_too_large) {
+        Some(reason) => Err(Failure { reason, has_answered: true }),
         None => refresh(&zones.context, &state, &apex, is_urgent, tls).await,
     };
-    let failure = match refreshed {
-        Ok(Some(zone)) => propose_transfer(zones, known.clone(), zone).await.err(),
-        Ok(None) => None,
-        Err(reason) => Some(reason),
+    // A held version is released once its safety rule has been removed.
+    let released = known.held.as_ref().filter(|_| !holds_transfers(&state));
+    let next =
+        refreshed.map(|zone| zone.map(Arc::new).or_else(|| Some(Arc::clone(&released?.zone))));
+    let (failure, has_answered) = match next {
+        Ok(Some(zone)) => (committer.commit(known.clone(), zone).await.err(), true),
+        Ok(None) => (None, true),
+        Err(Failure { reason, has_answered }) => (Some(reason), has_answered),
     };
     let failure = failure.map(|reason| reason.chars().take(REASON_LEN_MAX).collect::<String>());
     let (state, now_ms) = (zones.context.cluster.state(), zones.context.cluster.voters_ms());
-    let confirmed_ms = failure.is_none().then_some(now_ms);
+    let confirmed_ms =
+        (failure.is_none() || (has_answered && known.held.is_some())).then_some(now_ms);
     let Some(known) = state.secondary_zones.get(&apex) else { return (apex, None) };
-    let is_due = known.expires_ms().is_some_and(|expires_ms| match failure {
-        Some(_) => expires_ms <= now_ms,
-        None => now_ms.saturating_sub(known.confirmed_ms) > (expires_ms - known.confirmed_ms) / 4,
+    let is_due = known.expires_ms().is_some_and(|expires_ms| match confirmed_ms {
+        None => expires_ms <= now_ms,
+        Some(_) => {
+            now_ms.saturating_sub(known.confirmed_ms) > (expires_ms - known.confirmed_ms) / 4
+        }
     });
     if is_due || known.failure != failure {
         if let Some(reason) = &failure {
@@ -224,44 +238,6 @@ async fn refresh_and_commit(
         zones.context.propose_as_leader(Command::NoteRefresh(note)).await;
     }
     (apex, confirmed_ms)
-}
-
-async fn propose_transfer(zones: &Zones, known: SecondaryZone, zone: Zone) -> Result<(), String> {
-    let (apex, serial, records) =
-        (zone.name.clone(), zone.soa().map(|soa| soa.serial), zone.records.len());
-    let (state, now_ms) = (zones.context.cluster.state(), zones.context.cluster.voters_ms());
-    // Validate the zone before its chunks are written to the Raft log. Otherwise each retry would write the chunks of
-    // an invalid zone again.
-    let split_into_chunks = move || {
-        if let Err(Reply::Refused { message, .. }) = state.check_transfer(&zone) {
-            return Err(message);
-        }
-        let (mut chunks, put) = PutTransfer::with_chunks(&known, &zone);
-        chunks.retain(|bytes| !state.staged.is_fresh(&bytes.name(), now_ms));
-        Ok((chunks, put))
-    };
-    let (chunks, put) =
-        spawn_blocking(split_into_chunks).await.map_err(|error| error.to_string())??;
-    let chunks = chunks.into_iter().map(|bytes| Command::StageChunk(StageChunk { bytes }));
-    for command in chunks.chain([Command::PutTransfer(put)]) {
-        match zones
-            .context
-            .cluster
-            .propose_within(command, Origin::new("leader"), PROPOSE_TIMEOUT)
-            .await
-        {
-            Ok(Reply::Done { .. }) => {}
-            Ok(Reply::Refused { code, message, .. }) => {
-                let too_large = (code == RefusalCode::Limit).then_some(message.as_str());
-                zones.admission.refusals.record_transfer(&apex, too_large);
-                return Err(message);
-            }
-            Err(error) => return Err(error.to_string()),
-        }
-    }
-    zones.admission.refusals.record_transfer(&apex, None);
-    tracing::info!(zone = %apex, serial, records, "secondary zone transferred");
-    Ok(())
 }
 
 #[cfg(test)]

@@ -38,27 +38,35 @@ struct Refresh<'a> {
     may_be_signed: bool,
 }
 
-/// Returns the new zone from a primary, or `None` if the zone in `state` is current. With `expects_change`, as after a
-/// NOTIFY, waits for every primary.
+/// A failed refresh.
+pub(super) struct Failure {
+    pub(super) reason: String,
+    /// Whether a primary has answered with a serial of the zone.
+    pub(super) has_answered: bool,
+}
+
+/// Returns the new zone from a primary, or `None` if the served or held version in `state` is current. With
+/// `expects_change`, as after a NOTIFY, waits for every primary.
 ///
 /// # Errors
 /// Returns the reasons if no primary confirmed the serial, or if a newer zone could not be transferred.
-pub(crate) async fn refresh(
+pub(super) async fn refresh(
     context: &Context,
     state: &State,
     apex: &DnsName,
     expects_change: bool,
     tls: &TlsSettings,
-) -> Result<Option<Zone>, String> {
+) -> Result<Option<Zone>, Failure> {
     let (Some(primaries), Some(known)) = (state.primaries(apex), state.secondary_zones.get(apex))
     else {
         return Ok(None);
     };
-    let signer = primaries.key.as_ref().map(|key| Signer::for_key(context, key)).transpose()?;
+    let signer = primaries.key.as_ref().map(|key| Signer::for_key(context, key)).transpose();
+    let signer = signer.map_err(|reason| Failure { reason, has_answered: false })?;
     let may_be_signed = primaries.is_catalog || state.dnssec.contains_key(apex);
     let refresh = &Refresh { context, apex, primaries, signer, tls, may_be_signed };
-    let base = known.zone.as_ref().filter(|_| !known.needs_full_transfer);
-    let own = base.and_then(|zone| zone.soa()).map(|soa| soa.serial);
+    let base = known.last_received().filter(|_| !known.needs_full_transfer);
+    let [own, served] = [base, known.zone.as_ref()].map(|zone| Some(zone?.soa()?.serial));
     let query_serial = |at: &SocketAddr| {
         let at = *at;
         async move { (at, refresh.serial(at).await) }
@@ -66,6 +74,7 @@ pub(crate) async fn refresh(
     let mut unanswered = refresh.primaries.addresses.clone();
     let mut queries: FuturesUnordered<_> = unanswered.iter().map(query_serial).collect();
     let (mut is_confirmed, mut is_behind, mut failures) = (false, false, Vec::new());
+    let (mut has_answered, mut rolled_back) = (false, None);
     loop {
         let time_limit = if is_confirmed && !is_behind && !expects_change {
             OTHER_PRIMARIES_TIMEOUT
@@ -74,15 +83,21 @@ pub(crate) async fn refresh(
         };
         let Ok(Some((at, serial))) = timeout(time_limit, queries.next()).await else { break };
         unanswered.retain(|other| *other != at);
+        has_answered |= serial.is_ok();
         let reason = match (serial, own) {
             (Err(reason), _) => reason,
             (Ok(theirs), Some(own)) if theirs == own => {
                 is_confirmed = true;
                 continue;
             }
-            (Ok(theirs), Some(own)) if !is_newer(theirs, own) => format!(
-                "its serial {theirs} is older than {own}: raise it, or run gslbctl zone retransfer {apex}"
-            ),
+            (Ok(theirs), Some(own)) if !is_newer(theirs, own) => {
+                if served.is_some_and(|served| theirs == served || is_newer(theirs, served)) {
+                    rolled_back = Some(at);
+                }
+                format!(
+                    "its serial {theirs} is older than {own}: raise it, or run gslbctl zone retransfer {apex}"
+                )
+            }
             (Ok(_), _) => match refresh.fetch_zone(at, base).await {
                 Ok(zone) => return Ok(Some(zone)),
                 Err(reason) => {
@@ -97,7 +112,13 @@ pub(crate) async fn refresh(
         failures.push(format!("{at}: {reason}"));
     }
     failures.sort();
-    if is_confirmed && !is_behind { Ok(None) } else { Err(failures.join("; ")) }
+    let failure = |reason| Failure { reason, has_answered };
+    match rolled_back {
+        _ if is_confirmed && !is_behind => Ok(None),
+        // No primary has the held version any more, and this one has returned to a version that may be served.
+        Some(at) if !is_behind => refresh.fetch_zone(at, None).await.map(Some).map_err(failure),
+        _ => Err(failure(failures.join("; "))),
+    }
 }
 
 impl Refresh<'_> {

@@ -33,7 +33,9 @@ fn each_runbook_exists() {
 
 #[test]
 fn each_alert_fires_only_for_its_failure() {
-    let Some(()) = programs::need(&["promtool", "strace"]).and(programs::need_libfaketime()) else {
+    let Some(()) =
+        programs::need(&["promtool", "strace", "knotd"]).and(programs::need_libfaketime())
+    else {
         return;
     };
     if let Some(reason) = mount_error().or_else(loopback::port_53_refused) {

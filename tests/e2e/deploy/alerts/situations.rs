@@ -1,6 +1,7 @@
 //! Provokes the failures for which alerts are shipped. Each function in [`CLUSTERS`] uses one cluster.
 
 use super::recording::{Recording, Scrape, Situation};
+use crate::dns::secondary_zones::{secondary_zone_toml, wait_for_serial, with_key, zone};
 use crate::failures::crashes::Load;
 use crate::failures::disk::{DISK_MIB, leave_free};
 use crate::traffic::{self, www};
@@ -10,11 +11,13 @@ use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::injection::Injection;
 use gslb_tests::loopback;
+use gslb_tests::name_server::{NameServer, Vendor};
 use gslb_tests::node::Node;
 use std::fs;
 use std::net::UdpSocket;
 
-pub(super) const CLUSTERS: [fn() -> Vec<Situation>; 4] = [members, endpoints, load, one_node];
+pub(super) const CLUSTERS: [fn() -> Vec<Situation>; 5] =
+    [members, endpoints, load, one_node, transfers];
 
 /// A query for `shop.example. SOA`.
 const QUERY: &[u8] = b"\0\x07\0\0\0\x01\0\0\0\0\0\0\x04shop\x07example\0\0\x06\0\x01";
@@ -214,5 +217,23 @@ fn one_node() -> Vec<Situation> {
     restart(&mut cluster.nodes[0]);
     let alerts = ["GslbCertificateExpires", "GslbOverrideForgotten"];
     recording.record("years later", &alerts, &cluster.nodes, |_| true);
+    recording.situations
+}
+
+/// Empties a secondary zone at its primary.
+fn transfers() -> Vec<Situation> {
+    let (cluster, apex) = (with_key(1), "shop.example");
+    let mut primary = NameServer::new(Vendor::Knot, &[apex]);
+    primary.notify = vec![cluster.nodes[0].dns()];
+    let hosts: Vec<String> = (0..20).map(|n| format!("host{n} A 192.0.2.7")).collect();
+    primary.write_zone(apex, &zone(1, &hosts.join("\n")));
+    primary.start();
+    cluster.apply(&secondary_zone_toml(apex, &primary));
+    wait_for_serial(&cluster, apex, 1);
+    primary.write_zone(apex, &zone(2, ""));
+    let mut recording = Recording::default();
+    recording.record("emptied zone", &["GslbTransferHeld"], &cluster.nodes, |scrape| {
+        scrape.is_set("gslb_transfers_held")
+    });
     recording.situations
 }

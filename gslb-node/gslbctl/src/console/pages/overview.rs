@@ -13,7 +13,7 @@ use askama::Template;
 use axum::extract::{Query, State};
 use gslb_api::{
     ClientsNow, ClientsState, HealthState, ReadParams, RegionStatus, StatusReply, TrafficReply,
-    percent, released_text,
+    WarningCode, percent, released_text,
 };
 use serde::Deserialize;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -128,6 +128,7 @@ fn tone(status: &StatusReply) -> Mark {
     match status.clients.as_ref().map(|clients| clients.state) {
         Some(ClientsState::Unknown) => Mark::Unknown,
         Some(ClientsState::Failing) => Mark::Failing,
+        _ if status.codes.contains(&WarningCode::TransferHeld) => Mark::Down,
         Some(ClientsState::Moved) if status.regions.iter().any(is_unhealthy) => Mark::Warn,
         Some(ClientsState::Moved) => Mark::Hand,
         _ if status.warnings.is_empty() => Mark::Up,
