@@ -12,6 +12,14 @@ groups:
           summary: "Every region of pool {{ $labels.pool }} is down"
           description: "Clients get the answer configured by `all_down`. Check the endpoints and any dependencies that all regions share."
           runbook: docs/health-checks.md
+      - alert: GslbAnswersLost
+        expr: "max by (job, cluster, revision) (gslb_unconfirmed_losses) > 0"
+        labels:
+          severity: critical
+        annotations:
+          summary: "Apply {{ $labels.revision }} broke {{ $value }} answers in use without confirmation"
+          description: "`gslbctl status` names the most queried answer. To go back: `gslbctl undo {{ $labels.revision }}`. The alert ends when the answers are back, or after 15 minutes."
+          runbook: docs/safe-changes.md
       - alert: GslbClientsGetFailing
         expr: "sum by (job, cluster, instance) (gslb_clients_ratio{get=~\"failing|nothing\"}) > 0.01"
         for: 1m

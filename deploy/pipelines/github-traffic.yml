@@ -14,6 +14,8 @@ env:
   GSLBCTL_CONTEXT: gslb/ctl.toml
   # If a change removes names that are in use, set this to the number of removed names that the preview reports.
   REMOVED_NAMES: "0"
+  # If a change is meant to break other answers that are in use, set this to --confirm-losses.
+  LOSSES: ""
 
 jobs:
   plan:
@@ -25,7 +27,7 @@ jobs:
         env:
           GSLBCTL_TOKEN: ${{ secrets.GSLB_VIEWER_TOKEN }}
         run: |
-          gslbctl apply -f traffic.toml --plan --confirm-removal "$REMOVED_NAMES" 2>&1 |
+          gslbctl apply -f traffic.toml --plan --confirm-removal "$REMOVED_NAMES" $LOSSES 2>&1 |
             sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
 
   apply:
@@ -41,4 +43,4 @@ jobs:
         env:
           GSLBCTL_TOKEN: ${{ secrets.GSLB_OPERATOR_TOKEN }}
         run: |
-          gslbctl apply -f traffic.toml --confirm-removal "$REMOVED_NAMES" --wait --timeout 1m --reason "$GITHUB_SHA"
+          gslbctl apply -f traffic.toml --confirm-removal "$REMOVED_NAMES" $LOSSES --wait --timeout 1m --reason "$GITHUB_SHA"

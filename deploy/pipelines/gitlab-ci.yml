@@ -8,6 +8,8 @@ variables:
   GSLBCTL_CONTEXT: gslb/ctl.toml
   # If a change removes names that are in use, set this to the number of removed names that the preview reports.
   REMOVED_NAMES: "0"
+  # If a change is meant to break other answers that are in use, set this to --confirm-losses.
+  LOSSES: ""
 
 plan:
   stage: test
@@ -16,7 +18,7 @@ plan:
   variables:
     GSLBCTL_TOKEN: $GSLB_VIEWER_TOKEN
   script:
-    - gslbctl apply -f traffic.toml --plan --confirm-removal "$REMOVED_NAMES"
+    - gslbctl apply -f traffic.toml --plan --confirm-removal "$REMOVED_NAMES" $LOSSES
 
 apply:
   stage: deploy
@@ -27,7 +29,7 @@ apply:
   variables:
     GSLBCTL_TOKEN: $GSLB_OPERATOR_TOKEN
   script:
-    - gslbctl apply -f traffic.toml --confirm-removal "$REMOVED_NAMES" --wait --timeout 1m --reason "$CI_COMMIT_SHA"
+    - gslbctl apply -f traffic.toml --confirm-removal "$REMOVED_NAMES" $LOSSES --wait --timeout 1m --reason "$CI_COMMIT_SHA"
 
 # If the deployment fails, the region stays drained until the one-hour drain expires.
 deploy:

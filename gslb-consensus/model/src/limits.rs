@@ -179,6 +179,10 @@ pub const SUSPECT_MS: u64 = 3_600_000;
 pub const FORMER_NODES_MAX: usize = 100;
 /// Time for which NS records are compared with the addresses of a removed node, in ms (30 days).
 pub const FORMER_NODE_MS: u64 = 30 * 24 * 3_600_000;
+/// Time for which an apply that broke answers in use without confirmation is reported, in ms of cluster time.
+pub const LOSS_REPORTED_MS: u64 = 15 * 60_000;
+/// Maximum number of such applies that are reported at a time.
+pub const LOSSES_MAX: usize = 8;
 /// Maximum number of changes to weights, overrides, rules, schedules and users that can be undone.
 pub const INVERSES_MAX: usize = 200;
 /// Maximum number of DNS updates that can be undone, counted separately from other changes.

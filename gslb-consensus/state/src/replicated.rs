@@ -9,6 +9,7 @@ use crate::hosts::PreviousTargets;
 use crate::latency::Latency;
 use crate::nodes::FormerNodes;
 use crate::records::DynamicRecords;
+use crate::safety::UnconfirmedLoss;
 use crate::secondaries::{Secondaries, TransferDigests};
 use crate::secondary_zones::SecondaryZones;
 use crate::traffic::slow_start::SlowStarts;
@@ -125,6 +126,9 @@ pub struct State {
     pub secondary_zones: Arc<SecondaryZones>,
     #[serde(skip)]
     pub former_nodes: Arc<FormerNodes>,
+    /// The recent applies that broke answers in use without confirmation, oldest first.
+    #[serde(skip)]
+    pub unconfirmed_losses: Arc<Vec<Arc<UnconfirmedLoss>>>,
     /// Whether an observer has skipped the large objects of the feed, such as zones. Snapshots do not store this.
     #[serde(skip)]
     pub is_partial: bool,

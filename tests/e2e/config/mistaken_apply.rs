@@ -1,4 +1,4 @@
-//! Tests that another team's file, applied by mistake, needs confirmation and can be undone completely.
+//! Tests that a file that removes names or answers in use needs confirmation, and can be undone completely.
 
 use crate::traffic;
 use gslb_tests::client::Query;
@@ -147,4 +147,43 @@ fn history_records_mistake_and_undo(cluster: &Cluster, first: &str, ours: &str) 
     operator.run("undo", &[&weighed]);
     let again = operator.attempt("undo", &[&weighed]);
     assert!(again.code == 1 && again.err.contains("was changed since, or undone"), "{again:?}");
+}
+
+#[test]
+fn lost_answers_are_refused_confirmed_or_reported() {
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    let (operator, node) = (&cluster.operator, &cluster.nodes[0]);
+    let with_mail = OTHER.replace("ns1 300", "@ 300 MX 10 ns1\nns1 300");
+    cluster.apply(&with_mail);
+    let query_and_preview = || {
+        drop(Query::new("mail.example.", "MX").ask(node.dns()));
+        let output = operator.attempt("apply --dry-run -f", &[&cluster.write("lost.toml", OTHER)]);
+        (output.code, output.out)
+    };
+    wait::until_matches("the preview to fail", query_and_preview, |(code, out)| {
+        *code == 1 && out.contains("--confirm-losses")
+    });
+    let (file, loss) = (cluster.write("lost.toml", OTHER), "MX of mail.example becomes empty");
+    for line in ["apply --yes -f", "apply --confirm-removal 1 -f", "apply --zone mail.example -f"] {
+        let refused = operator.attempt(line, &[&file]);
+        assert!(refused.code == 1 && refused.err.contains(loss), "{line}: {refused:?}");
+    }
+    let declined = at_terminal(&cluster, &["apply", "-f", &file], "n\n");
+    assert!(declined.code == 1 && declined.err.contains(loss), "{declined:?}");
+    assert_eq!(at_terminal(&cluster, &["apply", "-f", &file], "y\n").code, 0);
+    assert!(operator.run("audit", &[]).out.contains("--confirm-losses"));
+    operator.run("status --check", &[]);
+    operator.run("undo", &[]);
+
+    operator.run("rule remove protect-answers --reason test", &[]);
+    let applied = operator.run("apply --json -f", &[&file]).json();
+    let revision = applied["revision"].as_str().unwrap();
+    let check = operator.attempt("status --check", &[]);
+    let undo = format!("gslbctl undo {revision}");
+    assert!(check.code == 2 && check.out.contains(loss) && check.out.contains(&undo), "{check:?}");
+    let series = format!("gslb_unconfirmed_losses{{revision=\"{revision}\"}} 1");
+    assert!(node.get("/metrics").1.contains(&series));
+    // A dynamic record that restores the answer also ends the alarm.
+    operator.run("record set mail.example MX", &["10 ns1.mail.example."]);
+    operator.run("status --check", &[]);
 }

@@ -3,6 +3,7 @@
 use crate::command::change::Sender;
 use crate::history::Rollback;
 use crate::hosts::NewHosts;
+use crate::safety::LossDetails;
 use crate::{Reply, State};
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// default requires format generation 15.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApplyDetails {
-    // FIELD guard
+    pub losses: LossDetails,
 
     // FIELD probe
     pub hosts: NewHosts,
@@ -35,7 +36,7 @@ impl ApplyDetails {
 
         // HOOK probe
 
-        // HOOK guard
+        self.losses.apply(state, by.name);
 
         Ok(())
     }
@@ -43,7 +44,7 @@ impl ApplyDetails {
     /// Returns the flags that the audit trail adds to the summary of the change, such as `--no-probe`.
     pub(crate) fn flags(&self) -> Vec<String> {
         let mut flags = Vec::new();
-        // FLAG guard
+        flags.extend(self.losses.is_confirmed.then(|| "--confirm-losses".to_owned()));
 
         // FLAG probe
 

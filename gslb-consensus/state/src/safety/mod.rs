@@ -16,6 +16,7 @@ pub mod week;
 
 mod default_rules;
 mod judge;
+mod lost_answers;
 mod remaining;
 mod set_rule;
 mod stuck_names;
@@ -28,6 +29,7 @@ mod remaining_tests;
 mod tests;
 
 pub use default_rules::SetRules;
+pub use lost_answers::{LossCause, LossDetails, LostAnswer, LostAnswers, UnconfirmedLoss};
 pub use remaining::{Family, Remaining};
 pub use rule::{Freeze, Rule, SafetyRule};
 pub use set_rule::SetRule;

@@ -35,11 +35,6 @@ impl State {
         Some(known.zone.as_ref().map_or_else(empty, |zone| self.under_steered_names(zone)))
     }
 
-    /// Like `with_secondary_zones`, but as if `config` had been applied.
-    pub fn with_secondary_zones_of(&self, config: Arc<Config>) -> Arc<Config> {
-        self.with_config(config).with_secondary_zones()
-    }
-
     /// Returns a state that answers queries as if `config` had been applied. Unlike a dry run, this checks and records
     /// nothing.
     pub fn with_config(&self, config: Arc<Config>) -> Self {

@@ -154,7 +154,7 @@ fn member_is_retransferred_if_declared_or_dropped() {
     catalog(&mut bench, "one.invalid.", "x.zones PTR b.example.");
     put(&mut bench, "b.example.", 5, "");
     let without = crate::bench::read(&FILE.replace("one.invalid", "three.invalid"));
-    let left = bench.state.with_secondary_zones_of(without);
+    let left = bench.state.with_config(without).with_secondary_zones();
     assert_eq!(left.zones.keys().collect::<Vec<_>>(), [&name("a.example.")]);
     bench.put(&format!("{FILE}[[zones]]\nname = \"b.example\"\nprimaries = \"192.0.2.9\"\n"));
     assert!(bench.state.secondary_zones.get(&name("b.example.")).unwrap().needs_full_transfer);

@@ -13,7 +13,8 @@
 //!            have up, the dynamic records, the keys for DNS updates, secondary servers and
 //!            secondary zones; written in generation 14
 //! format 13: the same, followed by the retention of the audit trail, the pending rollback,
-//!            the held zone transfers, the previous targets of endpoints, the former nodes
+//!            the held zone transfers, the previous targets of endpoints, the unconfirmed losses of answers,
+//!            the former nodes
 //! ```
 
 use super::format_3::StateV3;
@@ -104,6 +105,7 @@ impl State {
             bytes = append(&self.pending_rollback, bytes);
             bytes = append(&self.stored_holds(), bytes);
             bytes = append(&self.previous_targets, bytes);
+            bytes = append(&self.unconfirmed_losses, bytes);
             bytes = append(&self.former_nodes, bytes);
         }
         bytes
@@ -158,6 +160,7 @@ impl State {
             state.pending_rollback = take(body)?;
             state.restore_holds(take(body)?);
             state.previous_targets = take(body)?;
+            state.unconfirmed_losses = take(body)?;
             state.former_nodes = take(body)?;
         }
         check_generation(check_no_trailing_bytes(state, body)?)
@@ -177,6 +180,8 @@ impl State {
             && self.previous_targets.is_empty()
         {
             self.generation = Generation::FOURTEENTH;
+            // A restore drops these reports anyway.
+            self.unconfirmed_losses = Arc::default();
             Arc::make_mut(&mut self.inverses).retain_known_in(Generation::FOURTEENTH);
         }
         self

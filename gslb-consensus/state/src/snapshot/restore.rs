@@ -50,6 +50,7 @@ impl State {
         self.change_anycast(|anycast| anycast.announcers.clear());
         self.brakes = Arc::default();
         self.disputed = Arc::default();
+        self.unconfirmed_losses = Arc::default();
         self.last_node_id = self.last_node_id.max(id);
         Arc::make_mut(&mut self.health).forget_votes();
         // The change may have been confirmed after the backup, so the restored configuration stays as it was saved.

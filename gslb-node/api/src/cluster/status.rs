@@ -168,6 +168,7 @@ string_enum! {
     /// The subject of a warning in [`StatusReply::warnings`].
     pub enum WarningCode {
         Node = "node",
+        UnconfirmedLoss = "unconfirmed_loss",
         AllDown = "all_down",
         BuildFailed = "build_failed",
         SecondaryZone = "secondary_zone",

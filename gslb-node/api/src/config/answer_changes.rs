@@ -173,6 +173,11 @@ impl AnswerChanges {
         Self { worst, total, lost_in_use: total, removed_in_use: 0, lost_queries }
     }
 
+    /// Describes the result of [`Self::losses_in_use`] in a heading and one indented line per loss.
+    pub fn describe_losses(&self) -> String {
+        format!("this breaks answers in use:\n{self}").replace('\n', "\n  ")
+    }
+
     /// Returns the changes to show to a person, and a line that counts the other changes, if there are any.
     pub fn shown(&self) -> (&[AnswerChange], Option<String>) {
         let shown = self.worst.get(..LINES_MAX).unwrap_or(&self.worst);

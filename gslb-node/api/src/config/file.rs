@@ -33,6 +33,10 @@ pub struct ConfigParams {
     /// Confirms that the caller has reviewed the names that the file removes, and accepts their removal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub confirmed: bool,
+    /// Confirms that the caller accepts the losses of answers in use at names that are not removed. Omit this parameter
+    /// unless it is true, because older nodes reject it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub confirm_losses: bool,
     /// Rolls the change back unless it is confirmed within this time, such as `10m`. Not available for an undo.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback_after: Option<String>,

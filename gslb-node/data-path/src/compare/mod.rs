@@ -16,6 +16,7 @@ mod affected;
 mod answers;
 mod data;
 mod judge;
+mod losses;
 mod pointers;
 mod report;
 mod steered;
@@ -25,8 +26,8 @@ mod view;
 #[cfg(test)]
 mod tests;
 
+pub use losses::still_lost;
 pub use report::ZoneUsage;
-pub use targets::is_lost;
 
 use affected::Affected;
 use gslb_model::DnsName;
@@ -64,13 +65,24 @@ pub fn compare_all_answers(old: &State, new: &State) -> Comparison {
     compare(old, new, Follow::AllChanges)
 }
 
-fn compare(old: &State, new: &State, follow: Follow) -> Comparison {
+/// Finds only the removed names, which is faster than comparing the answers.
+pub fn compare_names(old: &State, new: &State) -> Comparison {
     let (old, new) = (View::new(old), View::new(new));
-    let Affected { names, subtrees } = Affected::find(&old, &new);
+    removed_among(&Affected::find(&old, &new).names, &old, &new)
+}
+
+/// Returns a comparison that lists the removed names and has no findings yet.
+fn removed_among(names: &BTreeSet<DnsName>, old: &View<'_>, new: &View<'_>) -> Comparison {
     let is_removed = |name: &&DnsName| !new.declares(name) && old.declares(name);
     let with_apex = |name: &DnsName| Some((old.apex_of(name)?, name.clone()));
     let removed_names = names.iter().filter(is_removed).filter_map(with_apex).collect();
-    let mut comparison = Comparison { findings: BTreeMap::new(), removed_names };
+    Comparison { findings: BTreeMap::new(), removed_names }
+}
+
+fn compare(old: &State, new: &State, follow: Follow) -> Comparison {
+    let (old, new) = (View::new(old), View::new(new));
+    let Affected { names, subtrees } = Affected::find(&old, &new);
+    let mut comparison = removed_among(&names, &old, &new);
     let (mut judge, mut pointers) = (Judge::new(&old, &new), None);
     let (mut next, mut changed, mut judged) = (names, subtrees, BTreeSet::new());
     // Each round goes one alias further away from the changed names.

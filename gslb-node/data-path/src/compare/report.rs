@@ -135,7 +135,7 @@ impl Comparison {
 
 impl Finding {
     /// Returns the queries per second that the finding affects.
-    fn rate(&self, name: &DnsName, rates: &QueryRates) -> f64 {
+    pub(super) fn rate(&self, name: &DnsName, rates: &QueryRates) -> f64 {
         let all = rates.name_rate(name);
         if self.types.is_empty() || self.affects_all_queries {
             return all;
@@ -160,7 +160,12 @@ impl Finding {
         (all > 0.0).then(|| replaced / all)
     }
 
-    fn describe(&self, name: &DnsName, queries: f64, loads: &HashMap<u64, Loads>) -> AnswerChange {
+    pub(super) fn describe(
+        &self,
+        name: &DnsName,
+        queries: f64,
+        loads: &HashMap<u64, Loads>,
+    ) -> AnswerChange {
         let share = self.share(loads);
         let is_whole = share.is_some_and(|share| share >= 1.0);
         // "All answers" reads as addresses, so name the types if there are others, or if they become empty.

@@ -111,6 +111,9 @@ fn mistakes_are_losses_in_use() {
     ] {
         let comparison = compare_answers(&old, &edited(&[(from, to)]));
         let found = lines(&comparison.with_rates(&rates()).losses_in_use());
+        let lost = comparison.lost_answers(&old, &rates(), |_| true).listed;
+        assert_eq!(still_lost(&edited(&[(from, to)]), &lost).len(), lost.len(), "{to}");
+        assert!(!lost.is_empty() && still_lost(&old, &lost).is_empty(), "{to}");
         if found != expected || !comparison.has_losses() {
             wrong.push(format!("{to}: {found}"));
         }
@@ -156,8 +159,30 @@ fn removed_names_are_marked_but_their_aliases_are_not() {
     let changes = comparison.with_rates(&rates());
     assert_eq!((changes.removed_in_use, changes.lost_in_use, changes.lost_queries), (1, 1, 3.0));
     assert_eq!(lines(&changes.losses_in_use()), "shop.s points to a missing target: www.s");
-    assert!(is_lost(&new, &name("shop.s"), None, &AnswerEffect::TargetMissing));
-    assert!(!is_lost(&state(FILE), &name("shop.s"), None, &AnswerEffect::TargetMissing));
+}
+
+#[test]
+fn removed_name_is_back_only_with_the_queried_types() {
+    let (old, api) = (state(FILE), "api 60 A 192.0.2.40");
+    let comparison = compare_answers(&old, &edited(&[(api, "")]));
+    assert!(comparison.lost_answers(&old, &rates(), |is_removal| !is_removal).listed.is_empty());
+    let lost = comparison.lost_answers(&old, &rates(), |_| true).listed;
+    for (records, count) in [("api 60 TXT x", 1), ("api 5 A 192.0.2.9", 0), ("api 5 CNAME www", 0)]
+    {
+        assert_eq!(still_lost(&edited(&[(api, records)]), &lost).len(), count, "{records}");
+    }
+}
+
+#[test]
+fn lost_answers_are_listed_up_to_the_limit() {
+    let limit = AnswerChanges::LISTED_MAX;
+    let old = edited(&[(";more", &format!("$GENERATE 0-{limit} h$ 60 A 192.0.2.1"))]);
+    let comparison = compare_answers(&old, &state(FILE));
+    for unlisted in [0, 1] {
+        let queried = (0..limit + unlisted).map(|n| (name(&format!("h{n}.s")), rtype::A, 1.0));
+        let lost = comparison.lost_answers(&old, &queried.collect(), |_| true);
+        assert_eq!((lost.listed.len(), lost.unlisted), (limit, unlisted as u64));
+    }
 }
 
 #[test]

@@ -25,7 +25,9 @@ Examples:
   gslbctl apply --from-revision 0.42 --plan    preview going back to 0.42
 
 On a terminal, asks before it removes zones or names that receive queries, or more than 30 % of all \
-names and more than 10 of them. Scripts confirm that with --confirm-removal.")]
+names and more than 10 of them. Scripts confirm that with --confirm-removal. It also asks before it breaks \
+other answers in use, such as the AAAA or MX records of a name; scripts confirm that with \
+--confirm-losses.")]
 pub struct Apply {
     /// The traffic file; `-` reads standard input.
     #[arg(short, long, required_unless_present = "from_revision")]

@@ -8,7 +8,10 @@ use crate::confirm;
 use crate::print::{Output, Tone, format_timestamps, utc};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{ChangeKind, ConfigApplied, ConfigParams, ObjectChange, Removal, TakenBack};
+use gslb_api::{
+    AnswerChanges, ChangeKind, ConfigApplied, ConfigParams, ErrorCode, ObjectChange, Removal,
+    TakenBack,
+};
 
 /// Maximum number of entries in the list of other users' changes that a traffic file would revert.
 const REVERTED_LISTED_MAX: usize = 10;
@@ -25,7 +28,17 @@ pub(super) enum Source {
 impl Source {
     /// Sends the configuration, or previews it if `params` requests a dry run.
     async fn send(&self, client: &Client, params: &ConfigParams) -> Result<ConfigApplied> {
-        match self.request(client, params).await {
+        let reply = match self.request(client, params).await {
+            // Older nodes reject `confirm_losses`, and refuse nothing that it confirms.
+            Err(CtlError::Refused { body, .. })
+                if body.code == ErrorCode::BadRequest && params.confirm_losses =>
+            {
+                let params = ConfigParams { confirm_losses: false, ..params.clone() };
+                self.request(client, &params).await
+            }
+            reply => reply,
+        };
+        match reply {
             Err(error) if params.rollback_after.is_some() => {
                 Err(explain_unsupported(client, error).await)
             }
@@ -43,6 +56,46 @@ impl Source {
         };
         client.post_params(&path, params).await
     }
+
+    /// Returns whether lost answers need confirmation. The way back to an earlier configuration needs none.
+    fn is_guarded(&self) -> bool {
+        matches!(self, Self::File(_))
+    }
+
+    /// Previews the change, and sets the confirmations in `params`. A removal of exactly `confirm_removal` names is
+    /// confirmed. If `may_prompt` is set, prompts for all other losses.
+    async fn confirm(
+        &self,
+        client: &Client,
+        params: &mut ConfigParams,
+        may_prompt: bool,
+        confirm_removal: usize,
+    ) -> Result<()> {
+        let trial = ConfigParams { dry_run: true, plan: false, ..params.clone() };
+        let preview = self.send(client, &trial).await?;
+        let removal = preview.removal.filter(Removal::is_significant);
+        let is_confirmed = removal.as_ref().is_some_and(|removal| removal.names == confirm_removal);
+        let asks_for_losses = may_prompt && self.is_guarded() && !params.confirm_losses;
+        let losses = preview.answers.as_ref().map(AnswerChanges::losses_in_use);
+        let losses = losses.filter(|losses| asks_for_losses && !losses.is_empty());
+        params.confirmed |= is_confirmed || may_prompt && removal.is_some();
+        params.confirm_losses |= losses.is_some();
+        let warnings: Vec<String> = describe_reverted(&preview.takes_back)
+            .into_iter()
+            .chain(removal.filter(|_| !is_confirmed).map(|removal| removal.to_string()))
+            .chain(losses.as_ref().map(AnswerChanges::describe_losses))
+            .collect();
+        let must_prompt = may_prompt && !warnings.is_empty();
+        if must_prompt {
+            confirm::confirm(&warnings.join("\n"))?;
+        }
+        if must_prompt || is_confirmed {
+            // Require the configuration to still be at the previewed revision, so that only the confirmed losses
+            // happen.
+            params.expect = params.expect.take().or(preview.compared);
+        }
+        Ok(())
+    }
 }
 
 /// Options shared by all commands that send a configuration.
@@ -55,12 +108,15 @@ pub(super) struct SendArgs {
     /// Preview the effect on current traffic; change nothing.
     #[arg(long, conflicts_with = "wait")]
     plan: bool,
-    /// Do not ask for confirmation; the safety rule `max-removal` still applies.
+    /// Do not ask for confirmation; the safety rules still apply.
     #[arg(long, short)]
     yes: bool,
     /// Confirm that exactly this many names are removed, as shown in the preview; satisfies `max-removal`.
     #[arg(long, value_name = "NAMES", default_value_t = 0, hide_default_value = true)]
     confirm_removal: usize,
+    /// Confirm that names that stay may lose answers in use, as shown in the preview; satisfies `protect-answers`.
+    #[arg(long)]
+    confirm_losses: bool,
     /// Ignore safety rules, capacity limits and the budget (admins only; needs --reason).
     #[arg(long, requires = "reason")]
     override_safety: bool,
@@ -81,7 +137,7 @@ impl SendArgs {
     }
 
     /// Sends a configuration and prints the result. On a terminal, first prompts for confirmation if the configuration
-    /// would remove many names or revert changes by other users.
+    /// would remove many names, break answers in use or revert changes by other users.
     pub(super) async fn send(
         self,
         session: &Session,
@@ -104,27 +160,10 @@ impl SendArgs {
         };
         // On a terminal, treat a dry run as confirmed, because the real command would prompt for confirmation.
         params.confirmed = dry_run && confirm::is_interactive();
+        params.confirm_losses = source.is_guarded() && (self.confirm_losses || params.confirmed);
         let may_prompt = !(dry_run || yes || override_safety) && confirm::is_interactive();
         if may_prompt || confirm_removal > 0 {
-            let trial = ConfigParams { dry_run: true, plan: false, ..params.clone() };
-            let preview = source.send(&client, &trial).await?;
-            let removal = preview.removal.filter(Removal::is_significant);
-            let is_confirmed =
-                removal.as_ref().is_some_and(|removal| removal.names == confirm_removal);
-            params.confirmed |= is_confirmed || may_prompt && removal.is_some();
-            let losses: Vec<String> = describe_reverted(&preview.takes_back)
-                .into_iter()
-                .chain(removal.filter(|_| !is_confirmed).map(|removal| removal.to_string()))
-                .collect();
-            let must_prompt = may_prompt && !losses.is_empty();
-            if must_prompt {
-                confirm::confirm(&losses.join("\n"))?;
-            }
-            if must_prompt || is_confirmed {
-                // Require the configuration to still be at the previewed revision, so that only the confirmed removals
-                // happen.
-                params.expect = params.expect.or(preview.compared);
-            }
+            source.confirm(&client, &mut params, may_prompt, confirm_removal).await?;
         }
         let applied = source.send(&client, &params).await?;
         if !output.json {

@@ -13,7 +13,8 @@ use serde::Serialize;
 /// hears from its quorum several times within this period.
 const QUORUM_AGE_MS_MAX: u64 = 8_000;
 /// The warning codes that are critical and should page an operator.
-const CRITICAL: [WarningCode; 4] = [
+const CRITICAL: [WarningCode; 5] = [
+    WarningCode::UnconfirmedLoss,
     WarningCode::AllDown,
     WarningCode::VerdictsFrozen,
     WarningCode::ParentDs,
@@ -163,6 +164,7 @@ mod tests {
             (signing(SIGNATURES_LOW_S - 1), Severity::Critical),
             (region, Severity::Critical),
             (json!({ "warnings": ["x"], "codes": ["verdicts_frozen"] }), Severity::Critical),
+            (json!({ "warnings": ["x"], "codes": ["unconfirmed_loss"] }), Severity::Critical),
             (json!({ "leader": null }), Severity::Critical),
             (json!({ "age_ms": 9_000 }), Severity::Critical),
             (clients("failing"), Severity::Critical),

@@ -2,7 +2,7 @@
 //! is compared with the current configuration, and then previewed or proposed to the cluster.
 //!
 //! ```text
-//! traffic file -> apply ---> replace -> diff, removal, dynamic_records, taken_back -> preview, or a proposal
+//! traffic file -> apply ---> replace -> diff, guard, dynamic_records, taken_back -> preview, or a proposal
 //! history: undo, restore ----^
 //! ```
 
@@ -10,10 +10,10 @@ pub(crate) mod apply;
 mod diff;
 mod dynamic_records;
 pub(crate) mod export;
+pub(crate) mod guard;
 pub(crate) mod history;
 mod host_names;
 mod notes;
-mod removal;
 pub(crate) mod replace;
 pub(crate) mod revision;
 mod taken_back;

@@ -64,6 +64,9 @@ impl SummaryInputs<'_> {
         if let Some(reason) = &self.stale_reason {
             return reason.clone();
         }
+        if let Some(loss) = self.unconfirmed_loss().filter(|_| self.lost_quorum.is_none()) {
+            return loss;
+        }
         let impact = self.client_impact();
         let Some((raft, when_stale)) = self.lost_quorum else {
             return impact
@@ -76,6 +79,14 @@ impl SummaryInputs<'_> {
             Some(impact) => format!("No quorum{since}: changes are refused. {impact}"),
             None => format!("No quorum{since}: changes are refused; {}.", when_stale.describe()),
         }
+    }
+
+    /// Returns the warning about the newest apply that broke answers in use, as a sentence.
+    fn unconfirmed_loss(&self) -> Option<String> {
+        let index = self.codes.iter().position(|code| *code == WarningCode::UnconfirmedLoss)?;
+        let mut sentence = self.warnings.get(index)?.clone();
+        sentence.get_mut(..1)?.make_ascii_uppercase();
+        Some(sentence)
     }
 
     fn client_impact(&self) -> Option<String> {

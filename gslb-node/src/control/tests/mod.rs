@@ -4,6 +4,7 @@ mod callers;
 mod config_parts;
 mod documented;
 mod gslbctl;
+mod lost_answers;
 mod rollback;
 pub(crate) mod test_node;
 mod token_guessing;

@@ -9,6 +9,7 @@ mod pools;
 pub(crate) mod suspects;
 
 use super::changes::safety_rule;
+use super::config::guard;
 use super::status::own_report::feed_line;
 use super::status::regions;
 use crate::context::consistency::has_lost_quorum;
@@ -55,6 +56,7 @@ impl ClusterView<'_> {
             members::name_servers::warnings(state, nodes, &features.context.heartbeats, now_ms);
         let groups = [
             (WarningCode::Node, first),
+            (WarningCode::UnconfirmedLoss, guard::alarm::warnings(state, now_ms)),
             (WarningCode::SuspectChange, self.suspects.warnings(state)),
             (WarningCode::AllDown, pools::all_down_warnings(state)),
             (WarningCode::BuildFailed, serving::warnings::failed_build_warnings(nodes)),

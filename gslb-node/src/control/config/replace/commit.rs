@@ -6,7 +6,7 @@ use crate::context::{Operator, Result};
 use crate::control::changes::make::propose;
 use crate::control::changes::summaries::OMITTED;
 use crate::control::changes::{Changes, Turn};
-use crate::control::config::{host_names, removal};
+use crate::control::config::{guard, host_names};
 use axum::Json;
 use gslb_api::{ConfigApplied, ConfigParams, RollbackLine};
 
@@ -23,12 +23,16 @@ pub(super) async fn check_and_commit(
     candidate.before.authorize(&principal.name, &principal.grant, &candidate.proposal)?;
     rollback::check(&candidate, &operator)?;
 
-    removal::check(changes, &candidate, params).await?;
+    let mut losses = guard::check(changes, &mut candidate, params).await?;
 
     // Checks that wait for the network run after the turn has ended, so that they delay no other request.
     drop(turn);
 
     let _lookups = host_names::resolve(changes, &mut candidate, params).await;
+    if guard::has_new_addresses(&candidate) {
+        losses = guard::check(changes, &mut candidate, params).await?;
+    }
+    candidate.notes.extend(losses);
 
     // CHECK probe
 

@@ -8,7 +8,7 @@ use crate::context::{ApiError, Operator, Result, now_ms};
 use crate::control::changes::answers::compare_for_preview;
 use crate::control::changes::safety_rule::freeze_warnings;
 use crate::control::changes::{Changes, Turn, plan};
-use crate::control::config::{dynamic_records, host_names, removal};
+use crate::control::config::{dynamic_records, guard, host_names};
 use crate::hosts::Lookups;
 use gslb_api::{ConfigApplied, ConfigParams};
 use gslb_model::moment::format_timestamps;
@@ -29,9 +29,9 @@ pub(super) async fn preview(
     rollback::preview(&candidate.proposal, refusal, &mut reply);
 
     let after = candidate.before.with_config(Arc::clone(&candidate.put.config));
-    reply.answers = Some(compare_for_preview(changes, &candidate.before, after).await?.1);
-
-    removal::preview(changes, &candidate, params, &mut reply).await;
+    let (comparison, answers) = compare_for_preview(changes, &candidate.before, after).await?;
+    reply.answers = Some(answers);
+    guard::preview(changes, &candidate, params, comparison, &mut reply).await;
 
     // Checks that wait for the network run after the turn has ended, so that they delay no other request.
     drop(turn);

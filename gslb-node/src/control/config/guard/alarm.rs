@@ -1,0 +1,100 @@
+//! Reports the applies that broke answers in use without confirmation, until the answers are back or the time is up.
+
+use super::and_more;
+use crate::context::text::format_span;
+use crate::telemetry::{Exposition, by};
+use gslb_data_path::compare::still_lost;
+use gslb_model::limits::LOSS_REPORTED_MS;
+use gslb_state::safety::{LostAnswer, UnconfirmedLoss};
+use gslb_state::{Revision, State};
+use std::fmt;
+
+/// An unconfirmed apply whose answers are still lost.
+struct Alarm<'s> {
+    loss: &'s UnconfirmedLoss,
+    /// The most queried answer that is still lost.
+    worst: &'s LostAnswer,
+    /// The number of answers that are still lost. Unlisted answers count until all listed answers are back.
+    count: u64,
+}
+
+/// Returns the current alarms, newest first.
+fn alarms(state: &State, now_ms: u64) -> impl Iterator<Item = Alarm<'_>> {
+    let recent = state.unconfirmed_losses.iter().rev().filter(move |loss| loss.is_recent(now_ms));
+    recent.filter_map(move |loss| {
+        let lost = still_lost(state, &loss.answers.listed);
+        let count = lost.len() as u64 + loss.answers.unlisted;
+        Some(Alarm { loss, worst: lost.first().copied()?, count })
+    })
+}
+
+/// Returns the unconfirmed applies whose answers are all back.
+pub(super) fn repaired(state: &State) -> Vec<Revision> {
+    let losses = state.unconfirmed_losses.iter();
+    let repaired = losses.filter(|loss| still_lost(state, &loss.answers.listed).is_empty());
+    repaired.map(|loss| loss.revision).collect()
+}
+
+/// Returns the note for the caller whose apply raises the alarm.
+pub(super) fn note() -> String {
+    let duration = format_span(LOSS_REPORTED_MS / 1_000);
+    format!("status is CRITICAL for {duration}, or until the answers are back: gslbctl undo")
+}
+
+pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<String> {
+    let describe = |Alarm { loss, worst, count }: Alarm<'_>| {
+        let UnconfirmedLoss { revision, at_ms, actor, .. } = loss;
+        let ago = format_span(now_ms.saturating_sub(*at_ms) / 1_000);
+        format!(
+            "apply {revision} by {actor} broke answers in use {ago} ago, without confirmation: {}. To go back: \
+             gslbctl undo {revision}",
+            and_more(&worst.description, count)
+        )
+    };
+    alarms(state, now_ms).map(describe).collect()
+}
+
+pub(crate) fn write_metrics(state: &State, now_ms: u64, out: &mut Exposition<'_>) -> fmt::Result {
+    let series =
+        alarms(state, now_ms).map(|alarm| (alarm.loss.revision.to_string(), alarm.count as f64));
+    let mut series: Vec<(String, f64)> = series.collect();
+    if series.is_empty() {
+        series.push((String::new(), 0.0));
+    }
+    let help = "Answers in use that an unconfirmed apply of the last 15 minutes broke and that are still lost, by the \
+                revision of the apply";
+    out.gauges("unconfirmed_losses", help, by("revision", series))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::{TRAFFIC, declared};
+    use gslb_state::safety::{LossCause, LostAnswers};
+    use std::sync::Arc;
+
+    #[test]
+    fn warning_counts_what_is_still_lost_for_15_minutes() {
+        let answer = |record_type: u16, description: &str| LostAnswer {
+            name: "www.g.example".parse().unwrap(),
+            types: vec![record_type],
+            cause: LossCause::Unanswered,
+            description: description.to_owned(),
+        };
+        let listed =
+            vec![answer(1, "A is lost"), answer(28, "AAAA is lost"), answer(15, "MX is lost")];
+        let loss = UnconfirmedLoss {
+            revision: Revision { history: 0, index: 42 },
+            at_ms: 1_000,
+            actor: "ci".to_owned(),
+            answers: LostAnswers { listed, unlisted: 0 },
+        };
+        let state =
+            State { unconfirmed_losses: Arc::new(vec![Arc::new(loss)]), ..declared(TRAFFIC) };
+        let expected = "apply 0.42 by ci broke answers in use 5 minutes ago, without confirmation: AAAA is lost, \
+                        and 1 more. To go back: gslbctl undo 0.42";
+        assert_eq!(warnings(&state, 301_000), [expected]);
+        assert_eq!(warnings(&state, LOSS_REPORTED_MS + 999).len(), 1);
+        assert!(warnings(&state, LOSS_REPORTED_MS + 1_000).is_empty());
+    }
+}

@@ -1,0 +1,92 @@
+//! Tests of the guard for answers in use on a real single-node cluster. The node has seen A queries for `www`.
+
+use super::test_node::{TRAFFIC, TestNode, text};
+use gslb_identity::Peer;
+use serde_json::{Value, json};
+
+/// Returns a traffic file in which `www` has only IPv6 endpoints.
+fn without_ipv4() -> String {
+    TRAFFIC.replace("192.0.2.11", "2001:db8::11").replace("192.0.2.21", "2001:db8::21")
+}
+
+/// Returns the headline of `status` if it reports an unconfirmed loss.
+async fn alarm(node: &TestNode) -> Option<String> {
+    let status = node.request_ok("GET", "/v1/status", "").await;
+    let codes = status["codes"].as_array().unwrap();
+    codes.contains(&json!("unconfirmed_loss")).then(|| text(&status["summary"]).to_owned())
+}
+
+async fn put(node: &TestNode, params: &str, file: &str) -> Value {
+    node.request_ok("PUT", &format!("/v1/config?{params}"), file).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn lost_answers_need_their_own_confirmation() {
+    let (node, file) = (TestNode::with_traffic().await, without_ipv4());
+    let preview = put(&node, "dry_run=true", &file).await;
+    assert!(text(&preview["refused"]).ends_with("--confirm-losses"), "{preview}");
+    assert!(put(&node, "dry_run=true&confirm_losses=true", &file).await["refused"].is_null());
+    for path in ["/v1/config", "/v1/config?confirmed=true", "/v1/config?one_zone=true"] {
+        let message = node.request_refused("PUT", path, &file, (409, "safety_rule")).await;
+        for part in ["rule protect-answers", "www.g.example becomes empty", "add --confirm-losses,"]
+        {
+            assert!(message.contains(part), "{part}: {message}");
+        }
+    }
+    let no_names = "[[regions]]\nid = \"fra\"\n";
+    let path = "/v1/config?confirm_losses=true";
+    let message = node.request_refused("PUT", path, no_names, (409, "safety_rule")).await;
+    assert!(message.contains("add --confirm-removal 3,"), "{message}");
+
+    let role = json!({ "grant": { "role": "operator" } }).to_string();
+    node.request_ok("PUT", "/v1/users/bo", &role).await;
+    let (status, reply) =
+        node.request_as(Some(Peer::User("bo".into())), &[], "PUT", path, &file).await;
+    assert_eq!((status, alarm(&node).await), (200, None), "{reply}");
+    let state = node.cluster.state();
+    let audited = &state.audit.at(text(&reply["revision"]).parse().unwrap()).unwrap().change;
+    assert!(audited.ends_with("with --confirm-losses"), "{audited}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn reverts_and_harmless_changes_need_no_confirmation() {
+    let node = TestNode::start().await;
+    let first = put(&node, "", &without_ipv4()).await;
+    let restore = format!("/v1/history/{}/restore", text(&first["revision"]));
+    for path in ["/v1/history/newest/undo", restore.as_str()] {
+        node.apply().await;
+        let preview = node.request_ok("POST", &format!("{path}?dry_run=true"), "").await;
+        assert!(preview["refused"].is_null(), "{preview}");
+        node.request_ok("POST", path, "").await;
+        assert_eq!(alarm(&node).await, None);
+    }
+    // Nobody queries the AAAA records that the first file loses.
+    for file in [TRAFFIC.to_owned(), TRAFFIC.replace("192.0.2.11", "192.0.2.12")] {
+        assert_eq!(put(&node, "", &file).await["notes"], json!([]));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn cluster_without_the_rule_warns_until_the_answers_are_back() {
+    let (node, file) = (TestNode::with_traffic().await, without_ipv4());
+    node.request_ok("DELETE", "/v1/rules/protect-answers?reason=x", "").await;
+    for params in ["dry_run=true", ""] {
+        let reply = put(&node, params, &file).await;
+        assert!(reply["refused"].is_null(), "{reply}");
+        assert!(reply["notes"].to_string().contains("gslbctl rule add-defaults"), "{reply}");
+    }
+    let revision = format!("0.{}", node.cluster.state().config_index);
+    let headline = alarm(&node).await.unwrap();
+    assert!(headline.starts_with(&format!("Apply {revision} by ann broke answers")), "{headline}");
+    assert!(headline.ends_with(&format!("gslbctl undo {revision}")), "{headline}");
+    // A new apply with other addresses repairs the name. A later confirmed loss does not raise the alarm again.
+    put(&node, "", &TRAFFIC.replace("192.0.2.11", "192.0.2.12")).await;
+    assert_eq!(alarm(&node).await, None);
+    put(&node, "confirm_losses=true", &file).await;
+    assert_eq!(alarm(&node).await, None);
+
+    node.apply().await;
+    let added = node.request_ok("POST", "/v1/default-rules", "{}").await;
+    assert_eq!(added["change"], "rule add protect-answers");
+    node.request_refused("PUT", "/v1/config", &file, (409, "safety_rule")).await;
+}
