@@ -12,7 +12,7 @@ groups:
           summary: "Every region of pool {{ $labels.pool }} is down"
           description: "Clients get the answer configured by `all_down`. Check the endpoints and any dependencies that all regions share."
           runbook: docs/health-checks.md
-      - alert: GslbAnswersLost
+      - alert: GslbUnconfirmedLosses
         expr: "max by (job, cluster, revision) (gslb_unconfirmed_losses) > 0"
         labels:
           severity: critical
