@@ -1,8 +1,9 @@
 //! The status overview of the whole cluster.
 
 use crate::{
-    BalancerLoad, ClientsNow, DownEndpoint, DrillReport, HealthState, MeasuredLatency, NodeLine,
-    NodeReport, OverrideLine, ReadLabel, RollbackLine, StayingNames, revision,
+    BalancerLoad, ClientsNow, ClientsState, DownEndpoint, DrillReport, HealthState,
+    MeasuredLatency, NodeLine, NodeReport, OverrideLine, ReadLabel, RollbackLine, StayingNames,
+    revision,
 };
 use gslb_state::{Generation, Revision};
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,14 @@ pub struct StatusReply {
     /// A stable, machine-readable code for each entry of `warnings`, in the same order.
     #[serde(default)]
     pub codes: Vec<WarningCode>,
+}
+
+impl StatusReply {
+    /// Returns whether some clients get failing endpoints, or have lost answers through an unconfirmed apply.
+    pub fn has_failing_clients(&self) -> bool {
+        self.clients.as_ref().is_some_and(|clients| clients.state == ClientsState::Failing)
+            || self.codes.contains(&WarningCode::UnconfirmedLoss)
+    }
 }
 
 /// A node, with the last report that the queried node received from it.
